@@ -21,7 +21,7 @@ const certificateTag = "frostfed/v1/pool/certificate"
 // epoch is final for that one's.
 func (l *log) certify(now protocols.Time, out *Effects) {
 	c := l.core
-	if !l.state.Pooled() || c.bonded != nil && (!c.bonded.alive || c.bonded.rereading()) {
+	if !l.state.Pooled() || c.bonded != nil && (!c.bonded.alive || c.rereading()) {
 		return
 	}
 	to, ok := c.poolOutput()

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"frostfed/bitcoin"
+	"frostfed/codec"
 	"frostfed/federation/ledger"
 	"frostfed/federation/treasury"
 	"frostfed/protocols"
@@ -169,6 +170,9 @@ func (c *Core) BlockConnected(now protocols.Time, height bitcoin.Height, block *
 	for c.watchFurther(&out, block) {
 	}
 	c.persistAll(&out, c.ledger.Connect(height, block))
+	if !c.rereading() {
+		c.reread(&out, 0)
+	}
 	c.comparePaid(&out, height, block)
 	for _, tx := range block.Transactions {
 		for _, o := range tx.TxOut {
@@ -218,8 +222,8 @@ func (c *Core) BlockDisconnected(now protocols.Time, height bitcoin.Height, hash
 	}
 	c.disconnect(&out, height)
 	out.Out = append(out.Out, TipChanged{Block: c.tip().BlockID, Reorg: true})
+	c.reread(&out, 0)
 	if c.bonded != nil {
-		c.bonded.reread(&out, 0)
 		c.look()
 		c.run(now, &out)
 	}
@@ -235,14 +239,33 @@ func (c *Core) BlockDisconnected(now protocols.Time, height bitcoin.Height, hash
 // The driver then follows the chain from OldestBirth, and everything the chain
 // says is found again.
 func (c *Core) ForgetChain(protocols.Time) (out Effects) {
-	if c.bonded != nil {
-		c.bonded.reread(&out, c.height())
-	}
+	c.reread(&out, c.height())
 	c.disconnect(&out, 0)
 	c.persistAll(&out, c.ledger.Forget())
 	from, _ := c.OldestBirth()
 	out.Out = append(out.Out, Rescan{From: from})
 	return out
+}
+
+// rereading reports whether blocks are read again for the coins of a key. Until that is done
+// the ledger lacks what came later, so nothing is concluded from it.
+func (c *Core) rereading() bool { return c.height() < c.rereadTo }
+
+// reread notes up to which height blocks are read again, 0 if none are. The next process has to know, too.
+func (c *Core) reread(out *Effects, until bitcoin.Height) {
+	if c.rereadTo == until {
+		return
+	}
+	if c.rereadTo = until; until == 0 {
+		c.persist(out, rereadKey, nil)
+	} else {
+		c.save(out, rereadKey, c.formReread)
+	}
+}
+
+func (c *Core) formReread(f *codec.Codec) {
+	f.Const(recordVersion)
+	codec.Int(f, 4, &c.rereadTo)
 }
 
 // disconnect undoes the blocks from a height on.

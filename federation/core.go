@@ -134,6 +134,7 @@ type Core struct {
 
 	chainReady bool           // the backend says it is in sync
 	inStep     bool           // it was, since this process began
+	rereadTo   bitcoin.Height // up to there blocks are read again; 0: none are
 	told       ledger.BlockID // tip of the last HELLO to all
 	helloAt    protocols.Time // when the next HELLO to all may go out
 	measureAt  protocols.Time // when round-trip times of neighbours are looked at next

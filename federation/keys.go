@@ -423,9 +423,7 @@ func (c *Core) rewind(out *Effects, since bitcoin.Height) {
 	if top := c.height(); top > since {
 		since = c.unpaidAt(since)
 		c.disconnect(out, since+1)
-		if c.bonded != nil {
-			c.bonded.reread(out, max(c.bonded.quiet, top))
-		}
+		c.reread(out, max(c.rereadTo, top))
 		out.Out = append(out.Out, Rescan{From: since})
 	}
 }

@@ -75,7 +75,6 @@ type bonded struct {
 	guests  map[protocols.NodeID]Contact // of those that are not in the charter
 	rounds  int                          // of showing the chain to the machine, in this input
 	steady  bitcoin.Height               // from which on silence is counted; 0: this member is cut off
-	quiet   bitcoin.Height               // up to there blocks are read again
 	next    int                          // seq of the next era
 	told    []Contact
 	votes   map[membership.ID]int // on each proposal, when the operator was last told
@@ -351,7 +350,7 @@ func (v *sight) Change() ([]byte, bool) {
 	if c.bonded == nil {
 		return nil, true
 	}
-	if v.blind || c.bonded.machine == nil || !c.bonded.alive || l.era != c.acting || c.bonded.rereading() || !c.bonded.settledOutputs() {
+	if v.blind || c.bonded.machine == nil || !c.bonded.alive || l.era != c.acting || c.rereading() || !c.bonded.settledOutputs() {
 		return nil, false
 	}
 	chain := c.bonded.chainUpTo(v.chain)

@@ -10,7 +10,6 @@ import (
 
 	"frostfed/bitcoin"
 	"frostfed/bitcoin/epoch"
-	"frostfed/codec"
 	"frostfed/federation/ledger"
 	"frostfed/federation/treasury"
 	"frostfed/protocols"
@@ -136,7 +135,6 @@ func (b *bonded) showChain(now protocols.Time, out *Effects) {
 	if _, ok := b.ledger.Tip(); !ok || b.rereading() {
 		return
 	}
-	b.reread(out, 0)
 	if b.founding != nil {
 		b.foundingStep(now, out)
 	}
@@ -209,27 +207,6 @@ func (b *bonded) findVariant(now protocols.Time, out *Effects) {
 			return
 		}
 	}
-}
-
-// rereading reports whether blocks are read again for the coins of a key. Until that is done
-// the ledger lacks what came later, so nothing is concluded from it.
-func (b *bonded) rereading() bool { return b.height() < b.quiet }
-
-// reread notes up to which height blocks are read again, 0 if none are. The next process has to know, too.
-func (b *bonded) reread(out *Effects, until bitcoin.Height) {
-	if b.quiet == until {
-		return
-	}
-	if b.quiet = until; until == 0 {
-		b.persist(out, rereadKey, nil)
-	} else {
-		b.save(out, rereadKey, b.formReread)
-	}
-}
-
-func (b *bonded) formReread(f *codec.Codec) {
-	f.Const(recordVersion)
-	codec.Int(f, 4, &b.quiet)
 }
 
 // chainUpTo is the chain as the machine takes it.

@@ -394,3 +394,38 @@ func (w *world) shareOf(i int) []byte {
 	w.Fatal("no share")
 	return nil
 }
+
+// The day of the limit is counted in blocks. A member that reads old ones, after a start or for the coins of a key, does not
+// let a day pass with every 144 of them.
+func TestDailyLimitBehindTheChain(t *testing.T) {
+	t.Parallel()
+	for name, fallBehind := range map[string]func(w *world){
+		"start": func(w *world) {
+			w.kill(0)
+			w.bury(2 * policy.DayBlocks)
+			w.Start(0)
+		},
+		"rescan": func(w *world) {
+			w.bury(2 * policy.DayBlocks)
+			w.cores[0].rewind(new(Effects), 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := treasured(t, 4, 3, func(_ int, cfg *Config) { cfg.Policy.DailyLimit = 50_000 })
+			fallBehind(w)
+			core := w.cores[0]
+			for week := range 3 {
+				_, e, _ := core.AddPayoutList(w.Now, payouts(t, fmt.Sprint("week ", week), 3, 10_000), PayoutOptions{})
+				w.settle(0, e)
+			}
+			w.follow(0)
+			w.settle(0, core.ChainReady(w.Now, true))
+			for i, wish := range core.sortedWishes() {
+				if v := wish.verdict; v.Allow != (i == 0) || i > 0 && v.Rule != policy.DailyLimit {
+					t.Errorf("list %d: %v", i, v)
+				}
+			}
+		})
+	}
+}

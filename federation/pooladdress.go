@@ -22,7 +22,7 @@ var ErrPoolBlock = hint.New("this member does not know which address of the pool
 
 // PoolAddress is PoolAddressAt for the next block of the chain.
 func (c *Core) PoolAddress() (address bitcoin.Derived, until bitcoin.Height, err error) {
-	if c.bonded != nil && (!c.chainReady || c.bonded.rereading()) {
+	if c.bonded != nil && (!c.chainReady || c.rereading()) {
 		return address, 0, ErrPoolBlock // it reads old blocks, and the next of these is not the next of the chain
 	}
 	return c.PoolAddressAt(c.height() + 1)

@@ -35,6 +35,7 @@ import (
 //	B/<outpoint>    a coin of a mining pool whose block left the chain
 //	P/<txid>        whom a payday paid
 //	W/<outpoint>    signatures of a coin's last will
+//	u               height up to which blocks are read again
 //	w               spending window
 //	e/<evidence>    a proof against a member
 //
@@ -47,7 +48,6 @@ import (
 //	o/<epoch>       addresses of an epoch whose shares are gone
 //	O/<outpoint>    a coin that came to such an address
 //	x               the pool's address in the epoch before the current one
-//	u               height up to which blocks are read again
 //
 // Values of our own making begin with a version byte.
 const recordVersion = 1
@@ -88,6 +88,13 @@ func Binding(records []protocols.Record) bool {
 
 func (c *Core) save(out *Effects, key string, form func(*codec.Codec)) {
 	c.persist(out, key, codec.Write(form))
+}
+
+func readRecord(value []byte, form func(*codec.Codec)) error {
+	if !codec.Read(value, form) {
+		return errRecord
+	}
+	return nil
 }
 
 // formEra is an open era, by its number in the order of opening.
@@ -141,17 +148,16 @@ func (c *Core) restoreRecord(r protocols.Record) (err error) {
 	kind, name, _ := strings.Cut(r.Key, "/")
 	switch kind {
 	case "w":
-		if !codec.Read(r.Value, c.window.Form) {
-			return errRecord
-		}
-		return nil
+		return readRecord(r.Value, c.window.Form)
+	case rereadKey:
+		return readRecord(r.Value, c.formReread)
 	case "b", "c", "i":
 		return c.ledger.Load(r)
 	case "A":
 		return c.loadIssued(name, r.Value)
 	case "R", "U", "B", "W":
 		return c.restoreCoin(kind, name, r.Value)
-	case "E", "g", "y", "z", "o", "O", "x", rereadKey:
+	case "E", "g", "y", "z", "o", "O", "x":
 		if c.bonded == nil {
 			return errRecord
 		}
@@ -268,8 +274,6 @@ func (b *bonded) restore(kind, name string, value []byte) error {
 		var coin strayCoin
 		ok = noHex == nil && codec.Read(raw, func(f *codec.Codec) { bitcoin.FormOutPoint(f, &coin.OutPoint) }) && codec.Read(value, coin.form)
 		b.lost[coin.OutPoint] = coin
-	case rereadKey:
-		ok = codec.Read(value, b.formReread)
 	case "x":
 		ok = codec.Read(value, b.former.form)
 	}

@@ -104,7 +104,7 @@ func (l *log) due(coins []ownedCoin) (k *key, from bitcoin.Derived, request Requ
 // signBalances has the members sign the balances as they are.
 func (l *log) signBalances(now protocols.Time, out *Effects) {
 	c := l.core
-	if l.era != c.acting || !c.chainReady || c.bonded != nil && (!c.bonded.alive || c.bonded.rereading()) {
+	if l.era != c.acting || !c.chainReady || c.bonded != nil && (!c.bonded.alive || c.rereading()) {
 		return
 	}
 	coins := c.credited()

@@ -228,8 +228,11 @@ func (c *Core) SetPolicy(now protocols.Time, p policy.Config) (out Effects) {
 // operator, or of its command, which is asked once, stands. Consent stands until the operator
 // takes it back, or it expires.
 func (c *Core) judgeWishes(now protocols.Time, out *Effects) {
-	if c.bonded != nil && (!c.bonded.alive || c.bonded.rereading()) {
+	if c.rereading() || c.bonded != nil && !c.bonded.alive {
 		return
+	}
+	if !c.chainReady && c.cfg.Policy.DailyLimit > 0 {
+		return // its day is counted in blocks: with the old ones, many days would pass at once
 	}
 	for _, w := range c.sortedWishes() {
 		if w.verdict.Allow || w.asked == externalAsked || slices.Contains([]policy.Rule{policy.ExternalRefused, ExpiredRule, WithdrawnRule}, w.verdict.Rule) {
