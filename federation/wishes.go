@@ -276,11 +276,11 @@ func (c *Core) judge(w *wish) (policy.Verdict, bitcoin.Sat) {
 		}
 		return verdict, 0
 	}
-	limits := c.cfg.Policy
-	if p.foreign != nil && !p.wanted { // another member could use up what payout lists need, with any number of them for one coin
-		limits.DailyLimit = (limits.DailyLimit + 1) / 2
+	check := c.window.Check
+	if p.foreign != nil && !p.wanted {
+		check = c.window.CheckOthers
 	}
-	verdict = c.window.Check(limits, c.height(), leaving, policy.Purpose(w.debt))
+	verdict = check(c.cfg.Policy, c.height(), leaving, policy.Purpose(w.debt))
 	if w.force && verdict.Rule == policy.DailyLimit {
 		return consent, leaving
 	}

@@ -3,6 +3,7 @@ package policy
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"frostfed/bitcoin"
@@ -14,9 +15,8 @@ import (
 // clock is neither.
 const DayBlocks = 144
 
-// maxSpendings bounds the window. With the limit on, more transactions a day than
-// this are refused: a day's blocks hold few times as many.
-const maxSpendings = 10_000
+// maxSpendings bounds the purposes that the window tells apart: another member can propose any number of transactions.
+const maxSpendings = 1000
 
 // Window remembers what was agreed to leave in the last DayBlocks blocks. It is a
 // value: Add returns another one. The zero value is empty.
@@ -34,14 +34,13 @@ type spending struct {
 }
 
 // spent is what the window holds at tip, but for one purpose.
-func (w Window) spent(tip bitcoin.Height, but Purpose) (total bitcoin.Sat, count int) {
+func (w Window) spent(tip bitcoin.Height, but Purpose) (total bitcoin.Sat) {
 	for _, s := range w.spendings {
 		if live(s, tip) && s.purpose != but {
 			total += s.amount
-			count++
 		}
 	}
-	return total, count
+	return total
 }
 
 // live reports whether s counts at tip. Heights above tip count too: after a
@@ -51,38 +50,43 @@ func live(s spending, tip bitcoin.Height) bool {
 }
 
 // Spent is the sum of what was agreed to leave in the window that ends at tip.
-func (w Window) Spent(tip bitcoin.Height) bitcoin.Sat {
-	total, _ := w.spent(tip, Purpose{})
-	return total
-}
+func (w Window) Spent(tip bitcoin.Height) bitcoin.Sat { return w.spent(tip, Purpose{}) }
 
 // Check decides whether an amount fits under cfg.DailyLimit at tip. What is in the window for
 // the same purpose does not count, so that a retry is not refused for its own sake.
 func (w Window) Check(cfg Config, tip bitcoin.Height, leaving bitcoin.Sat, p Purpose) Verdict {
-	if cfg.DailyLimit == 0 {
-		return allow()
-	}
-	spent, count := w.spent(tip, p)
-	if leaving > cfg.DailyLimit-spent {
+	if spent := w.spent(tip, p); cfg.DailyLimit > 0 && leaving > cfg.DailyLimit-spent {
 		return refuse(DailyLimit, "%v would leave after %v in the last %d blocks, the limit is %v", leaving, spent, DayBlocks, cfg.DailyLimit)
-	}
-	if count >= maxSpendings {
-		return refuse(DailyLimit, "%d transactions in the last %d blocks", count, DayBlocks)
 	}
 	return allow()
 }
 
-// Add returns the window with an amount agreed to at tip, and without what is too old.
+// CheckOthers is Check for a transaction that another member proposed, which gets half of the limit. With any
+// number of transactions for one coin that member could use up what payout lists need.
+func (w Window) CheckOthers(cfg Config, tip bitcoin.Height, leaving bitcoin.Sat, p Purpose) Verdict {
+	cfg.DailyLimit = (cfg.DailyLimit + 1) / 2
+	v := w.Check(cfg, tip, leaving, p)
+	if !v.Allow {
+		v.Reason += ": half of daily_limit, since another member proposed it"
+	}
+	return v
+}
+
+// Add returns the window with an amount agreed to at tip, and without what is too old. A full window keeps one sum
+// for each block: then a retry counts again, but nothing counts less or for longer.
 func (w Window) Add(tip bitcoin.Height, amount bitcoin.Sat, p Purpose) Window {
-	next := make([]spending, 0, len(w.spendings)+1)
-	for _, old := range w.spendings {
-		switch {
-		case !live(old, tip):
-		case old.purpose == p:
-			amount = max(amount, old.amount)
-		default:
-			next = append(next, old)
+	next := slices.DeleteFunc(slices.Clone(w.spendings), func(s spending) bool { return !live(s, tip) })
+	take := func(p Purpose) (amount bitcoin.Sat) {
+		if i := slices.IndexFunc(next, func(s spending) bool { return s.purpose == p }); i >= 0 {
+			amount = next[i].amount
+			next = slices.Delete(next, i, i+1)
 		}
+		return amount
+	}
+	if amount = max(amount, take(p)); len(next) >= maxSpendings {
+		p = Purpose{0: 1}
+		binary.BigEndian.PutUint32(p[1:], uint32(tip))
+		amount = min(amount+take(p), bitcoin.MaxMoney)
 	}
 	next = append(next, spending{tip, amount, p})
 	slices.SortFunc(next, compareSpendings)

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"frostfed/bitcoin"
@@ -53,13 +54,29 @@ func TestWindow(t *testing.T) {
 	}
 }
 
+// Any number of small transactions neither fill the window nor keep a large one out, and all of them count.
 func TestWindowIsBounded(t *testing.T) {
 	var w Window
-	for i := range maxSpendings {
-		w.spendings = append(w.spendings, spending{height: 1000, amount: 1, purpose: Purpose(blockHash(bitcoin.Height(i)))})
+	const many = 2 * maxSpendings
+	for i := range bitcoin.Height(many) {
+		w = w.Add(1000+i/(many/4), 12, Purpose(blockHash(i))) // in four blocks
 	}
-	if v := w.Check(Config{DailyLimit: bitcoin.MaxMoney}, 1000, 60_000, Purpose{1}); v.Rule != DailyLimit {
-		t.Errorf("got %v", v)
+	if n, spent := len(w.spendings), w.Spent(1003); n != maxSpendings+2 || spent != 12*many {
+		t.Errorf("%d spendings of %v", n, spent)
+	}
+	if spent := w.Spent(1002 + DayBlocks); spent != 12*many/4 {
+		t.Errorf("%v count when only the last block is in the window", spent)
+	}
+	if v := w.Check(Config{DailyLimit: 12*many + 60_000}, 1003, 60_000, Purpose{2}); !v.Allow {
+		t.Error(v)
+	}
+}
+
+func TestOthersGetHalf(t *testing.T) {
+	for leaving, want := range map[bitcoin.Sat]bool{50_000: true, 50_001: false} {
+		if v := (Window{}).CheckOthers(Config{DailyLimit: 100_000}, 1000, leaving, Purpose{1}); v.Allow != want || !want && !strings.Contains(v.Reason, "half of daily_limit") {
+			t.Errorf("%v: %v", leaving, v)
+		}
 	}
 }
 
