@@ -234,28 +234,26 @@ func (v *sight) moves(id PayloadID) bool {
 	return ok && !slices.ContainsFunc(f.Tx().TxOut, func(o *wire.TxOut) bool { return !v.Later(o.PkScript) })
 }
 
-// cheap reports whether a transaction pays only the federation, at a fee rate with which no block may take it soon. It keeps its
-// coins from nobody, see holds. But nodes that have it take no payout of these coins that pays less in all, however high the
+// cheap reports whether so little leaves with a transaction, its fee included, that no block may take it soon. One member can have such
+// a transaction of all coins signed by rule. Nodes that have it take no payout of these coins that pays less in all, however high the
 // fee rate is (BIP 125, rule 3).
 func (v *sight) cheap(f *Foreign, coins []bitcoin.Coin) bool {
-	var fee bitcoin.Sat
+	var leaving bitcoin.Sat
 	for _, c := range coins {
-		fee += c.Amount
+		leaving += c.Amount
 	}
 	for _, o := range f.Tx().TxOut {
-		fee -= bitcoin.Sat(o.Value)
+		if _, ours := v.Own(f.Key, o.PkScript); ours {
+			leaving -= bitcoin.Sat(o.Value)
+		}
 	}
-	return 5*fee < 4*v.s.FeeRate().Fee(bitcoin.SignedWeight(f.Tx())) && // estimates in the log may be a quarter too high
-		!slices.ContainsFunc(f.Tx().TxOut, func(o *wire.TxOut) bool {
-			_, ours := v.Own(f.Key, o.PkScript)
-			return !ours
-		})
+	return 5*leaving < 4*v.s.FeeRate().Fee(bitcoin.SignedWeight(f.Tx())) // estimates in the log may be a quarter too high
 }
 
 var (
 	errDear   = invalid("the fee would be more than half of what is paid")
 	errFamily = invalid("too many unconfirmed transactions would depend on each other")
-	errCheap  = waits("it pays only the federation, at a fee rate with which no block may take it soon")
+	errCheap  = waits("it pays next to nothing to others, at a fee rate with which no block may take it soon")
 	errHeavy  = waits("the transactions that one member proposed would weigh more than %d together, with those of the last %d blocks", bitcoin.MaxStandardWeight, Final)
 )
 

@@ -125,17 +125,19 @@ func TestCheapTransaction(t *testing.T) {
 // A large transaction to the federation itself that no block takes would keep payouts of its coins out of the memory of nodes. It
 // is made when fees are as low as its own.
 func TestCheapTransfer(t *testing.T) {
-	w := funded(t, 4, 3, 1)
-	w.estimate(20 * bitcoin.MinFeeRate)
-	o := w.spread(w.view().Unspent()[0], w.script(bitcoin.Receive, 1), 1) // for 9 sat/vB
-	w.say(o, upTo(4)...)
-	w.settle()
-	if err := w.state.Waits(w.anchor(), w.view(), o.Debt); len(w.state.Attempts(o.Debt)) != 0 || !errors.Is(err, ErrWaits) {
-		t.Errorf("%d attempts, waits: %v", len(w.state.Attempts(o.Debt)), err)
-	}
-	w.estimate(10 * bitcoin.MinFeeRate)
-	if w.settle(); len(w.state.Attempts(o.Debt)) != 1 {
-		t.Errorf("not made: %v", w.state.Waits(w.anchor(), w.view(), o.Debt))
+	for _, dust := range [][]*wire.TxOut{nil, {wire.NewTxOut(330, stranger)}} { // which does not make it a payment
+		w := funded(t, 4, 3, 1)
+		w.estimate(20 * bitcoin.MinFeeRate)
+		o := w.spread(w.view().Unspent()[0], w.script(bitcoin.Receive, 1), 1, dust...) // for at most 9 sat/vB
+		w.say(o, upTo(4)...)
+		w.settle()
+		if err := w.state.Waits(w.anchor(), w.view(), o.Debt); len(w.state.Attempts(o.Debt)) != 0 || !errors.Is(err, ErrWaits) {
+			t.Errorf("%d attempts, waits: %v", len(w.state.Attempts(o.Debt)), err)
+		}
+		w.estimate(8 * bitcoin.MinFeeRate)
+		if w.settle(); len(w.state.Attempts(o.Debt)) != 1 {
+			t.Errorf("not made: %v", w.state.Waits(w.anchor(), w.view(), o.Debt))
+		}
 	}
 }
 

@@ -70,14 +70,15 @@ func (w *world) transaction(script []byte) Consent {
 	return w.spread(w.view().Unspent()[0], script, 1)
 }
 
-// spread proposes to send a coin to a script, in several outputs.
-func (w *world) spread(coin Coin, script []byte, outputs int) Consent {
+// spread proposes to send a coin to a script, in several outputs. Each leaves 1,000 sat for the fee and for more outputs.
+func (w *world) spread(coin Coin, script []byte, outputs int, more ...*wire.TxOut) Consent {
 	w.t.Helper()
 	tx := wire.NewMsgTx(bitcoin.TxVersion)
 	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin.OutPoint, Sequence: bitcoin.Sequence})
 	for range outputs {
 		tx.AddTxOut(wire.NewTxOut(int64(coin.Amount)/int64(outputs)-1000, script))
 	}
+	tx.TxOut = append(tx.TxOut, more...)
 	spend, err := bitcoin.NewSpend(w.key, tx, func(wire.OutPoint) (bitcoin.Coin, bool) { return coin.Coin, true },
 		func(script []byte) (bitcoin.Path, bool) { return w.Own(testKeyID, script) })
 	if err != nil {
