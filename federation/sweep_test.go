@@ -364,6 +364,20 @@ func TestEpochEndsUnderASignedPayout(t *testing.T) {
 	w.paidOnce("nobody mines it")
 }
 
+// An address is good for no longer because its shares still wait for a coin when one more epoch begins.
+func TestOldAddressIsNotGoodAgain(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 4)
+	d, core := w.address(w.people[0], "epoch-0"), w.people[0].core
+	w.renew(1)
+	coin := w.pay(d.Script, 300_000)
+	withhold(w, func(s Submit) bool { return spends(s.Tx, coin) })
+	good := core.GoodUntil("epoch-0")
+	if w.renew(2); core.GoodUntil("epoch-0") != good {
+		t.Errorf("good until block %d, and now until %d", good, core.GoodUntil("epoch-0"))
+	}
+}
+
 // Rewards are mined to an address of the epoch before: in the last block for which it was given out, and in the last
 // one in which old shares are there in any case. These stay until both are mature and moved. What comes after they are gone
 // is reported, also after a restart.

@@ -300,6 +300,9 @@ func (c *Core) GoodUntil(name string) bitcoin.Height {
 	}
 	since, late := c.bonded.since, c.surelyLate()
 	if k.era != c.acting {
+		if next := c.eraOfEpoch(k.era.number + 1); next != nil && next != c.acting {
+			since = c.start(c.tip(), next) // its shares stay only for coins that are there already
+		}
 		return since + late - 1
 	}
 	// The next transition is in a later block than the one that allows to begin with it.
