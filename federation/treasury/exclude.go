@@ -26,7 +26,11 @@ func (s *State) needs(a *Attempt, spent map[wire.OutPoint]chainhash.Hash) bool {
 			return false
 		}
 		spent[in] = a.TxID
-		if parent := s.Attempt(in.Hash); parent != nil && !s.needs(parent, spent) {
+		parent := s.Attempt(in.Hash)
+		if parent == nil || spent[parent.Inputs[0]] == parent.TxID {
+			continue // each once: the ways to it double with each transaction that spends two outputs of the last
+		}
+		if !s.needs(parent, spent) {
 			return false
 		}
 	}

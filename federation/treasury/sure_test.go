@@ -3,6 +3,7 @@ package treasury
 import (
 	"testing"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"frostfed/bitcoin"
@@ -87,5 +88,27 @@ func TestChangeOfReplacement(t *testing.T) {
 	live := w.state.Live()
 	if len(live) != 3 || live[2].Inputs[0].Hash != live[1].TxID {
 		t.Fatalf("%d attempts, the last one spends %v", len(live), live[len(live)-1].Inputs)
+	}
+}
+
+// One member can have the others sign transactions of which each spends two outputs of the last one. Questions about the
+// last of them look at each once, and not on each of the 2^60 ways to it.
+func TestLadder(t *testing.T) {
+	w := funded(t, 4, 3, 1)
+	coin := w.view().Unspent()[0].OutPoint
+	inputs := []wire.OutPoint{coin}
+	var live []*Attempt
+	for i := range 60 {
+		id := chainhash.Hash{1, byte(i)}
+		live = append(live, &Attempt{Debt: DebtID(id), TxID: id, Inputs: inputs, Signed: true, Own: []Output{{Index: 0}, {Index: 1}}})
+		inputs = []wire.OutPoint{{Hash: id}, {Hash: id, Index: 1}}
+	}
+	s := w.state
+	s.live = arrange(live)
+	if s.Exclusive(last(live), live[0]) || !s.Exclusive(last(live), &Attempt{TxID: chainhash.Hash{2}, Inputs: []wire.OutPoint{coin}}) {
+		t.Error("the last one must need the first, and exclude its rivals")
+	}
+	if !s.Held(w.anchor(), w.view(), last(live).Inputs[0]) || !s.Sure(w.anchor(), w.view(), inputs[0], 1) {
+		t.Error("the last one must keep its coins, and nothing can replace it")
 	}
 }

@@ -91,19 +91,41 @@ func (v *sight) depth(h bitcoin.Height) bitcoin.Height {
 
 // spendable returns a coin that a new attempt may spend, as far as the chain goes.
 func (v *sight) spendable(o wire.OutPoint) (Coin, bool) {
+	c, parent, ok := v.unspent(o)
+	return c, ok && (parent == nil || v.open(parent))
+}
+
+// unspent returns a coin that is ripe and unspent, or an output of a signed attempt that no block holds, with that attempt.
+func (v *sight) unspent(o wire.OutPoint) (Coin, *Attempt, bool) {
 	if c, ok := v.Coin(o); ok {
-		return c, c.SpentAt == 0 && v.ripe(c)
+		return c, nil, c.SpentAt == 0 && v.ripe(c)
 	}
-	parent := v.s.Attempt(o.Hash)
-	if parent == nil || !parent.Signed || v.confirmed(parent) != 0 || !v.open(parent) {
-		return Coin{}, false
-	}
-	for _, own := range parent.Own {
-		if own.Index == o.Index {
-			return Coin{Coin: bitcoin.Coin{OutPoint: o, Amount: own.Amount, Path: own.Path}, Key: parent.Key}, true
+	if parent := v.s.Attempt(o.Hash); parent != nil && parent.Signed && v.confirmed(parent) == 0 {
+		for _, own := range parent.Own {
+			if own.Index == o.Index {
+				return Coin{Coin: bitcoin.Coin{OutPoint: o, Amount: own.Amount, Path: own.Path}, Key: parent.Key}, parent, true
+			}
 		}
 	}
-	return Coin{}, false
+	return Coin{}, nil, false
+}
+
+// everyInput reports whether all inputs of an attempt pass a test, and those of the parents that the test names. It looks at each
+// attempt once: the ways to it double with each transaction that spends two outputs of the last.
+func everyInput(a *Attempt, test func(wire.OutPoint) (parent *Attempt, ok bool)) bool {
+	attempts := []*Attempt{a}
+	for i := 0; i < len(attempts); i++ {
+		for _, in := range attempts[i].Inputs {
+			parent, ok := test(in)
+			if !ok {
+				return false
+			}
+			if parent != nil && !slices.Contains(attempts, parent) {
+				attempts = append(attempts, parent)
+			}
+		}
+	}
+	return true
 }
 
 // ripe reports whether a coin is deep enough. Change of the log's own payments is at once, and what the transition
@@ -142,12 +164,10 @@ const coinbaseMaturity = 100
 
 // open reports whether all that an attempt spends is still unspent, up to the anchor.
 func (v *sight) open(a *Attempt) bool {
-	for _, in := range a.Inputs {
-		if _, ok := v.spendable(in); !ok {
-			return false
-		}
-	}
-	return true
+	return everyInput(a, func(in wire.OutPoint) (*Attempt, bool) {
+		_, parent, ok := v.unspent(in)
+		return parent, ok
+	})
 }
 
 // confirmed returns the height of the block that holds an attempt, or 0.
@@ -236,11 +256,16 @@ func (v *sight) spenders(o wire.OutPoint, depth bitcoin.Height) (out []*Attempt)
 // stays reports whether an output is that deep, or change of an attempt that no other one can replace, nor any of
 // those on which it rests.
 func (v *sight) stays(o wire.OutPoint, depth bitcoin.Height) bool {
-	if c, ok := v.Coin(o); ok && v.depth(c.Height) >= depth {
-		return true
+	rests := func(o wire.OutPoint) (on *Attempt, ok bool) {
+		if c, ok := v.Coin(o); ok && v.depth(c.Height) >= depth {
+			return nil, true
+		}
+		on = v.s.Attempt(o.Hash)
+		return on, on != nil
 	}
-	parent := v.s.Attempt(o.Hash)
-	return parent != nil && !slices.ContainsFunc(parent.Inputs, func(in wire.OutPoint) bool {
-		return len(v.spenders(in, depth)) > 1 || !v.stays(in, depth)
-	})
+	parent, ok := rests(o)
+	return ok && (parent == nil || everyInput(parent, func(in wire.OutPoint) (*Attempt, bool) {
+		on, ok := rests(in)
+		return on, ok && len(v.spenders(in, depth)) <= 1
+	}))
 }
