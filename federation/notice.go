@@ -32,6 +32,9 @@ const (
 	// tips differ for a moment after each block.
 	deep bitcoin.Height = 12
 
+	// patience is the time, in milliseconds, that this member's node gets for a block which is deep at another member.
+	patience protocols.Time = 60_000
+
 	// maxVerdicts bounds the verdicts that are kept of each member: one more, and it begins anew.
 	maxVerdicts = 1024
 )
@@ -50,10 +53,17 @@ type peerState struct {
 	lastSeen  protocols.Time
 	heardAt   bitcoin.Height               // own tip when the last frame came
 	hello                                  // the last one
+	lead      lead                         // an earlier height that it named
 	judged    map[RequestID]policy.Verdict // what it said of requests
 	perjured  bool                         // it showed a proof that is none
 	counted   map[wire.OutPoint]uint64     // newest share that its pool node counted, by reward
 	owes      map[protocols.Protocol]price // until when it pays for its messages, see price.go
+}
+
+// lead is a height that a member named, and when. It stays until this member is near it.
+type lead struct {
+	height bitcoin.Height
+	since  protocols.Time
 }
 
 // hello is a member's description of itself.
@@ -85,19 +95,24 @@ func (c *Core) below(height bitcoin.Height) (chainhash.Hash, bool) {
 	return at.Hash, ok
 }
 
-// elsewhere lists the connected members whose nodes follow another chain than this member's.
-func (c *Core) elsewhere() (names []string) {
+// compareChains lists the connected members whose nodes follow another chain than this member's, and those whose nodes have
+// long had blocks that it lacks. A chain that split off grows slowly, so its members never get to the block that others name.
+func (c *Core) compareChains() (elsewhere, ahead []string) {
 	for _, who := range c.acting.scope.Members() {
 		p := c.peers[who.Peer]
 		if p == nil || !p.connected || p.deep == (chainhash.Hash{}) {
 			continue
 		}
 		if own, ok := c.below(p.height); ok && own != p.deep {
-			names = append(names, who.Name)
+			elsewhere = append(elsewhere, who.Name)
+		} else if c.farBelow(p.lead.height) && p.lastSeen >= p.lead.since+patience {
+			ahead = append(ahead, who.Name)
 		}
 	}
-	return names
+	return elsewhere, ahead
 }
+
+func (c *Core) farBelow(height bitcoin.Height) bool { return max(c.height(), c.rereadTo)+deep < height }
 
 // tellTip sends this member's new tip to all members, but not for each block while it catches up.
 func (c *Core) tellTip(now protocols.Time) {
@@ -140,7 +155,9 @@ func (c *Core) takeNotice(now protocols.Time, out *Effects, from protocols.NodeI
 		if !codec.Read(body, h.form) {
 			return errNotice
 		}
-		p.hello = h
+		if p.hello = h; !c.farBelow(p.lead.height) || h.height < p.lead.height {
+			p.lead = lead{h.height, now}
+		}
 	case noticeVerdict:
 		var id RequestID
 		var v policy.Verdict

@@ -165,6 +165,36 @@ func TestAnotherChain(t *testing.T) {
 	}
 }
 
+// A chain that split off gets few blocks, or none. Its member hears of that, though it has no block to compare. One that
+// reads many blocks a moment later than the others does not.
+func TestSlowerChain(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, nil)
+	slow := w.cores[3]
+	mine := func(blocks int) []string {
+		w.cores[3] = nil // it gets none of them
+		w.bury(blocks)
+		w.cores[3] = slow
+		w.run()
+		return slow.Status().Ahead
+	}
+	for range 2 {
+		if ahead := mine(40); len(ahead) != 0 {
+			t.Errorf("at once: %v", ahead)
+		}
+		w.follow(3)
+		w.Run(patience)
+	}
+	mine(int(deep) + 1)
+	w.Run(patience)
+	if ahead := mine(1); len(ahead) != 3 || len(w.cores[0].Status().Ahead) != 0 {
+		t.Errorf("a minute later: %v", ahead)
+	}
+	if w.follow(3); len(slow.Status().Ahead) != 0 {
+		t.Errorf("with all blocks: %v", slow.Status().Ahead)
+	}
+}
+
 func (c *Core) fromPeer(now protocols.Time, out *Effects, from protocols.NodeID, notice []byte) {
 	c.receive(now, out, acked.Received{From: from, Protocol: protocols.Federation, Body: notice})
 }

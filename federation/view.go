@@ -54,6 +54,7 @@ type Status struct {
 	Tip        ledger.BlockID
 	ChainReady bool
 	Elsewhere  []string // connected members whose nodes follow another chain
+	Ahead      []string // those whose nodes have long had more than 12 blocks that this member lacks
 	Keys       int      // that may be used
 	Open       int      // requests that are not finished
 	Log        LogView
@@ -63,7 +64,8 @@ type Status struct {
 func (c *Core) Status() Status {
 	tip := c.tip().BlockID
 	s := Status{Self: c.cfg.Self, Index: c.acting.index, Epoch: c.acting.number,
-		N: c.acting.n(), T: c.acting.t, Tip: tip, ChainReady: c.chainReady, Elsewhere: c.elsewhere(), Log: c.Log()}
+		N: c.acting.n(), T: c.acting.t, Tip: tip, ChainReady: c.chainReady, Log: c.Log()}
+	s.Elsewhere, s.Ahead = c.compareChains()
 	for _, k := range c.keys.keys {
 		if k.signs() {
 			s.Keys++

@@ -108,6 +108,9 @@ func unready(st federation.Status, trouble error) []Unready {
 	case 2*len(st.Elsewhere) >= st.Connected: // else it is they who read this
 		out = append(out, Unready{"chain", "this member's Bitcoin node follows another chain than " + list(st.Elsewhere),
 			"ask them which node software and version they run, and use the same: see Another chain in docs/run/bitcoin-node.md"})
+	case 2*len(st.Ahead) >= st.Connected:
+		out = append(out, Unready{"chain", "this member's Bitcoin node is stuck or follows another chain: it lacks blocks of " + list(st.Ahead),
+			"check that it has peers, and runs the same software and version as theirs: see Another chain in docs/run/bitcoin-node.md"})
 	}
 	if st.Keys == 0 {
 		out = append(out, Unready{"key", "no key is active", "run 'frostfed key new LABEL' when all members are online; with bonds the founding makes one, see 'frostfed epoch'"})

@@ -103,6 +103,8 @@ func TestUnready(t *testing.T) {
 		{"no block", func(s *federation.Status) { s.Tip = ledger.BlockID{} }, nil, "tip"},
 		{"another chain than the others", func(s *federation.Status) { s.Elsewhere = []string{"bob", "carol", "dave"} }, nil, "chain"},
 		{"one of the others on another chain", func(s *federation.Status) { s.Elsewhere = []string{"bob"} }, nil, ""},
+		{"far behind the others", func(s *federation.Status) { s.Ahead = []string{"bob", "carol", "dave"} }, nil, "chain"},
+		{"one of the others names a far block", func(s *federation.Status) { s.Ahead = []string{"bob"} }, nil, ""},
 		{"no key", func(s *federation.Status) { s.Keys = 0 }, nil, "key"},
 		{"some did not start yet", func(s *federation.Status) { s.Keys, s.Connected = 0, 3 }, nil, "members key"},
 		{"nothing", func(s *federation.Status) { *s = federation.Status{N: 5, T: 3, Connected: 1} }, nil, "members chain key"},
