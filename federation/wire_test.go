@@ -45,6 +45,15 @@ func TestWireForm(t *testing.T) {
 			codec.Write(signaturesOf(&chainhash.Hash{1}, &[][64]byte{{2}, {3}})),
 		}, protocols.Treasury)
 	})
+	t.Run("words", func(t *testing.T) { // of the log, about keys and the founding
+		preimage := e.invitationPreimage(e.invitation())
+		wireform.Hold(t, [][]byte{
+			(&ceremony{Label: "main", T: 1, Birth: 2, Nonce: [16]byte{3}, MinMembers: 4, MinSpare: 5, NoExclusion: true}).word(),
+			accusation([32]byte{1}), e.vouching(), preimage[:],
+			codec.Write((&foundersTerms{1, []byte("refund")}).form), codec.Write(formFounderSigned(&[64]byte{1})),
+			codec.Write((&foundersDeposit{wire.OutPoint{Index: 1}, 2}).form),
+		}, protocols.Log, protocols.Treasury)
+	})
 	t.Run("owners", func(t *testing.T) {
 		wireform.Hold(t, [][]byte{codec.Write((&ownersPart{1, make([]byte, 64), []byte("content")}).form)}, protocols.Treasury)
 	})

@@ -11,6 +11,7 @@ import (
 	"frostfed/codec"
 	"frostfed/pool"
 	"frostfed/protocols"
+	"frostfed/protocols/membership"
 	"frostfed/test/wireform"
 )
 
@@ -45,4 +46,23 @@ func TestWireForm(t *testing.T) {
 		Commands: []*Command{c}, Attempts: []*Attempt{a}, Change: []byte("change"), Ended: []wire.OutPoint{{Hash: chainhash.Hash{7}}}, State: [32]byte{6}}
 	f := &Foreign{Key: KeyID{1}, Born: 2, Replaces: DebtID{3}, PSBT: []byte("psbt")}
 	wireform.Hold(t, [][]byte{c.Encode(), e.encode(), f.Encode()}, protocols.Treasury, protocols.Log)
+
+	// Entries name the State by its hash, members that are far behind get it whole, and the next epoch takes over a part.
+	t.Run("state", func(t *testing.T) {
+		s, err := New(Rules{Members: 2, Threshold: 2, Release: 1}, [32]byte{1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.position, s.clock, s.orders, s.counters[1], s.reports[1] = 2, 3, 4, 5, c.Ops[0].(Report)
+		s.payday.count, s.payday.last, s.certificates = 6, 7, []pool.Certificate{c.Ops[7].(Certify).Certificate}
+		s.debts[a.Debt] = &Debt{ID: a.Debt, Kind: Payout, Born: 1, Claims: []Claim{{Payload: a.Payload, Author: 1, Size: 2, Consents: protocols.Members{3}}},
+			Chosen: a.Payload, Order: 4, Key: a.Key, Wish: 5, Stalls: 6, Next: 7, Backers: 2}
+		s.live = arrange([]*Attempt{a})
+		s.keys[a.Key] = &Addresses{Receive: 1, Watched: 2, Change: 3, Given: []Given{{4, 5, 6}, {}}}
+		s.rewards[a.Inputs[0]] = &Reward{Coin: a.Inputs[0], Born: 1, Tables: []PayloadID{{2}, {3}}, Fixed: []PayloadID{{4}, {}}, Owners: PayloadID{5}}
+		s.hear(membership.Word{Author: 1, Text: []byte("word")})
+		s.enter(Settled{DebtID{2}, PayloadID{3}, chainhash.Hash{4}, 5, 6, Title{"week 47", 7}})
+		sum, id := s.hash(), HandoverID(s.Handover())
+		wireform.Hold(t, [][]byte{s.Snapshot(), sum[:], s.Handover(), id[:]}, protocols.Treasury, protocols.Log)
+	})
 }

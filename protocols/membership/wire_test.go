@@ -7,7 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"frostfed/bitcoin"
+	"frostfed/bitcoin/epoch"
+	"frostfed/protocols"
+	"frostfed/test/wireform"
 )
 
 func bonded(t testing.TB) *Charter {
@@ -189,4 +194,28 @@ func TestNamesOfKinds(t *testing.T) {
 	if _, err := hex.DecodeString(ID{1}.String()); err != nil {
 		t.Error(err)
 	}
+}
+
+// What members say and decide about the membership is in the log, and all must fold it alike.
+func TestWireFormOfWords(t *testing.T) {
+	w := newWorld(t, 4, 1)
+	nd, state := w.honest(), w.state()
+	application, err := NewApplication(state.Hash(), Application{Card: five(t)[4], Refund: script(4), Deposit: wire.OutPoint{Index: 3}, Value: 100_000}, &keysOf(t, 4, 0).Bond, [32]byte{})
+	w.must(err)
+	r := nd.m.acting
+	r.own, r.hosts[r.self] = nil, nil
+	for _, p := range []*Proposal{{Kind: Join, Application: application}, {Kind: Leave}, {Kind: Refresh},
+		{Kind: Remove, Bond: [32]byte{5}, Class: epoch.Equivocation, Evidence: [32]byte{6}}} {
+		nd.m.propose(r, p, new(effects))
+	}
+	nd.m.cast(r, ID{7}, true, new(effects))
+	nd.m.announce(r, new(effects))
+	forms := append(r.own, (&report{[32]byte{1}, true, [33]byte{2}, [][32]byte{{3}}}).encode(), (&report{ceremony: [32]byte{1}}).encode())
+	seal := &epoch.Proposal{Next: state.Epoch, Deposits: []epoch.Deposit{{Bond: [32]byte{1}, OutPoint: wire.OutPoint{Index: 2}}},
+		Sweep: []bitcoin.Coin{{OutPoint: wire.OutPoint{Index: 3}, Amount: 4, Path: bitcoin.Path{Branch: bitcoin.Change, Index: 5}}}, TopUp: 6, FeeRate: 7}
+	for _, v := range []*value{{kind: valueBatch, height: 1, proposals: []ID{{2}}, exited: [][32]byte{{3}}}, {kind: valueSeal, height: 4, seal: seal},
+		{kind: valueDrop, height: 5, blamed: [][32]byte{{6}}}, {kind: valueAbandon, height: 7}} {
+		forms = append(forms, v.encode())
+	}
+	wireform.Hold(t, forms, protocols.Log, protocols.Treasury)
 }
