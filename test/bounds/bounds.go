@@ -1,7 +1,7 @@
 // Package bounds states what others can cost a member at most. Tests beside the limits use these up,
 // measure, and fail if it is more.
 //
-// Processor time is counted in checks of a member's signature, which take 0.1 ms on a processor of
+// Processor time is counted in checks of a member's signature, which take 0.04 ms on a processor of
 // 2024, so that bounds do not depend on the machine.
 package bounds
 
@@ -23,7 +23,7 @@ const (
 	// StrangersMemory and StrangersWork are what all strangers together can cost a member of a
 	// federation of five.
 	StrangersMemory = 160 << 20
-	StrangersWork   = 8_000
+	StrangersWork   = 20_000
 )
 
 // Table returns the bounds in Markdown.
