@@ -293,7 +293,7 @@ func TestPaidStaysPaid(t *testing.T) {
 	var lists []bitcoin.PayoutList
 	weeks := 30
 	if *full {
-		weeks = 200
+		weeks = 1000
 	}
 	for week := range weeks {
 		l := payouts(t, fmt.Sprint("week ", week), 1, 1_000+bitcoin.Sat(week))
@@ -304,6 +304,9 @@ func TestPaidStaysPaid(t *testing.T) {
 		if week%7 == 6 {
 			w.run()
 			w.mineSigned(0)
+		}
+		if week%140 == 139 {
+			w.bury(treasury.Final) // they are settled
 		}
 	}
 	for range 4 {
@@ -489,7 +492,11 @@ func TestInvoices(t *testing.T) {
 	t.Parallel()
 	w := treasured(t, 4, 0, nil)
 	var last bitcoin.Derived
-	for i := range 200 {
+	invoices := 200
+	if *full {
+		invoices = 1000
+	}
+	for i := range invoices {
 		last = w.address(1, "main")
 		if last.Path.Index != uint32(i+reserve) { // the first ones are member 0's
 			t.Fatalf("address %d has index %d", i, last.Path.Index)
@@ -499,12 +506,12 @@ func TestInvoices(t *testing.T) {
 	w.wantState(w.addList(payouts(t, "week 47", 3, 10_000), 0, 1, 2, 3), StateSigned)
 
 	k, _ := w.cores[0].keys.find("main")
-	far, err := k.root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 900})
+	far, err := k.root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 1900})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.mine(nil, 0, w.deposit(far.Script, 5_000_000))
-	w.do(2, func(core *Core) (Effects, error) { return core.WatchAddresses("main", 901) })
+	w.do(2, func(core *Core) (Effects, error) { return core.WatchAddresses("main", 1901) })
 	for i, core := range w.cores {
 		if !slices.ContainsFunc(core.Coins(), func(c ledger.Output) bool { return c.Amount == 5_000_000 }) {
 			t.Errorf("member %d does not see the coin that a wallet's far address got", i)
@@ -584,6 +591,34 @@ func TestRestoredMember(t *testing.T) {
 	w.kill(0) // now the restored one is needed
 	list := payouts(t, "week 47", 2, 5_000)
 	w.wantState(w.addList(list, 1, 2, 3), StateSigned)
+}
+
+// A bug has made one member's state another one. It stops at the next entry and says why, and the others pay.
+func TestStateDiffers(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, nil)
+	l := w.cores[3].acting.log
+	snapshot := l.state.Snapshot()
+	snapshot[1+4+32+32+1+8+4+7]++ // the number of attempts so far
+	var err error
+	l.state, err = treasury.Restore(l.rules(), l.name, snapshot)
+	w.must(err)
+	for _, cfg := range w.configs {
+		w.faulty[cfg.Self] = true // until an entry is decided, nobody knows whose state is wrong
+	}
+	var broken []int
+	w.Out = func(i int, d Decision) {
+		if _, is := d.(LogBroken); is {
+			broken = append(broken, i)
+		}
+	}
+	id := w.addList(payouts(t, "week 47", 3, 10_000), 0, 1, 2, 3)
+	if why := w.cores[3].Status().Log.Silent; !slices.Equal(broken, []int{3}) || !errors.Is(why, treasury.ErrInvalid) {
+		t.Errorf("members %v stop: %v", broken, why)
+	}
+	if state := w.state(0, id); state != StateSigned || slices.ContainsFunc(w.faults, func(f protocols.Fault) bool { return f.Proof != nil }) {
+		t.Errorf("%s, after %v", state, w.faults)
+	}
 }
 
 // A member that uses newer rules waits for the others to be upgraded; payouts go on throughout.

@@ -24,7 +24,7 @@ var mutants = []struct {
 	name    string
 	by      string // the invariants that may notice it
 	knobs   string // of its worlds: what it takes to notice it at all
-	quick   bool   // one for each invariant, and those of the log
+	quick   bool   // CI runs it: at least one for each invariant
 	patches []mutant.Patch
 }{
 	{name: "members speak before they commit", by: "I3", quick: true, patches: []mutant.Patch{

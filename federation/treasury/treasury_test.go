@@ -184,6 +184,11 @@ func TestSevenListsOneCoin(t *testing.T) {
 	if n := len(w.state.Live()); n != 7 {
 		t.Fatalf("%d payments are under way before the next block", n)
 	}
+	for i, a := range w.state.Live() {
+		if a.Debt != lists[i].Debt {
+			t.Errorf("payment %d is not of list %d", i, i)
+		}
+	}
 	w.mine(w.candidates()...)
 	w.mine(w.candidates()...)
 	w.mine(w.candidates()...)

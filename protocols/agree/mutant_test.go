@@ -1,15 +1,13 @@
 package agree
 
 import (
-	"strings"
 	"testing"
 
 	"frostfed/test/mutant"
 )
 
-// The tests are tested: each mutant breaks a rule, and the test named in by must fail with
-// the text of with.
-var mutants = []struct{ name, by, with, file, from, to string }{
+// The tests are tested: each mutant breaks a rule, and a test must notice.
+var mutants = []mutant.Case{
 	{"members forget what they precommitted", "TestLock", "another member", "round.go",
 		"lock := m.own().last(kindPrecommit)", "lock := new(cast)"},
 	{"members precommit after their wish", "TestDevil", "decided in round", "round.go",
@@ -32,20 +30,5 @@ func TestMutants(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds this package again")
 	}
-	var all []mutant.Mutant
-	for _, m := range mutants {
-		all = append(all, mutant.Mutant{Name: m.name, Patches: []mutant.Patch{{File: "protocols/agree/" + m.file, From: m.from, To: m.to}}})
-	}
-	binary, err := mutant.Build("../..", t.TempDir(), "protocols/agree", "", all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range mutants {
-		t.Run(m.name, func(t *testing.T) {
-			out, err := mutant.Command(binary, ".", m.name, "-test.run=^"+m.by+"$", "-test.failfast").CombinedOutput()
-			if err == nil || !strings.Contains(string(out), m.with) {
-				t.Errorf("%s does not notice: %v\n%s", m.by, err, out)
-			}
-		})
-	}
+	mutant.Try(t, "../..", "protocols/agree", mutants)
 }

@@ -17,7 +17,7 @@ func TestRestoredMember(t *testing.T) {
 	w.start()
 	w.Run(100)
 	older := maps.Clone(w.nodes[1].Disk)
-	for range 100 {
+	for range 500 {
 		w.command()
 		w.Run(30)
 	}

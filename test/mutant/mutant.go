@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"testing"
 )
 
 // A Mutant is a rule that can be broken.
@@ -139,4 +140,27 @@ func Command(binary, dir, name string, args ...string) *exec.Cmd {
 	run := exec.Command(binary, args...)
 	run.Dir, run.Env = dir, append(os.Environ(), "MUTANT="+name)
 	return run
+}
+
+// Case is a mutant with one patch in a File of the tested package. The test named By must fail, and print With.
+type Case = struct{ Name, By, With, File, From, To string }
+
+// Try builds the tests of the package in the current folder, pkg below root, and has each case noticed.
+func Try(t *testing.T, root, pkg string, cases []Case) {
+	var all []Mutant
+	for _, c := range cases {
+		all = append(all, Mutant{Name: c.Name, Patches: []Patch{{File: pkg + "/" + c.File, From: c.From, To: c.To}}})
+	}
+	binary, err := Build(root, t.TempDir(), pkg, "", all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range cases {
+		t.Run(c.Name, func(t *testing.T) {
+			out, err := Command(binary, ".", c.Name, "-test.run=^"+c.By+"$", "-test.failfast").CombinedOutput()
+			if err == nil || !strings.Contains(string(out), c.With) {
+				t.Errorf("%s does not notice: %v\n%s", c.By, err, out)
+			}
+		})
+	}
 }
