@@ -155,7 +155,11 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 			return
 		}
 		h.alive(l)
-		status, news := l.spoke([instanceSize]byte(ping[:instanceSize]))
+		instance := [instanceSize]byte(ping[:instanceSize])
+		if dead := l.replaces(instance, s.Conn()); dead != nil {
+			dead.Close()
+		}
+		status, news := l.spoke(instance)
 		if news {
 			h.log.Warn("two processes use the identity of a member", "member", l.id)
 			h.fault(ctx, l, FaultCloned, "two instances take turns")
@@ -164,6 +168,18 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 			return
 		}
 	}
+}
+
+// replaces notes on which connection a process of the member sent a heartbeat. If the process is new, it returns the
+// connection of the last one. After a power failure nothing else says that this is dead, and libp2p goes on using it.
+func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead network.Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if in := &l.instances; instance != in.current && !slices.Contains(in.past[:], instance) && l.heardOn != c {
+		dead = l.heardOn
+	}
+	l.heardOn = c
+	return dead
 }
 
 // spoke notes which process of the member sent a heartbeat. It returns the status

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/time/rate"
 
@@ -32,7 +33,8 @@ type link struct {
 	lastSeen  time.Time
 	lastError string
 	instances instances
-	cloned    bool // the peer says that our identity is in use twice
+	heardOn   network.Conn // of the last heartbeat
+	cloned    bool         // the peer says that our identity is in use twice
 
 	upkeep reach.Upkeep // of the keeper alone
 }

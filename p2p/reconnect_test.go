@@ -83,6 +83,31 @@ func TestRestartReconnects(t *testing.T) {
 	})
 }
 
+// A member loses power, and nothing tells the other one that their connection is dead. When it is back, frames go over the new
+// connection at once, and that is not given up with the old one.
+func TestPowerFails(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		cfg := config(t, "alice", ids)
+		cfg.timing.heartbeat, cfg.timing.answer = 5*time.Second, 5*time.Second
+		alice := start(t, cfg)
+		cfg = config(t, "bob", ids, alice.Addrs()[0])
+		bob := start(t, cfg)
+		alice.awaitUp(ids...)
+		for _, p := range protocols.Acknowledged() { // libp2p prefers the connection with most streams
+			alice.Send(bob.ID(), p, []byte("hello"))
+			bob.awaitEvent(Frame{From: alice.ID(), Protocol: p, Body: []byte("hello")})
+		}
+		internetOf(t).forget()
+		bob.stop()
+
+		bob = start(t, cfg)
+		bob.awaitUp(ids...)
+		alice.Send(bob.ID(), protocols.Sign, []byte("welcome back"))
+		bob.awaitEvent(Frame{From: alice.ID(), Protocol: protocols.Sign, Body: []byte("welcome back")})
+	})
+}
+
 // deadAddr is an address at which nobody listens: hosts of a test get higher ports.
 const deadAddr = "/ip4/127.0.0.1/tcp/9"
 

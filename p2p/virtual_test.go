@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,7 @@ type internet struct {
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*virtualListener
 	port      uint16 // last one given away
+	pipes     []*pipe
 }
 
 var internets sync.Map // of tests in virtual time: testing.TB to *internet
@@ -157,6 +159,15 @@ func (n *internet) freePort() uint16 {
 	return n.port
 }
 
+// forget has the connections that there are lose all that is sent, also their end, as routers do that forgot them.
+func (n *internet) forget() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.pipes {
+		p.forgotten.Store(true)
+	}
+}
+
 func (n *internet) listen(at netip.AddrPort) (*virtualListener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -191,6 +202,7 @@ func (n *internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn,
 		return nil, syscall.ECONNREFUSED
 	}
 	one, other := newPipe(n.delay), newPipe(n.delay)
+	n.pipes = append(n.pipes, one, other)
 	select {
 	case l.waiting <- &virtualConn{in: other, out: one, local: to, remote: from}:
 		return &virtualConn{in: one, out: other, local: from, remote: to}, nil
@@ -285,7 +297,8 @@ func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil } // a writ
 
 // pipe is one direction of a connection.
 type pipe struct {
-	delay time.Duration
+	delay     time.Duration
+	forgotten atomic.Bool
 
 	mu       sync.Mutex
 	changed  *sync.Cond
@@ -321,9 +334,10 @@ func (p *pipe) write(b []byte) (int, error) {
 	if p.err != nil {
 		return 0, syscall.EPIPE
 	}
-	due := time.Now().Add(p.delay)
-	p.packets = append(p.packets, packet{due, bytes.Clone(b)})
-	p.wakeAt(due)
+	if due := time.Now().Add(p.delay); !p.forgotten.Load() {
+		p.packets = append(p.packets, packet{due, bytes.Clone(b)})
+		p.wakeAt(due)
+	}
 	return len(b), nil
 }
 
@@ -334,7 +348,7 @@ func (p *pipe) end(err error, now bool) {
 	if now {
 		p.packets = nil
 	}
-	if p.err == nil || now {
+	if p.err == nil && !p.forgotten.Load() || now {
 		p.err = err
 		due := time.Now()
 		if !now {
