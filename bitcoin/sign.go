@@ -69,20 +69,26 @@ func finish(unsigned *wire.MsgTx, prevouts []*wire.TxOut, signatures [][64]byte)
 	return tx, nil
 }
 
-// known returns a cache with the signature of input i, if that is of a key alone and our own arithmetic finds it valid. The
-// script engine then does all but the multiplications, for which it takes five times as long.
-func known(tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher) *txscript.SigCache {
-	witness := tx.TxIn[i].Witness
-	if !txscript.IsPayToTaproot(prevout.PkScript) || len(witness) != 1 {
-		return nil
+// known returns a cache with the signatures by a key alone that our own arithmetic finds valid. The script engine then does all but
+// the multiplications, for which it takes ten times as long, and says what is wrong with the first other one.
+func known(tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher) *txscript.SigCache {
+	var list []memberkey.Signed
+	for i, prevout := range prevouts {
+		witness := tx.TxIn[i].Witness
+		if !txscript.IsPayToTaproot(prevout.PkScript) || len(witness) != 1 {
+			continue
+		}
+		if hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, f); err == nil {
+			list = append(list, memberkey.Signed{Key: [32]byte(prevout.PkScript[2:]), Msg: hash, Sig: witness[0]})
+		}
 	}
-	key := prevout.PkScript[2:]
-	hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, f)
-	if err != nil || !memberkey.Verify(append([]byte{2}, key...), hash, witness[0]) {
-		return nil // the engine says what is wrong
+	cache, all := txscript.NewSigCache(uint(len(list))), memberkey.VerifyAll(list)
+	for i, s := range list {
+		if !all && !memberkey.VerifyAll(list[i:i+1]) {
+			break
+		}
+		cache.Add(chainhash.Hash(s.Msg), s.Sig, s.Key[:])
 	}
-	cache := txscript.NewSigCache(1)
-	cache.Add(chainhash.Hash(hash), witness[0], key)
 	return cache
 }
 
@@ -111,11 +117,11 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 	}
 	f := fetcher(tx, prevouts)
 	shared := txscript.NewTxSigHashes(tx, f)
+	var valid *txscript.SigCache
+	if fast {
+		valid = known(tx, prevouts, shared, f)
+	}
 	for i, prevout := range prevouts {
-		var valid *txscript.SigCache
-		if fast {
-			valid = known(tx, i, prevout, shared, f)
-		}
 		if err := execute(tx, i, prevout, shared, f, valid); err != nil {
 			return &SignatureError{i, err}
 		}

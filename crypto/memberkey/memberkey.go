@@ -116,6 +116,29 @@ func Verify(public, msg, sig []byte) bool {
 	return len(public) == 33 && len(sig) == 64 && secp.BIP340.Verify(public[1:], msg, sig)
 }
 
+// Signed is a BIP 340 signature (64 bytes) on a message under an x-only public key.
+type Signed struct {
+	Key      [32]byte
+	Msg, Sig []byte
+}
+
+// VerifyAll reports whether all signatures are valid. A hundred take half of the time that they take one by one, and less if
+// neighbours have the same key. Source: BIP 340, Batch Verification.
+func VerifyAll(list []Signed) bool {
+	items := make([]secp.BatchItem, len(list))
+	var key secp.Point
+	for i, s := range list {
+		if i == 0 || s.Key != list[i-1].Key {
+			var err error
+			if key, err = secp.LiftX(s.Key[:]); err != nil {
+				return false
+			}
+		}
+		items[i] = secp.BatchItem{Pubkey: key, Msg: s.Msg, Sig: s.Sig}
+	}
+	return secp.BIP340.VerifyBatch(items)
+}
+
 // Verifier is Verify for a member that signs often. After its first signatures it keeps a
 // table of 27 kB, with which each takes about half the time. It is not for concurrent use.
 type Verifier struct {

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -125,5 +126,40 @@ func TestVerifier(t *testing.T) {
 	}
 	if v.key == nil {
 		t.Error("the verifier made no table")
+	}
+}
+
+// A batch is valid if each signature is, whichever neighbours share a key.
+func TestVerifyAll(t *testing.T) {
+	var list []Signed
+	for i, signer := range []byte{1, 1, 1, 2, 1, 3, 3} {
+		keys, err := Derive(seed(signer), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		msg, public := []byte{byte(i)}, keys.Host.Public()
+		sig, err := keys.Host.Sign(msg, [32]byte{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		list = append(list, Signed{[32]byte(public[1:]), msg, sig[:]})
+	}
+	for n := range len(list) + 1 {
+		if !VerifyAll(list[:n]) {
+			t.Errorf("%d valid signatures are refused", n)
+		}
+		for i := range n {
+			for name, spoil := range map[string]func(*Signed){
+				"another message": func(s *Signed) { s.Msg = nil },
+				"another key":     func(s *Signed) { s.Key = list[map[bool]int{true: 3, false: 0}[s.Key == list[0].Key]].Key },
+				"no key":          func(s *Signed) { s.Key = [32]byte{} },
+				"too short":       func(s *Signed) { s.Sig = s.Sig[:63] },
+			} {
+				bad := slices.Clone(list[:n])
+				if spoil(&bad[i]); VerifyAll(bad) {
+					t.Errorf("%s at %d of %d is valid", name, i, n)
+				}
+			}
+		}
 	}
 }

@@ -40,6 +40,7 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 	}
 	ks, ps := make([]Scalar, 0, 2*len(items)), make([]Point, 0, 2*len(items))
 	var sum Scalar
+	var key int // in ks and ps
 	for i, it := range items {
 		z, err := ParseScalar(it.Sig[32:])
 		if err != nil {
@@ -47,8 +48,12 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 		}
 		a := batchCoefficient(&seed, i)
 		sum = sum.Add(a.Mul(z))
-		ks = append(ks, a, a.Mul(es[i]))
-		ps = append(ps, nonces[i], it.Pubkey.NegIf(it.Pubkey.HasOddY()))
+		if i == 0 || !it.Pubkey.Equal(items[i-1].Pubkey) { // neighbours with one key share its term
+			key = len(ks)
+			ks, ps = append(ks, Scalar{}), append(ps, it.Pubkey.NegIf(it.Pubkey.HasOddY()))
+		}
+		ks[key] = ks[key].Add(a.Mul(es[i]))
+		ks, ps = append(ks, a), append(ps, nonces[i])
 	}
 	return MultiMulVartime(ks, ps).Equal(BaseMulVartime(sum))
 }

@@ -8,6 +8,7 @@ import (
 
 	"frostfed/codec"
 	"frostfed/crypto/bip445"
+	"frostfed/crypto/memberkey"
 	"frostfed/protocols"
 )
 
@@ -130,7 +131,14 @@ type bitcoinItem struct {
 	message []byte
 }
 
-func (t *bitcoinItem) verify(sig []byte) bool { return t.key.Verify(t.message, sig) }
+func (*bitcoin) verify(targets []target, signatures [][]byte) bool {
+	list := make([]memberkey.Signed, len(targets))
+	for i, t := range targets {
+		item := t.(*bitcoinItem)
+		list[i] = memberkey.Signed{Key: item.key.XonlyPK(), Msg: item.message, Sig: signatures[i]}
+	}
+	return memberkey.VerifyAll(list)
+}
 
 // nonce mixes in all that is known, against a bad source of randomness.
 func (t *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {

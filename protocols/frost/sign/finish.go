@@ -83,15 +83,8 @@ func (m *Machine) onDone(fx *effects, l *lot, from int, msg *message) {
 		return
 	}
 	l.checking[from] = true
-	targets := l.targets[l.name.first:l.end]
-	work(m, fx, l, l.size(), func() bool {
-		for i, t := range targets {
-			if !t.verify(msg.list[i]) {
-				return false
-			}
-		}
-		return true
-	}, func(fx *effects, valid bool) {
+	key, targets := l.key, l.targets[l.name.first:l.end]
+	work(m, fx, l, l.size(), func() bool { return key.verify(targets, msg.list) }, func(fx *effects, valid bool) {
 		delete(l.checking, from)
 		if valid {
 			m.finish(fx, l, msg.list)

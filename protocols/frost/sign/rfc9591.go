@@ -56,8 +56,10 @@ type suiteItem struct {
 	message []byte
 }
 
-func (t *suiteItem) verify(sig []byte) bool {
-	return rfc9591.Verify(t.Suite(), t.PublicKey(), t.message, sig)
+func (s *suite) verify(targets []target, signatures [][]byte) bool {
+	return slices.EqualFunc(targets, signatures, func(t target, sig []byte) bool {
+		return rfc9591.Verify(s.Suite(), s.PublicKey(), t.(*suiteItem).message, sig)
+	})
 }
 
 func (t *suiteItem) nonce(random io.Reader) (secret, []byte, error) {

@@ -32,14 +32,14 @@ type scheme interface {
 	gather(nonces [][]byte) ([]byte, error)
 	// open returns how signers, which ascend, sign each of the targets together.
 	open(signers []int, targets []target, gathered [][]byte) ([]signing, error)
+	// verify reports whether these are the signatures of the targets, one for each.
+	verify(targets []target, signatures [][]byte) bool
 }
 
 // target is one item under its key.
 type target interface {
 	// nonce makes a fresh pair of nonces for this item. It reads at most seedSize bytes of random.
 	nonce(random io.Reader) (secret, []byte, error)
-	// verify reports whether sig is the signature that is wanted.
-	verify(sig []byte) bool
 }
 
 // signing is one item signed by one set of signers with one set of nonces.
