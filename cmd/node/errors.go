@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"syscall"
 
@@ -127,7 +128,11 @@ var hints = []struct {
 func (a *app) explainCall(err *connect.Error) (code int, text, hint string) {
 	code, hint = api.ExitCode(err), api.Hint(err)
 	if dir, bad := a.dir(); bad == nil && a.api.Address == "" && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
-		return code, fmt.Sprintf("no daemon runs on %s", dir), fmt.Sprintf("start it with 'frostfed run --dir %s'; if you did, wait until it has opened its seed", dir)
+		hint = fmt.Sprintf("start it with 'frostfed run --dir %s'; if you did, wait until it has opened its seed", dir)
+		if _, err := os.Stat(string(dir)); errors.Is(err, os.ErrNotExist) {
+			hint = fmt.Sprintf("there is no such folder: name the member's with --dir, or make one with 'frostfed init --dir %s'", dir)
+		}
+		return code, fmt.Sprintf("no daemon runs on %s", dir), hint
 	}
 	text, aboutFile := strings.CutSuffix(err.Message(), ": "+hint)
 	if aboutFile && hint != "" && code == api.ExitUsage { // and not about the command line
