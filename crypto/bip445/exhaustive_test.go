@@ -215,7 +215,7 @@ func (c coverage) note(s *Session) {
 // and asserts that zero is the only reason to draw again.
 func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*Signer, msg []byte) *session {
 	for {
-		x := &session{ids: set.IDs(), key: key}
+		x := &session{ids: slices.Clone(set.ids), key: key}
 		secs := make([]*SecNonce, len(x.ids))
 		x.pubs = make([]PubNonce, len(x.ids))
 		for i := range secs {

@@ -100,7 +100,3 @@ func newSignerSet(threshPK [ThreshPKSize]byte, ids []int) *SignerSet {
 
 // Index returns the position of an id in the set, -1 if it is not a signer.
 func (s *SignerSet) Index(id int) int { return slices.Index(s.ids, id) }
-
-// IDs returns the signers in the order they were given, which is the order of
-// all lists in a session.
-func (s *SignerSet) IDs() []int { return slices.Clone(s.ids) }

@@ -63,7 +63,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"an answer of the size of a first", append([]byte{kindAnswer}, first[1:]...)},
 		{"data without header", data[:dataHeader-1]},
 		{"data of no padded size", data[:len(data)-1]},
-		{"data too long", make([]byte, MaxPacket+1)},
+		{"data too long", make([]byte, dataHeader+12<<10+tagSize+1)},
 	} {
 		if _, err := decodePacket(r.b); !errors.Is(err, errPacket) {
 			t.Errorf("%s: %v", r.name, err)

@@ -50,9 +50,6 @@ const (
 	// MaxMessage is the largest message, in bytes: six pieces. A frame of package
 	// acked, 64 KiB, and the name of its protocol fit.
 	MaxMessage = maxPieces * maxPiece
-
-	// MaxPacket is the largest packet, in bytes.
-	MaxPacket = dataHeader + 12<<10 + tagSize
 )
 
 // paddedSizes of plaintexts. An acknowledgement and a vote look alike, a vote and a
