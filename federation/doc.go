@@ -24,24 +24,64 @@
 //
 // # Where to find what
 //
+//	core.go       the Core, its configuration, and the inputs of every machine
 //	queue.go      how the machines hear of each other
-//	records.go    what is on disk
+//	route.go      which machine gets a message, and what follows from its decisions
+//	decision.go   the events that the driver gets
+//	records.go    what is on disk; text.go bounds texts for people
+//	chain.go      blocks that come and go
 //	view.go       what operators see of this member, its peers and its coins
-//	keys.go       keys, and proposals to make one
-//	log.go        joins agreement, State and chain; sends this member's commands
-//	wishes.go     what this member consents to, and why
-//	payments.go   signing and sending of live attempts
-//	exchange.go   payout lists, transactions and signatures that the log names by hash
-//	sight.go      the chain and payloads as the log's rules see them
+//	era.go        one set of machines for each set of members
+//
+// Other members:
+//
+//	notice.go     versions, tips and refusals, for people
+//	overlay.go    members that are reached over others
+//	price.go      how much work each may cause
+//	evidence.go   proofs against them
+//
+// Keys:
+//
+//	keys.go       keys, and proposals to make one; suite.go has those outside Bitcoin
+//	topic.go      which broadcasts belong to a key generation
+//	exclude.go    who is left out of one
+//	verify.go     the first signature of a new key
+//	rehearse.go   whether a backup could sign
 //	addresses.go  addresses that the log gives to this member
+//
+// Payments and messages:
+//
+//	commands.go   what operators ask for
+//	wishes.go     what this member consents to, and why; external.go asks the operator's command
+//	log.go        joins agreement, State and chain; sends this member's commands
+//	sight.go      the chain and payloads as the log's rules see them
+//	exchange.go   payout lists, transactions and signatures that the log names by hash
+//	payments.go   signing and sending of live attempts
+//	paid.go       what was paid
 //	messages.go   messages to sign, which need no log
 //	debtview.go   what operators see of requests and lists
-//	route.go      which machine gets a message, and what follows from its decisions
-//	handover.go   what an epoch takes over from the last one
-//	era.go        one set of machines for each set of members
-//	founding.go, membership.go, succession.go, sweep.go, applicant.go, leap.go
-//	              members that join and leave, in a federation with bonds
+//
+// Members that join and leave, in a federation with bonds:
+//
+//	membership.go      joins the machine of membership with the rest
+//	founding.go        the first epoch
+//	applicant.go       a node that asks to join
+//	outputs.go         threads, bonds and deposits on the chain
+//	succession.go      eras open and close, and old shares are erased
+//	handover.go        what an epoch takes over from the last one
+//	leap.go            a member that missed the end of an epoch
+//	sweep.go           coins that come late are moved; toolate.go reports those that cannot be
 //	membershipview.go  what operators see of that: epoch, role, proposals
+//
+// A mining pool:
+//
+//	pooladdress.go  which address blocks pay; certificate.go vouches for it
+//	rewards.go      who owns the coin of a block
+//	wills.go        last wills of coins
+//	payday.go       what paydays paid
+//	statement.go    signed balances
+//	poolview.go     what people see of that, with paydayview.go, rewarddiff.go, newestshare.go,
+//	                orphans.go and unpayable.go
 //
 // # What is persisted
 //

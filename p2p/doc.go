@@ -14,7 +14,7 @@
 //     opened (writer.go, reader.go). Nobody writes on a stream opened by the
 //     other side, so no tie-break is needed and a lost direction is visible.
 //   - One dispatcher that takes events from the members in turn, so that a
-//     member that floods delays only itself (inbox.go).
+//     member that floods delays only itself (events.go).
 //
 // Package find knows where a member is: one seed address is enough to find every one.
 // Its answers are hints: the Noise handshake proves the peer ID, and the member list

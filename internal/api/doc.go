@@ -1,7 +1,7 @@
 // Package api serves one member's daemon to its operator and to the software
 // that pays through it, and holds the client of that service.
 //
-// The schema is frostfed/v1/frostfed.proto. Handlers translate between generated
+// The schema is api/v1/frostfed.proto. Handlers translate between generated
 // types and the views of package federation; they decide nothing. Every change of
 // state runs in the daemon's loop and is durable before it is answered.
 //

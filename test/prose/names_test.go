@@ -1,0 +1,64 @@
+package prose
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	// testName also matches the beginning of several, as in "-run TestM4" or "TestLife…".
+	testName   = regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z]\w*`)
+	definition = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)`)
+	neighbour  = regexp.MustCompile(`(?:^|[ \t(])(\w+\.go)\b`)
+)
+
+// TestNamedTests wants the tests to exist that the docs name as proof of what they say.
+func TestNamedTests(t *testing.T) {
+	var tests []string
+	named := make(map[string]string)
+	walk(t, func(path, source string) {
+		if strings.HasSuffix(path, "_test.go") {
+			for _, m := range definition.FindAllStringSubmatch(source, -1) {
+				tests = append(tests, m[1])
+			}
+		} else if filepath.Ext(path) == ".md" && !strings.HasPrefix(path, "docs/change/adr/") { // decisions tell of their time
+			for _, name := range testName.FindAllString(source, -1) {
+				named[name] = path
+			}
+		}
+	})
+	for name, page := range named {
+		if !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, name) }) {
+			t.Errorf("%s names %s, which does not exist", page, name)
+		}
+	}
+	if len(named) < 200 {
+		t.Errorf("only %d names were found", len(named))
+	}
+}
+
+// TestNamedFiles wants the files to exist that the comment of a package names. That of federation names all.
+func TestNamedFiles(t *testing.T) {
+	doc, err := os.ReadFile(filepath.Join(root, "federation/doc.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	walk(t, func(path, source string) {
+		dir, name := filepath.Split(path)
+		if name != "doc.go" {
+			if dir == "federation/" && !strings.HasSuffix(name, "_test.go") && find(string(doc), name) == nil {
+				t.Errorf("federation/doc.go does not say what %s is for", name)
+			}
+			return
+		}
+		for _, m := range neighbour.FindAllStringSubmatch(source, -1) {
+			if _, err := os.Stat(filepath.Join(root, dir, m[1])); err != nil {
+				t.Errorf("%s names %s, which is not beside it", path, m[1])
+			}
+		}
+	})
+}
