@@ -38,7 +38,7 @@ func newReplay(size Size) (Round, error) {
 		r.configs = append(r.configs, dkg.Config{
 			Self: m.ID, Members: members,
 			HostSecret: func() [32]byte { return [32]byte(hostSecret(i)) },
-			Notary: dkg.Notary{ // who signed what is the business of broadcast
+			Notary: dkg.Notary{ // broadcast checks the signatures
 				Hash:   func(payload []byte) [32]byte { return sha256.Sum256(payload) },
 				Verify: func(protocols.NodeID, string, [32]byte, []byte) bool { return true },
 			},

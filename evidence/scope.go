@@ -18,7 +18,7 @@ import (
 type Participant struct {
 	Peer protocols.NodeID
 	Host [33]byte // compressed public host key
-	Name string   // for people; of the charter's card, empty for who joined later
+	Name string   // for people; of the charter's card, empty for members that joined later
 }
 
 // Form is peer u8+bytes | host [33].
@@ -34,7 +34,7 @@ type scopeKind uint8
 const (
 	ofCharter  scopeKind = 0 // the members of a federation without terms, or its founders
 	ofEpoch    scopeKind = 1 // the members of an epoch
-	ofCeremony scopeKind = 2 // who makes the key of the next epoch
+	ofCeremony scopeKind = 2 // the members that make the key of the next epoch
 )
 
 const (

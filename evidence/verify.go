@@ -27,7 +27,7 @@ type Verdict struct {
 	Federation membership.FederationID
 	Kind       string // as the fault that it was reported as, e.g. "bad_share"
 	Culprit    int    // index in the scope
-	Name       string // of the charter's card; empty for who joined later
+	Name       string // of the charter's card; empty for members that joined later
 	Peer       protocols.NodeID
 	HostKey    [33]byte
 	Place      string // the topic, session or request in which it happened

@@ -162,7 +162,7 @@ func (b *bonded) sendNext(now protocols.Time, to protocols.NodeID, next *epoch.E
 func encodeNext(d *epoch.Descriptor) []byte { return slices.Concat([]byte{noticeNext}, d.Bytes()) }
 
 // introduce begins a conversation, after a connection or when the other end has lost the last one. It
-// repeats what an applicant, or who invites it too, must know.
+// repeats what an applicant, or a member that also invites it, must know.
 func (c *Core) introduce(now protocols.Time, to protocols.NodeID) {
 	c.sendHello(now, to)
 	b := c.bonded

@@ -56,7 +56,7 @@ type person struct {
 	out    []Decision
 	want   map[protocols.NodeID]bool // with whom it speaks
 	up     map[protocols.NodeID]bool // with whom it is connected
-	erased map[uint32]bool           // host keys that are no more
+	erased map[uint32]bool           // host keys that were erased
 	plea   []byte                    // application, until it is admitted
 	older  bool                      // it was given an older disk, and may say so
 }

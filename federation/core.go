@@ -247,7 +247,7 @@ func (c *Core) ID() membership.FederationID { return c.id }
 // Step takes a frame that p2p received from a peer on a protocol.
 func (c *Core) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, frame []byte) (out Effects) {
 	if c.bonded != nil && c.peers[from] == nil {
-		return out // a member of an epoch that is not known here yet, or no more
+		return out // a member of an epoch that is not yet or no longer known here
 	}
 	if protocol == protocols.Overlay {
 		roster := overlay.Roster(frame)

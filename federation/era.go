@@ -106,7 +106,7 @@ func (e *era) minMembers() int { return e.n() - protocols.MaxFaulty(e.n()) }
 func (e *era) alive() bool { return e != nil && e.echo != nil }
 
 // findHost finds this member's key that the roster names: usually that of the era's number,
-// but who could not announce a new one keeps an older one, and who joined has the
+// but a member that could not announce a new one keeps an older one, and a new member has the
 // one of its card.
 func (c *Core) findHost(e *era) error {
 	want := e.scope.Members()[e.index].Host

@@ -402,7 +402,7 @@ func (b *bonded) finishFounding(now protocols.Time, out *Effects, f *founding) {
 }
 
 // becomeMember goes on with an epoch that is in the chain. An applicant's machine of membership begins with the one that it
-// asked, which acts again if a reorganisation undoes the first one that it belongs to.
+// asked, which is current again if a reorganisation undoes the first one that it belongs to.
 func (b *bonded) becomeMember(now protocols.Time, out *Effects, state *epoch.State) {
 	if b.machine == nil {
 		first := state

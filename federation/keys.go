@@ -542,8 +542,8 @@ type KeyView struct {
 	Pending      bitcoin.Sat // part of it that payments under way spend
 }
 
-// Keys lists keys and ceremonies, by label, but none that was made for an epoch which then
-// began with another.
+// Keys lists keys and ceremonies, by label, except keys made for an epoch that
+// started with a different key.
 func (c *Core) Keys() []KeyView {
 	var out []KeyView
 	for _, s := range c.sessions() {

@@ -89,7 +89,7 @@ func TestAddressesGivenBeforeRestart(t *testing.T) {
 	w.wantCoins(3, 1)
 }
 
-// Others may hold a command of a member's last process that changes nothing any more. It does not
+// Others may hold a command of a member's last process that no longer changes anything. It does not
 // keep out what the new process says, whose counter is lower.
 func TestCommandOfLastProcess(t *testing.T) {
 	w := newWorld(t, 4, nil)

@@ -117,8 +117,8 @@ func (c *Core) LeapTo(now protocols.Time, epochs []epoch.Confirmed) (out Effects
 	return out, nil
 }
 
-// leaveBehind erases what is left of epochs that the machine of membership does not know
-// any more, since it leapt.
+// leaveBehind erases what is left of epochs that the machine of membership no longer
+// knows since it leapt.
 func (b *bonded) leaveBehind(now protocols.Time, out *Effects) {
 	var old []uint32
 	for _, e := range b.eras {

@@ -11,7 +11,7 @@ import (
 	"frostfed/protocols/membership"
 )
 
-// past is what verified proofs say of all epochs until the one that acts.
+// past is what verified proofs say of all epochs up to the current one.
 func (w *club) past(so []epoch.Confirmed) []epoch.Confirmed {
 	v, _ := w.people[0].core.Membership()
 	if int(v.Epoch) != len(so) || !v.Alive {
@@ -33,7 +33,7 @@ func (w *club) leap(p *person, epochs []epoch.Confirmed) {
 	w.do(p, func(c *Core) (Effects, error) { return c.LeapTo(w.Now, epochs) })
 }
 
-// A member helps to make the next key, and is away until nobody can tell it any more how
+// A member helps to make the next key, and is away until the others have forgotten how
 // the epoch ended. It goes on as a member by proofs, signs, and destroys its old share. A
 // crash in between changes nothing.
 func TestLeapAsMember(t *testing.T) {
@@ -316,7 +316,7 @@ func TestShareBeforeProofs(t *testing.T) {
 	w.run()
 	w.mine(1)
 	if late.core.Behind() {
-		t.Error("it would not get its share any more")
+		t.Error("it would no longer get its share")
 	}
 	w.cut[late] = false
 	w.connect()

@@ -152,8 +152,8 @@ func (b *bonded) startBonded(now protocols.Time, out *Effects, records []protoco
 	return func() {}, nil
 }
 
-// startAt begins with an epoch that the driver has verified: as one of its members, as a founder that is none any
-// more, or as somebody who wants to be one of the next.
+// startAt begins with an epoch that the driver has verified: as one of its members, as a founder that is no longer
+// a member, or as somebody who wants to be one of the next.
 func (b *bonded) startAt(now protocols.Time, out *Effects, state *epoch.State) (resume func(), err error) {
 	if state.Federation != [32]byte(b.id) || state.Terms != b.terms().Terms {
 		return nil, fmt.Errorf("%w: the epoch to begin with is of another charter", ErrConfig)
@@ -381,8 +381,8 @@ func (v *sight) Ending() bool {
 	return b != nil && b.machine != nil && e.state != nil && b.machine.Ending(e.number)
 }
 
-// ending reports whether an epoch is about to end, or has: then none of its addresses are
-// given out any more.
+// ending reports whether an epoch is about to end, or has: then its addresses are
+// no longer given out.
 func (c *Core) ending(e *era) bool {
 	if c.bonded == nil || e.state == nil {
 		return false

@@ -113,7 +113,7 @@ func TestDepositIsTakenBack(t *testing.T) {
 }
 
 // A member shows an applicant one descriptor after the other. Each takes time to check, so
-// soon nothing it shows is looked at any more; the others are heard all the same.
+// soon all that it sends is ignored; the others are heard all the same.
 func TestDescriptorsWithoutEnd(t *testing.T) {
 	t.Parallel()
 	w := foundedClub(t, 4)
@@ -325,7 +325,7 @@ func TestSilence(t *testing.T) {
 		t.Errorf("refund of %v, want %v", got, want)
 	}
 	w.mine(int(w.charter.Terms.Depth) - 1)
-	w.start(mute) // it finds out from the chain alone: nobody speaks with it any more
+	w.start(mute) // it finds out from the chain alone: the others no longer talk to it
 	w.run()
 	w.mine(3)
 	if got := decisions[EpochUnknown](mute); len(got) == 0 {

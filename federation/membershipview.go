@@ -28,7 +28,7 @@ const (
 // MembershipView describes the members and the epoch to the operator.
 type MembershipView struct {
 	Role      Role
-	Epoch     uint32           // that acts, or acted last
+	Epoch     uint32           // the current epoch, or the last one that was active
 	State     *epoch.State     // of it; nil during the founding
 	Since     bitcoin.Height   // of its transaction; 0: not known
 	Oldest    uint32           // epoch whose shares this member may still have

@@ -124,7 +124,7 @@ func (b *bonded) settledOutputs() bool {
 	})
 }
 
-// look has the machine of membership, or who waits for one, see the chain as it is.
+// look shows the current chain to the membership machine, or to the founder or applicant that has none yet.
 func (c *Core) look() {
 	if c.bonded != nil && !slices.Contains(c.queue, occurrence{event: chainSeen{}}) {
 		c.post(nil, chainSeen{})

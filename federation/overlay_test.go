@@ -84,7 +84,7 @@ func TestRouteView(t *testing.T) {
 		}
 	}
 
-	// The one in the middle stops: who is beyond is named with those through whom.
+	// The one in the middle stops: members beyond it are listed with the members that lead to them.
 	w.kill(2)
 	w.run()
 	for range 200 {

@@ -43,7 +43,7 @@ import (
 //
 //	E/<era>         an open era: descriptor of an epoch, or who makes which key
 //	g/founders      the founders' signatures; g/tx: the founding, signed
-//	y/<member>      name and addresses of who is not in the charter
+//	y/<member>      name and addresses of a member that is not in the charter
 //	z/<epoch>       a host key that is to be destroyed
 //	o/<epoch>       addresses of an epoch whose shares are gone
 //	O/<outpoint>    a coin that came to such an address

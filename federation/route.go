@@ -111,7 +111,7 @@ func (c *Core) take(now protocols.Time, out *Effects, msg acked.Received) error 
 	tag, body := [tagSize]byte(msg.Body), msg.Body[tagSize:]
 	e := c.eraWith(func(e *era) bool { return e.tag == tag && e.alive() })
 	if e == nil || e.scope.Index(msg.From) < 0 {
-		return nil // not open here yet, or no more: who opens it later asks for all again
+		return nil // not yet or no longer open here: a member that opens it later asks the others to resend
 	}
 	switch {
 	case msg.Protocol == protocols.Echo:

@@ -255,7 +255,7 @@ func (b *bonded) startCeremony(now protocols.Time, out *Effects, event membershi
 func (b *bonded) generate(now protocols.Time, out *Effects, number uint32, t int, m *making, participants []evidence.Participant) {
 	scope, err := evidence.CeremonyScope(b.cfg.Charter, number, m.id, participants)
 	if err != nil || scope.Index(b.cfg.Self) < 0 {
-		return // who leaves has no part in it
+		return // a member that leaves has no part in it
 	}
 	if e := b.eraByContext(scope.Context()); e != nil {
 		if e.alive() {
@@ -378,7 +378,7 @@ func (b *bonded) enter(now protocols.Time, out *Effects, state *epoch.State) *er
 	return e
 }
 
-// takeOver makes an epoch the one that acts.
+// takeOver makes an epoch the current one.
 func (b *bonded) takeOver(now protocols.Time, out *Effects, event membership.EpochActive) {
 	if last := b.eraOfEpoch(event.State.Number - 1); event.State.Number > 0 && last != nil {
 		b.keepPoolAddress(out, last.state.Epoch, cmp.Or(b.start(b.tip(), last), event.Height))

@@ -120,7 +120,7 @@ func TestLateCoinsWithoutEnd(t *testing.T) {
 	w.until("shares of epoch 0 are gone", int(w.charter.Terms.Final), func() bool { w.pay(d.Script, 1_000); return w.forgotten(0) })
 }
 
-// One of five leaves and another is down: a coin that comes late is moved only if who left
+// One of five leaves and another is down: a coin that comes late is moved only if the member that left
 // helps with the share that it still has.
 func TestWhoLeftMovesLateCoins(t *testing.T) {
 	t.Parallel()
@@ -635,7 +635,7 @@ func TestWhoLeftHelpsAnEpochLater(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
 	}
-	// An epoch as short as it may be is over as soon as the next one can be proved to who left.
+	// An epoch as short as it may be is over as soon as the next one can be proved to a member that left.
 	for name, least := range map[string]func(*membership.Terms) uint16{
 		"long epochs":     func(*membership.Terms) uint16 { return 16 },
 		"shortest epochs": func(terms *membership.Terms) uint16 { return terms.Final },

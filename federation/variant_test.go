@@ -39,7 +39,7 @@ func TestFoundingVariantAfterReorg(t *testing.T) {
 }
 
 // The founding is mined while too few founders reach each other to sign it with a higher fee. When
-// they meet again nobody signs that any more.
+// they meet again they no longer sign that.
 func TestFoundingVariantTooLate(t *testing.T) {
 	t.Parallel()
 	w := newClub(t, 4)

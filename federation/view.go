@@ -49,7 +49,7 @@ type Status struct {
 	Self       protocols.NodeID
 	Index      int
 	N, T       int
-	Epoch      uint32 // that acts; 0 without terms
+	Epoch      uint32 // the current one; 0 without terms
 	Connected  int    // members, this one included
 	Tip        ledger.BlockID
 	ChainReady bool

@@ -20,7 +20,7 @@ type fleet struct {
 	rng    *rand.Rand
 	people []person
 	nodes  []*fleetNode
-	// direct leaves sealed and overlay out: who sends is linked with who receives.
+	// direct leaves sealed and overlay out: the sender is linked to the receiver.
 	direct bool
 	delay  func() protocols.Time // of a link
 	loss   float64               // of a link

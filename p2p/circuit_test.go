@@ -210,7 +210,7 @@ func (s tappedStream) Read(b []byte) (int, error) {
 func (s tappedStream) Write(b []byte) (int, error) { return s.Stream.Write(s.relay.pass(b)) }
 
 // A relay that connects a member to another than it asked for gets no further than the
-// handshake: the peer ID of who answers is compared with that of who is meant.
+// handshake: the peer ID that answers is compared with the intended one.
 func TestSplicedCircuitIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -288,7 +288,7 @@ func TestCircuitIsEndToEnd(t *testing.T) {
 	})
 }
 
-// spoil has the relay change all that passes from now on, or nothing any more.
+// spoil has the relay change all that passes from now on, or stop doing so.
 func (r *evilRelay) spoil(on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -42,7 +42,7 @@ func TestFindFederation(t *testing.T) {
 		seed := start(t, config(t, "seed", nil))
 		alice := start(t, federationConfig(t, "alice", ids, seed.Addrs()[0]))
 		bob := start(t, federationConfig(t, "bob", ids, seed.Addrs()[0]))
-		eve := start(t, config(t, "eve", nil, seed.Addrs()[0])) // who knows the ID only
+		eve := start(t, config(t, "eve", nil, seed.Addrs()[0])) // knows only the ID
 		eventually(t, "both are found, with addresses", func() bool {
 			found := 0
 			for _, hint := range eve.FindFederation(deadline(t), [32]byte{1, 2, 3}) {

@@ -28,7 +28,7 @@ type Member struct {
 	Addrs []string // multiaddrs, perhaps none
 }
 
-// linkSet is who we speak with. It is never changed, only replaced.
+// linkSet is the set of peers that we talk to. It is never changed, only replaced.
 type linkSet struct {
 	links map[peer.ID]*link
 	order []*link // by ID

@@ -56,7 +56,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		bob.awaitUp(ids...)
 		eventually(t, "carol learns that she is no member", func() bool { return carol.Peers()[0].LastError == errRefused.Error() })
 
-		// Carol becomes one: who was connected already is taken as it is.
+		// Carol becomes one: a peer that was already connected is taken as it is.
 		alice.setMembers(alice, bob, carol)
 		bob.setMembers(alice, bob, carol)
 		for _, n := range []*node{alice, bob, carol} {

@@ -49,7 +49,7 @@ func (q *quotas) OpenConnection(dir network.Direction, usefd bool, remote ma.Mul
 	c := &connScope{ConnManagementScope: &network.NullScope{}, q: q, dir: dir, usefd: usefd, remote: remote,
 		streams: rate.NewLimiter(strangerStreamRate, strangerStreamBurst), bytes: rate.NewLimiter(memberBytes, memberBytes)}
 	if dir == network.DirOutbound {
-		return c, nil // who dials says at once whom
+		return c, nil // when we dial, the peer is named at once
 	}
 	from := q.strangers
 	if q.isHome(remote) {

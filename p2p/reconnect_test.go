@@ -162,7 +162,7 @@ func TestLookup(t *testing.T) {
 		alice := start(t, config(t, "alice", nil, seed.Addrs()[0]))
 		bob := start(t, config(t, "bob", nil, seed.Addrs()[0]))
 		eventually(t, "alice finds bob", func() bool {
-			alice.host.Network().ClosePeer(ids[1]) // who is connected is not looked up
+			alice.host.Network().ClosePeer(ids[1]) // a connected peer is not looked up
 			alice.host.Peerstore().ClearAddrs(ids[1])
 			addrs, _ := alice.find.Lookup(t.Context(), ids[1])
 			return ma.Contains(addrs, bob.host.Addrs()[0])

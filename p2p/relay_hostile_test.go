@@ -77,7 +77,7 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 
 func (m *hostileRelay) is(x manner) bool { return manner(m.manner.Load()) == x }
 
-// connect makes a circuit from who asked on s, in its manner.
+// connect makes a circuit from the peer that asked on s, in its manner.
 func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 	m.busy.Add(1)
 	defer m.busy.Done()

@@ -302,7 +302,7 @@ func TestQUIC(t *testing.T) {
 	}
 }
 
-// Where QUIC is allowed the first seed is dialed by TCP all the same: it is who sees the
+// Where QUIC is allowed the first seed is dialed by TCP all the same: it is the one that sees the
 // address at which a hole for TCP can be punched.
 func TestFirstSeedIsDialedByTCP(t *testing.T) {
 	both := func(name string, seeds ...string) Config {

@@ -131,7 +131,7 @@ func (h *Host) answer(ctx context.Context, p protocols.Protocol, s network.Strea
 	ctx, cancel := context.WithTimeout(ctx, h.timing.body)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	// The question comes with the stream, so who is silent need not be waited for.
+	// The question comes with the stream, so a silent peer need not be waited for.
 	if s.SetWriteDeadline(deadline) != nil || s.SetReadDeadline(time.Now().Add(h.timing.question)) != nil {
 		s.Reset()
 		return

@@ -71,7 +71,7 @@ func TestStrangersAsk(t *testing.T) {
 		}
 		alice.AnswerStrangers(InfoProtocol, nil)
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, InfoProtocol, []byte("?")); err == nil {
-			t.Error("answered although nobody does any more")
+			t.Error("answered although the handler was removed")
 		}
 	})
 }

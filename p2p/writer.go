@@ -219,7 +219,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	for l.queued() > 0 {
 		select {
 		case <-ticker.C:
-		case <-h.running.Done(): // nobody writes any more
+		case <-h.running.Done(): // the writers have stopped
 			return
 		case <-ctx.Done():
 			return

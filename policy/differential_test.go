@@ -68,7 +68,7 @@ func reference(f *foreign, raw []byte) bool {
 	return fee >= vsize*int64(f.cfg.FeeMin) && fee <= vsize*f.cfg.FeeMax && weight <= f.cfg.MaxWeight
 }
 
-// edit changes a PSBT in one of the ways of its author, or of who passes it on.
+// edit changes a PSBT in one of the ways of its author, or of somebody who passes it on.
 func (f *foreign) edit(r *rand.Rand, p *psbt.Packet) {
 	tx := p.UnsignedTx
 	n := r.Intn(len(tx.TxIn))

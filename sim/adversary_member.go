@@ -112,7 +112,7 @@ func (p *puppet) command(era *roster, c *treasury.Command) []byte {
 }
 
 // laggard takes some blocks for whatever it signs, so that a transition may be signed
-// when nobody waits for it any more.
+// when the others no longer wait for it.
 type laggard struct{ honest }
 
 func (laggard) out(p *puppet, l letter) []letter {

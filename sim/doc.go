@@ -102,8 +102,8 @@
 // founders, strangers that join or cheat, members that leave, stop permanently, renew, or are
 // expelled. Up to f members of each epoch are faulty: of the kinds above, or of those that lie
 // about membership (adversary_member.go). Some are there before the founding and lie about that too
-// (epochs_founders.go). Others have disks that forget, or are away until nobody can tell them any
-// more how their epoch ended; they continue from the proofs that members publish (epochs_proofs.go).
+// (epochs_founders.go). Others have disks that forget, or are away until the others have
+// forgotten how their epoch ended; they continue from the proofs that members publish (epochs_proofs.go).
 // The network is cut when the next epoch reaches some stage. I1 to I4 and I6 to I9 hold there too,
 // and E1 to E6, which epochs_check.go lists.
 //

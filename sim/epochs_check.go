@@ -25,10 +25,10 @@ import (
 //	    epoch acts
 //	E3  when an epoch is closed its host key is destroyed and its records are gone
 //	E4  a list is paid at most once, whatever the epochs
-//	E5  no honest member is expelled, but as silent if it was away for long; who is expelled
+//	E5  no honest member is expelled, but as silent if it was away for long; an expelled member
 //	    gets back what the penalty leaves
 //	E6  after the faults everybody belongs who should, and nobody whom a proof convicts;
-//	    who left has its bond back, all lists are paid, all old shares are erased, and no
+//	    a member that left has its bond back, all lists are paid, all old shares are erased, and no
 //	    coin was left behind with them that enough members could still sign for
 type epochCheck struct {
 	*checker
@@ -184,7 +184,7 @@ func (c *epochCheck) rereads(m *member) bool {
 	return len(blocks) > 0 && blocks[len(blocks)-1].Height < c.tops[m.index]
 }
 
-// begin is E5: it looks at who was expelled of an epoch that begins.
+// begin is E5: it looks at the members expelled from an epoch that begins.
 func (c *epochCheck) begin(state *epoch.State) {
 	w := c.w
 	c.states[state.Number] = state

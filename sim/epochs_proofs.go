@@ -21,7 +21,7 @@ import (
 // an epoch does, when it is deep enough, and again when a reorganisation moved it.
 
 // truant is a member that goes away when the next epoch comes to some stage, and comes back
-// when nobody can tell it any more how the epoch ended that it knows.
+// when the others have forgotten how the last epoch that it knows ended.
 type truant struct {
 	m     *member
 	epoch uint32

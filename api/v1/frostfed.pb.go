@@ -4048,9 +4048,9 @@ type Request struct {
 	// From GetRequest, if this member knows: the rows of a payout list, or the outputs of a
 	// transaction that leave the federation. An output without an address has its script, in hex.
 	Payees  []*Payee `protobuf:"bytes,19,rep,name=payees,proto3" json:"payees,omitempty"`
-	FeeRate float64  `protobuf:"fixed64,20,opt,name=fee_rate,json=feeRate,proto3" json:"fee_rate,omitempty"` // of the transaction, sat/vB; 0 if this member does not know it, or no more
+	FeeRate float64  `protobuf:"fixed64,20,opt,name=fee_rate,json=feeRate,proto3" json:"fee_rate,omitempty"` // of the transaction, sat/vB; 0 if this member never knew it or has forgotten it
 	Inputs  []string `protobuf:"bytes,21,rep,name=inputs,proto3" json:"inputs,omitempty"`                    // of the transaction, outpoints; from GetRequest, until it is settled
-	Born    uint32   `protobuf:"varint,22,opt,name=born,proto3" json:"born,omitempty"`                       // newest block when the payment was proposed; 0 if that is not known, or no more
+	Born    uint32   `protobuf:"varint,22,opt,name=born,proto3" json:"born,omitempty"`                       // newest block when the payment was proposed; 0 if that was never known or is forgotten
 	// When the blocks born and height were made, as their miners say: alike at all members, and up to two hours
 	// wrong. Absent without such a block, and while this member's Bitcoin node does not tell.
 	Proposed      *timestamppb.Timestamp `protobuf:"bytes,23,opt,name=proposed,proto3" json:"proposed,omitempty"`
@@ -7927,7 +7927,7 @@ func (*GetMembershipRequest) Descriptor() ([]byte, []int) {
 type GetMembershipResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`    // "founder", "applicant", "member" or "outsider"
-	Epoch         uint32                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // that acts, or acted last
+	Epoch         uint32                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // the current epoch, or the last one that was active
 	Acting        bool                   `protobuf:"varint,3,opt,name=acting,proto3" json:"acting,omitempty"`
 	Since         uint32                 `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"` // height of its transition; 0: not known
 	T             int32                  `protobuf:"varint,5,opt,name=t,proto3" json:"t,omitempty"`

@@ -142,7 +142,7 @@ func TestCrossCheck(t *testing.T) {
 	if _, err := other.Mine(20, []byte{txscript.OP_TRUE}); err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) { // so that who hangs costs no time
+	synctest.Test(t, func(t *testing.T) { // so that a backend that hangs costs no time
 		ready := func(first, second chain.Backend) (kind chain.ReadyKind) {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -35,7 +35,7 @@
 //	/0/i receive, /1/i change, /2/0 bonds, /3/0 deposits, /4/0 thread (BIP 32)
 //	bond       = tr(xpub/2/0, and_v(v:pk(M), older(D)))               (BIP 386, 379)
 //
-// Nobody sees on chain that there is a commitment; who is given the descriptor can
+// Nobody sees on chain that there is a commitment; anyone with the descriptor can
 // check every output. All tweaks are those of BIP 32 and BIP 341, which BIP 445
 // signs under and ordinary wallets know. Members choose parts of the descriptor, and
 // so influence tweaks; but a tweak is a hash that covers K, so to aim it at a key one
@@ -72,7 +72,7 @@
 // itself, and signs what comes out and nothing else; two that build from the same
 // proposal have the same bytes. For one thread outpoint a member signs one
 // descriptor, and variants only as Transition.At makes them. A second descriptor
-// is due only when the first cannot confirm any more, because an input of it was
+// is due only when the first can no longer confirm, because an input of it was
 // spent by an exit or a reorganisation undid a deposit, and that is final.
 //
 // Outsiders call CheckFounders and then Verify, with headers they trust. Verify

@@ -14,7 +14,7 @@ import (
 var ErrProof = errors.New("bad proof of an epoch")
 
 // MaxProof bounds what DecodeProof reads: a federation whose exits fill more than
-// a few blocks is no more.
+// a few blocks has ceased to exist.
 const MaxProof = 16 << 20
 
 // Proof shows an outsider that an epoch began. It holds no transaction: the

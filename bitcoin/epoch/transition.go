@@ -31,7 +31,7 @@ type Transition struct {
 //	inputs                              outputs
 //	thread of the old epoch             thread of the new epoch: the pot
 //	bonds still unspent, by member      bonds, by member
-//	deposits of who joins, by member    refunds of who left or was removed, by old member
+//	deposits of new members, by member  refunds of members that left or were removed, by old member
 //	swept coins, by outpoint            swept coins together less TopUp, to SweepPath
 //
 // Inputs are the old key's; the founding has no old epoch (prev is nil) and spends

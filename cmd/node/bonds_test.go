@@ -48,14 +48,14 @@ func state(ts *testscript.TestScript) *archivetest.Federation {
 	return *f
 }
 
-// person is who the seed of a data folder makes.
+// person returns the person derived from the seed of a data folder.
 func (b bonds) person(ts *testscript.TestScript, folder string) *archivetest.Person {
 	seed, err := keystore.Open(filepath.Join(ts.MkAbs(folder), "keys"), []byte("correct horse battery"))
 	ts.Check(err)
 	return archivetest.NewPerson(b.t, filepath.Base(folder), seed)
 }
 
-// found FOLDER... founds a federation of who owns the data folders, and strangers up to
+// found FOLDER... founds a federation of the owners of the data folders, and strangers up to
 // four. It sets CHAIN, FEDERATION and BOND_name, and writes epochs.
 func (b bonds) found(ts *testscript.TestScript, neg bool, args []string) {
 	var people []*archivetest.Person

@@ -24,7 +24,7 @@ type foundEvent struct {
 	Charter *charterResult `json:"charter,omitempty"` // with compare and founded
 }
 
-// foundFlags are those of found. Name and members are the sign of who starts.
+// foundFlags are those of found. Name and members mark the founder that starts.
 type foundFlags struct {
 	name      string
 	members   int

@@ -92,7 +92,7 @@ func foundLocalnet(folder string, configs []node.Config) (*membership.Charter, e
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(draft) // nothing is there any more if all went well
+	defer os.RemoveAll(draft) // already gone if all went well
 	var cards []*membership.Card
 	for _, cfg := range configs {
 		_, card, err := node.NewTestMember(node.Dir(filepath.Join(draft, cfg.Name)), cfg, false)

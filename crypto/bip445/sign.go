@@ -39,7 +39,7 @@ func (g *Signer) ID() int { return g.id }
 // PubShare returns the public share, 33 bytes compressed.
 func (g *Signer) PubShare() [PubShareSize]byte { return g.pubshare.enc }
 
-// Wipe destroys the share; the signer cannot sign any more.
+// Wipe destroys the share; the signer can no longer sign.
 func (g *Signer) Wipe() { g.share.Wipe() }
 
 // Sign returns the partial signature, 32 bytes. The nonce is spent whatever the

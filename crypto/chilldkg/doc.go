@@ -51,7 +51,7 @@
 //
 // # What is not guaranteed
 //
-// A participant that falls silent stops the session; who is silent is not
+// A participant that falls silent stops the session; silence is not
 // evidence that others can check. The nonce proof, complaints and session ids
 // are this project's and not covered by the draft's security proof. The
 // broadcast must be reliable for blame and progress only: agreement on the key

@@ -15,7 +15,7 @@ var ErrErased = errors.New("this host key was erased")
 const maxAhead = 1 << 16
 
 // Ratchet makes host keys in a row. Each key and the state after it follow from the
-// state by one-way functions, so who destroys a state destroys its key and can still
+// state by one-way functions, so a member that destroys a state destroys its key and can still
 // make all later ones:
 //
 //	state(i+1) = HKDF(state(i), "frostfed/v1/hosts/next")

@@ -9,7 +9,7 @@ import (
 
 // Complain returns the complaint of the owner of the host secret key about the
 // share that participant accused has dealt to it. Like
-// chilldkg.Round1.Complain: who complains must never certify, and nothing is
+// chilldkg.Round1.Complain: a participant that complains must never certify, and nothing is
 // revealed unless the complaint is justified (chilldkg.ErrShareValid).
 func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byte, error) {
 	p := r.aggregate.params

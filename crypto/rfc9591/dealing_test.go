@@ -129,8 +129,8 @@ func TestBadDealings(t *testing.T) {
 	})
 }
 
-// TestBadShares: who is cheated complains, and everybody convicts the dealer; who
-// is not cannot complain.
+// TestBadShares: a cheated participant complains, and everybody convicts the dealer; the
+// others cannot complain.
 func TestBadShares(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 4)

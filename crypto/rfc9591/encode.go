@@ -23,7 +23,7 @@ func (k *Key) Encode() []byte {
 }
 
 // ParseKey is the inverse of Encode. That the shares are of one polynomial is not checked:
-// it is for who believes whoever signed the bytes.
+// the caller must trust whoever signed the bytes.
 func ParseKey(b []byte) (*Key, error) {
 	if len(b) < 3 || !Suite(b[0]).Valid() {
 		return nil, malformed("key")

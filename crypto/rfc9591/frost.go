@@ -134,7 +134,7 @@ type Nonce struct {
 // Format keeps the nonces out of logs and errors, whatever the verb.
 func (n *Nonce) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(secret nonce)") }
 
-// Wipe overwrites the nonces; the pair cannot sign any more.
+// Wipe overwrites the nonces; the pair can no longer sign.
 func (n *Nonce) Wipe() {
 	if n.nonce != nil {
 		n.nonce.HidingNonce.Zero()

@@ -328,7 +328,7 @@ func (v *sight) payout(a *Attempt, before []*Attempt, key bitcoin.Key, coins []b
 	}
 	p := bitcoin.Payout{Key: key, List: *list, Coins: coins, FeeRate: a.Rate, Ancestors: v.lacking(a), Change: a.Change, LockTime: a.LockTime}
 	for _, old := range before {
-		if v.open(old) { // else no node has it any more
+		if v.open(old) { // else no node still has it
 			p.Replaces = max(p.Replaces, old.Fee)
 		}
 	}

@@ -268,8 +268,8 @@ func (o Consent) fold(s *State, author int) bool {
 	return true
 }
 
-// adopts reports whether this proposes a payload that its author took back, or whose author is not known
-// any more since the last epoch.
+// adopts reports whether this proposes a payload that its author took back, or whose author has been
+// unknown since the last epoch.
 func (o Consent) adopts(d *Debt) bool {
 	c := d.claim(o.Payload)
 	return o.Kind == Transaction && !o.Seconds && c != nil && !c.Consents.Has(c.Author)

@@ -39,7 +39,7 @@ func (w *world) sign() {
 	}
 }
 
-// run signs, decides and mines until nothing happens any more.
+// run signs, decides and mines until nothing more happens.
 func (w *world) run(blocks int) {
 	w.t.Helper()
 	for range blocks {

@@ -26,7 +26,7 @@ import (
 	"frostfed/policy"
 )
 
-// TestNeeds wants a right for each method: who adds one decides who may call it.
+// TestNeeds wants a right for each method: whoever adds one decides who may call it.
 func TestNeeds(t *testing.T) {
 	methods := v1.File_v1_frostfed_proto.Services().ByName("MemberService").Methods()
 	for i := range methods.Len() {

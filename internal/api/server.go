@@ -71,7 +71,7 @@ type service struct {
 }
 
 // API serves frostfed.v1.MemberService over Connect, gRPC and gRPC-Web. Each listener has a
-// handler of its own, by who can call there: Operator, Reader or Remote.
+// handler of its own, depending on its callers: Operator, Reader or Remote.
 type API struct {
 	service *service
 	rpc     http.Handler

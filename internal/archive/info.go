@@ -72,7 +72,7 @@ func (d Dir) summary() []byte {
 	if err != nil {
 		return nil
 	}
-	id := membership.CharterID(body) // verified when it was written, and by who asks
+	id := membership.CharterID(body) // verified when it was written, and by the node that asks
 	return binary.BigEndian.AppendUint32(id[:], uint32(d.Count()))
 }
 

@@ -40,7 +40,7 @@ const (
 )
 
 // life is a process of a member: a daemon with the disk and the wires that it has
-// until it is killed. Then nothing of it reaches the outside any more.
+// until it is killed. After that nothing of it reaches the outside.
 type life struct {
 	*Daemon
 	c      *cluster

@@ -54,7 +54,7 @@ var ErrStopped = errors.New("the daemon is stopping")
 var ErrCloned = hint.New("another running process uses this member's identity", "find the copy of the data folder and remove it before you start again")
 
 // ErrDisk ends a daemon after a failed write. Nobody knows then what the disk holds, so
-// the member must not send anything any more.
+// the member must stop sending.
 var ErrDisk = errors.New("a write to the disk failed, so memory is ahead of it")
 
 // Store is where records become durable.

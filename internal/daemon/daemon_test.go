@@ -640,7 +640,7 @@ func TestFaultsAreLoggedOnce(t *testing.T) {
 	})
 }
 
-// A coin that nobody can spend any more is an error in the log, and counted.
+// A coin that can no longer be spent is an error in the log, and counted.
 func TestLostCoinIsReported(t *testing.T) {
 	var log strings.Builder
 	registry := prometheus.NewRegistry()

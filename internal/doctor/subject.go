@@ -172,7 +172,7 @@ func (s *subject) lookOwner() {
 	}
 	if id := s.charter.ID(); !bytes.HasPrefix(s.state.Owner, id[:]) {
 		s.say(problem("database", "it belongs to another federation than the charter", "put back the charter or the database that belongs here"))
-	} else if s.charter.Index(s.self) < 0 && !s.bonded() { // where there are bonds, who joined later is not in it
+	} else if s.charter.Index(s.self) < 0 && !s.bonded() { // where there are bonds, a member that joined later is not in it
 		s.say(problem("database", fmt.Sprintf("it belongs to %s, which is not in the charter", peer.ID(s.self)),
 			"put back the charter or the database that belongs here"))
 	}

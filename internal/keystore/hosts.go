@@ -29,7 +29,7 @@ import (
 //	hosts-N:  "frostfed hosts 1\n" | N u32 | nonce [12] | AES-256-GCM(state [32])
 //
 // N is the number of the first key that is left. The file's key follows from the seed:
-// who has one without the other has nothing. To erase keys is to write the file with a
+// either is useless without the other. To erase keys is to write the file with a
 // higher number, to overwrite the one before with zeros, and to remove it. Copies that
 // the file system or a backup keeps are beyond reach: see Backup in docs/run/recover.md.
 const (
@@ -161,7 +161,7 @@ func (h *Hosts) Erase(number uint32) error {
 	if err != nil {
 		return fmt.Errorf("erase host key: %w", err)
 	}
-	*h.ratchet = *next // over the old state, which nothing holds any more
+	*h.ratchet = *next // over the old state, which is no longer held anywhere
 	return h.sweep()
 }
 

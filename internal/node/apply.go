@@ -132,7 +132,7 @@ type Progress struct {
 	Standing  Standing
 	Approvals int
 	Needed    int
-	Epoch     uint32 // that acts
+	Epoch     uint32 // the current one
 	Text      string // for people, in UTF-8
 }
 

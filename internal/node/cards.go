@@ -17,7 +17,7 @@ import (
 
 // cards are what members tell each other of their addresses: libp2p's signed peer
 // records. Unlike the cards that people exchange they need the identity key alone. So
-// they are also there for who is in no charter because it joined later, and for who
+// they are also there for a member that joined later and is in no charter, and for one that
 // destroyed the host key of its card.
 type cards struct{ identity crypto.PrivKey }
 

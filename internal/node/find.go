@@ -43,7 +43,7 @@ func FindFederation(ctx context.Context, version string, id membership.Federatio
 	}
 	cfg := p2p.Config{Identity: identity, Agent: "frostfed/" + version, Seeds: seeds, Capacity: protocols.MaxMembers,
 		Reachability: p2p.ReachPrivate, QUIC: quic}
-	for _, s := range seeds { // who enters by a local address is where local ones are right
+	for _, s := range seeds { // a seed with a local address means that local addresses are usable here
 		ip, ok := hostIP(s)
 		cfg.AllowLoopback = cfg.AllowLoopback || ok && ip.Unmap().IsLoopback()
 		cfg.AllowPrivate = cfg.AllowPrivate || ok && ip.Unmap().IsPrivate()

@@ -208,8 +208,8 @@ func (n *Node) startBonded(ctx context.Context, o Options, cfg daemon.Config, jo
 	return nil
 }
 
-// member is who the keys belong to: a member of the charter, or an applicant, or who
-// was one.
+// member returns the owner of the keys: a member of the charter, an applicant, or a former
+// applicant.
 func (o Options) member() (self protocols.NodeID, join *JoinState, err error) {
 	self = o.Keys.ID()
 	if o.Charter.Index(self) >= 0 {

@@ -576,7 +576,7 @@ func TestHostKeys(t *testing.T) {
 	}
 }
 
-// Neighbours are named as in the charter, and who joined later by peer ID.
+// Neighbours are named as in the charter, and those that joined later by peer ID.
 func TestNeighboursByName(t *testing.T) {
 	alice, later := archivetest.Somebody(t, "alice"), archivetest.Somebody(t, "later")
 	charter, err := membership.NewCharter("pool", "regtest", 1, []*membership.Card{alice.Card})

@@ -20,8 +20,8 @@ import (
 	"frostfed/protocols/membership"
 )
 
-// Between two questions to a node that answers no more for the moment, and how many
-// times.
+// The pause between two questions to a node that is too busy to answer, and the number of
+// tries.
 const (
 	busyPause = time.Second
 	busyTries = 60

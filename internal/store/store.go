@@ -437,7 +437,7 @@ func sum(key string, value []byte) []byte {
 const digestSize = sha256.Size
 
 // digest is a hash of a set of records: the sum of theirs in GF(2), so that it
-// follows from the records that a commit changes. It is no defence against who can
+// follows from the records that a commit changes. It is no defence against an attacker who can
 // choose records.
 type digest [digestSize]byte
 

@@ -114,7 +114,7 @@ type Finder struct {
 	entering  atomic.Bool   // Enter was called
 	lookups   chan struct{} // bounds look-ups at once
 
-	meeting chan struct{}              // held by who searches or reads what follows
+	meeting chan struct{}              // held while searching, or reading what follows
 	met     map[peer.ID][]ma.Multiaddr // members by the last answer from the meeting point
 	at      time.Time                  // of that answer
 }

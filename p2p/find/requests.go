@@ -15,7 +15,7 @@ import (
 var errRequest = errors.New("request to the DHT is out of bounds")
 
 // maxRequest is the largest request to our DHT, in bytes. A request names a key and
-// at most the addresses of who asks: 2 KiB are many.
+// at most the addresses of its sender: 2 KiB are many.
 const maxRequest = 16 << 10
 
 // boundedHost is a host as the DHT gets it: streams that others open end at the

@@ -21,7 +21,7 @@ import (
 )
 
 // What one circuit may carry, each way, before the relay cuts it. Circuits are cut
-// to bound what a relay gives away; who still needs one opens the next.
+// to bound what a relay gives away; a peer that still needs one opens the next.
 const (
 	// Between members: a key generation for 128 members is about 30 MB for each
 	// (PERFORMANCE 8.2), so a day's work fits many times.

@@ -77,7 +77,7 @@ func (p *peer) step(now protocols.Time, l *lane, f frame, e *Effects) {
 		return
 	}
 	if p.boot == 0 || f.boots != bootsOf(p.boot, p.self) {
-		// It was meant for, or comes from, a boot that is no more or that we
+		// It was meant for, or comes from, a boot that has ended or that we
 		// have not met. Its sender repeats it once we know each other.
 		p.ask()
 		return

@@ -18,7 +18,7 @@ type instance struct {
 
 	// echoes and readies hold, by member, the value it voted for: an index into
 	// values, or none, or void. Own votes are at the place of Self. struck holds,
-	// by member, the kinds of message not looked at any more, so that repeating a
+	// by member, the kinds of message no longer looked at, so that repeating a
 	// bad one costs us nothing.
 	echoes, readies []int16
 	struck          []kinds

@@ -47,7 +47,7 @@ type Config struct {
 	Verify protocols.Verify
 
 	// Admit says for which topics an instance may be opened, and so bounds what is held: all honest members must admit the same
-	// ones in the end. Messages about others have no effect; who rejects a topic for now must have them come again. nil admits all.
+	// ones in the end. Messages about others have no effect; a caller that rejects a topic for now must have them come again. nil admits all.
 	Admit func(sender protocols.NodeID, topic string) bool
 }
 

@@ -29,7 +29,7 @@ func (p *plan) has(bond [32]byte) bool {
 }
 
 // heard reports whether members that stay hear each other, if more of them leave: liars may
-// be as many as before, and the others must be a quorum without them. Then who is not
+// be as many as before, and the others must be a quorum without them. Then a member that is not
 // heard in key generation is to blame for it.
 func (p *plan) heard(more int) bool {
 	stay, liars := p.stay-more, protocols.MaxFaulty(p.stay+p.left)
@@ -139,7 +139,7 @@ func (r *era) plan(exited [][32]byte, fits func(*plan, *entry) bool) *plan {
 	return p
 }
 
-// inUse reports whether a key of card is one of the epoch's: who joins is new in every way.
+// inUse reports whether a key of card is one of the epoch's: all keys of a new member must be new.
 func (r *era) inUse(card *Card, hosts [][33]byte) bool {
 	for i := range r.state.Members {
 		o := &r.state.Members[i]

@@ -144,7 +144,7 @@ func (m *Machine) deposited(r *era, a *Application) bool {
 	return bytes.Equal(o.Script, r.state.Deposit(a.Card.Bond).Script)
 }
 
-// walk follows the thread from the oldest epoch to the one that acts.
+// walk follows the thread from the oldest epoch to the current one.
 func (m *Machine) walk(e *effects) *era {
 	i, lost := 0, false
 	for ; ; i++ {

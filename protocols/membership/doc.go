@@ -22,7 +22,7 @@
 // the log. Confirmations are a function of the last view of the chain, so a reorganisation needs no
 // rule. A restart reads the log again.
 //
-// A new member's machine begins with the epoch before its first one, which acts again if a reorganisation undoes that. It does
+// A new member's machine begins with the epoch before its first one, which is current again if a reorganisation undoes that. It does
 // not follow the log there: the chain shows how that epoch ended, and members say what began (Shown).
 //
 // # Words
@@ -78,7 +78,7 @@
 // sign what they did not want, and were it more, n-t+1 could keep everybody in and out.
 // Rules approve wishes to leave, proofs and counted silence. Policy or people approve
 // applicants and early renewal. What was approved holds until the epoch ends, but for
-// silence: who was silent when votes ended may be back. A batch takes proposals by kind
+// silence: a member that was silent when votes ended may be back. A batch takes proposals by kind
 // (remove, leave, join), then by which expires first; no more join than Terms.Joins, no more
 // depart than Terms.Departs and t-f-1, as those keep shares until they are erased, and than let
 // the rest sign with the old key (spares). Others wait for the next epoch, where members that
@@ -117,7 +117,7 @@
 //     delay words until another one leads.
 //   - Anything against t members that conspire: the money is theirs by key path.
 //   - An orderly return after a long absence: when others have forgotten the log of an epoch, it
-//     never comes. The machine says Unknown, and who has proofs of the chain
+//     never comes. The machine says Unknown, and a caller that has proofs of the chain
 //     of epochs (epoch.Verify) lets it Leap.
 //   - Secrets of members that did not announce a new host key: they cannot erase.
 //

@@ -38,7 +38,7 @@ type era struct {
 	last  *seal       // the one decided last; the only one that is not abandoned
 	dead  map[ID]bool // proposals that went down with a key generation nobody is to blame for
 
-	stopped   [][32]byte // bond keys of who stopped a key generation, as decided
+	stopped   [][32]byte // bond keys of the members that stopped a key generation, as decided
 	stoppedBy [32]byte   // which one
 
 	erased bool // shares of this epoch are gone

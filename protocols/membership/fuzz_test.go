@@ -77,7 +77,7 @@ func seeds(f *testing.F) [][]byte {
 	return out
 }
 
-// FuzzHeard: whatever the log holds, a machine goes on, blames only who said it, and says the same
+// FuzzHeard: whatever the log holds, a machine goes on, blames only the sender, and says the same
 // about it again after a restart.
 func FuzzHeard(f *testing.F) {
 	w := newWorld(f, 4, 1)

@@ -37,7 +37,7 @@ type Config struct {
 	// Host returns this member's host key for the epoch with that number.
 	Host func(epoch uint32) (Signer, error)
 	// Policy judges applications and wishes to renew. nil: Ask. What follows from
-	// rules is not asked: who wants to leave may, proof convicts, silence is counted.
+	// rules is not asked: any member may leave, proof convicts, silence is counted.
 	Policy func(*Proposal) Verdict
 }
 

@@ -138,7 +138,7 @@ func TestMeeting(t *testing.T) {
 	}
 }
 
-// A founder that starts again at any moment is back, and the old check counts no more.
+// A founder that starts again at any moment is back, and the old check no longer counts.
 func TestFounderStartsAgain(t *testing.T) {
 	for _, at := range []Step{Entered, Opened, Agreed} {
 		for seed := range uint64(3) {
@@ -237,7 +237,7 @@ func TestFounderIsRefused(t *testing.T) {
 		}
 		refused(t, p.ask(1), ErrFounded)
 		if p.meeting.stage() < Agreed {
-			t.Error("the others are not founded any more")
+			t.Error("the others are no longer founded")
 		}
 	})
 	t.Run("restarts without end", func(t *testing.T) {

@@ -115,7 +115,7 @@ type Accusation struct {
 type Kind uint8
 
 // The kinds of proposals, in the order in which a transition takes them: a liar goes
-// before it can do more, who asked to leave is not held, and nobody comes at the
+// before it can do more, a member that asked to leave is not held, and nobody comes at the
 // price of either. The numbers are part of the encoding.
 const (
 	Remove  Kind = iota + 1 // put a member out

@@ -156,8 +156,8 @@ func (r *era) leaves(i int) bool {
 	return false
 }
 
-// sponsor proposes what strangers and rules ask for, and again that this member leaves, if it
-// asked for that: the last epoch had to keep it, or the time for votes ended before t members voted.
+// sponsor proposes applications, and removals for proven misconduct or silence, on this member's turn. It also repeats this member's
+// request to leave if the last epoch had to keep it, or if voting ended before t members had voted.
 func (m *Machine) sponsor(r *era, e *effects) {
 	last, own := m.era(r.number()-1), r.state.Members[r.self].Bond
 	leaves := r.leaves(r.self) || last != nil && last.self >= 0 && last.leaves(last.self)

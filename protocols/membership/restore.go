@@ -90,7 +90,7 @@ func (r *era) remove() []protocols.Record {
 }
 
 // Restore rebuilds a machine from its records, in any order. All else waits for Heard, Tip,
-// KeyActive and KeyFailed: who restores key generation calls those again. Errors are ErrConfig and
+// KeyActive and KeyFailed: the code that restores key generation calls those again. Errors are ErrConfig and
 // ErrRecords.
 func Restore(cfg Config, records []protocols.Record) (*Machine, protocols.Effects[Event], error) {
 	var e effects

@@ -625,7 +625,7 @@ func TestFeeBump(t *testing.T) {
 	}
 }
 
-// A member restarts when it has the signatures of a transition, and helps the others to get them. Perhaps it did not send them any more.
+// A member restarts when it has the signatures of a transition, and helps the others to get them. It may have stopped before sending them.
 func TestSignedIsAskedAgain(t *testing.T) {
 	w := newWorld(t, 4, 2)
 	w.propose(w.order[0], &Proposal{Kind: Refresh})
@@ -640,7 +640,7 @@ func TestSignedIsAskedAgain(t *testing.T) {
 	w.restart(nd)
 	w.settle()
 	if !slices.ContainsFunc(nd.events, func(ev Event) bool { _, asks := ev.(SignTransition); return asks }) {
-		t.Error("it takes no part in signing any more")
+		t.Error("it no longer takes part in signing")
 	}
 	w.noMining = false
 	w.until(1, 10)
@@ -1266,7 +1266,7 @@ func TestDecisionsHaveNoEnd(t *testing.T) {
 }
 
 // Votes end long before the epoch may, as on mainnet. What was approved holds until then,
-// but for silence: who was silent may be back.
+// but for silence: a member that was silent may be back.
 func TestApprovedLongBefore(t *testing.T) {
 	w := newWorld(t, 10, 2, func(terms *Terms) { terms.Window, terms.MinEpoch, terms.DepositDelay = 10, 40, 120 })
 	leaver, liar, back := w.order[0], w.order[1], w.order[2]

@@ -30,7 +30,7 @@
 // its way, and all of it is signed by its source. So a forwarder that changes one is
 // found out by the next, and one that meddles with what is first to arrive gains
 // nothing over one that drops. An honest member hands over nothing that it has not
-// verified: who hands over a bad signature did it itself, and is ignored for a while.
+// verified: a member that hands over a bad signature did it itself, and is ignored for a while.
 //
 // # What happens to a frame
 //
@@ -56,7 +56,7 @@
 //	1         all disjoint routes, b+1 but at most maxDisjoint
 //	2, ...    flood; also where no route is known, and to answer one who floods
 //
-// Answers are not acknowledged, so who only answers would never climb: the member that
+// Answers are not acknowledged, so a member that only answers would never climb: the member that
 // waits floods its question again, and is answered by a flood.
 //
 // A failure is that what went along one route was not acknowledged in time

@@ -130,7 +130,7 @@ func TestDecodeErrors(t *testing.T) {
 	}
 }
 
-// Step survives any frame, also a genuinely signed one; it never sends to who is not a
+// Step survives any frame, also a genuinely signed one; it never sends to a member that is not a
 // neighbour, nor more than once to one; the bounds hold and a genuine frame passes.
 func FuzzStep(f *testing.F) {
 	for _, s := range seeds(newWorld(f, 1, 4)) {

@@ -145,7 +145,7 @@ func (m *Machine) upBut(not uint16) []uint16 {
 }
 
 // hear takes a link state whose signature was verified. Older ones than the newest cost
-// their source nothing: who kept some could spend its budget when we restart. An earlier
+// their source nothing: a member that kept some could spend the source's budget when we restart. An earlier
 // boot does not get here.
 func (m *Machine) hear(now protocols.Time, n news, e *Effects) {
 	s := &m.sources[n.src]

@@ -243,7 +243,7 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 }
 
 // Unanswered is called when a member did not acknowledge a message in time. The route that was taken alone comes after
-// the others for a while. Only who waits for an acknowledgement knows this: a first message of a handshake, say, is not
+// the others for a while. Only the caller that waits for an acknowledgement knows this: a first message of a handshake, say, is not
 // an attempt that failed, though it climbs the ladder too.
 func (m *Machine) Unanswered(now protocols.Time, id protocols.NodeID) {
 	m.now = now

@@ -142,7 +142,7 @@ func TestAnswerAlongTheRouteHeard(t *testing.T) {
 }
 
 // A member that only answers never tries again, because nobody acknowledges answers. A forwarder
-// that carries questions and drops answers is got past all the same: who waits floods,
+// that carries questions and drops answers is got past all the same: the waiting member floods,
 // and a flood is answered by a flood, but not so often that it costs others.
 func TestAnswersGetPastOneWhoDropsThem(t *testing.T) {
 	w := newWorld(t, 6, 5)
@@ -180,7 +180,7 @@ func TestAnswersGetPastOneWhoDropsThem(t *testing.T) {
 	before = w.nodes[2].Stats().Floods
 	w.send(2, 0, "later", 0)
 	if w.nodes[2].Stats().Floods != before {
-		t.Error("it floods though nobody does any more")
+		t.Error("it floods though the others have stopped")
 	}
 }
 

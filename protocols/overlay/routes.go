@@ -180,7 +180,7 @@ const (
 	// acked waits as long for its first acknowledgement, or longer.
 	answerWithin = 1_000
 	// forgetAfter the last failure they are forgotten: a member that restarted must not
-	// cost a detour for ever, and who drops a frame now and then gains one time-out.
+	// cost a detour for ever, and one that drops a frame now and then gains one time-out.
 	forgetAfter = 10 * 60_000
 )
 
@@ -207,7 +207,7 @@ func (m *Machine) routesTo(to uint16) *paths {
 }
 
 // best is the route with the fewest failures, of those the cheapest. A failure
-// changes the order and never the set: who forwards well until it matters must not be
+// changes the order and never the set: a member that forwards well until it matters must not be
 // able to push an honest route out of it.
 func (p *paths) best() int {
 	if len(p.failures) == 0 {

@@ -59,7 +59,7 @@
 //
 // Nothing. Sessions die with the process, and with them what they carried; package
 // acked sends it again. Boot orders the handshakes of one member across its restarts:
-// who composes persists it.
+// the caller persists it.
 //
 // # What is not guaranteed
 //

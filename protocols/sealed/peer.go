@@ -188,7 +188,7 @@ func (p *peer) remove(over func(*session) bool) {
 			p.current = nil
 		}
 		if s == p.answered.session {
-			p.answered = answered{} // nobody should be told of it any more
+			p.answered = answered{} // it should no longer be announced
 		}
 		return true
 	})

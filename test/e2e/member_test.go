@@ -55,13 +55,13 @@ func (m *member) run(ctx context.Context, args ...string) output {
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	// No terminal, and nothing from the environment of who runs the test.
+	// No terminal, and nothing from the environment of the user who runs the test.
 	cmd.Env = []string{"FROSTFED_DIR=" + m.dir, "FROSTFED_PASSPHRASE_FILE=" + m.phrase}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err = cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && ctx.Err() != nil {
-		return output{code: exitError, stderr: err.Error()} // who waited says for what
+		return output{code: exitError, stderr: err.Error()} // the caller reports what it waited for
 	}
 	if err != nil && !errors.As(err, &exit) {
 		m.t.Fatalf("run frostfed: %v", err)

@@ -362,7 +362,7 @@ func (c *club) leave() {
 // it. The others pay on.
 func (c *club) expel() {
 	alice, carol, dave := c.members[0], c.members[2], c.members[3]
-	c.members[1].kill() // bob is none of them any more
+	c.members[1].kill() // bob is no longer one of them
 	dave.kill()
 	dave.startLiar()
 	dave.await("it is back", func(s *v1.GetStatusResponse) bool { return s.Ready })
@@ -412,8 +412,8 @@ func (c *club) expel() {
 	c.payout(carol, 3, 30)
 }
 
-// comeBack starts bob, who left and was off since, when nobody can tell any more how the
-// epoch ended that bob knows.
+// comeBack starts bob, who left and was off since, when the others have forgotten how the
+// last epoch that bob knows ended.
 func (c *club) comeBack() {
 	c.node.Mine(c.T, 4)
 	bob := c.members[1]

@@ -417,7 +417,7 @@ func (o *observed) paidOnce(weeks ...int) {
 			o.Errorf("week %d is paid %d times", week, times)
 		}
 	}
-	// A coordinator tells nobody its own partial signature, and who coordinates is drawn from the request.
+	// A coordinator tells nobody its own partial signature, and the coordinator is drawn from the request.
 	for extra := range 10 {
 		if o.tap.Answers(o.id) > 0 {
 			break

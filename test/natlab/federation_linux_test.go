@@ -53,7 +53,7 @@ type link struct{ from, to string }
 // way is the state of a link.
 type way struct {
 	up      bool
-	relay   string // name of who relays; empty if direct
+	relay   string // name of the relay; empty if direct
 	address string // of the other end, as libp2p writes it
 	rtt     float64
 	seen    time.Time

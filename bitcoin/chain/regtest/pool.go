@@ -63,8 +63,8 @@ func (c *Chain) onBlock(n *blockchain.Notification) {
 }
 
 // recheckPool drops what a reorg made invalid: spends of coins that no longer
-// exist, of coinbases that are young again, of relative locks that are not
-// reached any more. It empties the pool and offers everything again.
+// exist, of coinbases that are young again, of relative locks that are no
+// longer reached. It empties the pool and offers everything again.
 func (c *Chain) recheckPool() {
 	var waiting []*btcutil.Tx
 	for _, desc := range c.pool.TxDescs() {

@@ -1,6 +1,6 @@
 // Package archivetest makes the history of a federation with bonds on an in-process
 // chain, for tests of what outsiders see. One secret stands for each threshold key:
-// who checks a signature does not learn how many made it.
+// a verifier of a signature does not learn how many made it.
 package archivetest
 
 import (
@@ -274,8 +274,8 @@ func (f *Federation) enter(p epoch.Proposal, key *btcec.PrivateKey, exits ...*ep
 	f.State, f.key = t.State(), key
 }
 
-// Next enters a new epoch with those who join; each change says who goes, and for who
-// exited there is a proof.
+// Next enters a new epoch with those who join; each change says who goes, and each member that
+// exited has a proof.
 func (f *Federation) Next(joins []*Person, changes []epoch.Change, exits ...*epoch.ExitProof) {
 	f.Helper()
 	number := f.State.Number + 1

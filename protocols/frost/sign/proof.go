@@ -157,7 +157,7 @@ func formProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
 }
 
 // VerifyProof checks the Proof of a FaultBadPartial from scratch. It convinces anyone who can verify signatures of the federation's
-// members, and who needs nothing else: the public part of the key is in the proof, under the culprit's
+// members, and nothing else is needed: the public part of the key is in the proof, under the culprit's
 // own signature. Errors wrap ErrProof, also if the partial signatures are right.
 func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Conviction, error) {
 	fail := func(why any) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %v", ErrProof, why) }

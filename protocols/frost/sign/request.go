@@ -151,7 +151,7 @@ func (r *request) signed(l *lot, sigs [][]byte) {
 	r.left--
 }
 
-// Cancel drops a request: this member neither signs nor coordinates it any more. What was signed is not undone.
+// Cancel drops a request: this member no longer signs or coordinates it. What was signed is not undone.
 func (m *Machine) Cancel(now protocols.Time, id [32]byte) protocols.Effects[Event] {
 	return m.input(now, func(*effects) { m.drop(id) })
 }
