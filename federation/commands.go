@@ -20,7 +20,7 @@ var (
 	ErrListSigned  = hint.New("the payment is signed, and on its way into a block or there already", "it can no longer be taken back")
 	ErrTooLarge    = hint.Add(fmt.Errorf("a proposal has at most %d bytes", treasury.MaxPayload), "leave previous transactions out of the PSBT")
 	ErrNoPlan      = errors.New("no new transaction would pay this list now")
-	ErrNoTip       = hint.New("the chain backend has not told its best block yet", "'frostfed status' shows why")
+	ErrNoTip       = hint.New("the chain backend has not reported its best block yet", "'frostfed status' shows why")
 )
 
 // RefusedError is returned when this member's own policy refuses its operator's request.

@@ -208,7 +208,7 @@ func (c *Core) begin(now protocols.Time, out *Effects, e *era, records map[strin
 		return fmt.Errorf("restore the log: %w", err)
 	}
 	if err := c.openRoad(now, out, e, records[e.prefix(roadPrefix)]); err != nil {
-		return fmt.Errorf("open the road over members: %w", err)
+		return fmt.Errorf("open the overlay: %w", err)
 	}
 	for _, h := range c.proofs.sorted() { // the signing machine forgets who was proved to lie
 		if e.scope.Index(h.Culprit) >= 0 {

@@ -12,7 +12,7 @@ import (
 // transition decided have it; new members, and those that were away, get it from them before they vote.
 
 // errNoHandover says why a member that joined does not vote yet.
-var errNoHandover = errors.New("it still gets from the others what the last epoch owed and had paid")
+var errNoHandover = errors.New("it is still fetching the last epoch's debts and payments from the others")
 
 // start gives the log its first State. While what it takes over is not here, that is asked for.
 func (l *log) start(out *Effects) (err error) {

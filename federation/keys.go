@@ -44,11 +44,11 @@ const (
 // Errors of commands about keys.
 var (
 	ErrLabel       = errors.New("the label of a key has 1 to 32 characters: letters, digits, '-', '_' and '.'")
-	ErrLabelUsed   = hint.New("a key of this label exists", "choose another label")
+	ErrLabelUsed   = hint.New("a key with this label exists", "choose another label")
 	ErrTooManyKeys = hint.New("this member has proposed as many keys as it may", "let another member propose one")
 	ErrKeyUnknown  = hint.New("no such key", "'frostfed key list' shows the keys")
 	ErrKeyAmbig    = hint.New("more than one key has this name", "use the first digits of its ID, which 'frostfed key list' shows")
-	ErrKeyNotReady = hint.New("the key is not verified yet", "'frostfed key list' shows for whom it waits")
+	ErrKeyNotReady = hint.New("the key is not verified yet", "'frostfed key list' shows whom it is waiting for")
 )
 
 // wordKey is the kind of a word in the log that proposes a key: the ceremony follows.
@@ -291,7 +291,7 @@ func (c *Core) ceremonyProposed(now protocols.Time, out *Effects, e *era, sender
 	case p.Suite != dkg.Bitcoin && p.T < 2:
 		err = ErrSuiteThreshold
 	case p.MinMembers < e.minMembers() || p.MinMembers > n || p.MinSpare > n-p.T:
-		err = errors.New("the least number of members is out of range")
+		err = errors.New("the minimum number of members is out of range")
 	}
 	if err != nil {
 		out.Faults = append(out.Faults, protocols.Fault{Culprit: sender, Kind: FaultBadProposal, Detail: err.Error()})

@@ -39,11 +39,11 @@ const EpochRecords = memberPrefix + "/"
 var (
 	ErrNoTerms  = hint.New("the members of this federation never change: its charter has no terms", "'frostfed charter new --bond' makes one that has")
 	ErrEpochKey = hint.New("coins of this federation belong to the key of its epoch", "'frostfed address new' without a key uses it")
-	ErrKeyDying = hint.New("the epoch of this key ends", "take an address of the next epoch's key when that has begun")
-	ErrKeyYoung = hint.New("the epoch of this key has only begun, and a reorganisation might undo it for ever", "try again some blocks later")
+	ErrKeyDying = hint.New("the epoch of this key is ending", "take an address of the next epoch's key when that has begun")
+	ErrKeyYoung = hint.New("the epoch of this key has only just begun, and a reorganisation might undo it permanently", "try again in a few blocks")
 
-	ErrNotFounded  = hint.New("the first epoch has not begun", "'frostfed epoch' shows for what the founders wait")
-	ErrNotAdmitted = hint.New("this node is no member yet", "'frostfed epoch' shows what the members answered")
+	ErrNotFounded  = hint.New("the first epoch has not begun", "'frostfed epoch' shows what the founders are waiting for")
+	ErrNotAdmitted = hint.New("this node is not a member yet", "'frostfed epoch' shows what the members answered")
 
 	ErrNoMember        = hint.New("the evidence convicts somebody who is no longer a member", "'frostfed epoch' lists who is")
 	ErrEvidenceForeign = hint.New("the evidence is about another federation", "it convicts nobody of this one")

@@ -271,7 +271,7 @@ type PoolMiner struct {
 }
 
 // ErrMinerUnknown says that the pool never owed an address anything.
-var ErrMinerUnknown = hint.New("the pool owes this address nothing, and never paid it", "see that it is the address that the miner gives to the pool")
+var ErrMinerUnknown = hint.New("the pool owes this address nothing, and never paid it", "check that it is the address that the miner gives to the pool")
 
 // PoolMiner returns what the pool owes a script.
 func (c *Core) PoolMiner(script []byte) (PoolMiner, error) {

@@ -28,9 +28,9 @@ type OwnerDiff struct {
 
 // Errors of DiffReward, apart from ErrRewardUnknown.
 var (
-	ErrNoOwnTable = hint.New("this member has no table of its own to compare with: its pool node did not tell who worked for the block",
+	ErrNoOwnTable = hint.New("this member has no table of its own to compare with: its pool node did not report who worked for the block",
 		"ask it with 'frostfed pool try BLOCK', or compare on a member that has a pool node")
-	ErrNoTable = hint.New("that member did not say who owns this reward yet",
+	ErrNoTable = hint.New("that member has not yet said who owns this reward",
 		"its operator can look: 'frostfed pool try BLOCK' asks the pool node there")
 	ErrTableSoon = hint.New("the table of that member has not arrived yet", "try again in a few seconds")
 	ErrSameTable = hint.New("that member computed the same table as this one", "'frostfed pool' shows whose tables differ")

@@ -49,7 +49,7 @@ func (c *Core) persistIn(out *Effects, e *era, part string, records ...protocols
 }
 
 // ErrNotMember refuses what only a member of the acting epoch can do.
-var ErrNotMember = errors.New("this node is not a member of the federation's present epoch")
+var ErrNotMember = errors.New("this node is not a member of the federation's current epoch")
 
 // distrust notes that a member was proved to lie: it is asked last to sign.
 func (c *Core) distrust(member protocols.NodeID) {

@@ -75,7 +75,7 @@ func ParseSuite(name string) (dkg.Suite, error) {
 	}
 	s, err := rfc9591.ParseSuite(name)
 	if err != nil {
-		return 0, hint.Add(fmt.Errorf("%w %q", ErrSuite, name), "there are bitcoin, ed25519, ristretto255, p256 and secp256k1")
+		return 0, hint.Add(fmt.Errorf("%w %q", ErrSuite, name), "choose one of bitcoin, ed25519, ristretto255, p256 and secp256k1")
 	}
 	return s, nil
 }

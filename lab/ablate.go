@@ -58,7 +58,7 @@ func channelAblations() []struct {
 		{"end-to-end session", "links between neighbours are authenticated", "tamper with data", whole, Patterns()[0]},
 		{"the key is compared", "any key will do", "swap keys", named, none},
 		{"with that of the intended member", "with those of all members", "misroute", named, member},
-		{"the sender is who holds the key", "a field in the message", "claim", named, claimed},
+		{"the sender is the key's holder", "a field in the message", "claim", named, claimed},
 		{"keys come from the roster", "from the forwarder", "swap keys", sealedPattern(false), hearsay},
 		{"nothing in the first message", "data at once", "replay first messages", whole, kk(func(r *recipe) { r.early = true })},
 		{"nothing in the first message", "data at once", "stolen key of bob", whole, kk(func(r *recipe) { r.early = true })},

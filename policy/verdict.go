@@ -13,7 +13,7 @@ const Allowed Rule = "allowed"
 // member's node or data catches up.
 const (
 	KeyUnknown      Rule = "key_unknown"      // the key or its epoch is not one this member signs for
-	TipUnknown      Rule = "tip_unknown"      // this member's node has not told its best block
+	TipUnknown      Rule = "tip_unknown"      // this member's node has not reported its best block
 	TipStale        Rule = "tip_stale"        // this member's node is not synced
 	PayoutUnknown   Rule = "payout_unknown"   // this member has no payout list with that id
 	CoinUnknown     Rule = "coin_unknown"     // this member's node does not know the coin

@@ -45,7 +45,7 @@ func checkTip(v View) (Tip, Verdict) {
 	tip, ok := v.Tip()
 	switch {
 	case !ok:
-		return tip, refuse(TipUnknown, "this member's node has not told its best block")
+		return tip, refuse(TipUnknown, "this member's node has not reported its best block")
 	case !tip.Synced:
 		return tip, refuse(TipStale, "this member's node is not synced, its best block is %d", tip.Height)
 	}

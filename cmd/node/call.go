@@ -168,7 +168,7 @@ func (a *app) wait(ctx context.Context, w waitFlags, id string) error {
 			fmt.Sprintf("'frostfed request %s' shows the reason of each member", short(id))}
 	}
 	return notReady(fmt.Errorf("request %s is %s after %v, not %s", short(id), state, w.timeout, w.until),
-		"'frostfed request %s' shows what it waits for; with --wait=%s it goes on waiting", short(id), w.until)
+		"'frostfed request %s' shows what it waits for; with --wait=%s it keeps waiting", short(id), w.until)
 }
 
 // lower turns the name of an enum value into a word.

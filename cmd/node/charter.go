@@ -242,7 +242,7 @@ JSON: federationId, name, network, t, n, members, file.`,
 				return err
 			}
 			if charter.Index(self) < 0 {
-				return hinted(fmt.Errorf("%w: %s", node.ErrStranger, args[0]), "give your card ('frostfed card') to who makes the charter")
+				return hinted(fmt.Errorf("%w: %s", node.ErrStranger, args[0]), "give your card ('frostfed card') to whoever makes the charter")
 			}
 			if err := dir.CheckBonds(cfg, charter.Terms != nil); err != nil {
 				return err

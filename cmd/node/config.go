@@ -31,7 +31,7 @@ func (a *app) showConfig(cfg node.Config) error {
 	}
 	var keys map[string]any
 	if err := toml.Unmarshal(text, &keys); err != nil {
-		return fmt.Errorf("read own configuration: %w", err)
+		return fmt.Errorf("read this member's configuration: %w", err)
 	}
 	return a.show(keys, func(w io.Writer) { w.Write(text) })
 }

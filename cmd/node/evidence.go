@@ -121,7 +121,7 @@ JSON: id, kind, culprit, place, words, federationId, federation.`,
 			}
 			if pin == nil {
 				if pin = a.ownFederation(); pin == nil {
-					return usage(errors.New("which federation?"), "give --charter FILE or --federation ID: anybody can write a file about an invented one")
+					return usage(errors.New("no federation given"), "give --charter FILE or --federation ID: anybody can write a file about an invented one")
 				}
 			}
 			e, _, err := a.readEvidence(args[0], *pin)
@@ -184,7 +184,7 @@ func (a *app) readEvidence(name string, federation membership.FederationID) (*ev
 }
 
 func badEvidence(name string, err error) error {
-	return hinted(fmt.Errorf("%s: %w", name, err), "the file is no valid proof; ask for it again")
+	return hinted(fmt.Errorf("%s: %w", name, err), "the file is not a valid proof; ask for it again")
 }
 
 // federationPin is the federation that the flags --charter and --federation name; nil

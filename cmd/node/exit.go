@@ -94,7 +94,7 @@ to, feeSat, txid, tx or psbt, sent.`,
   frostfed exit --epochs 7.proof --bond-key 4f1c... --signed exit.signed.psbt --send`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.rate < 0 {
-				return usage(errors.New("a fee rate is positive"), "leave --fee-rate out, or give sat/vB")
+				return usage(errors.New("the fee rate must be positive"), "leave --fee-rate out, or give sat/vB")
 			}
 			if f.signed != "" && f.bondKey == "" {
 				return usage(errors.New("--signed needs --bond-key"), "give the public bond key that signed")
@@ -196,7 +196,7 @@ func (a *app) exit(ctx context.Context, f *exitFlags) (*exitResult, error) {
 		return nil, usage(errors.New("there is nothing signed to send"), "sign the PSBT and give it with --signed")
 	}
 	if err := backend.Submit(ctx, tx); err != nil {
-		return nil, hinted(fmt.Errorf("the Bitcoin node does not take the exit: %w", err),
+		return nil, hinted(fmt.Errorf("the Bitcoin node rejects the exit: %w", err),
 			"if it is about the fee, give a higher --fee-rate; the same command replaces an exit that waits")
 	}
 	result.Sent = true

@@ -138,7 +138,7 @@ func (a *app) found(cmd *cobra.Command, f *foundFlags, starts bool) error {
 		err = a.enter(ctx, o, lines)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return notReady(fmt.Errorf("not all members were there within %v", f.timeout), "start again with a new code; --timeout waits longer")
+		return notReady(fmt.Errorf("not all members joined within %v", f.timeout), "start again with a new code; --timeout waits longer")
 	}
 	if err != nil {
 		return err

@@ -50,11 +50,11 @@ func (a *app) joinCmd() *cobra.Command {
 the proofs of all epochs, and verifies them with this member's own Bitcoin backend.
 It shows who the members are, what it costs, and where to pay the deposit. When a
 block holds the deposit it makes the application; then 'frostfed run' sends it to the
-members and goes on as one of them when they have admitted it ('frostfed epoch').
+members and continues as one of them when they have admitted it ('frostfed epoch').
 
 Pay exactly the amount shown, in one output. If nobody admits this member, the
 deposit comes back with 'frostfed exit --deposit' after the delay shown. Interrupt the
-command as you like; the same command again goes on. A deposit is good for one epoch.
+command as you like; run it again to continue. A deposit is good for one epoch.
 
 The data folder must be new ('frostfed init --bonds'), with bond.refund in config.toml.
 
@@ -89,7 +89,7 @@ func (a *app) join(ctx context.Context, f *joinFlags) (*joinResult, error) {
 		return nil, err
 	}
 	if id == nil || len(f.seeds) == 0 {
-		return nil, usage(errors.New("which federation, and who knows it?"), "give --federation ID and --seed ADDR")
+		return nil, usage(errors.New("a federation ID and a seed are needed"), "give --federation ID and --seed ADDR")
 	}
 	dir, cfg, err := a.loadConfig()
 	if err != nil && missing(dir.ConfigPath()) {
@@ -117,7 +117,7 @@ func (a *app) join(ctx context.Context, f *joinFlags) (*joinResult, error) {
 	defer s.done()
 	h := s.history
 	if !h.Newest {
-		return nil, notReady(fmt.Errorf("the epoch %d that the seed knows is over", h.Last().Number), "try again in some blocks, or another --seed")
+		return nil, notReady(fmt.Errorf("the epoch %d that the seed knows is over", h.Last().Number), "try again in a few blocks, or another --seed")
 	}
 	j := &joining{app: a, f: f, dir: dir, cfg: cfg, keys: keys, backend: s.backend, files: s.files, last: h.Last()}
 	result, err := j.prepare(describeHistory(h))
@@ -151,7 +151,7 @@ func (j *joining) prepare(h verifyResult) (*joinResult, error) {
 	terms := j.files.Charter.Terms
 	j.value = max(bitcoin.Sat(j.f.value), terms.MinBond)
 	if j.f.value != 0 && bitcoin.Sat(j.f.value) < terms.MinBond {
-		return nil, usage(fmt.Errorf("a bond of %s is below the least, %s", amount(j.f.value), amount(int64(terms.MinBond))), "leave --bond out")
+		return nil, usage(fmt.Errorf("a bond of %s is below the minimum, %s", amount(j.f.value), amount(int64(terms.MinBond))), "leave --bond out")
 	}
 	var err error
 	if j.refund, err = bitcoin.ParseAddress(j.last.Network, j.cfg.Bond.Refund); err != nil {
@@ -211,8 +211,8 @@ func (j *joining) look(ctx context.Context, result *joinResult) error {
 		return err
 	}
 	if gone {
-		return notReady(fmt.Errorf("epoch %d is over, and a deposit paid to %s admits nobody any more", j.last.Number, result.DepositAddress),
-			"the same command again says where to pay now; what you have paid there comes back with 'frostfed exit --deposit'")
+		return notReady(fmt.Errorf("epoch %d is over, and a deposit paid to %s no longer admits anybody", j.last.Number, result.DepositAddress),
+			"run the command again to see where to pay now; what you have paid there comes back with 'frostfed exit --deposit'")
 	}
 	first := j.last.Height
 	if hash, err := j.backend.BlockHashAt(ctx, j.seen.Height); err == nil && hash == j.seen.Hash { // else blocks were replaced, or none was seen

@@ -193,7 +193,7 @@ func checkGraphs(o lab.GraphOptions) error {
 	}
 	for _, b := range o.Faulty {
 		if b < 1 || b > (o.Members-1)/3 {
-			return usage(fmt.Errorf("%d Byzantine members", b), "give 1 to %d for %d members: broadcast tolerates no more", (o.Members-1)/3, o.Members)
+			return usage(fmt.Errorf("%d Byzantine members", b), "give 1 to %d for %d members: that is the most that broadcast tolerates", (o.Members-1)/3, o.Members)
 		}
 	}
 	return checkRuns(o.Runs)

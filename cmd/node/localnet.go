@@ -46,7 +46,7 @@ JSON: federationId, name, network, t, n, members, file (the folder).`,
 			configs := make([]node.Config, len(names))
 			for i, name := range names {
 				if !hostName.MatchString(name) {
-					return usage(fmt.Errorf("%q is no host name", name), "use lower-case letters, digits and hyphens")
+					return usage(fmt.Errorf("%q is not a host name", name), "use lower-case letters, digits and hyphens")
 				}
 				cfg := node.DefaultConfig(name, network)
 				cfg.Announce, cfg.LAN, cfg.Reachability = []string{"/dns4/" + name + "/tcp/9470"}, true, string(p2p.ReachPublic)

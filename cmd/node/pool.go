@@ -285,7 +285,7 @@ willCoins, willSat.`,
 			}
 			m := new(v1.GetMinerResponse)
 			if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, m); err != nil {
-				return usage(fmt.Errorf("%s is no answer about a miner: %w", args[0], err), "'frostfed pool miner ADDRESS --json' prints one")
+				return usage(fmt.Errorf("%s is not an answer about a miner: %w", args[0], err), "'frostfed pool miner ADDRESS --json' prints one")
 			}
 			if m.Address == "" {
 				return usage(fmt.Errorf("%s names no miner", args[0]), "save what 'frostfed pool miner ADDRESS --json' prints, or a member's /pool/miners/ADDRESS")
@@ -327,7 +327,7 @@ willCoins, willSat.`,
 				case signer != "" && from == "":
 					fmt.Fprintln(w, "next: see that blocks of the pool pay this address, or give one that you trust with --from")
 				case signer == "" && root == "":
-					fmt.Fprintln(w, "next: the members have not signed it yet, so this is the word of one: ask again in a minute, or compare the root of another member with --root")
+					fmt.Fprintln(w, "next: the members have not signed it yet, so only one member vouches for it: ask again in a minute, or compare the root of another member with --root")
 				}
 			})
 		},
@@ -404,7 +404,7 @@ JSON: miners, a list weights of address and weight, and unpayable, the addresses
 		RunE: func(cmd *cobra.Command, args []string) error {
 			block, err := chainhash.NewHashFromStr(args[0])
 			if err != nil || len(args[0]) != 2*chainhash.HashSize {
-				return usage(fmt.Errorf("%q is no block hash", args[0]), "give all 64 digits, as explorers show them")
+				return usage(fmt.Errorf("%q is not a block hash", args[0]), "give all 64 digits, as explorers show them")
 			}
 			_, cfg, err := a.loadConfig()
 			if err != nil {

@@ -115,7 +115,7 @@ func taprootKey(address string) (network bitcoin.Network, key [32]byte, _ error)
 			return n, [32]byte(script[2:]), nil
 		}
 	}
-	return network, key, usage(fmt.Errorf("%q is no address of a pool", address), "give one that 'frostfed pool address' printed, e.g. bc1p...")
+	return network, key, usage(fmt.Errorf("%q is not a pool address", address), "give one that 'frostfed pool address' printed, e.g. bc1p...")
 }
 
 const (
@@ -128,7 +128,7 @@ const (
 func askPoolPage(ctx context.Context, member string) ([]*v1.AddressCertificate, error) {
 	u, err := url.Parse(member)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, usage(errors.New("--url is no address of a web server"), "give e.g. http://192.0.2.7:9480")
+		return nil, usage(errors.New("--url is not the address of a web server"), "give e.g. http://192.0.2.7:9480")
 	}
 	ctx, cancel := context.WithTimeout(ctx, poolPageTimeout)
 	defer cancel()
@@ -147,7 +147,7 @@ func askPoolPage(ctx context.Context, member string) ([]*v1.AddressCertificate, 
 	}
 	var answer api.PoolAddress
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxPoolPage)).Decode(&answer); err != nil {
-		return nil, hinted(fmt.Errorf("%s shows no pool's address: %w", u.Host, err), "see that the URL is that of a member's [pool] listen")
+		return nil, hinted(fmt.Errorf("%s shows no pool address: %w", u.Host, err), "check that the URL is that of a member's [pool] listen")
 	}
 	return answer.Certificates, nil
 }

@@ -67,7 +67,7 @@ func TestFollowPool(t *testing.T) {
 		"a later block":    {api.ExitNotReady, "until 500", []string{"--from", addresses[0], "--url", member.URL, "--height", "501"}},
 		"another pool":     {api.ExitNotReady, "no certificate", []string{"--from", addresses[1], "--url", member.URL, "--height", "500"}},
 		"another page":     {api.ExitNotReady, "404", []string{"--from", addresses[0], "--url", member.URL + "/elsewhere", "--height", "500"}},
-		"no address":       {api.ExitUsage, "no address of a pool", []string{"--from", "me", "--url", member.URL, "--height", "500"}},
+		"no address":       {api.ExitUsage, "not a pool address", []string{"--from", "me", "--url", member.URL, "--height", "500"}},
 		"not a web server": {api.ExitUsage, "--url", []string{"--from", addresses[0], "--url", "192.0.2.7", "--height", "500"}},
 		"no block":         {api.ExitUsage, "--height", []string{"--from", addresses[0], "--url", member.URL}},
 		"nothing trusted":  {api.ExitUsage, "--from", []string{"--url", member.URL}},

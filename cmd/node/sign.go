@@ -146,7 +146,7 @@ JSON: suite, publicKey, valid.`,
 		RunE: func(*cobra.Command, []string) error {
 			s, err := rfc9591.ParseSuite(suite)
 			if err != nil {
-				return usage(err, "there are ed25519, ristretto255, p256 and secp256k1")
+				return usage(err, "choose one of ed25519, ristretto255, p256 and secp256k1")
 			}
 			key, err := hex.DecodeString(public)
 			if err != nil || len(key) != s.PublicKeySize() {
@@ -162,7 +162,7 @@ JSON: suite, publicKey, valid.`,
 			}
 			sig, err := hex.DecodeString(strings.TrimSpace(string(text)))
 			if err != nil || !rfc9591.Verify(s, key, body, sig) {
-				return hinted(errors.New("the signature is not one of this message by this key"), "compare message, key and suite with what was signed")
+				return hinted(errors.New("the signature is not valid for this message and key"), "compare message, key and suite with what was signed")
 			}
 			return a.show(signatureResult{suite, public, true}, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
 		},

@@ -52,7 +52,7 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	f.Func("penalties", "three `numbers`: hundredths of a percent of the bond for silence, fault, equivocation (bonds)", func(text string) error {
 		var p [3]uint16
 		if n, err := fmt.Sscanf(text+"\n", "%d,%d,%d\n", &p[0], &p[1], &p[2]); err != nil || n != len(p) {
-			return usage(errors.New("--penalties wants three numbers"), "e.g. --penalties 500,2000,10000")
+			return usage(errors.New("--penalties needs three numbers"), "e.g. --penalties 500,2000,10000")
 		}
 		t.given = append(t.given, rule{"penalties", func(terms *membership.Terms) { terms.Penalties = p }})
 		return nil
@@ -68,7 +68,7 @@ func (t *termFlags) add(cmd *cobra.Command) {
 func xOnlyKey(flag, text string) (key [32]byte, _ error) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != len(key) {
-		return key, usage(fmt.Errorf("--%s %q is no x-only public key", flag, text), "it has 64 hex digits; 'frostfed charter show --json' prints those of members")
+		return key, usage(fmt.Errorf("--%s %q is not an x-only public key", flag, text), "it has 64 hex digits; 'frostfed charter show --json' prints those of members")
 	}
 	return [32]byte(raw), nil
 }

@@ -86,7 +86,7 @@ n, key, potSat, lockedSat, exitDelayBlocks, tipHeight, tipHash, members.`,
 				return err
 			}
 			if id == nil {
-				return usage(errors.New("which federation?"), "give --federation ID or --charter FILE: anybody can found one of the same name")
+				return usage(errors.New("no federation given"), "give --federation ID or --charter FILE: anybody can found one of the same name")
 			}
 			if len(args) == 0 && len(seeds) == 0 {
 				dir, err := a.dir()
@@ -94,7 +94,7 @@ n, key, potSat, lockedSat, exitDelayBlocks, tipHeight, tipHash, members.`,
 					return err
 				}
 				if args = []string{dir.Epochs()}; missing(args[0]) {
-					return usage(errors.New("which files?"), "give a FOLDER with them, or --seed ADDR of a member to ask")
+					return usage(errors.New("no epoch files given"), "give a FOLDER with them, or --seed ADDR of a member to ask")
 				}
 			}
 			source := strings.Join(args, "") // one at most
@@ -103,8 +103,8 @@ n, key, potSat, lockedSat, exitDelayBlocks, tipHeight, tipHash, members.`,
 				return err
 			}
 			if !h.Newest {
-				return notReady(fmt.Errorf("%s is true up to epoch %d, which is over", cmp.Or(source, answer), h.Last().Number),
-					"get newer files, from any member or who has them")
+				return notReady(fmt.Errorf("%s is valid up to epoch %d, which is over", cmp.Or(source, answer), h.Last().Number),
+					"get newer files, from a member or anyone else who has them")
 			}
 			result := describeHistory(h)
 			return a.show(result, func(w io.Writer) { printHistory(w, result) })
@@ -200,9 +200,9 @@ func badArchive(path string, err error) error {
 	case errors.As(err, &notReadyErr), errors.Is(err, chain.ErrUnavailable):
 		return notReady(err, "look at the Bitcoin node")
 	case errors.Is(err, archive.ErrFederation):
-		return hinted(fmt.Errorf("%s: %w", path, err), "ask which federation it is of")
+		return hinted(fmt.Errorf("%s: %w", path, err), "ask which federation it belongs to")
 	}
-	return hinted(fmt.Errorf("%s: %w", path, err), "get the files again, from another member; believe nothing of them as they are")
+	return hinted(fmt.Errorf("%s: %w", path, err), "get the files again, from another member; do not trust these")
 }
 
 func describeHistory(h *archive.History) verifyResult {

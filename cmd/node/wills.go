@@ -293,7 +293,7 @@ func groupWills(files []willFile) ([]*heldWill, error) {
 			err = tx.Deserialize(r)
 		}
 		if err != nil || r.Len() > 0 || len(tx.TxIn) != 1 {
-			return nil, hinted(fmt.Errorf("%s is no last will", file.name), "get it again from any member, or move it away")
+			return nil, hinted(fmt.Errorf("%s is not a last will", file.name), "get it again from any member, or move it away")
 		}
 		id := tx.TxHash()
 		if made[id] {

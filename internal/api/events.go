@@ -23,7 +23,7 @@ import (
 
 var (
 	errCursor = hint.New("this is no cursor", "give the cursor of an event as it was received")
-	errBehind = hint.New("events were deleted before this reader had taken them", "open the stream again, with the last cursor")
+	errBehind = hint.New("events were deleted before this reader had read them", "open the stream again, with the last cursor")
 )
 
 // EncodeEvent is for daemon.Config: it returns an event as StreamEvents sends it later.

@@ -110,7 +110,7 @@ var errCertificate = hint.New("malformed certificate of the pool's address", "as
 // Errors of CheckSigned.
 var (
 	errSigned    = hint.New("the members did not sign these balances", "ask another member, and tell them which one answered")
-	errOtherPool = hint.New("another pool signed these balances", "see that the address is one that this pool had")
+	errOtherPool = hint.New("another pool signed these balances", "check that the address is one that this pool had")
 )
 
 // CheckSigned holds that the members signed a sum and a root of balances. It returns the output key of the pool's address

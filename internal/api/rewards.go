@@ -26,8 +26,8 @@ var (
 	errHeight       = hint.New("the height of a block is a whole number", "write /pool/address?height=932112")
 	errRewardAmbig  = hint.New("that block has more than one reward", "name the coin: TXID:INDEX")
 	errRewardAgreed = hint.New("the members agree on who owns this reward", "'frostfed pool' shows rewards on which they do not")
-	errOwners       = hint.New("no member named a table of owners that begins so", "give the first 4 or more digits that 'frostfed pool' shows")
-	errOwnersAmbig  = hint.New("more than one table of owners begins so", "give more digits")
+	errOwners       = hint.New("no member named a table of owners that begins with these digits", "give the first 4 or more digits that 'frostfed pool' shows")
+	errOwnersAmbig  = hint.New("more than one table of owners begins with these digits", "give more digits")
 	errMember       = hint.New("no member has that name", "'frostfed peers' shows them")
 )
 

@@ -93,16 +93,16 @@ func removeStale(path string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("look at the socket: %w", err)
+		return fmt.Errorf("check the socket: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("%w: %s exists and is no socket", ErrSocketPath, path)
+		return fmt.Errorf("%w: %s exists and is not a socket", ErrSocketPath, path)
 	}
 	conn, err := net.Dial("unix", path)
 	if err == nil {
 		return errors.Join(fmt.Errorf("%w: %s", ErrSocketInUse, path), conn.Close())
 	}
 	if !errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("look at the socket: %w", err)
+		return fmt.Errorf("check the socket: %w", err)
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("remove the stale socket: %w", err)

@@ -148,7 +148,7 @@ func Proved(ctx context.Context, backend chain.Backend, p *epoch.Proof, bond [32
 	if l == nil {
 		return nil, fmt.Errorf("%w: %x is no member of epoch %d", ErrNothing, bond[:8], p.Descriptor.Number)
 	}
-	gone := fmt.Errorf("%w: the bond of epoch %d is not there any more", ErrNothing, p.Descriptor.Number)
+	gone := fmt.Errorf("%w: the bond of epoch %d is no longer there", ErrNothing, p.Descriptor.Number)
 	hash, err := backend.BlockHashAt(ctx, int32(p.Inclusion.Height))
 	if errors.Is(err, chain.ErrNotFound) {
 		return nil, gone

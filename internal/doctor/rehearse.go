@@ -83,7 +83,7 @@ func (r *rehearsal) restore(ctx context.Context) (out []Check) {
 	}
 	defer keys.Host.Wipe()
 	if r.self != "" && keys.ID() != r.self {
-		return append(out, problem(seed, "it opens, and is that of another member than the data folder", "find the backup of this member"))
+		return append(out, problem(seed, "it opens, but belongs to a different member than the data folder", "find the backup of this member"))
 	}
 
 	charter, err := r.from.Charter()

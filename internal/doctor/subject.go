@@ -126,7 +126,7 @@ func (s *subject) lookState() {
 	case errors.Is(err, fs.ErrNotExist):
 		s.say(skipped(name, "there is none yet: this member has never run, or its database is lost"))
 	case errors.Is(err, store.ErrLocked):
-		s.say(problem(name, "a process has it open that does not answer",
+		s.say(problem(name, "it is open in a process that does not answer",
 			"find it with 'lsof "+s.Dir.StatePath()+"/"+store.File+"'; if it is the daemon, look at its log"))
 	case errors.Is(err, store.ErrCorrupt):
 		s.say(problem(name, text(err), "the disk is probably failing: replace it, and see Restore in docs/run/recover.md"))
