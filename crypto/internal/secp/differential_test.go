@@ -100,6 +100,11 @@ func TestFieldIsModuloP(t *testing.T) {
 		if portable8.squaresPortable(&a, 8); portable8 != square8 {
 			t.Fatalf("%x squared 8 times is %x, and %x by portable code", a, square8, portable8)
 		}
+		each, portableEach := [3]fe{a, b, a}, [3]fe{a, b, a} // the last one stays
+		squareEach(each[:2], 8)
+		if squareEachPortable(portableEach[:2], 8); each != portableEach || each[0] != square8 {
+			t.Fatalf("%x and %x squared 8 times are %x, and %x by portable code", a, b, each, portableEach)
+		}
 		sum.add(&a, &b)
 		check("sum", sum, want.Add(x, y))
 		difference.sub(&a, &b)

@@ -178,6 +178,15 @@ func (r *fe) squaresPortable(a *fe, n int) {
 	}
 }
 
+// squareEachPortable sets each element to its power 2^n, one square of each after the other.
+func squareEachPortable(es []fe, n int) {
+	for range n {
+		for i := range es {
+			es[i].squarePortable(&es[i])
+		}
+	}
+}
+
 // add sets r to a+b.
 func (r *fe) add(a, b *fe) {
 	t0, c := bits.Add64(a[0], b[0], 0)
@@ -294,11 +303,7 @@ func (r *fes) squares(a *fes, n int) {
 		r.e[0].squares(&r.e[0], n)
 		return
 	}
-	for range n {
-		for i := range r.n {
-			r.e[i].square(&r.e[i])
-		}
-	}
+	squareEach(r.e[:r.n], n)
 }
 
 // power223 returns a^(2^223-1), a^(2^22-1) and a^(2^2-1), of which inverses and square roots

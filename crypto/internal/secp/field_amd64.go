@@ -29,8 +29,20 @@ func (r *fe) squares(a *fe, n int) {
 	}
 }
 
+// squareEach sets each of at least one element to its power 2^n, n > 0.
+func squareEach(es []fe, n int) {
+	if hasADX {
+		squareEachADX(&es[0], len(es), n)
+	} else {
+		squareEachPortable(es, n)
+	}
+}
+
 //go:noescape
 func mulADX(r, a, b *fe)
 
 //go:noescape
 func squaresADX(r, a *fe, n int)
+
+//go:noescape
+func squareEachADX(r *fe, count, n int)

@@ -81,6 +81,56 @@ TEXT ·mulADX(SB), NOSPLIT, $0-24
 	MOVQ R11, 24(DI)
 	RET
 
+// SQUARE sets R8, R12, R13, R14 to the square of R8..R11. It needs DI to be 0, leaves it so, and
+// overwrites all other registers.
+#define SQUARE \
+	/* The products of different words. */ \
+	MOVQ  R8, DX \
+	MULXQ R9, R12, R13 \
+	MULXQ R10, AX, R14 \
+	ADDQ  AX, R13 \
+	MULXQ R11, AX, R15 \
+	ADCQ  AX, R14 \
+	ADCQ  $0, R15 \
+	MOVQ  R9, DX \
+	XORQ  BX, BX \
+	MULXQ R10, AX, CX \
+	ADCXQ AX, R14 \
+	ADOXQ CX, R15 \
+	MULXQ R11, AX, CX \
+	ADCXQ AX, R15 \
+	ADOXQ CX, BX \
+	ADCXQ DI, BX \
+	MOVQ  R10, DX \
+	MULXQ R11, AX, SI \
+	ADDQ  AX, BX \
+	ADCQ  $0, SI \
+	/* Twice these, and the squares of the words. */ \
+	XORQ  DI, DI \
+	MOVQ  R8, DX \
+	MULXQ DX, R8, AX \
+	ADCXQ R12, R12 \
+	ADOXQ AX, R12 \
+	MOVQ  R9, DX \
+	MULXQ DX, CX, AX \
+	ADCXQ R13, R13 \
+	ADOXQ CX, R13 \
+	ADCXQ R14, R14 \
+	ADOXQ AX, R14 \
+	MOVQ  R10, DX \
+	MULXQ DX, CX, AX \
+	ADCXQ R15, R15 \
+	ADOXQ CX, R15 \
+	ADCXQ BX, BX \
+	ADOXQ AX, BX \
+	MOVQ  R11, DX \
+	MULXQ DX, CX, AX \
+	ADCXQ SI, SI \
+	ADOXQ CX, SI \
+	ADCXQ DI, AX \
+	ADOXQ DI, AX \
+	REDUCE(R8, R12, R13, R14, R15, BX, SI, AX, R9, R10, DI)
+
 // func squaresADX(r, a *fe, n int)
 TEXT ·squaresADX(SB), NOSPLIT, $0-24
 	MOVQ a+8(FP), SI
@@ -91,54 +141,7 @@ TEXT ·squaresADX(SB), NOSPLIT, $0-24
 	XORQ DI, DI
 
 loop:
-	// The products of different words.
-	MOVQ  R8, DX
-	MULXQ R9, R12, R13
-	MULXQ R10, AX, R14
-	ADDQ  AX, R13
-	MULXQ R11, AX, R15
-	ADCQ  AX, R14
-	ADCQ  $0, R15
-	MOVQ  R9, DX
-	XORQ  BX, BX
-	MULXQ R10, AX, CX
-	ADCXQ AX, R14
-	ADOXQ CX, R15
-	MULXQ R11, AX, CX
-	ADCXQ AX, R15
-	ADOXQ CX, BX
-	ADCXQ DI, BX
-	MOVQ  R10, DX
-	MULXQ R11, AX, SI
-	ADDQ  AX, BX
-	ADCQ  $0, SI
-
-	// Twice these, and the squares of the words.
-	XORQ  DI, DI
-	MOVQ  R8, DX
-	MULXQ DX, R8, AX
-	ADCXQ R12, R12
-	ADOXQ AX, R12
-	MOVQ  R9, DX
-	MULXQ DX, CX, AX
-	ADCXQ R13, R13
-	ADOXQ CX, R13
-	ADCXQ R14, R14
-	ADOXQ AX, R14
-	MOVQ  R10, DX
-	MULXQ DX, CX, AX
-	ADCXQ R15, R15
-	ADOXQ CX, R15
-	ADCXQ BX, BX
-	ADOXQ AX, BX
-	MOVQ  R11, DX
-	MULXQ DX, CX, AX
-	ADCXQ SI, SI
-	ADOXQ CX, SI
-	ADCXQ DI, AX
-	ADOXQ DI, AX
-
-	REDUCE(R8, R12, R13, R14, R15, BX, SI, AX, R9, R10, DI)
+	SQUARE
 	MOVQ R12, R9
 	MOVQ R13, R10
 	MOVQ R14, R11
@@ -150,4 +153,32 @@ loop:
 	MOVQ R9, 8(DI)
 	MOVQ R10, 16(DI)
 	MOVQ R11, 24(DI)
+	RET
+
+// func squareEachADX(r *fe, count, n int)
+TEXT ·squareEachADX(SB), NOSPLIT, $16-24
+	XORQ DI, DI
+
+again:
+	MOVQ r+0(FP), SI
+	MOVQ count+8(FP), AX
+	MOVQ AX, left-8(SP)
+
+each:
+	MOVQ SI, at-16(SP)
+	MOVQ 0(SI), R8
+	MOVQ 8(SI), R9
+	MOVQ 16(SI), R10
+	MOVQ 24(SI), R11
+	SQUARE
+	MOVQ at-16(SP), SI
+	MOVQ R8, 0(SI)
+	MOVQ R12, 8(SI)
+	MOVQ R13, 16(SI)
+	MOVQ R14, 24(SI)
+	ADDQ $32, SI
+	DECQ left-8(SP)
+	JNZ  each
+	DECQ n+16(FP)
+	JNZ  again
 	RET

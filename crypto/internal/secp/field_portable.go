@@ -10,3 +10,6 @@ func (r *fe) square(a *fe) { r.squarePortable(a) }
 
 // squares sets r to a^(2^n), n > 0.
 func (r *fe) squares(a *fe, n int) { r.squaresPortable(a, n) }
+
+// squareEach sets each of at least one element to its power 2^n, n > 0.
+func squareEach(es []fe, n int) { squareEachPortable(es, n) }
