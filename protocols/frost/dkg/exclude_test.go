@@ -38,7 +38,7 @@ func spoilt(w *network, from int, id SessionID, victims func(participant, t int)
 	s := w.nodes[from].M.sessions[id]
 	host := hostSecret(from)
 	m1, err := cheat.Deal(host[:], s.params.Hosts(), chilldkg.SessionID(id), bytes.Repeat([]byte{7}, 32),
-		func(i int) bool { return victims(i, s.params.T()) })
+		func(i int) bool { return victims(i, s.ceremony.T) })
 	if err != nil {
 		w.Fatal(err)
 	}

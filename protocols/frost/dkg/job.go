@@ -167,7 +167,7 @@ func (m *Machine) finish(s *session, e *effects) {
 			s.heard[PartSignature][i] = nil
 			s.convict(e, i, FaultSignature, "signature on what the session agreed on does not verify", nil)
 		}
-		c := s.run.ceremony
+		c := s.ceremony
 		made := Generated{SessionID: s.id, CeremonyID: c.ID, Attempt: uint32(len(s.out)), Label: c.Label, Participants: slices.Clone(s.ids)}
 		switch {
 		case len(r.culprits) > 0:

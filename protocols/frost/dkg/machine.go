@@ -208,7 +208,7 @@ func (m *Machine) Deadline() protocols.Time { return m.next }
 // sorted returns the sessions, by ceremony and attempt.
 func (m *Machine) sorted() []*session {
 	return slices.SortedFunc(maps.Values(m.sessions), func(a, b *session) int {
-		return cmp.Or(bytes.Compare(a.ceremony[:], b.ceremony[:]), cmp.Compare(len(a.out), len(b.out)))
+		return cmp.Or(bytes.Compare(a.ceremony.ID[:], b.ceremony.ID[:]), cmp.Compare(len(a.out), len(b.out)))
 	})
 }
 
@@ -227,7 +227,7 @@ type SessionView struct {
 // Sessions lists all sessions, by ceremony and attempt.
 func (m *Machine) Sessions() []SessionView {
 	return protocols.Map(m.sorted(), func(s *session) SessionView {
-		c := s.run.ceremony
+		c := s.ceremony
 		return SessionView{SessionID: s.id, CeremonyID: c.ID, Label: c.Label, T: c.T, Members: slices.Clone(s.ids),
 			Phase: s.phase(), Waiting: s.names(s.waiting()), Final: m.ended(s.run) != nil}
 	})

@@ -19,11 +19,6 @@ type Notary struct {
 	Verify func(sender protocols.NodeID, topic string, hash [32]byte, sig []byte) bool
 }
 
-// signed judges a broadcast as delivered.
-func (n *Notary) signed(sender protocols.NodeID, topic string, b said) bool {
-	return n.Verify(sender, topic, n.Hash(b.payload), b.sig[:])
-}
-
 var errMalformed = errors.New("malformed proof")
 
 // ErrProof is wrapped by the errors of VerifyProof: the proof shows nothing.
@@ -85,7 +80,8 @@ func (p *claim) form(c *codec.Codec) {
 	codec.Int(c, 1, &p.ceremony.T)
 	codec.List(c, 1, &p.out, func(place *int) { codec.Int(c, 1, place) })
 	codec.Int(c, 1, &p.sender)
-	p.broadcast.form(c)
+	c.Fixed(p.broadcast.sig[:])
+	codec.Bytes(c, 3, &p.broadcast.payload)
 	switch p.kind {
 	case formFirst, formMalformed:
 	case formJudged:
@@ -98,16 +94,11 @@ func (p *claim) form(c *codec.Codec) {
 	}
 }
 
-func (b *said) form(c *codec.Codec) {
-	c.Fixed(b.sig[:])
-	codec.Bytes(c, 3, &b.payload)
-}
-
 // hearing holds the parameters of a session that verdicts depend on. It never changes. Members use it to judge delivered
 // broadcasts, and strangers use the same one to judge a proof.
 type hearing struct {
 	notary   Notary
-	ceremony [32]byte
+	ceremony Ceremony
 	id       SessionID
 	params   scheme
 	out      []int              // excluded members, ascending
@@ -116,7 +107,7 @@ type hearing struct {
 }
 
 func newHearing(members []Member, notary Notary, c Ceremony, out []int) (*hearing, error) {
-	h := &hearing{notary: notary, ceremony: c.ID, out: out}
+	h := &hearing{notary: notary, ceremony: c, out: out}
 	var keys [][]byte
 	for i, m := range members {
 		if !slices.Contains(out, i) {
@@ -138,7 +129,7 @@ func (h *hearing) names(participants []int) []protocols.NodeID {
 
 // proof writes a claim about this session.
 func (h *hearing) proof(p claim) []byte {
-	p.ceremony, p.out = Ceremony{ID: h.ceremony, Suite: h.params.Suite(), T: h.params.T()}, h.out
+	p.ceremony, p.out = h.ceremony, h.out
 	return codec.Write(p.form) // payloads of reliable broadcast are below 2^24 bytes
 }
 
@@ -174,7 +165,7 @@ func (p *claim) verify(members []Member, notary Notary) (Conviction, error) {
 	if p.kind == formFirst {
 		part = PartM1
 	}
-	if !notary.signed(h.ids[p.sender], Topic(h.id, part), p.broadcast) {
+	if !notary.Verify(h.ids[p.sender], Topic(h.id, part), notary.Hash(p.broadcast.payload), p.broadcast.sig[:]) {
 		return Conviction{}, errUnsigned
 	}
 	culprit, kind, err := h.verdict(p)

@@ -171,7 +171,7 @@ func (m *Machine) watch(now protocols.Time, s *session, e *effects) {
 	}
 	if have := len(s.ids) - len(waiting); phase != PhaseFailed && have != s.have {
 		s.have = have
-		e.Out = append(e.Out, Progress{CeremonyID: s.run.ceremony.ID, Phase: phase, Have: have, Need: len(s.ids), Waiting: s.names(waiting)})
+		e.Out = append(e.Out, Progress{CeremonyID: s.ceremony.ID, Phase: phase, Have: have, Need: len(s.ids), Waiting: s.names(waiting)})
 	}
 	if !s.open() || m.spare(s.run) == 0 || len(waiting) == 0 {
 		return // no time-out runs

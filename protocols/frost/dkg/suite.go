@@ -16,22 +16,18 @@ const sigSize = 64
 const Bitcoin Suite = 0
 
 // scheme is the cryptography of one session: its parameters, and what can be done
-// with them. All byte strings have the sizes it says.
+// with them.
 type scheme interface {
-	Suite() Suite
 	Hosts() *chilldkg.SessionParams // for complaints, which do not depend on the suite
-	T() int
-	N() int
 	SessionID(ceremony [32]byte, attempt uint32) chilldkg.SessionID
 
-	DealingSize() int
 	Deal(host []byte, id chilldkg.SessionID, random []byte) ([]byte, error)
 	openOne(id chilldkg.SessionID, participant int, dealing []byte) error
 	open(id chilldkg.SessionID, dealings [][]byte) (round, error)
 	Judge(id chilldkg.SessionID, author int, complaint, dealing []byte) (guilty int, err error)
 
 	VerifyCertSig(participant int, eqInput, sig []byte) error
-	recover(host, data []byte) (*output, error) // host nil: without share
+	recover(host, data []byte) (*output, error)
 }
 
 // round is a session whose first messages are all sound.
@@ -67,7 +63,6 @@ func newScheme(suite Suite, hostKeys [][]byte, t int) (scheme, error) {
 // chill is the scheme of Bitcoin keys.
 type chill struct{ *chilldkg.SessionParams }
 
-func (chill) Suite() Suite                     { return Bitcoin }
 func (c chill) Hosts() *chilldkg.SessionParams { return c.SessionParams }
 
 func (c chill) openOne(id chilldkg.SessionID, i int, dealing []byte) error {
