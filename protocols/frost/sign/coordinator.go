@@ -99,7 +99,7 @@ func (m *Machine) advance(fx *effects, l *lot) {
 func (m *Machine) patienceEnds(l *lot) protocols.Time {
 	at := m.now
 	for _, s := range l.live {
-		if s.missing == 0 {
+		if s.answered() {
 			return protocols.Never // it is being added up
 		}
 		if !slices.ContainsFunc(s.signers, func(i int) bool { return l.pending(i) && !m.trusts(l, i) }) {

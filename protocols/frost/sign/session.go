@@ -17,7 +17,6 @@ type session struct {
 	asks     []*message // by position: SIGN
 	answers  []*message // by position: PSIG
 	checked  []bool     // by position: the answer was verified, or is being verified
-	missing  int        // answers
 	started  protocols.Time
 }
 
@@ -25,6 +24,9 @@ func (s *session) position(place int) int {
 	position, _ := slices.BinarySearch(s.signers, place)
 	return position
 }
+
+// answered reports whether all signers have answered.
+func (s *session) answered() bool { return !slices.Contains(s.answers, nil) }
 
 // abandon gives up a session that cannot complete.
 func (m *Machine) abandon(l *lot, s *session) {
@@ -37,7 +39,7 @@ func (m *Machine) start(fx *effects, l *lot, signers []int) {
 	l.sessions++
 	t := len(signers)
 	s := &session{number: l.sessions, signers: slices.Sorted(slices.Values(signers)), answers: make([]*message, t),
-		checked: make([]bool, t), missing: t, started: m.now}
+		checked: make([]bool, t), started: m.now}
 	for _, i := range s.signers {
 		seat := &l.seats[i]
 		s.publics = append(s.publics, seat.publics)
@@ -90,8 +92,7 @@ func (m *Machine) takeBack(fx *effects, l *lot, s *session, err error) {
 			}
 		}
 	}
-	var bad badNonce
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[badNonce](err); ok {
 		m.convict(fx, l, s.signers[bad], FaultBadNonce, "invalid nonce", nil)
 	}
 }
@@ -111,9 +112,8 @@ func (m *Machine) onPSig(fx *effects, l *lot, from int, msg *message) {
 		return
 	}
 	s.answers[s.position(from)] = msg
-	s.missing--
 	m.progress(fx, l, s)
-	if s.missing == 0 && slices.Contains(l.live, s) {
+	if s.answered() && slices.Contains(l.live, s) {
 		m.complete(fx, l, s)
 	}
 	m.mark(l)
@@ -195,5 +195,5 @@ func (m *Machine) progress(fx *effects, l *lot, s *session) {
 			waiting = append(waiting, m.peers[l.key.members[i]].id)
 		}
 	}
-	fx.Out = append(fx.Out, Progress{Request: l.id, Session: s.number, Have: len(s.signers) - s.missing, Need: len(s.signers), Waiting: waiting})
+	fx.Out = append(fx.Out, Progress{Request: l.id, Session: s.number, Have: len(s.signers) - len(waiting), Need: len(s.signers), Waiting: waiting})
 }
