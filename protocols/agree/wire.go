@@ -175,13 +175,13 @@ func (m *message) form(c *codec.Codec) {
 	switch m.kind {
 	case kindPrevote:
 		if c.More(m.entry != nil) {
-			m.formEntry(c)
+			codec.New(c, &m.entry).form(c)
 			c.Check(m.entry.hash == m.hash)
 		}
 	case kindPrecommit, kindConfirm:
 	case kindWish:
 		if codec.Int(c, 4, &m.round); c.More(m.entry != nil) {
-			m.formEntry(c)
+			codec.New(c, &m.entry).form(c)
 			c.Check(m.entry.certified())
 		}
 	case kindGreeting:
@@ -191,7 +191,7 @@ func (m *message) form(c *codec.Codec) {
 	case kindAsk:
 		codec.Int(c, 4, &m.part)
 	case kindDecision:
-		m.formEntry(c)
+		codec.New(c, &m.entry).form(c)
 		c.Check(m.entry.certified())
 	case kindPart:
 		codec.Int(c, 4, &m.part)
@@ -200,11 +200,4 @@ func (m *message) form(c *codec.Codec) {
 	default:
 		c.Check(false)
 	}
-}
-
-func (m *message) formEntry(c *codec.Codec) {
-	if c.Reading() {
-		m.entry = new(entry)
-	}
-	m.entry.form(c)
 }

@@ -81,12 +81,7 @@ func (s *BitcoinShare) form(c *codec.Codec) {
 	c.Const(0)
 	codec.Int(c, 1, &s.T, &n)
 	c.Fixed(s.ThreshPK[:])
-	if c.Reading() {
-		s.PubShares = make([][33]byte, n)
-	}
-	for i := range s.PubShares {
-		c.Fixed(s.PubShares[i][:])
-	}
+	codec.Repeat(c, n, &s.PubShares, func(share *[33]byte) { c.Fixed(share[:]) })
 	c.Check(n <= protocols.MaxMembers)
 }
 
@@ -156,8 +151,7 @@ func (t *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {
 func (b *bitcoin) gather(nonces [][]byte) ([]byte, error) {
 	public, err := bip445.ParsePubNonces(nonces)
 	if err != nil {
-		var bad *bip445.ContributionError
-		errors.As(err, &bad) // it returns no other
+		bad, _ := errors.AsType[*bip445.ContributionError](err) // it returns no other
 		return nil, badNonce(bad.Index)
 	}
 	sum := bip445.NonceAgg(public).Bytes()
