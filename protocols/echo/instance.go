@@ -9,7 +9,6 @@ import (
 // instance is one broadcast as this member sees it.
 type instance struct {
 	key
-	sender int
 
 	// values are the distinct hashes the sender signed, as far as they count: one
 	// that came in a SEND or opened the instance, and at most two per member, for
@@ -87,7 +86,7 @@ func (in *instance) sendMessage(v int16, payload []byte) message {
 
 func (in *instance) voteMessage(kind byte, v int16) message {
 	val := &in.values[v]
-	return message{kind: kind, sender: in.key.sender, topic: in.topic, hash: val.hash, sig: val.sig}
+	return message{kind: kind, sender: in.sender, topic: in.topic, hash: val.hash, sig: val.sig}
 }
 
 // onSend takes the payload from the sender itself.
@@ -148,7 +147,7 @@ func (m *Machine) onVote(in *instance, peer int, msg message, e *Effects) {
 		return
 	}
 	if v == none {
-		if v = m.addValue(in, peer, msg, e); v == none {
+		if v = m.addValue(in, m.cfg.Members[peer], msg, e); v == none {
 			in.slots(msg.kind)[peer] = void
 			in.struck[peer].add(msg.kind)
 			return
@@ -156,7 +155,7 @@ func (m *Machine) onVote(in *instance, peer int, msg message, e *Effects) {
 	}
 	m.count(in, msg.kind, peer, v)
 	m.advance(in, v, e)
-	if msg.kind == kindEcho && in.forgotten(m.self) {
+	if msg.kind == kindEcho && in.forgotten(m.cfg.Self) {
 		m.want(in, v, e)
 	}
 	if msg.kind == kindEcho && v == in.wanted && in.askAt == protocols.Never {
@@ -166,20 +165,20 @@ func (m *Machine) onVote(in *instance, peer int, msg message, e *Effects) {
 
 // forgotten reports whether self broadcast this, lost its disk, and has not learnt yet what it was. Too few others
 // may have the payload to deliver it, so self has to send it again.
-func (in *instance) forgotten(self int) bool {
+func (in *instance) forgotten(self protocols.NodeID) bool {
 	return in.sender == self && in.payloadOf == none && in.wanted == none
 }
 
 // addValue admits another hash to the instance if the sender signed it. That the
 // signatures are checked once per hash, not once per vote, is what makes it
 // affordable for each vote to carry one.
-func (m *Machine) addValue(in *instance, peer int, msg message, e *Effects) int16 {
+func (m *Machine) addValue(in *instance, from protocols.NodeID, msg message, e *Effects) int16 {
 	if !m.verify(in.key, msg.hash, msg.sig) {
-		e.Blame(m.cfg.Members[peer], FaultBadSignature, "")
+		e.Blame(from, FaultBadSignature, "")
 		return none
 	}
 	in.values = append(in.values, value{signed: signed{msg.hash, msg.sig}})
-	m.report(in, signed{msg.hash, msg.sig}, e)
+	in.report(signed{msg.hash, msg.sig}, e)
 	return int16(len(in.values) - 1)
 }
 
@@ -189,18 +188,18 @@ func (m *Machine) evidence(in *instance, msg message, e *Effects) {
 	if in.reported || in.values[0].hash == msg.hash || !m.verify(in.key, msg.hash, msg.sig) {
 		return
 	}
-	m.report(in, signed{msg.hash, msg.sig}, e)
+	in.report(signed{msg.hash, msg.sig}, e)
 }
 
 // report turns a signature for a hash other than the first into a fault, once.
-func (m *Machine) report(in *instance, other signed, e *Effects) {
+func (in *instance) report(other signed, e *Effects) {
 	if in.reported {
 		return
 	}
 	in.reported = true
 	e.Faults = append(e.Faults, protocols.Fault{
-		Culprit: in.key.sender, Kind: FaultEquivocation,
-		Proof: encodeProof(in.key.sender, in.topic, in.values[0].signed, other),
+		Culprit: in.sender, Kind: FaultEquivocation,
+		Proof: encodeProof(in.sender, in.topic, in.values[0].signed, other),
 	})
 }
 
@@ -239,5 +238,5 @@ func (m *Machine) deliver(in *instance, v int16, e *Effects) {
 // decision returns the event of a delivered instance.
 func (in *instance) decision() Delivered {
 	v := &in.values[in.delivered]
-	return Delivered{Sender: in.key.sender, Topic: in.topic, Payload: in.payload, Hash: v.hash, Signature: v.sig}
+	return Delivered{Sender: in.sender, Topic: in.topic, Payload: in.payload, Hash: v.hash, Signature: v.sig}
 }

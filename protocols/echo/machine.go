@@ -217,7 +217,7 @@ func (m *Machine) verify(k key, hash Hash, sig [SignatureSize]byte) bool {
 func (m *Machine) open(k key, values ...value) *instance {
 	n := len(m.cfg.Members)
 	in := &instance{
-		key: k, sender: m.index[k.sender], values: values, echoes: slices.Repeat([]int16{none}, n),
+		key: k, values: values, echoes: slices.Repeat([]int16{none}, n),
 		readies: slices.Repeat([]int16{none}, n), struck: make([]kinds, n),
 		payloadOf: none, delivered: none, wanted: none, askAt: protocols.Never,
 	}

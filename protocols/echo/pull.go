@@ -25,18 +25,18 @@ func (m *Machine) ask(in *instance, e *Effects) {
 	in.askAt = protocols.Never
 	for i := 1; i <= n; i++ {
 		peer := (in.asked + i) % n
-		if peer == m.self || !m.holds(in, peer) {
+		if peer == m.self || !in.holds(peer) {
 			continue
 		}
 		in.asked, in.askAt = peer, m.now+pullAfter
-		m.to(e, peer, message{kind: kindPull, sender: in.key.sender, topic: in.topic, hash: in.values[in.wanted].hash})
+		m.to(e, peer, message{kind: kindPull, sender: in.sender, topic: in.topic, hash: in.values[in.wanted].hash})
 		return
 	}
 }
 
 // holds reports whether peer claims to hold the wanted payload and has not been caught
 // lying about it.
-func (m *Machine) holds(in *instance, peer int) bool {
+func (in *instance) holds(peer int) bool {
 	return in.echoes[peer] == in.wanted && !in.struck[peer].has(kindPayload)
 }
 
@@ -54,12 +54,12 @@ func (m *Machine) onPull(in *instance, peer int, msg message, e *Effects) {
 		return
 	}
 	in.served[peer] = m.now + pullAfter/2 // half, so that an honest repetition is never too early
-	m.to(e, peer, message{kind: kindPayload, sender: in.key.sender, topic: in.topic, payload: in.payload})
+	m.to(e, peer, message{kind: kindPayload, sender: in.sender, topic: in.topic, payload: in.payload})
 }
 
 // onPayload takes an answer to a PULL.
 func (m *Machine) onPayload(in *instance, peer int, msg message, e *Effects) {
-	if in.wanted == none || !m.holds(in, peer) {
+	if in.wanted == none || !in.holds(peer) {
 		return // late, or never asked for
 	}
 	if HashPayload(msg.payload) != in.values[in.wanted].hash {
@@ -74,7 +74,7 @@ func (m *Machine) onPayload(in *instance, peer int, msg message, e *Effects) {
 	in.hold(v, msg.payload)
 	in.wanted, in.askAt = none, protocols.Never
 	delete(m.pulling, in.key)
-	if in.sender == m.self && !in.sendSeen {
+	if in.sender == m.cfg.Self && !in.sendSeen {
 		m.toOthers(e, in.sendMessage(v, msg.payload))
 		m.receivePayload(in, v, msg.payload, e)
 		return

@@ -65,10 +65,7 @@ func formVotes(c *codec.Codec, k *key, own *[3]*signed) {
 	c.Check(set > 0 && set <= 7)
 	for i := range own {
 		if set&(1<<i) != 0 {
-			if c.Reading() {
-				own[i] = new(signed)
-			}
-			own[i].form(c)
+			codec.New(c, &own[i]).form(c)
 		}
 	}
 }
@@ -129,7 +126,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 			v = int16(len(in.values))
 			in.values = append(in.values, value{signed: *s})
 			if v == 1 {
-				m.report(in, *s, e)
+				in.report(*s, e)
 			}
 		}
 		switch i {
@@ -150,8 +147,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 		if len(stored) == 0 || stored[0] != recordVersion || in.values[holds].hash != HashPayload(stored[1:]) {
 			return fmt.Errorf("%w: payload does not match the votes", ErrRecord)
 		}
-		in.hold(holds, stored[1:])
-		in.stored = false
+		in.payload, in.payloadOf = stored[1:], holds
 	} else if stored != nil {
 		return fmt.Errorf("%w: payload of nothing", ErrRecord)
 	}

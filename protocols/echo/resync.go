@@ -72,7 +72,7 @@ func (m *Machine) replayTo(peer int, r *replay, keys []key, e *Effects) {
 func (m *Machine) replayInstance(peer int, in *instance, e *Effects) int {
 	size := 0
 	echo, ready := in.echoes[m.self], in.readies[m.self]
-	if in.sender == m.self && echo != none && in.payloadOf == echo {
+	if in.sender == m.cfg.Self && echo != none && in.payloadOf == echo {
 		m.to(e, peer, in.sendMessage(echo, in.payload))
 		size = len(in.payload)
 	}
