@@ -251,11 +251,8 @@ func (c *Core) Step(now protocols.Time, from protocols.NodeID, protocol protocol
 	}
 	if protocol == protocols.Overlay {
 		roster := overlay.Roster(frame)
-		for _, e := range c.roads() {
-			if string(e.tag[:]) == string(roster) {
-				c.fromOverlay(now, &out, e, e.road.overlay.Step(now, from, frame))
-				break
-			}
+		if e := protocols.Find(c.roads(), func(e *era) bool { return string(e.tag[:]) == string(roster) }); e != nil {
+			c.fromOverlay(&out, e, e.road.overlay.Step(now, from, frame))
 		}
 	} else {
 		c.arrived(now, &out, from, protocol, frame)
@@ -355,7 +352,7 @@ func (c *Core) connected(now protocols.Time, id protocols.NodeID, up bool) (out 
 	}
 	for _, e := range c.roads() {
 		if e.scope.Index(id) >= 0 {
-			c.fromOverlay(now, &out, e, e.road.overlay.Link(now, id, up, 0))
+			c.fromOverlay(&out, e, e.road.overlay.Link(now, id, up, 0))
 		}
 	}
 	c.reachable(now, &out, id, true)

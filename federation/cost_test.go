@@ -252,13 +252,13 @@ func TestMemoryOfOneMember(t *testing.T) {
 	}
 	w.Now += 100_000 // an honest sender's rate is not what is measured
 	for _, protocol := range append(protocols.Acknowledged(), protocols.Echo) {
-		w.cores[liar].send(w.Now, w.configs[victim].Self, protocol, make([]byte, acked.MaxMessage))
+		w.cores[liar].acked.Send(w.Now, w.configs[victim].Self, protocol, make([]byte, acked.MaxMessage))
 		w.run()
 	}
 	// What it asked for, and never acknowledges.
 	w.deliver = func(p packet) bool { return p.to == liar }
 	for range acked.MaxOutboxBytes / acked.MaxMessage {
-		core.send(w.Now, from, protocols.Treasury, make([]byte, acked.MaxMessage))
+		core.acked.Send(w.Now, from, protocols.Treasury, make([]byte, acked.MaxMessage))
 	}
 	w.run()
 

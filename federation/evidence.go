@@ -93,7 +93,7 @@ func (c *Core) noteProof(now protocols.Time, out *Effects, e *era, part string, 
 	}
 	h.Own = true
 	c.keepProof(out, h, c.cfg.Self)
-	if c.found(h) {
+	if h.found() {
 		c.notifyAll(now, e, encodeProof(h))
 	}
 }
@@ -116,7 +116,7 @@ func (c *Core) keepProof(out *Effects, h *heldProof, witness protocols.NodeID) {
 }
 
 // found reports whether this member found a proof that others may not have found.
-func (c *Core) found(h *heldProof) bool { return h.Own && h.source != evidence.DKG }
+func (h *heldProof) found() bool { return h.Own && h.source != evidence.DKG }
 
 // supports reports whether members vote on the removal of the culprit for such misconduct.
 func (c *Core) supports(h *heldProof, p membership.ProposalView) bool {

@@ -113,13 +113,8 @@ func (l *log) takeAccusation(now protocols.Time, out *Effects, w membership.Word
 
 // judges counts the members that take part in a key generation. All but f of them must accuse a
 // participant, and at least f+1, so that one is honest.
-func (l *log) judges(making *era) (n int) {
-	for _, id := range l.era.members {
-		if making.scope.Index(id) >= 0 {
-			n++
-		}
-	}
-	return n
+func (l *log) judges(making *era) int {
+	return protocols.Count(l.era.members, func(id protocols.NodeID) bool { return making.scope.Index(id) >= 0 })
 }
 
 // exclude begins the next attempt at a key, unless the members are excluded already.

@@ -367,7 +367,7 @@ func (c *Core) keyActive(now protocols.Time, out *Effects, e *era, event dkg.Key
 		return
 	}
 	k.active, k.attempt, k.participants = true, event.Attempt, slices.Clone(event.Participants)
-	k.verification.message = c.verificationMessage(e, event)
+	k.verification.message = e.verificationMessage(event)
 	e.addKey(sign.Key{ID: id, Participants: event.Participants, Share: sign.BitcoinShare{
 		T: event.T, ThreshPK: event.ThreshPK, PubShares: event.PubShares, SecShare: event.SecShare.Bytes()}})
 	c.verify(now, out, k)

@@ -197,12 +197,10 @@ func (c *Core) noteVerdict(now protocols.Time, out *Effects, from protocols.Node
 	if m == nil || v.Allow || !m.verdict.Allow {
 		return
 	}
-	refused := 0
-	for _, member := range m.era.others {
-		if v, known := c.verdictOf(member, id); known && !v.Allow && !v.Transient() {
-			refused++
-		}
-	}
+	refused := protocols.Count(m.era.others, func(member protocols.NodeID) bool {
+		v, known := c.verdictOf(member, id)
+		return known && !v.Allow && !v.Transient()
+	})
 	if refused == m.era.n()-m.era.t+1 { // this member approved it, and more others refuse it than may be missing
 		out.Out = append(out.Out, SigningFailed{Request: id, Reason: "refused"})
 	}

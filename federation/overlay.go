@@ -80,11 +80,11 @@ func (c *Core) openRoad(now protocols.Time, out *Effects, e *era, records []prot
 		return err
 	}
 	e.road = &road{overlay: over, sealed: seal, reach: make(map[protocols.NodeID]bool)}
-	c.fromOverlay(now, out, e, overEffects)
-	c.fromSealed(now, out, e, sealEffects)
+	c.fromOverlay(out, e, overEffects)
+	c.fromSealed(out, e, sealEffects)
 	for _, id := range e.members {
 		if p := c.peers[id]; p != nil && p.direct {
-			c.fromOverlay(now, out, e, over.Link(now, id, true, 0))
+			c.fromOverlay(out, e, over.Link(now, id, true, 0))
 		}
 	}
 	return nil
@@ -138,28 +138,23 @@ func (c *Core) leave(now protocols.Time, out *Effects, frames []protocols.Envelo
 		if stats.Attempts > 0 {
 			e.road.overlay.Unanswered(now, env.To)
 		}
-		c.fromSealed(now, out, e, e.road.sealed.Send(now, env.To, codec.Write(func(f *codec.Codec) { formSealed(f, &env.Protocol, &env.Body) }), stats.Attempts))
+		c.fromSealed(out, e, e.road.sealed.Send(now, env.To, codec.Write(func(f *codec.Codec) { formSealed(f, &env.Protocol, &env.Body) }), stats.Attempts))
 	}
 }
 
 // roadTo is the era over whose members to reach one of them.
 func (c *Core) roadTo(id protocols.NodeID) *era {
-	for _, e := range c.roads() {
-		if e.road.reach[id] {
-			return e
-		}
-	}
-	return nil
+	return protocols.Find(c.roads(), func(e *era) bool { return e.road.reach[id] })
 }
 
-func (c *Core) fromOverlay(now protocols.Time, out *Effects, e *era, fx overlay.Effects) {
+func (c *Core) fromOverlay(out *Effects, e *era, fx overlay.Effects) {
 	c.persistIn(out, e, roadPrefix, fx.Persist...)
 	out.Send = append(out.Send, fx.Send...)
 	out.Faults = append(out.Faults, fx.Faults...)
 	postAll(c, e, fx.Out)
 }
 
-func (c *Core) fromSealed(now protocols.Time, out *Effects, e *era, fx sealed.Effects) {
+func (c *Core) fromSealed(out *Effects, e *era, fx sealed.Effects) {
 	out.Faults = append(out.Faults, fx.Faults...)
 	postAll(c, e, fx.Out)
 }
@@ -173,14 +168,14 @@ func (c *Core) tickRoads(now protocols.Time, out *Effects) {
 			stats, _ := c.acked.Stats(id)
 			for _, e := range roads {
 				if c.peers[id].direct && e.scope.Index(id) >= 0 {
-					c.fromOverlay(now, out, e, e.road.overlay.Link(now, id, true, stats.RTT))
+					c.fromOverlay(out, e, e.road.overlay.Link(now, id, true, stats.RTT))
 				}
 			}
 		}
 	}
 	for _, e := range roads {
-		c.fromSealed(now, out, e, e.road.sealed.Tick(now))
-		c.fromOverlay(now, out, e, e.road.overlay.Tick(now))
+		c.fromSealed(out, e, e.road.sealed.Tick(now))
+		c.fromOverlay(out, e, e.road.overlay.Tick(now))
 	}
 }
 

@@ -176,7 +176,7 @@ func TestBadSealedFrame(t *testing.T) {
 	core := w.cores[0]
 	fx := core.eras[0].road.sealed.Send(w.Now, w.configs[4].Self, []byte{9, 'x'}, 0)
 	var out Effects
-	core.fromSealed(w.Now, &out, core.eras[0], fx)
+	core.fromSealed(&out, core.eras[0], fx)
 	w.settle(0, out)
 	w.run()
 	if len(w.faults) != 1 || w.faults[0].Kind != FaultBadSealed {

@@ -88,16 +88,16 @@ func (c *Core) handle(now protocols.Time, out *Effects, e *era, event any) {
 	case acked.Recovered:
 		c.stalled(out, event.Peer, false)
 	case overlay.Delivered:
-		c.fromSealed(now, out, e, e.road.sealed.Step(now, event.From, event.Body))
+		c.fromSealed(out, e, e.road.sealed.Step(now, event.From, event.Body))
 	case overlay.Announced: // of one that is not in the charter
-		c.fromSealed(now, out, e, e.road.sealed.SetKey(event.Member, event.Key))
+		c.fromSealed(out, e, e.road.sealed.SetKey(event.Member, event.Key))
 	case overlay.Rebooted:
 		e.road.sealed.SetBoot(event.Boot)
 	case overlay.Reach:
 		e.road.reach[event.Member] = event.Up
 		c.reachable(now, out, event.Member, false)
 	case sealed.Packet:
-		c.fromOverlay(now, out, e, e.road.overlay.Originate(now, event.To, event.Body, event.Try))
+		c.fromOverlay(out, e, e.road.overlay.Originate(now, event.To, event.Body, event.Try))
 	case sealed.Opened:
 		var protocol protocols.Protocol
 		var frame []byte

@@ -61,18 +61,13 @@ func (c *Core) distrust(member protocols.NodeID) {
 // tagged puts the name of the era in front of a message.
 func (e *era) tagged(body []byte) []byte { return slices.Concat(e.tag[:], body) }
 
-// sendIn queues a message of an era.
+// sendIn queues a message of an era; it leaves with the next Tick.
 func (c *Core) sendIn(now protocols.Time, e *era, to protocols.NodeID, protocol protocols.Protocol, body []byte) {
-	c.send(now, to, protocol, e.tagged(body))
-}
-
-// send queues a message; it leaves with the next Tick.
-func (c *Core) send(now protocols.Time, to protocols.NodeID, protocol protocols.Protocol, body []byte) {
-	c.acked.Send(now, to, protocol, body)
+	c.acked.Send(now, to, protocol, e.tagged(body))
 }
 
 func (c *Core) notify(now protocols.Time, to protocols.NodeID, body []byte) {
-	c.send(now, to, protocols.Federation, body)
+	c.acked.Send(now, to, protocols.Federation, body)
 }
 
 func (c *Core) notifyAll(now protocols.Time, e *era, body []byte) {
@@ -82,7 +77,7 @@ func (c *Core) notifyAll(now protocols.Time, e *era, body []byte) {
 }
 
 func (c *Core) fromAcked(now protocols.Time, out *Effects, e acked.Effects) {
-	// Frames of acked are ready for the network: they do not pass send again.
+	// Frames of acked are ready for the network: they do not pass acked again.
 	c.leave(now, out, e.Send)
 	out.Faults = append(out.Faults, e.Faults...)
 	postAll(c, nil, e.Out)
@@ -146,7 +141,7 @@ func (c *Core) resync(now protocols.Time, out *Effects, peer protocols.NodeID) {
 		proposals = c.bonded.machine.View().Proposals
 	}
 	for _, h := range c.proofs.sorted() {
-		if c.found(h) && h.scope.Index(peer) >= 0 || slices.ContainsFunc(proposals, func(p membership.ProposalView) bool { return c.supports(h, p) }) {
+		if h.found() && h.scope.Index(peer) >= 0 || slices.ContainsFunc(proposals, func(p membership.ProposalView) bool { return c.supports(h, p) }) {
 			c.notify(now, peer, encodeProof(h))
 		}
 	}

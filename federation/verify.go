@@ -42,7 +42,7 @@ type verification struct {
 //
 // Recovery data would name the ceremony too, but members may hold different
 // certificates for one key: what it certifies is all here.
-func (c *Core) verificationMessage(e *era, event dkg.KeyActive) [32]byte {
+func (e *era) verificationMessage(event dkg.KeyActive) [32]byte {
 	text := append([]byte{byte(event.T)}, event.ThreshPK[:]...)
 	text = append(text, byte(len(event.Participants)))
 	for i, id := range event.Participants {
