@@ -282,7 +282,7 @@ func (b *bonded) takeNext(from protocols.NodeID, raw []byte) error {
 }
 
 // applicantStep looks whether the chain ended the epoch that was asked.
-func (b *bonded) applicantStep(now protocols.Time, out *Effects) {
+func (b *bonded) applicantStep(out *Effects) {
 	a := b.applicant
 	state := a.asked.state
 	b.ledger.Watch(state.ThreadOutPoint())
@@ -301,7 +301,7 @@ func (b *bonded) applicantStep(now protocols.Time, out *Effects) {
 		}
 		if next.MemberByPeer(string(b.cfg.Self)) >= 0 {
 			a.lost = false
-			b.becomeMember(now, out, begun)
+			b.becomeMember(out, begun)
 		} else if !a.passed {
 			a.passed = true
 			out.Out = append(out.Out, PassedOver{Epoch: next.Number})

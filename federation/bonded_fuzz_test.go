@@ -65,7 +65,7 @@ func FuzzBonded(f *testing.F) {
 				return
 			}
 			words := append(slices.Clone(core.acting.log.state.Words()), membership.Word{Author: core.acting.scope.Index(mallory), Text: raw})
-			core.bonded.fromMembership(w.Now, &e, core.bonded.machine.Heard(w.Now, core.acting.number, words))
+			core.bonded.fromMembership(&e, core.bonded.machine.Heard(core.acting.number, words))
 		default:
 			core.fromPeer(w.Now, &e, mallory, append([]byte{bondedNotices[int(kind)%len(bondedNotices)]}, raw...))
 		}

@@ -200,7 +200,7 @@ func (b *bonded) foundingStep(now protocols.Time, out *Effects) {
 			b.signTransition(now, out, &signing{slot: -1, transition: t})
 		}
 	}
-	b.finishFounding(now, out, f)
+	b.finishFounding(out, f)
 }
 
 // describeFounding makes the descriptor when key and terms are there. A member that restarts after
@@ -383,14 +383,14 @@ func (b *bonded) submitFounding(out *Effects) {
 
 // finishFounding goes on as a member when the transition is deep enough. It is found by
 // any deposit: what founders say of theirs may change until the end.
-func (b *bonded) finishFounding(now protocols.Time, out *Effects, f *founding) {
+func (b *bonded) finishFounding(out *Effects, f *founding) {
 	scripts := b.depositScripts()
 	for _, o := range b.tip().Outputs() {
 		if _, deposit := scripts[string(o.Script)]; !deposit || b.confirmations(o.SpentAt) < int(b.terms().Depth) {
 			continue
 		}
 		if state, ok := b.outcome(f.next, o.SpentBy); ok {
-			b.becomeMember(now, out, state)
+			b.becomeMember(out, state)
 			return
 		}
 		// After a disk loss we scanned that block before we knew which outputs to track.
@@ -403,7 +403,7 @@ func (b *bonded) finishFounding(now protocols.Time, out *Effects, f *founding) {
 
 // becomeMember goes on with an epoch that is in the chain. An applicant's machine of membership begins with the one that it
 // asked, which is current again if a reorganisation undoes the first one that it belongs to.
-func (b *bonded) becomeMember(now protocols.Time, out *Effects, state *epoch.State) {
+func (b *bonded) becomeMember(out *Effects, state *epoch.State) {
 	if b.machine == nil {
 		first := state
 		if b.applicant != nil {
@@ -414,7 +414,7 @@ func (b *bonded) becomeMember(now protocols.Time, out *Effects, state *epoch.Sta
 			panic(fmt.Sprintf("federation: an epoch that was checked: %v", err))
 		}
 		b.machine = machine
-		b.fromMembership(now, out, fx)
+		b.fromMembership(out, fx)
 	}
-	b.fromMembership(now, out, b.machine.Shown(now, state))
+	b.fromMembership(out, b.machine.Shown(state))
 }

@@ -86,7 +86,7 @@ func (c *Core) LeapTo(now protocols.Time, epochs []epoch.Confirmed) (out Effects
 	if begins {
 		b.machine, fx, err = membership.New(b.memberConfig(), &state)
 	} else {
-		fx, err = b.machine.Leap(now, &state)
+		fx, err = b.machine.Leap(&state)
 	}
 	if err != nil {
 		return out, err
@@ -108,7 +108,7 @@ func (c *Core) LeapTo(now protocols.Time, epochs []epoch.Confirmed) (out Effects
 			}
 		}
 	}
-	c.bonded.fromMembership(now, &out, fx)
+	c.bonded.fromMembership(&out, fx)
 	if e.log != nil {
 		e.log.hear(now, &out) // the machine begins anew, and this log may have no more entries
 	}

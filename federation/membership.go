@@ -127,10 +127,10 @@ func (b *bonded) startBonded(now protocols.Time, out *Effects, records []protoco
 		if next := b.eraOfEpoch(b.eras[0].number + 1); b.eras[0].state != nil && b.eras[0].index < 0 && next != nil && next.index >= 0 {
 			b.resumeApplicant(b.eras[0])
 		}
-		return func() { b.fromMembership(now, out, fx) }, nil
+		return func() { b.fromMembership(out, fx) }, nil
 	}
 	if len(b.eras) == 0 && b.cfg.Start != nil {
-		return b.startAt(now, out, b.cfg.Start)
+		return b.startAt(out, b.cfg.Start)
 	}
 	if len(b.eras) == 0 {
 		e := b.foundingEra(0)
@@ -154,7 +154,7 @@ func (b *bonded) startBonded(now protocols.Time, out *Effects, records []protoco
 
 // startAt begins with an epoch that the driver has verified: as one of its members, as a founder that is no longer
 // a member, or as somebody who wants to be one of the next.
-func (b *bonded) startAt(now protocols.Time, out *Effects, state *epoch.State) (resume func(), err error) {
+func (b *bonded) startAt(out *Effects, state *epoch.State) (resume func(), err error) {
 	if state.Federation != [32]byte(b.id) || state.Terms != b.terms().Terms {
 		return nil, fmt.Errorf("%w: the epoch to begin with is of another charter", ErrConfig)
 	}
@@ -173,12 +173,12 @@ func (b *bonded) startAt(now protocols.Time, out *Effects, state *epoch.State) (
 		return nil, err
 	}
 	b.machine = machine
-	return func() { b.fromMembership(now, out, fx) }, nil
+	return func() { b.fromMembership(out, fx) }, nil
 }
 
 type memberEffects = protocols.Effects[membership.Event]
 
-func (b *bonded) fromMembership(now protocols.Time, out *Effects, fx memberEffects) {
+func (b *bonded) fromMembership(out *Effects, fx memberEffects) {
 	for _, r := range fx.Persist {
 		out.Persist = append(out.Persist, protocols.Record{Key: memberPrefix + "/" + r.Key, Value: r.Value})
 	}
@@ -297,12 +297,12 @@ func (b *bonded) transitionSigned(now protocols.Time, out *Effects, id [32]byte,
 	if b.machine == nil {
 		return
 	}
-	fx, err := b.machine.Signed(now, s.epoch, s.slot, s.variant, sigs)
+	fx, err := b.machine.Signed(s.epoch, s.slot, s.variant, sigs)
 	if err != nil && !errors.Is(err, membership.ErrEpoch) {
 		// Each signature verified under the key this member computed.
 		panic(fmt.Sprintf("federation: signatures verify but the transition does not: %v", err))
 	}
-	b.fromMembership(now, out, fx)
+	b.fromMembership(out, fx)
 }
 
 // taken reports whether a transition that was decided takes an output along. Payments leave it
@@ -340,7 +340,7 @@ func (l *log) hear(now protocols.Time, out *Effects) {
 		}
 	}
 	if l.core.bonded != nil && l.core.bonded.machine != nil && l.era.state != nil {
-		l.core.bonded.fromMembership(now, out, l.core.bonded.machine.Heard(now, l.era.number, l.state.Words()))
+		l.core.bonded.fromMembership(out, l.core.bonded.machine.Heard(l.era.number, l.state.Words()))
 	}
 }
 
@@ -452,7 +452,7 @@ func (c *Core) member(now protocols.Time, f func(m *membership.Machine) (memberE
 		return out, ErrNotAdmitted
 	}
 	fx, err := f(c.bonded.machine)
-	c.bonded.fromMembership(now, &out, fx)
+	c.bonded.fromMembership(&out, fx)
 	c.look()
 	c.run(now, &out)
 	return out, err
@@ -461,17 +461,17 @@ func (c *Core) member(now protocols.Time, f func(m *membership.Machine) (memberE
 // Apply takes the application of a stranger (membership.Application.Bytes). It is kept
 // in memory, so applicants send it again now and then.
 func (c *Core) Apply(now protocols.Time, application []byte) (Effects, error) {
-	return c.member(now, func(m *membership.Machine) (memberEffects, error) { return m.Apply(now, application) })
+	return c.member(now, func(m *membership.Machine) (memberEffects, error) { return m.Apply(application) })
 }
 
 // Leave asks to leave with the next transition; the bond is then refunded.
 func (c *Core) Leave(now protocols.Time) (Effects, error) {
-	return c.member(now, func(m *membership.Machine) (memberEffects, error) { return m.Leave(now) })
+	return c.member(now, func(m *membership.Machine) (memberEffects, error) { return m.Leave() })
 }
 
 // Renew asks for a new epoch with the same members before its time.
 func (c *Core) Renew(now protocols.Time) (Effects, error) {
-	return c.member(now, func(m *membership.Machine) (memberEffects, error) { return m.Renew(now) })
+	return c.member(now, func(m *membership.Machine) (memberEffects, error) { return m.Renew() })
 }
 
 // Expel asks the others to remove the member that a proof held here convicts; its ID may be
@@ -512,7 +512,7 @@ func (c *Core) expel(now protocols.Time, h *heldProof) (out Effects, _ error) {
 		case c.proofs[h.ID] == nil:
 			c.keepProof(&out, h, c.cfg.Self)
 		}
-		return m.Expel(now, c.acting.state.Members[i].Bond, h.class(), h.ID)
+		return m.Expel(c.acting.state.Members[i].Bond, h.class(), h.ID)
 	})
 	out.Append(fx)
 	return out, err
@@ -534,6 +534,6 @@ func (c *Core) Vote(now protocols.Time, prefix string, approve bool) (Effects, e
 		if err != nil {
 			return memberEffects{}, err
 		}
-		return m.Vote(now, id, approve)
+		return m.Vote(id, approve)
 	})
 }

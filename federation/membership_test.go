@@ -431,7 +431,7 @@ func TestLiarProposesItsOwnRemoval(t *testing.T) {
 	}
 	w.do(liar, func(c *Core) (Effects, error) {
 		return c.member(w.Now, func(m *membership.Machine) (memberEffects, error) {
-			return m.Expel(w.Now, c.acting.state.Members[c.acting.index].Bond, epoch.Equivocation, [32]byte{1})
+			return m.Expel(c.acting.state.Members[c.acting.index].Bond, epoch.Equivocation, [32]byte{1})
 		})
 	})
 	w.until("epoch 1 acts with four", 40, func() bool { return w.acts(1) && len(w.members()) == 4 })

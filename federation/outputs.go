@@ -139,16 +139,16 @@ func (b *bonded) showChain(now protocols.Time, out *Effects) {
 		b.foundingStep(now, out)
 	}
 	if b.applicant != nil {
-		b.applicantStep(now, out)
+		b.applicantStep(out)
 	}
-	b.findVariant(now, out)
+	b.findVariant(out)
 	b.askOutputs(out)
 	if b.machine == nil || !b.settledOutputs() {
 		return
 	}
 	chain := b.chainUpTo(b.tip())
 	chain.Silent, chain.Missing, chain.Proved = b.silent(chain.Height), b.missing(), b.accusations()
-	b.fromMembership(now, out, b.machine.Tip(now, chain))
+	b.fromMembership(out, b.machine.Tip(chain))
 	b.post(nil, chainShown{})
 }
 
@@ -184,7 +184,7 @@ func (e *era) scripts() map[string]bool {
 // findVariant looks whether a reorganisation put another variant of a transition into the chain, with
 // another fee. The machine knows the variants of those that it saw decided; of the first epoch that it
 // knows, the outputs tell, and of the one that an applicant asked.
-func (b *bonded) findVariant(now protocols.Time, out *Effects) {
+func (b *bonded) findVariant(out *Effects) {
 	e := b.eraWith(func(e *era) bool {
 		return e.state != nil && (b.machine == nil && b.applicant != nil || b.machine != nil && b.machine.Knows(e.number))
 	})
@@ -202,7 +202,7 @@ func (b *bonded) findVariant(now protocols.Time, out *Effects) {
 			e.state = state
 			b.saveEra(out, e)
 			if b.look(); b.machine != nil {
-				b.fromMembership(now, out, b.machine.Shown(now, state))
+				b.fromMembership(out, b.machine.Shown(state))
 			}
 			return
 		}

@@ -303,7 +303,7 @@ func (c *Core) keyIsThere(now protocols.Time, out *Effects, k *key) {
 	case k.signer.making.founding && c.bonded.founding != nil:
 		c.bonded.foundingStep(now, out)
 	case c.bonded.machine != nil && !k.signer.making.founding:
-		c.bonded.fromMembership(now, out, c.bonded.machine.KeyActive(now, k.ceremony, k.threshPK, k.participants))
+		c.bonded.fromMembership(out, c.bonded.machine.KeyActive(k.ceremony, k.threshPK, k.participants))
 	}
 	c.bonded.approveTransitions(now, out)
 }
@@ -324,7 +324,7 @@ func (b *bonded) reportKey(now protocols.Time, out *Effects, e *era) {
 
 func (c *Core) noKey(now protocols.Time, out *Effects, e *era, culprits []protocols.NodeID) {
 	if c.bonded != nil && c.bonded.machine != nil && e.making != nil && !e.making.founding {
-		c.bonded.fromMembership(now, out, c.bonded.machine.KeyFailed(now, e.making.id, culprits))
+		c.bonded.fromMembership(out, c.bonded.machine.KeyFailed(e.making.id, culprits))
 	}
 }
 
@@ -438,7 +438,7 @@ func (b *bonded) eraseShares(now protocols.Time, out *Effects, number uint32) {
 		out.Out = append(out.Out, gone)
 		return
 	}
-	b.fromMembership(now, out, b.machine.Erased(now, number))
+	b.fromMembership(out, b.machine.Erased(number))
 }
 
 // eraseHost notes that the host key of an era is to be destroyed, unless a later epoch has the same one.
@@ -461,7 +461,7 @@ func (c *Core) HostKeyErased(now protocols.Time, number uint32) (out Effects) {
 	if _, ok := c.bonded.erasing[number]; ok {
 		delete(c.bonded.erasing, number)
 		c.persist(&out, erasureKey(number), nil)
-		c.bonded.fromMembership(now, &out, c.bonded.machine.Erased(now, number))
+		c.bonded.fromMembership(&out, c.bonded.machine.Erased(number))
 		c.run(now, &out)
 	}
 	return out

@@ -288,7 +288,7 @@ func (m *Machine) sign(r *era, s *seal, e *effects) {
 // Shown takes an epoch that the chain shows, though this machine never heard that it was decided: the first one of a new member, whose
 // machine begins with the one before; or the one with which it began, when a reorganisation put another variant of that
 // transition into the chain. One that is permanently over here, or of which the way there is unknown, changes nothing.
-func (m *Machine) Shown(now protocols.Time, state *epoch.State) protocols.Effects[Event] {
+func (m *Machine) Shown(state *epoch.State) protocols.Effects[Event] {
 	var e effects
 	if i := int(state.Number) - int(m.eras[0].number()); i >= 0 && i <= len(m.eras) {
 		m.place(i, state, &e)
@@ -298,7 +298,7 @@ func (m *Machine) Shown(now protocols.Time, state *epoch.State) protocols.Effect
 }
 
 // Signed takes the signatures of all inputs of a variant.
-func (m *Machine) Signed(now protocols.Time, number uint32, slot, variant int, signatures [][64]byte) (protocols.Effects[Event], error) {
+func (m *Machine) Signed(number uint32, slot, variant int, signatures [][64]byte) (protocols.Effects[Event], error) {
 	var e effects
 	r := m.era(number)
 	if r == nil {
@@ -323,7 +323,7 @@ func (m *Machine) Signed(now protocols.Time, number uint32, slot, variant int, s
 // Erased takes note that shares and host keys of an epoch are gone. What its members
 // said is forgotten; its signed transition is kept until the next one is final, for a
 // chain that goes back further than that.
-func (m *Machine) Erased(now protocols.Time, number uint32) protocols.Effects[Event] {
+func (m *Machine) Erased(number uint32) protocols.Effects[Event] {
 	var e effects
 	r := m.era(number)
 	if r == nil || r.erased {

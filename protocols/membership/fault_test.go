@@ -378,7 +378,7 @@ func TestFlood(t *testing.T) {
 		a, err := NewApplication(state.Hash(), Application{Card: nd.card, Refund: script(1), Value: epoch.MinBond,
 			Deposit: state.ThreadOutPoint()}, &keys.Bond, [32]byte{}) // somebody else's coin is no deposit
 		w.must(err)
-		e, err := m.Apply(0, a.Bytes())
+		e, err := m.Apply(a.Bytes())
 		w.must(err)
 		w.apply(w.order[0], e)
 		if len(m.waiting) > maxWaiting {
@@ -394,7 +394,7 @@ func TestFlood(t *testing.T) {
 	n := 0
 	for ; err == nil; n++ {
 		w.order[1].m.chain.Height++ // else it is the same proposal
-		_, err = w.order[1].m.Renew(0)
+		_, err = w.order[1].m.Renew()
 	}
 	if n != maxProposals+1 {
 		t.Errorf("%d proposals, %v", n-1, err)
@@ -407,7 +407,7 @@ func TestFlood(t *testing.T) {
 		p := Proposal{Kind: Refresh, Expires: bitcoin.Height(100_000 + i)}
 		words = append(words, Word{liar, append([]byte{wordProposal}, p.encode()...)})
 	}
-	w.apply(w.order[3], w.order[3].m.Heard(0, r.number(), words))
+	w.apply(w.order[3], w.order[3].m.Heard(r.number(), words))
 	if f := w.order[3].faults; len(f) == 0 || f[len(f)-1].Culprit != w.order[2].cfg.Self || f[len(f)-1].Detail != "too many proposals" {
 		t.Errorf("faults %+v", f)
 	}

@@ -92,8 +92,8 @@ func FuzzHeard(f *testing.F) {
 	f.Fuzz(func(t *testing.T, author int8, text []byte) {
 		word := Word{max(int(author), All) % 4, text}
 		hear := func(m *Machine) effects {
-			e := m.Tip(0, chain)
-			e.Append(m.Heard(0, 0, append(slices.Clone(w.logs[0][:6]), word)))
+			e := m.Tip(chain)
+			e.Append(m.Heard(0, append(slices.Clone(w.logs[0][:6]), word)))
 			return e
 		}
 		m, e, err := New(cfg, state)
@@ -144,6 +144,6 @@ func FuzzRestore(f *testing.F) {
 			}
 			return
 		}
-		m.Tip(0, w.view(nd.watch))
+		m.Tip(w.view(nd.watch))
 	})
 }

@@ -83,7 +83,7 @@ func New(cfg Config, state *epoch.State) (*Machine, protocols.Effects[Event], er
 	if err != nil {
 		return nil, effects{}, err
 	}
-	e, err := m.Leap(0, state)
+	e, err := m.Leap(state)
 	if err != nil {
 		return nil, e, err
 	}
@@ -108,7 +108,7 @@ func (m *Machine) era(number uint32) *era {
 
 // Tip takes the best chain, with each block and each time the outpoints to watch
 // change.
-func (m *Machine) Tip(now protocols.Time, c Chain) protocols.Effects[Event] {
+func (m *Machine) Tip(c Chain) protocols.Effects[Event] {
 	var e effects
 	m.see(c)
 	if m.acting != nil {
@@ -132,7 +132,7 @@ func (m *Machine) see(c Chain) {
 
 // Heard takes what the log of an epoch says about its members: all of it from the beginning, in
 // order. The machine folds what it does not know yet.
-func (m *Machine) Heard(now protocols.Time, number uint32, words []Word) protocols.Effects[Event] {
+func (m *Machine) Heard(number uint32, words []Word) protocols.Effects[Event] {
 	var e effects
 	r := m.era(number)
 	if r == nil || r.erased || len(words) <= r.heard {
@@ -164,12 +164,12 @@ func (m *Machine) Words(number uint32) [][]byte {
 }
 
 // KeyActive takes the key of a ceremony: n-f participants can restore it.
-func (m *Machine) KeyActive(now protocols.Time, ceremony [32]byte, key [33]byte, participants []protocols.NodeID) protocols.Effects[Event] {
+func (m *Machine) KeyActive(ceremony [32]byte, key [33]byte, participants []protocols.NodeID) protocols.Effects[Event] {
 	return m.learn(report{ceremony: ceremony, made: true, key: key}, func(id protocols.NodeID) bool { return !slices.Contains(participants, id) })
 }
 
 // KeyFailed takes the result of a ceremony that ended without a key, and the members to blame.
-func (m *Machine) KeyFailed(now protocols.Time, ceremony [32]byte, culprits []protocols.NodeID) protocols.Effects[Event] {
+func (m *Machine) KeyFailed(ceremony [32]byte, culprits []protocols.NodeID) protocols.Effects[Event] {
 	return m.learn(report{ceremony: ceremony}, func(id protocols.NodeID) bool { return slices.Contains(culprits, id) })
 }
 
@@ -285,7 +285,7 @@ func (m *Machine) Knows(number uint32) bool { return m.era(number) != nil }
 // epoch.Verify vouches: others have forgotten what led to it. What was said and promised
 // in epochs before is deleted; the thread that the promises are about is spent, permanently.
 // Errors are ErrConfig and ErrEpoch.
-func (m *Machine) Leap(now protocols.Time, state *epoch.State) (protocols.Effects[Event], error) {
+func (m *Machine) Leap(state *epoch.State) (protocols.Effects[Event], error) {
 	var e effects
 	if state.Federation != [32]byte(m.cfg.Charter.ID()) || state.Terms != m.cfg.Charter.Terms.Terms {
 		return e, fmt.Errorf("%w: the epoch is of another charter", ErrConfig)

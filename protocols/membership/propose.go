@@ -57,23 +57,23 @@ func (m *Machine) ask(p *Proposal) (effects, error) {
 
 // Leave asks to leave with the next transition. The others need no consent of theirs:
 // every correct member approves, and none accepts a batch without it for long.
-func (m *Machine) Leave(now protocols.Time) (protocols.Effects[Event], error) {
+func (m *Machine) Leave() (protocols.Effects[Event], error) {
 	return m.ask(&Proposal{Kind: Leave})
 }
 
 // Renew asks for a new epoch with the same members before its time.
-func (m *Machine) Renew(now protocols.Time) (protocols.Effects[Event], error) {
+func (m *Machine) Renew() (protocols.Effects[Event], error) {
 	return m.ask(&Proposal{Kind: Refresh})
 }
 
 // Expel asks to remove the member with that bond key. Evidence names a proof, as Accusation does;
 // it is zero if and only if class is epoch.Silence.
-func (m *Machine) Expel(now protocols.Time, bond [32]byte, class epoch.Class, evidence [32]byte) (protocols.Effects[Event], error) {
+func (m *Machine) Expel(bond [32]byte, class epoch.Class, evidence [32]byte) (protocols.Effects[Event], error) {
 	return m.ask(&Proposal{Kind: Remove, Bond: bond, Class: class, Evidence: evidence})
 }
 
 // Vote approves or rejects a proposal by hand.
-func (m *Machine) Vote(now protocols.Time, id ID, approve bool) (protocols.Effects[Event], error) {
+func (m *Machine) Vote(id ID, approve bool) (protocols.Effects[Event], error) {
 	return m.command(func(r *era, e *effects) error {
 		en := r.entries[id]
 		if en == nil || m.chain.Height > en.proposal.Expires {
@@ -90,7 +90,7 @@ func (m *Machine) Vote(now protocols.Time, id ID, approve bool) (protocols.Effec
 // Apply takes the application of a stranger. It is kept, in memory, until its deposit
 // is good for a proposal; applicants send it again now and then. Errors are
 // ErrApplication, those of cards, ErrOutside, and ErrTooMany.
-func (m *Machine) Apply(now protocols.Time, raw []byte) (protocols.Effects[Event], error) {
+func (m *Machine) Apply(raw []byte) (protocols.Effects[Event], error) {
 	return m.command(func(r *era, _ *effects) error {
 		a, err := DecodeApplication(r.state.Hash(), raw)
 		if err != nil {

@@ -60,7 +60,7 @@ func TestApplicationsThatAreNotTaken(t *testing.T) {
 			signed, err := NewApplication(w.state().Hash(), a, &keysOf(t, 10, 0).Bond, [32]byte{})
 			w.must(err)
 			for _, nd := range w.order[:4] {
-				e, err := nd.m.Apply(0, signed.Bytes())
+				e, err := nd.m.Apply(signed.Bytes())
 				w.must(err)
 				w.apply(nd, e)
 			}
@@ -117,11 +117,11 @@ func TestApplyRefuses(t *testing.T) {
 		"trailing":        {append(sign(good, hash, &keys.Bond), 0), ErrApplication},
 		"empty":           {nil, ErrApplication},
 	} {
-		if _, err := m.Apply(0, row.raw); !errors.Is(err, row.want) {
+		if _, err := m.Apply(row.raw); !errors.Is(err, row.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := m.Apply(0, sign(good, hash, &keys.Bond)); err != nil {
+	if _, err := m.Apply(sign(good, hash, &keys.Bond)); err != nil {
 		t.Error(err)
 	}
 }
@@ -254,7 +254,7 @@ func TestSeenProposalsCanBeVotedOn(t *testing.T) {
 		t.Errorf("%d proposals were seen", len(seen))
 	}
 	m := w.order[3].m
-	e, err := m.Renew(0)
+	e, err := m.Renew()
 	w.must(err)
 	if len(m.View().Proposals) != len(seen) {
 		t.Error("a proposal is shown before the log holds it")
@@ -262,11 +262,11 @@ func TestSeenProposalsCanBeVotedOn(t *testing.T) {
 	w.apply(w.order[3], e)
 	w.settle()
 	for _, p := range m.View().Proposals {
-		if _, err := m.Vote(0, p.Proposal.ID(), true); err != nil && !errors.Is(err, ErrVoted) {
+		if _, err := m.Vote(p.Proposal.ID(), true); err != nil && !errors.Is(err, ErrVoted) {
 			t.Error(err)
 		}
 	}
-	if _, err := m.Vote(0, ID{1}, true); !errors.Is(err, ErrUnknown) {
+	if _, err := m.Vote(ID{1}, true); !errors.Is(err, ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -277,7 +277,7 @@ func TestProposalSaysWhatFollows(t *testing.T) {
 		"join":  func(w *world) { w.applicant(10) },
 		"leave": func(w *world) { w.leave(w.order[3]) },
 		"refresh": func(w *world) {
-			e, err := w.order[1].m.Renew(0)
+			e, err := w.order[1].m.Renew()
 			w.must(err)
 			w.apply(w.order[1], e)
 		},
@@ -320,13 +320,13 @@ func TestVotes(t *testing.T) {
 			}
 		}
 	}
-	if _, err := w.order[3].m.Vote(0, id, true); !errors.Is(err, ErrVoted) {
+	if _, err := w.order[3].m.Vote(id, true); !errors.Is(err, ErrVoted) {
 		t.Error(err)
 	}
-	if _, err := m.Vote(0, ID{1}, true); !errors.Is(err, ErrUnknown) {
+	if _, err := m.Vote(ID{1}, true); !errors.Is(err, ErrUnknown) {
 		t.Error(err)
 	}
-	if _, err := m.Vote(0, id, false); err != nil {
+	if _, err := m.Vote(id, false); err != nil {
 		t.Error(err)
 	}
 	for _, p := range m.View().Proposals { // it counts here before the log holds it
@@ -335,7 +335,7 @@ func TestVotes(t *testing.T) {
 		}
 	}
 	w.mine(25)
-	if _, err := m.Vote(0, id, true); !errors.Is(err, ErrUnknown) {
+	if _, err := m.Vote(id, true); !errors.Is(err, ErrUnknown) {
 		t.Errorf("after the window: %v", err)
 	}
 	_ = eve
@@ -353,7 +353,7 @@ func TestRefreshCountsWhoAsks(t *testing.T) {
 	for _, nd := range w.order {
 		nd.policy = Ask
 	}
-	e, err := w.order[1].m.Renew(0)
+	e, err := w.order[1].m.Renew()
 	w.must(err)
 	w.apply(w.order[1], e)
 	w.settle()
@@ -503,7 +503,7 @@ func TestTwoKeys(t *testing.T) {
 	for i, nd := range w.order[:4] {
 		for j := range 2 {
 			without := (i + j) % 2
-			w.apply(nd, nd.m.KeyActive(0, id, w.draw(fmt.Sprint("attempt ", without)), all[without:]))
+			w.apply(nd, nd.m.KeyActive(id, w.draw(fmt.Sprint("attempt ", without)), all[without:]))
 		}
 	}
 	w.settle()
@@ -522,7 +522,7 @@ func TestKeyIsNotTakenBack(t *testing.T) {
 	w.untilGenerating()
 	id, key, all := w.honest().m.acting.begun.ceremony, w.draw("key"), protocols.Map(w.order, func(nd *node) protocols.NodeID { return nd.cfg.Self })
 	for _, nd := range w.order[:2] {
-		w.apply(nd, nd.m.KeyActive(0, id, key, all))
+		w.apply(nd, nd.m.KeyActive(id, key, all))
 	}
 	w.settle()
 	w.mine(int(w.charter.Terms.Keygen))
@@ -531,7 +531,7 @@ func TestKeyIsNotTakenBack(t *testing.T) {
 	}
 	w.settle()
 	for _, nd := range w.order {
-		w.apply(nd, nd.m.KeyActive(0, id, key, all))
+		w.apply(nd, nd.m.KeyActive(id, key, all))
 	}
 	w.settle()
 	w.until(1, 5)
@@ -931,7 +931,7 @@ func TestAnotherVariantIsMined(t *testing.T) {
 	if now.Hash() != was.Hash() || now.TxID == was.TxID || eve.m.alive {
 		t.Fatalf("%v after %v", now.TxID, was.TxID)
 	}
-	w.apply(eve, eve.m.Shown(0, now))
+	w.apply(eve, eve.m.Shown(now))
 	w.tip(eve)
 	w.mine(12)
 	w.leave(eve)
@@ -951,7 +951,7 @@ func TestShownAfterItsEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e := m.Shown(0, first); len(e.Persist)+len(e.Out) > 0 || m.Knows(0) || !m.Knows(1) {
+	if e := m.Shown(first); len(e.Persist)+len(e.Out) > 0 || m.Knows(0) || !m.Knows(1) {
 		t.Errorf("%+v", e)
 	}
 }
@@ -964,7 +964,7 @@ func TestChainThatContradictsItself(t *testing.T) {
 	for i := range c.Outputs {
 		c.Outputs[i].SpentAt = c.Height + 1
 	}
-	if e := nd.m.Tip(0, c); nd.m.acting.number() != 0 || slices.ContainsFunc(e.Out, func(ev Event) bool { _, ok := ev.(EraseShares); return ok }) {
+	if e := nd.m.Tip(c); nd.m.acting.number() != 0 || slices.ContainsFunc(e.Out, func(ev Event) bool { _, ok := ev.(EraseShares); return ok }) {
 		t.Error("believed")
 	}
 }
@@ -1114,7 +1114,7 @@ func TestLeavingIsNoWayOut(t *testing.T) {
 	// False accusations convince nobody.
 	w.mine(12)
 	for _, proof := range [][32]byte{{'p', w.order[0].id}, {'x'}} {
-		e, err := w.order[2].m.Expel(0, w.order[3].card.Bond, epoch.Equivocation, proof)
+		e, err := w.order[2].m.Expel(w.order[3].card.Bond, epoch.Equivocation, proof)
 		w.must(err)
 		w.apply(w.order[2], e)
 		w.settle()
@@ -1124,15 +1124,15 @@ func TestLeavingIsNoWayOut(t *testing.T) {
 		t.Error("removed without proof")
 	}
 	for name, call := range map[string]func(m *Machine) error{
-		"a stranger": func(m *Machine) error { _, err := m.Expel(0, [32]byte{1}, epoch.Silence, [32]byte{}); return err },
+		"a stranger": func(m *Machine) error { _, err := m.Expel([32]byte{1}, epoch.Silence, [32]byte{}); return err },
 		"without proof": func(m *Machine) error {
-			_, err := m.Expel(0, w.order[0].card.Bond, epoch.Fault, [32]byte{})
+			_, err := m.Expel(w.order[0].card.Bond, epoch.Fault, [32]byte{})
 			return err
 		},
 		"by an outsider": func(*Machine) error {
 			m, _, err := New(liar.cfg, w.state())
 			w.must(err)
-			_, err = m.Leave(0)
+			_, err = m.Leave()
 			return err
 		},
 	} {
@@ -1177,7 +1177,7 @@ func TestApplicantCorrectsItself(t *testing.T) {
 		a, err := NewApplication(w.state().Hash(), Application{Card: eve.card, Refund: script(10), Deposit: op, Value: epoch.MinBond}, &keysOf(t, 10, 0).Bond, [32]byte{})
 		w.must(err)
 		for _, nd := range w.order[:4] {
-			e, err := nd.m.Apply(0, a.Bytes())
+			e, err := nd.m.Apply(a.Bytes())
 			w.must(err)
 			w.apply(nd, e)
 		}
@@ -1219,7 +1219,7 @@ func TestApplicantsCannotUseUpAnEpoch(t *testing.T) {
 		a, err := NewApplication(state.Hash(), Application{Card: nd.card, Refund: script(nd.id), Deposit: op, Value: epoch.MinBond}, &keysOf(t, nd.id, 0).Bond, [32]byte{1})
 		w.must(err)
 		member := w.order[k%4]
-		e, err := member.m.Apply(0, a.Bytes())
+		e, err := member.m.Apply(a.Bytes())
 		w.must(err)
 		w.apply(member, e)
 		w.settle()

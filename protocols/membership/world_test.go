@@ -169,7 +169,7 @@ func (w *world) expel(by, liar *node) {
 	w.Helper()
 	a := Accusation{liar.cfg.Self, epoch.Equivocation, [32]byte{'p', liar.id}}
 	w.proved = append(w.proved, a)
-	e, err := by.m.Expel(0, liar.card.Bond, a.Class, a.Evidence)
+	e, err := by.m.Expel(liar.card.Bond, a.Class, a.Evidence)
 	w.must(err)
 	w.apply(by, e)
 }
@@ -370,7 +370,7 @@ func (w *world) view(watch []wire.OutPoint) Chain {
 func (w *world) tip(nd *node) {
 	for range 5 {
 		before := slices.Clone(nd.watch)
-		w.apply(nd, nd.m.Tip(0, w.view(nd.watch)))
+		w.apply(nd, nd.m.Tip(w.view(nd.watch)))
 		if slices.Equal(before, nd.watch) {
 			return
 		}
@@ -418,12 +418,12 @@ func (w *world) carry(nd *node, ev Event) {
 			}
 			// A member that began at this epoch is told that another variant is in the chain.
 			if o.m != nil && w.tellMoves && o.m.eras[0].state.Hash() == ev.State.Hash() && o.m.eras[0].state.TxID != ev.State.TxID {
-				w.apply(o, o.m.Shown(0, ev.State))
+				w.apply(o, o.m.Shown(ev.State))
 				w.tip(o)
 			}
 		}
 	case EraseShares:
-		w.apply(nd, nd.m.Erased(0, ev.Epoch))
+		w.apply(nd, nd.m.Erased(ev.Epoch))
 	case Unknown:
 		nd.lost = true
 	}
@@ -461,9 +461,9 @@ func (w *world) result(nd *node, id [32]byte, d *drawn) {
 		return
 	}
 	if d.parts == nil {
-		w.apply(nd, nd.m.KeyFailed(0, id, d.culprits))
+		w.apply(nd, nd.m.KeyFailed(id, d.culprits))
 	} else if slices.Contains(d.parts, nd.cfg.Self) {
-		w.apply(nd, nd.m.KeyActive(0, id, d.key, d.parts))
+		w.apply(nd, nd.m.KeyActive(id, d.key, d.parts))
 	}
 }
 
@@ -512,7 +512,7 @@ func (w *world) ask(nd *node, ev SignTransition) {
 		if o.m == nil || o.down || o.m.era(ev.Epoch) == nil {
 			continue
 		}
-		if e, err := o.m.Signed(0, ev.Epoch, ev.Slot, ev.Variant, w.sigs[txid]); err == nil {
+		if e, err := o.m.Signed(ev.Epoch, ev.Slot, ev.Variant, w.sigs[txid]); err == nil {
 			w.apply(o, e)
 		} else if !o.evil {
 			w.Errorf("node %d: %v", o.id, err)
@@ -559,7 +559,7 @@ func (w *world) hear() bool {
 			if r.self < 0 || r.erased || r.heard == len(words) {
 				continue
 			}
-			w.apply(nd, nd.m.Heard(0, r.number(), words[:r.heard+1+w.rng.IntN(len(words)-r.heard)]))
+			w.apply(nd, nd.m.Heard(r.number(), words[:r.heard+1+w.rng.IntN(len(words)-r.heard)]))
 			return true
 		}
 	}
@@ -711,7 +711,7 @@ func (w *world) request(nd *node, card *Card) {
 	w.must(err)
 	for _, o := range w.order {
 		if o.m != nil && !o.down && o.m.acting.self >= 0 {
-			e, err := o.m.Apply(0, a.Bytes())
+			e, err := o.m.Apply(a.Bytes())
 			w.must(err)
 			w.apply(o, e)
 		}
@@ -725,7 +725,7 @@ func has(s *epoch.State, nd *node) bool { return s.Member(nd.card.Bond) >= 0 }
 
 func (w *world) leave(nd *node) {
 	w.Helper()
-	e, err := nd.m.Leave(0)
+	e, err := nd.m.Leave()
 	w.must(err)
 	w.apply(nd, e)
 	w.settle()
