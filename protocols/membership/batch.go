@@ -28,6 +28,11 @@ func (p *plan) has(bond [32]byte) bool {
 	return slices.ContainsFunc(p.members, func(o epoch.Member) bool { return o.Bond == bond })
 }
 
+// join returns the proposal that admits the applicant with that bond key, or nil.
+func (p *plan) join(bond [32]byte) *Proposal {
+	return protocols.Find(p.joins, func(q *Proposal) bool { return q.Bond == bond })
+}
+
 // heard reports whether members that stay hear each other, if more of them leave: liars may
 // be as many as before, and the others must be a quorum without them. Then a member that is not
 // heard in key generation is to blame for it.

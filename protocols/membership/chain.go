@@ -70,6 +70,9 @@ func (m *Machine) watching() []wire.OutPoint {
 	return slices.SortedFunc(maps.Keys(set), bitcoin.CompareOutPoints)
 }
 
+// depth returns the confirmations of a block of the chain.
+func (m *Machine) depth(block bitcoin.Height) bitcoin.Height { return m.chain.Height - block + 1 }
+
 // born is the height of the transition that began r, 0 if it is in no block.
 func (m *Machine) born(r *era) bitcoin.Height {
 	if o := m.outs[r.state.ThreadOutPoint()]; o != nil {
@@ -81,7 +84,7 @@ func (m *Machine) born(r *era) bitcoin.Height {
 // age returns the confirmations of the transition that began r.
 func (m *Machine) age(r *era) bitcoin.Height {
 	if born := m.born(r); born != 0 {
-		return m.chain.Height - born + 1
+		return m.depth(born)
 	}
 	return 0
 }
@@ -102,7 +105,7 @@ func (m *Machine) confirmations(r *era) bitcoin.Height {
 	if r.next == nil {
 		return 0
 	}
-	return m.chain.Height - r.mined + 1
+	return m.depth(r.mined)
 }
 
 // final reports whether what ended r is final.
@@ -113,16 +116,14 @@ func (m *Machine) final(r *era) bool {
 // exited reports whether member i took its bond by script.
 func (m *Machine) exited(r *era, i int) bool {
 	o := m.outs[r.state.BondOutPoint(i)]
-	return o != nil && o.SpentAt != 0 && r.transition(o.SpentBy) == nil && m.chain.Height-o.SpentAt+1 >= bitcoin.Height(r.terms.Depth)
+	return o != nil && o.SpentAt != 0 && r.transition(o.SpentBy) == nil && m.depth(o.SpentAt) >= bitcoin.Height(r.terms.Depth)
 }
 
 // transition returns the one with that ID, or nil if this member has not heard that it was decided.
 func (r *era) transition(txid chainhash.Hash) *epoch.Transition {
 	for _, s := range r.seals {
-		for _, t := range s.build(r) {
-			if t.Spend.TxID() == txid {
-				return t
-			}
+		if i := s.variant(r, txid); i >= 0 {
+			return s.variants[i]
 		}
 	}
 	return nil
@@ -212,7 +213,7 @@ func (m *Machine) follow(r *era) (lost bool) {
 		return false
 	}
 	// Not at once: the decision may still be on its way here.
-	r.lost = m.chain.Height-o.SpentAt+1 >= bitcoin.Height(r.terms.Depth)
+	r.lost = m.depth(o.SpentAt) >= bitcoin.Height(r.terms.Depth)
 	return r.lost && !before
 }
 
@@ -271,7 +272,7 @@ func (m *Machine) undone(r *era, s *seal) int {
 	if m.chain.Height >= r.mined+bitcoin.Height(r.terms.Bump) {
 		return -1
 	}
-	return slices.IndexFunc(s.build(r), func(t *epoch.Transition) bool { return t.Spend.TxID() == r.held })
+	return s.variant(r, r.held)
 }
 
 // sign asks for signatures of the variants that are due, after a restart also of those that this member has: it may be the only one.

@@ -143,10 +143,7 @@ func (r *era) decide(text []byte) string {
 }
 
 func (r *era) sealIn(slot int) *seal {
-	if i := slices.IndexFunc(r.seals, func(s *seal) bool { return s.slot == slot }); i >= 0 {
-		return r.seals[i]
-	}
-	return nil
+	return protocols.Find(r.seals, func(s *seal) bool { return s.slot == slot })
 }
 
 // holds reports whether a proposal is approved, and still may become part of a transition. An approval is valid as long

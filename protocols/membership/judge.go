@@ -125,7 +125,7 @@ func (m *Machine) blame(r *era, key *report) (blamed [][32]byte, over bool) {
 	fits := key != nil && r.terms.Threshold(len(p.members)-len(key.bonds)) == r.terms.Threshold(len(p.members))
 	members := p.heard(0) // may be blamed
 	for _, o := range p.members {
-		applicant := slices.ContainsFunc(p.joins, func(q *Proposal) bool { return q.Bond == o.Bond })
+		applicant := p.join(o.Bond) != nil
 		missed := key != nil && !key.has(o) && !(applicant && fits)
 		if (applicant || members) && (missed || key == nil && failures[o.Bond] >= enough) {
 			blamed = append(blamed, o.Bond)

@@ -270,8 +270,8 @@ func (m *Machine) ceremony(r *era, e *effects) {
 		MinMembers: max(len(p.members)-len(p.joins), r.terms.Threshold(len(p.members)))}
 	for _, o := range p.members {
 		part := Participant{Peer: protocols.NodeID(o.Peer), Host: o.Host}
-		if i := slices.IndexFunc(p.joins, func(q *Proposal) bool { return q.Bond == o.Bond }); i >= 0 {
-			part.Card = p.joins[i].Application.Card
+		if q := p.join(o.Bond); q != nil {
+			part.Card = q.Application.Card
 		}
 		start.Participants = append(start.Participants, part)
 	}

@@ -46,14 +46,14 @@ func (p *plan) descriptor(r *era, key *report) (*epoch.Descriptor, []*Proposal, 
 	changes := slices.Clone(p.changes)
 	var joins []*Proposal
 	for _, member := range p.members {
-		join := slices.IndexFunc(p.joins, func(q *Proposal) bool { return q.Bond == member.Bond })
-		switch in := key.has(member); {
-		case in:
+		join := p.join(member.Bond)
+		switch {
+		case key.has(member):
 			members = append(members, member)
-			if join >= 0 {
-				joins = append(joins, p.joins[join])
+			if join != nil {
+				joins = append(joins, join)
 			}
-		case join < 0:
+		case join == nil:
 			return nil, nil, false
 		default:
 			changes = slices.DeleteFunc(changes, func(c epoch.Change) bool { return c.Bond == member.Bond })
@@ -152,7 +152,7 @@ func (m *Machine) present(r *era, prop *epoch.Proposal) bool {
 // its deposit back makes the transition impossible, and that costs Terms.Final blocks.
 func (m *Machine) lasting(r *era, prop *epoch.Proposal) bool {
 	return !slices.ContainsFunc(prop.Deposits, func(d epoch.Deposit) bool {
-		age := m.chain.Height - m.outs[d.OutPoint].Height + 1 // it is present
+		age := m.depth(m.outs[d.OutPoint].Height) // it is present
 		return age >= bitcoin.Height(r.terms.DepositDelay)*3/4
 	})
 }
@@ -205,10 +205,11 @@ func (m *Machine) dead(r *era, s *seal) bool {
 		if o == nil || o.Height == 0 {
 			return m.chain.Height >= s.height+final && !slices.Contains(m.chain.Unknown, op)
 		}
-		return o.SpentAt != 0 && !s.made(r, o.SpentBy) && m.chain.Height-o.SpentAt+1 >= final
+		return o.SpentAt != 0 && s.variant(r, o.SpentBy) < 0 && m.depth(o.SpentAt) >= final
 	})
 }
 
-func (s *seal) made(r *era, txid chainhash.Hash) bool {
-	return slices.ContainsFunc(s.build(r), func(t *epoch.Transition) bool { return t.Spend.TxID() == txid })
+// variant returns the index of the variant with that ID, or -1.
+func (s *seal) variant(r *era, txid chainhash.Hash) int {
+	return slices.IndexFunc(s.build(r), func(t *epoch.Transition) bool { return t.Spend.TxID() == txid })
 }
