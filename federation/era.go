@@ -84,9 +84,7 @@ func newEra(seq int, scope *evidence.Scope, t int, self protocols.NodeID) *era {
 	e := &era{seq: seq, scope: scope, signedBy: scope.Verifier(), context: scope.Context(), t: t, index: scope.Index(self),
 		records: make(map[string]bool), earlyBytes: make(map[protocols.NodeID]int), resynced: make(map[protocols.NodeID]protocols.Time)}
 	copy(e.tag[:], e.context[:])
-	for _, p := range scope.Members() {
-		e.members = append(e.members, p.Peer)
-	}
+	e.members = protocols.Map(scope.Members(), func(p evidence.Participant) protocols.NodeID { return p.Peer })
 	e.others = slices.DeleteFunc(slices.Clone(e.members), func(id protocols.NodeID) bool { return id == self })
 	return e
 }
@@ -122,12 +120,7 @@ func (c *Core) findHost(e *era) error {
 }
 
 // eraWith returns an open era, or nil.
-func (c *Core) eraWith(is func(e *era) bool) *era {
-	if i := slices.IndexFunc(c.eras, is); i >= 0 {
-		return c.eras[i]
-	}
-	return nil
-}
+func (c *Core) eraWith(is func(e *era) bool) *era { return protocols.Find(c.eras, is) }
 
 func (c *Core) eraBySeq(seq int) *era { return c.eraWith(func(e *era) bool { return e.seq == seq }) }
 

@@ -206,13 +206,13 @@ func (b *bonded) foundingStep(now protocols.Time, out *Effects) {
 // describeFounding makes the descriptor when key and terms are there. A member that restarts after
 // all have signed it does not wait for its share: blocks with deposits may come first.
 func (b *bonded) describeFounding(f *founding, e *era) {
-	i := slices.IndexFunc(b.keys.sorted(), func(k *key) bool {
+	k := protocols.Find(b.keys.sorted(), func(k *key) bool {
 		return k.signer == e && (k.active && k.verification.done || b.founders != nil)
 	})
-	if i < 0 || len(f.terms) < e.n() || f.trouble != "" {
+	if k == nil || len(f.terms) < e.n() || f.trouble != "" {
 		return
 	}
-	d := epoch.Descriptor{Network: b.network, Federation: b.id, Key: b.keys.sorted()[i].threshPK, Threshold: e.t, Terms: b.terms().Terms}
+	d := epoch.Descriptor{Network: b.network, Federation: b.id, Key: k.threshPK, Threshold: e.t, Terms: b.terms().Terms}
 	for _, card := range b.cfg.Charter.Cards {
 		t := f.terms[card.NodeID()]
 		d.Members = append(d.Members, epoch.Member{Host: card.Host, Peer: string(card.NodeID()), Bond: card.Bond, Refund: t.refund, Value: t.value})

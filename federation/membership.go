@@ -278,12 +278,7 @@ func (b *bonded) signingKey(s *signing) *key {
 
 // keyMade finds the key of an epoch, whose era may not be open yet.
 func (b *bonded) keyMade(pub [33]byte) *key {
-	for _, k := range b.keys.sorted() {
-		if k.threshPK == pub && k.signer.making != nil {
-			return k
-		}
-	}
-	return nil
+	return protocols.Find(b.keys.sorted(), func(k *key) bool { return k.threshPK == pub && k.signer.making != nil })
 }
 
 func (b *bonded) transitionSigned(now protocols.Time, out *Effects, id [32]byte, signatures [][]byte) {
@@ -446,7 +441,7 @@ func (c *Core) member(now protocols.Time, f func(m *membership.Machine) (memberE
 		return out, ErrNoTerms
 	}
 	switch {
-	case c.bonded.founding != nil && c.bonded.machine == nil:
+	case c.Founding():
 		return out, ErrNotFounded
 	case c.bonded.machine == nil:
 		return out, ErrNotAdmitted

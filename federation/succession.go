@@ -497,11 +497,7 @@ func (b *bonded) close(now protocols.Time, out *Effects, e *era) {
 			b.persist(out, ceremonyKey(id), nil)
 		}
 	}
-	for _, id := range protocols.SortedIDs(b.signing) {
-		if s := b.signing[id]; e.state != nil && s.slot >= 0 && s.epoch == e.number {
-			delete(b.signing, id)
-		}
-	}
+	maps.DeleteFunc(b.signing, func(_ [32]byte, s *signing) bool { return e.state != nil && s.slot >= 0 && s.epoch == e.number })
 	for _, id := range protocols.SortedIDs(b.keys.asked) {
 		if b.keys.asked[id].era == e {
 			b.unask(out, id)
@@ -525,11 +521,7 @@ func (b *bonded) close(now protocols.Time, out *Effects, e *era) {
 // dropKey forgets a key and its addresses, and with them its coins.
 func (b *bonded) dropKey(out *Effects, k *key) {
 	b.loseAll(out, k)
-	for script, w := range b.keys.scripts {
-		if w.key == k.id {
-			delete(b.keys.scripts, script)
-		}
-	}
+	maps.DeleteFunc(b.keys.scripts, func(_ string, w watch) bool { return w.key == k.id })
 	delete(b.keys.keys, k.id)
 	delete(b.keys.verifications, VerificationRequest(k.id))
 	for _, index := range slices.Sorted(maps.Keys(k.addresses.issued)) {

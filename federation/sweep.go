@@ -229,8 +229,6 @@ func (b *bonded) tooLate(number uint32) bool {
 
 // leastMoved returns the least value at which a coin is moved alone at a fee rate.
 func leastMoved(rate bitcoin.SatPerKWU) bitcoin.Sat {
-	tx := wire.NewMsgTx(bitcoin.TxVersion)
-	tx.AddTxIn(new(wire.TxIn))
-	tx.AddTxOut(wire.NewTxOut(0, make([]byte, 34)))
+	tx := sweepTx(make([]bitcoin.Coin, 1), make([]byte, 34))
 	return rate.Fee(bitcoin.SignedWeight(tx)) + bitcoin.P2TR.Dust()
 }
