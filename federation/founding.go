@@ -180,7 +180,7 @@ func (b *bonded) foundingStep(now protocols.Time, out *Effects) {
 	if f.next == nil {
 		b.describeFounding(f, e)
 	}
-	if f.next == nil || !b.foundersSigned(out, f, e) {
+	if f.next == nil || !b.foundersSigned(out, f) {
 		return
 	}
 	for _, named := range f.deposits {
@@ -227,12 +227,12 @@ func (b *bonded) describeFounding(f *founding, e *era) {
 }
 
 // foundersSigned reports whether all founders signed the descriptor.
-func (b *bonded) foundersSigned(out *Effects, f *founding, e *era) bool {
+func (b *bonded) foundersSigned(out *Effects, f *founding) bool {
 	if f.sigs != nil {
 		return true
 	}
 	msg := epoch.FoundingMessage(f.next.Hash())
-	sigs := make([][64]byte, 0, e.n())
+	var sigs [][64]byte
 	for i := range f.next.Members {
 		m := &f.next.Members[i]
 		raw, said := f.raw[protocols.NodeID(m.Peer)]

@@ -103,7 +103,7 @@ func (c *Core) LeapTo(now protocols.Time, epochs []epoch.Confirmed) (out Effects
 		k := b.keyMade(state.Key)
 		for _, o := range before {
 			if k == nil || k.signer != o { // later the machine says what is to be erased
-				b.eraseHost(&out, o.number, o)
+				b.eraseHost(&out, o)
 				b.close(now, &out, o)
 			}
 		}

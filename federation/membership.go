@@ -253,7 +253,7 @@ func (b *bonded) approveTransitions(now protocols.Time, out *Effects) {
 	for _, id := range protocols.SortedIDs(b.signing) {
 		s := b.signing[id]
 		k := b.signingKey(s)
-		if s == nil || s.approved || k == nil || !k.active || !k.signer.alive() {
+		if s.approved || k == nil || !k.active || !k.signer.alive() {
 			continue
 		}
 		s.approved = true

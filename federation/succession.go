@@ -419,9 +419,9 @@ func (b *bonded) eraseShares(now protocols.Time, out *Effects, number uint32) {
 		return
 	}
 	delete(b.due, number)
-	b.bury(out, number)
 	if e := b.eraOfEpoch(number); e != nil {
-		b.eraseHost(out, number, e)
+		b.bury(out, e)
+		b.eraseHost(out, e)
 		birth := e.birth
 		b.close(now, out, e)
 		for _, o := range slices.Clone(b.eras) {
@@ -442,15 +442,15 @@ func (b *bonded) eraseShares(now protocols.Time, out *Effects, number uint32) {
 }
 
 // eraseHost notes that the host key of an era is to be destroyed, unless a later epoch has the same one.
-func (b *bonded) eraseHost(out *Effects, number uint32, e *era) {
+func (b *bonded) eraseHost(out *Effects, e *era) {
 	if e.host == nil || slices.ContainsFunc(b.eras, func(o *era) bool {
-		return o != e && o.number > number && o.host != nil && o.host.Public() == e.host.Public()
+		return o.number > e.number && o.host != nil && o.host.Public() == e.host.Public()
 	}) {
 		return
 	}
-	gone := EraseHostKey{number, e.hostNumber, e.host.Public()}
-	b.erasing[number] = gone
-	b.save(out, erasureKey(number), gone.form)
+	gone := EraseHostKey{e.number, e.hostNumber, e.host.Public()}
+	b.erasing[e.number] = gone
+	b.save(out, erasureKey(e.number), gone.form)
 }
 
 // HostKeyErased answers EraseHostKey: the key is gone.

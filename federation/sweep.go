@@ -199,7 +199,7 @@ func (b *bonded) awaitsSweep(number uint32) bool {
 		return b.confirmations(thread.SpentAt) < max(int(b.terms().MinEpoch), 2*int(b.terms().Final))
 	}
 	e, next := b.eraOfEpoch(number), b.eraOfEpoch(number+1)
-	if !e.alive() || !b.alive || next == nil || b.tooLate(number) {
+	if !e.alive() || next == nil || b.tooLate(number) {
 		return false
 	}
 	k := b.keyMade(e.state.Key)

@@ -51,9 +51,8 @@ type strayCoin struct {
 }
 
 // bury remembers the addresses of an epoch whose shares are being erased.
-func (b *bonded) bury(out *Effects, number uint32) {
-	e := b.eraOfEpoch(number)
-	if e == nil || e.index < 0 {
+func (b *bonded) bury(out *Effects, e *era) {
+	if e.index < 0 {
 		return
 	}
 	k := b.keyMade(e.state.Key)
@@ -66,7 +65,7 @@ func (b *bonded) bury(out *Effects, number uint32) {
 			scripts = append(scripts, script)
 		}
 	}
-	b.savePast(out, pastEpoch{number, b.height() + 1}, scripts)
+	b.savePast(out, pastEpoch{e.number, b.height() + 1}, scripts)
 }
 
 // watchPast watches addresses of an epoch that is over, if this member has no part of its key.
