@@ -181,10 +181,10 @@ func (c *Core) introduce(now protocols.Time, to protocols.NodeID) {
 		return
 	}
 	if c.acting.state != nil {
-		c.bonded.sendNext(now, to, c.acting.state.Epoch)
+		b.sendNext(now, to, c.acting.state.Epoch)
 	}
 	if sealed := b.machine.Next(); sealed != nil {
-		c.bonded.sendNext(now, to, sealed.Next)
+		b.sendNext(now, to, sealed.Next)
 	}
 }
 

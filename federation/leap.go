@@ -108,7 +108,7 @@ func (c *Core) LeapTo(now protocols.Time, epochs []epoch.Confirmed) (out Effects
 			}
 		}
 	}
-	c.bonded.fromMembership(&out, fx)
+	b.fromMembership(&out, fx)
 	if e.log != nil {
 		e.log.hear(now, &out) // the machine begins anew, and this log may have no more entries
 	}

@@ -71,12 +71,12 @@ func (c *Core) Membership() (MembershipView, bool) {
 	v := MembershipView{Role: RoleOutsider, Epoch: c.acting.number, State: c.acting.state, Since: b.since, Alive: b.alive}
 	switch {
 	case b.founding != nil:
-		v.Role, v.Founding = RoleFounder, c.bonded.foundingView()
-		v.Waits = c.bonded.foundingWaits(v.Founding)
+		v.Role, v.Founding = RoleFounder, b.foundingView()
+		v.Waits = b.foundingWaits(v.Founding)
 	case b.applies():
 		v.Role, v.Waits = RoleApplicant, "the members to admit it"
 		for e := range c.live() {
-			if e.making != nil && c.bonded.hasKey(e) {
+			if e.making != nil && b.hasKey(e) {
 				v.Waits = "the transition to the next epoch"
 			} else if e.making != nil {
 				v.Waits = "the key of the next epoch"
@@ -94,7 +94,7 @@ func (c *Core) Membership() (MembershipView, bool) {
 		}
 	}
 	if v.State != nil {
-		v.Taken = c.bonded.exits(v.State)
+		v.Taken = b.exits(v.State)
 		v.Oldest = c.eraWith(func(e *era) bool { return e.state != nil }).number
 	}
 	if b.machine != nil {

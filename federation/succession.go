@@ -194,18 +194,19 @@ func (c *Core) takeOpened(now protocols.Time, out *Effects, from protocols.NodeI
 
 // tellContacts says with whom this member speaks, if that changed.
 func (c *Core) tellContacts(out *Effects) {
-	if c.bonded == nil {
+	b := c.bonded
+	if b == nil {
 		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(c.bonded.guests)) {
+	for _, id := range slices.Sorted(maps.Keys(b.guests)) {
 		if c.peers[id] == nil { // it was passed over, or has left
-			delete(c.bonded.guests, id)
+			delete(b.guests, id)
 			c.persist(out, guestKey(id), nil)
 		}
 	}
 	var now []Contact
 	for _, id := range c.contacts {
-		contact, guest := c.bonded.guests[id]
+		contact, guest := b.guests[id]
 		if i := c.cfg.Charter.Index(id); i >= 0 && !guest {
 			contact.Name, contact.Addrs = c.cfg.Charter.Cards[i].Name, c.cfg.Charter.Cards[i].Addrs
 		}
@@ -213,10 +214,10 @@ func (c *Core) tellContacts(out *Effects) {
 		now = append(now, contact)
 	}
 	slices.SortFunc(now, func(a, b Contact) int { return cmp.Compare(a.ID, b.ID) })
-	if !slices.EqualFunc(now, c.bonded.told, func(a, b Contact) bool {
+	if !slices.EqualFunc(now, b.told, func(a, b Contact) bool {
 		return a.ID == b.ID && a.Acting == b.Acting && a.Name == b.Name && slices.Equal(a.Addrs, b.Addrs)
 	}) {
-		c.bonded.told = now
+		b.told = now
 		out.Out = append(out.Out, MembersChanged{Members: now})
 	}
 }

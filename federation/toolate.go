@@ -118,26 +118,27 @@ func (p *pastEpoch) record(keys *[][32]byte) func(*codec.Codec) {
 
 // lateOutputs looks in a block for coins that came too late, or that only others can spend, and for those that they spent.
 func (c *Core) lateOutputs(out *Effects, height bitcoin.Height, block *wire.MsgBlock) {
-	if c.bonded == nil || len(c.bonded.past) == 0 {
+	b := c.bonded
+	if b == nil || len(b.past) == 0 {
 		return
 	}
-	for _, op := range c.bonded.strays() {
-		coin := c.bonded.lost[op]
-		if c.bonded.final(coin.spentAt) || coin.Height+lostMemory <= height && !c.bonded.others(coin.Epoch) {
-			c.bonded.forgetLost(out, op)
+	for _, op := range b.strays() {
+		coin := b.lost[op]
+		if b.final(coin.spentAt) || coin.Height+lostMemory <= height && !b.others(coin.Epoch) {
+			b.forgetLost(out, op)
 		}
 	}
 	for _, tx := range block.Transactions {
 		for _, in := range tx.TxIn {
-			if coin, known := c.bonded.lost[in.PreviousOutPoint]; known {
+			if coin, known := b.lost[in.PreviousOutPoint]; known {
 				coin.spentAt = height
-				c.bonded.keepLost(out, coin)
+				b.keepLost(out, coin)
 			}
 		}
 		for i, o := range tx.TxOut {
-			past, ok := c.bonded.past[string(o.PkScript)]
+			past, ok := b.past[string(o.PkScript)]
 			if ok && height >= past.from && o.Value > 0 {
-				c.bonded.lose(out, LostCoin{wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}, past.number, bitcoin.Sat(o.Value), height})
+				b.lose(out, LostCoin{wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}, past.number, bitcoin.Sat(o.Value), height})
 			}
 		}
 	}
