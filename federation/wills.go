@@ -99,11 +99,9 @@ func (l *log) poolCoin(o wire.OutPoint) (*key, bitcoin.Coin, bool) {
 		return k, out.Coin, k != nil
 	}
 	if a := l.state.Attempt(o.Hash); a != nil {
-		for _, own := range a.Own {
-			if own.Index == o.Index {
-				k := l.core.keys.keys[a.Key]
-				return k, bitcoin.Coin{OutPoint: o, Amount: own.Amount, Path: own.Path}, k != nil
-			}
+		if coin, ok := a.Coin(o.Index); ok {
+			k := l.core.keys.keys[a.Key]
+			return k, coin, k != nil
 		}
 		owners, here := l.core.owners(a.Left)
 		if coin, ok := a.Moved(); ok && coin == o && here {

@@ -356,10 +356,7 @@ func (v *sight) spare(a *Attempt, before []*Attempt, coins []bitcoin.Coin) int {
 	if len(a.Inputs) == 1 {
 		return -1
 	}
-	var rest bitcoin.Sat // what comes back
-	for _, o := range a.Own {
-		rest += o.Amount
-	}
+	rest := a.returned()
 	for _, coin := range coins {
 		if coin.Amount > rest {
 			continue
@@ -401,17 +398,12 @@ func (s *State) Rebuild(a *Attempt, view View) (*bitcoin.Spend, error) {
 		copied := *a // build states what follows
 		spend, err = v.build(&copied, d, []*Attempt{a}, key, coins)
 	} else {
-		p := bitcoin.Payout{Key: key, Coins: coins, FeeRate: a.Rate, Change: a.Change, LockTime: a.LockTime}
 		list, ok := v.Payout(a.Payload)
 		if !ok {
 			return nil, waits("payout list %x is not here", a.Payload[:8])
 		}
-		var change bitcoin.Sat
-		for _, own := range a.Own {
-			change += own.Amount
-		}
-		p.List = *list
-		spend, err = p.WithChange(change)
+		p := bitcoin.Payout{Key: key, List: *list, Coins: coins, FeeRate: a.Rate, Change: a.Change, LockTime: a.LockTime}
+		spend, err = p.WithChange(a.returned())
 	}
 	if errors.Is(err, ErrWaits) {
 		return nil, err // this member was offline, and has yet to fetch what the log names
@@ -431,11 +423,7 @@ func (v *sight) worth(o wire.OutPoint) (bitcoin.Coin, bool) {
 		return c.Coin, true
 	}
 	if parent := v.s.Attempt(o.Hash); parent != nil {
-		for _, own := range parent.Own {
-			if own.Index == o.Index {
-				return bitcoin.Coin{OutPoint: o, Amount: own.Amount, Path: own.Path}, true
-			}
-		}
+		return parent.Coin(o.Index)
 	}
 	return bitcoin.Coin{}, false
 }

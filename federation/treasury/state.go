@@ -176,6 +176,24 @@ type Attempt struct {
 	Signed   bool           // complete signatures were shown
 }
 
+// Coin returns the output with an index, if it pays the federation itself.
+func (a *Attempt) Coin(index uint32) (bitcoin.Coin, bool) {
+	for _, own := range a.Own {
+		if own.Index == index {
+			return bitcoin.Coin{OutPoint: wire.OutPoint{Hash: a.TxID, Index: index}, Amount: own.Amount, Path: own.Path}, true
+		}
+	}
+	return bitcoin.Coin{}, false
+}
+
+// returned is what comes back to the federation.
+func (a *Attempt) returned() (sum bitcoin.Sat) {
+	for _, own := range a.Own {
+		sum += own.Amount
+	}
+	return sum
+}
+
 // Title identifies a payout list to people. The list itself is forgotten when it is paid. That of a transaction
 // composed elsewhere is empty.
 type Title struct {

@@ -101,10 +101,8 @@ func (v *sight) unspent(o wire.OutPoint) (Coin, *Attempt, bool) {
 		return c, nil, c.SpentAt == 0 && v.ripe(c)
 	}
 	if parent := v.s.Attempt(o.Hash); parent != nil && parent.Signed && v.confirmed(parent) == 0 {
-		for _, own := range parent.Own {
-			if own.Index == o.Index {
-				return Coin{Coin: bitcoin.Coin{OutPoint: o, Amount: own.Amount, Path: own.Path}, Key: parent.Key}, parent, true
-			}
+		if c, ok := parent.Coin(o.Index); ok {
+			return Coin{Coin: c, Key: parent.Key}, parent, true
 		}
 	}
 	return Coin{}, nil, false
