@@ -330,7 +330,7 @@ func (v *sight) readyForPayday(a *Attempt) error {
 		return waits("the next payday is at block %d", v.s.NextPayday())
 	}
 	for _, other := range v.s.Live() {
-		if d := v.s.debts[other.Debt]; d != nil && d.Kind == Payday && v.confirmed(other) == 0 && !slices.ContainsFunc(v.s.Attempts(d.ID), func(x *Attempt) bool { return v.confirmed(x) != 0 }) {
+		if d := v.s.debts[other.Debt]; d != nil && d.Kind == Payday && !slices.ContainsFunc(v.s.Attempts(d.ID), func(x *Attempt) bool { return v.confirmed(x) != 0 }) {
 			return waits("the last payday is not in a block yet")
 		}
 	}
@@ -340,11 +340,11 @@ func (v *sight) readyForPayday(a *Attempt) error {
 	return nil
 }
 
-// buildPayday makes the transaction of a payday from the tables of the coins that it spends.
-func (v *sight) buildPayday(a *Attempt, before []*Attempt, key bitcoin.Key, coins []bitcoin.Coin) (*bitcoin.Spend, error) {
+// tables returns who owns each coin that a payday spends.
+func (s *State) tables(a *Attempt, v View) ([]pool.Table, error) {
 	tables := make([]pool.Table, len(a.Inputs))
 	for i, in := range a.Inputs {
-		r := v.s.rewards[in]
+		r := s.rewards[in]
 		if r == nil || r.Owners == (PayloadID{}) {
 			return nil, invalid("coin %v is not the pool's, or nobody knows its owners", in)
 		}
@@ -353,6 +353,15 @@ func (v *sight) buildPayday(a *Attempt, before []*Attempt, key bitcoin.Key, coin
 			return nil, waits("the table of owners %x is not here", r.Owners[:8])
 		}
 		tables[i] = owners
+	}
+	return tables, nil
+}
+
+// buildPayday makes the transaction of a payday from the tables of the coins that it spends.
+func (v *sight) buildPayday(a *Attempt, before []*Attempt, key bitcoin.Key, coins []bitcoin.Coin) (*bitcoin.Spend, error) {
+	tables, err := v.s.tables(a, v)
+	if err != nil {
+		return nil, err
 	}
 	inherits := v.Over()
 	if old := last(before); old != nil {
@@ -375,17 +384,9 @@ func (v *sight) buildPayday(a *Attempt, before []*Attempt, key bitcoin.Key, coin
 
 // Left returns the table of those who wait after a payday, which is live.
 func (s *State) Left(a *Attempt, view View) (pool.Table, bool) {
-	var tables []pool.Table
-	for _, in := range a.Inputs {
-		r := s.rewards[in]
-		if r == nil {
-			return nil, false
-		}
-		owners, ok := view.Owners(r.Owners)
-		if !ok {
-			return nil, false
-		}
-		tables = append(tables, owners)
+	tables, err := s.tables(a, view)
+	if err != nil {
+		return nil, false
 	}
 	left := pool.Payday(tables, a.Rate, a.LockTime).Left
 	if a.inherits() {
@@ -416,11 +417,7 @@ func (v *sight) bequeath(a *Attempt, key bitcoin.Key, coins []bitcoin.Coin, owne
 	if !ok {
 		return nil, waits("the pool's next address is not here")
 	}
-	tx := wire.NewMsgTx(bitcoin.TxVersion)
-	tx.LockTime = uint32(a.LockTime)
-	for _, c := range coins {
-		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: c.OutPoint, Sequence: bitcoin.Sequence})
-	}
+	tx := txSpending(coins, bitcoin.Sequence, a.LockTime)
 	tx.AddTxOut(wire.NewTxOut(0, heir))
 	tx.AddTxOut(wire.NewTxOut(0, nameOwners(PayloadID{})))
 	fee := a.Rate.Fee(bitcoin.SignedWeight(tx))
@@ -461,18 +458,17 @@ type Bequest struct {
 // If it has no room for all, it splits the coin among the transactions that follow it. These nodes accept once a
 // block holds the first.
 func Will(key bitcoin.Key, coin bitcoin.Coin, owners pool.Table, r pool.Rung) ([]Bequest, error) {
-	parts := pool.Split(owners, r.Rate)
+	coins, parts := []bitcoin.Coin{coin}, pool.Split(owners, r.Rate)
 	if len(parts) < 2 {
 		p := pool.Will(owners, r.Rate)
-		all, err := payOwners(key, []bitcoin.Coin{coin}, p, uint32(r.Lock), 0)
+		all, err := payOwners(key, coins, p, uint32(r.Lock), 0)
 		return []Bequest{{all, p.Left}}, err
 	}
 	hub, err := key.Derive(PoolPath)
 	if err != nil {
 		return nil, err
 	}
-	tx := wire.NewMsgTx(bitcoin.TxVersion)
-	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin.OutPoint, Sequence: uint32(r.Lock)})
+	tx := txSpending(coins, uint32(r.Lock), 0)
 	for _, part := range parts {
 		tx.AddTxOut(wire.NewTxOut(int64(part.Sum()), hub.Script))
 	}
@@ -488,7 +484,7 @@ func Will(key bitcoin.Key, coin bitcoin.Coin, owners pool.Table, r pool.Rung) ([
 		tx.TxOut[i].Value -= int64(fee)/int64(len(parts)) + 1
 	}
 	own := func(script []byte) (bitcoin.Path, bool) { return PoolPath, bytes.Equal(script, hub.Script) }
-	first, err := bitcoin.NewSpend(key, tx, Among([]bitcoin.Coin{coin}), own)
+	first, err := bitcoin.NewSpend(key, tx, Among(coins), own)
 	if err != nil {
 		return nil, err
 	}
@@ -505,17 +501,23 @@ func Will(key bitcoin.Key, coin bitcoin.Coin, owners pool.Table, r pool.Rung) ([
 	return out, nil
 }
 
+// txSpending returns a transaction that spends coins and has no outputs yet.
+func txSpending(coins []bitcoin.Coin, sequence uint32, lock bitcoin.Height) *wire.MsgTx {
+	tx := wire.NewMsgTx(bitcoin.TxVersion)
+	tx.LockTime = uint32(lock)
+	for _, c := range coins {
+		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: c.OutPoint, Sequence: sequence})
+	}
+	return tx
+}
+
 // payOwners makes a transaction with one output for each that is paid, in order of scripts, and one for those who wait.
 func payOwners(key bitcoin.Key, coins []bitcoin.Coin, p pool.Payment, sequence uint32, lock bitcoin.Height) (*bitcoin.Spend, error) {
 	hub, err := key.Derive(PoolPath)
 	if err != nil {
 		return nil, err
 	}
-	tx := wire.NewMsgTx(bitcoin.TxVersion)
-	tx.LockTime = uint32(lock)
-	for _, c := range coins {
-		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: c.OutPoint, Sequence: sequence})
-	}
+	tx := txSpending(coins, sequence, lock)
 	for _, a := range p.Paid {
 		tx.AddTxOut(wire.NewTxOut(int64(a.Amount), []byte(a.Script)))
 	}
