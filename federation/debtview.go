@@ -303,10 +303,7 @@ func (c *Core) describe(v *RequestView, id treasury.PayloadID) {
 		v.List, v.Paid, v.Title = bitcoin.PayoutID(id), p.list.Total(), treasury.Title{Reference: p.list.Reference, Payees: uint16(len(p.list.Payees))}
 	default:
 		tx := p.foreign.Tx()
-		v.TxID, v.Payees, v.Inputs, v.FeeRate = tx.TxHash(), nil, nil, 0
-		for _, in := range tx.TxIn {
-			v.Inputs = append(v.Inputs, in.PreviousOutPoint)
-		}
+		v.TxID, v.Payees, v.Inputs, v.FeeRate = tx.TxHash(), nil, treasury.Inputs(tx), 0
 		if fee, known := c.fee(tx); known {
 			v.FeeRate = rateOf(fee, bitcoin.SignedWeight(tx))
 		}

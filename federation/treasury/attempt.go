@@ -36,11 +36,11 @@ func (s *State) attempt(a *Attempt, v *sight) error {
 			return err
 		}
 		want := &Attempt{Debt: a.Debt, Payload: a.Payload, Key: a.Key, Inputs: a.Inputs, LockTime: a.LockTime}
-		if d.Kind == Payout { // a transaction composed elsewhere needs neither
-			want.Rate, want.Change = v.rate(d, last(before)), s.change(a.Key, before)
-		}
-		if d.Kind == Payday {
+		if d.Kind != Transaction { // one that was composed elsewhere has its own fee and change
 			want.Rate = v.rate(d, last(before))
+		}
+		if d.Kind == Payout {
+			want.Change = s.change(a.Key, before)
 		}
 		if a.Rate != want.Rate && a.Change == want.Change && len(before) > 0 && (a.Rate == s.rate(d, nil) || a.Rate == s.rate(d, last(before))) {
 			return waits("it is not known alike yet whether transaction %v can still confirm", last(before).TxID)
@@ -154,12 +154,7 @@ func (v *sight) rate(d *Debt, old *Attempt) bitcoin.SatPerKWU {
 
 // parent reports whether a live signed attempt spends an output of a.
 func (v *sight) parent(a *Attempt) bool {
-	for _, child := range v.s.Live() {
-		if child.Signed && child.spendsOf(a.TxID) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.s.Live(), func(child *Attempt) bool { return child.Signed && child.spendsOf(a.TxID) })
 }
 
 // complete builds the transaction that an attempt names, and fills in what follows from it.
@@ -339,10 +334,7 @@ func (v *sight) payout(a *Attempt, before []*Attempt, key bitcoin.Key, coins []b
 func (a *Attempt) fill(spend *bitcoin.Spend) {
 	a.TxID, a.Fee, a.Weight, a.Own = spend.TxID(), spend.Fee(), spend.Weight(), nil
 	a.Paid = spend.Leaving() - a.Fee
-	a.Inputs = make([]wire.OutPoint, len(spend.Tx.TxIn))
-	for i, in := range spend.Tx.TxIn {
-		a.Inputs[i] = in.PreviousOutPoint
-	}
+	a.Inputs = Inputs(spend.Tx)
 	for i, own := range spend.Own {
 		if own != nil {
 			a.Own = append(a.Own, Output{Index: uint32(i), Amount: bitcoin.Sat(spend.Tx.TxOut[i].Value), Path: own.Path})

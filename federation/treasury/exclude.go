@@ -109,9 +109,6 @@ func (s *State) settle(a *Attempt, f Fact) {
 
 // enter notes a settled debt. Its caller owns settled and history.
 func (s *State) enter(v Settled) {
-	if s.settled == nil {
-		s.settled = make(map[DebtID]Settled)
-	}
 	s.settled[v.Debt] = v
 	s.history = append(s.history, v)
 	s.chain = v.link(s.chain)
@@ -122,7 +119,7 @@ func (s *State) bury(id chainhash.Hash) {
 	gone := []chainhash.Hash{id}
 	for i := 0; i < len(gone); i++ {
 		for _, a := range s.Live() {
-			if !slices.Contains(gone, a.TxID) && slices.ContainsFunc(a.Inputs, func(in wire.OutPoint) bool { return in.Hash == gone[i] }) {
+			if !slices.Contains(gone, a.TxID) && a.spendsOf(gone[i]) {
 				gone = append(gone, a.TxID)
 			}
 		}
@@ -132,10 +129,5 @@ func (s *State) bury(id chainhash.Hash) {
 
 // Spends reports whether a live attempt spends an output.
 func (s *State) Spends(o wire.OutPoint) bool {
-	for _, a := range s.Live() {
-		if slices.Contains(a.Inputs, o) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Live(), func(a *Attempt) bool { return slices.Contains(a.Inputs, o) })
 }

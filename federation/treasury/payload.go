@@ -9,6 +9,7 @@ import (
 	"frostfed/bitcoin"
 	"frostfed/codec"
 	"frostfed/crypto/memberkey"
+	"frostfed/protocols"
 )
 
 // MaxPayload bounds the bytes of a payload, or of a part of a table of owners.
@@ -130,6 +131,11 @@ func (s *State) replaces(f *Foreign, id PayloadID, v *sight) error {
 		}
 	}
 	return nil
+}
+
+// Inputs lists what a transaction spends.
+func Inputs(tx *wire.MsgTx) []wire.OutPoint {
+	return protocols.Map(tx.TxIn, func(in *wire.TxIn) wire.OutPoint { return in.PreviousOutPoint })
 }
 
 // SharesInput reports whether two transactions spend a common coin.

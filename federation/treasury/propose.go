@@ -72,8 +72,7 @@ func (s *State) Propose(anchor Block, v View, commands []*Command) []byte {
 	if e.empty() {
 		return nil
 	}
-	w.sum = w.hash()
-	e.State = w.sum
+	e.State = w.hash()
 	return e.encode()
 }
 
@@ -172,10 +171,7 @@ func (v *sight) plan(d *Debt) (*Attempt, error) {
 		if !ok {
 			return nil, waits("transaction proposal %x is not here", d.Chosen[:8])
 		}
-		a := &Attempt{Debt: d.ID, Payload: d.Chosen, Key: f.Key, LockTime: v.anchor}
-		for _, in := range f.Tx().TxIn {
-			a.Inputs = append(a.Inputs, in.PreviousOutPoint)
-		}
+		a := &Attempt{Debt: d.ID, Payload: d.Chosen, Key: f.Key, Inputs: Inputs(f.Tx()), LockTime: v.anchor}
 		_, err := v.complete(a, d, before)
 		return a, err
 	}
@@ -317,19 +313,14 @@ func (v *sight) choose(d *Debt, before []*Attempt, id KeyID, unconfirmed bool) (
 	for {
 		try := *a
 		_, err := v.complete(&try, d, before)
-		if i := v.spareOf(&try, before, coins, err); i >= 0 {
-			coins = slices.DeleteFunc(coins, func(c bitcoin.Coin) bool { return c.OutPoint == try.Inputs[i] })
-			a.Inputs = slices.DeleteFunc(a.Inputs, func(o wire.OutPoint) bool { return o == try.Inputs[i] })
-			continue
+		if err == nil || try.TxID == (chainhash.Hash{}) { // it is good, or could not be built
+			return &try, err
 		}
-		return &try, err
+		i := v.spare(&try, before, coins)
+		if i < 0 {
+			return &try, err
+		}
+		coins = slices.DeleteFunc(coins, func(c bitcoin.Coin) bool { return c.OutPoint == try.Inputs[i] })
+		a.Inputs = slices.DeleteFunc(a.Inputs, func(o wire.OutPoint) bool { return o == try.Inputs[i] })
 	}
-}
-
-// spareOf returns the input that made complete refuse an attempt, or -1.
-func (v *sight) spareOf(a *Attempt, before []*Attempt, coins []bitcoin.Coin, err error) int {
-	if err == nil || a.TxID == (chainhash.Hash{}) {
-		return -1
-	}
-	return v.spare(a, before, coins)
 }

@@ -279,7 +279,8 @@ func New(r Rules, log [32]byte) (*State, error) {
 		r.Release = uint8(len(releases) - 1)
 	}
 	s := &State{rules: r, log: log, number: 1, counters: make([]uint64, r.Members), reports: make([]Report, r.Members), taken: make([]dayCount, r.Members),
-		debts: make(map[DebtID]*Debt), keys: make(map[KeyID]*Addresses), rewards: make(map[wire.OutPoint]*Reward), chain: log, speech: log, said: make([]int, r.Members)}
+		debts: make(map[DebtID]*Debt), keys: make(map[KeyID]*Addresses), rewards: make(map[wire.OutPoint]*Reward),
+		settled: make(map[DebtID]Settled), chain: log, speech: log, said: make([]int, r.Members)}
 	s.sum = s.hash()
 	return s, nil
 }
