@@ -14,6 +14,7 @@ import (
 	"frostfed/pool"
 	"frostfed/protocols"
 	"frostfed/protocols/frost/dkg"
+	"frostfed/protocols/membership"
 )
 
 // ErrNoPoolKey says that nothing can be paid to the pool's address yet.
@@ -74,7 +75,7 @@ type PoolCoin struct {
 // Ripe is the block from which a payday may spend the coin.
 func (c *PoolCoin) Ripe() bitcoin.Height {
 	if c.Coinbase {
-		return c.Height + coinbaseMaturity
+		return c.Height + membership.CoinbaseMaturity
 	}
 	return c.Height + 1
 }
@@ -160,8 +161,6 @@ func (c *Core) moved(tx chainhash.Hash) bool {
 	}
 	return false
 }
-
-const coinbaseMaturity = 100
 
 // standing says where an output stands that pays the pool.
 func (c *Core) standing(o ledger.Output) PoolCoin {

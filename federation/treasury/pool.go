@@ -15,6 +15,7 @@ import (
 	"frostfed/crypto/memberkey"
 	"frostfed/pool"
 	"frostfed/protocols"
+	"frostfed/protocols/membership"
 )
 
 const (
@@ -302,7 +303,7 @@ func (v *sight) payable(r *Reward) (Coin, bool) {
 	c, ok := v.Coin(r.Coin)
 	deep := bitcoin.Height(1)
 	if c.Coinbase {
-		deep = coinbaseMaturity
+		deep = membership.CoinbaseMaturity
 	}
 	return c, ok && r.Owners != PayloadID{} && c.SpentAt == 0 && v.depth(c.Height) >= deep
 }

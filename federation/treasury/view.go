@@ -9,6 +9,7 @@ import (
 
 	"frostfed/bitcoin"
 	"frostfed/pool"
+	"frostfed/protocols/membership"
 )
 
 // View is the information against which a member checks an entry: the chain up to the anchor of the entry, as its own
@@ -132,7 +133,7 @@ func (v *sight) ripe(c Coin) bool {
 	began, _ := v.Began()
 	switch {
 	case c.Coinbase:
-		return v.depth(c.Height) >= coinbaseMaturity
+		return v.depth(c.Height) >= membership.CoinbaseMaturity
 	case v.s.Attempt(c.OutPoint.Hash) != nil, c.OutPoint.Hash == began:
 		return true
 	}
@@ -156,9 +157,6 @@ func (v *sight) root() chainhash.Hash {
 	}
 	return chainhash.Hash{}
 }
-
-// coinbaseMaturity is a rule of Bitcoin's consensus.
-const coinbaseMaturity = 100
 
 // open reports whether all that an attempt spends is still unspent, up to the anchor.
 func (v *sight) open(a *Attempt) bool {
