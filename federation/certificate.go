@@ -49,7 +49,7 @@ func (l *log) certify(now protocols.Time, out *Effects) {
 // sayAddress has the members sign with a key that blocks pay an address of the pool.
 func (l *log) sayAddress(now protocols.Time, out *Effects, k *key, to [32]byte, first, until bitcoin.Height) {
 	c := l.core
-	if k == nil || !k.active || !k.signer.alive() {
+	if !k.canSign() {
 		return
 	}
 	from, err := k.known.Derive(treasury.PoolPath)
@@ -74,7 +74,7 @@ func (l *log) sayAddress(now protocols.Time, out *Effects, k *key, to [32]byte, 
 		return
 	}
 	c.certificates[id] = cert
-	c.fromSign(now, out, k.signer, k.signer.sign.Approve(now, id, k.id, []sign.Item{{Message: message[:], Tweaks: from.Tweaks, XOnly: from.XOnly}}))
+	c.approve(now, out, k, id, sign.Item{Message: message[:], Tweaks: from.Tweaks, XOnly: from.XOnly})
 }
 
 // certifies reports whether the log of the current epoch has a certificate of an address.

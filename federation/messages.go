@@ -219,7 +219,7 @@ func (c *Core) signMessage(now protocols.Time, out *Effects, m *message) {
 		hash := bitcoin.MessageHash(c.id, body)
 		body = hash[:]
 	}
-	c.fromSign(now, out, k.signer, k.signer.sign.Approve(now, m.id, k.id, []sign.Item{{Message: body}}))
+	c.approve(now, out, k, m.id, sign.Item{Message: body})
 }
 
 // resumeMessages goes on with what was approved before a restart, as soon as its key is there and the blocks since then are read.

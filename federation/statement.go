@@ -84,7 +84,7 @@ func (l *log) witness() *key {
 // their owners. The key is nil if there is nothing to sign.
 func (l *log) due(coins []ownedCoin) (k *key, from bitcoin.Derived, request RequestID) {
 	k = l.witness()
-	if len(coins) == 0 || k == nil || !k.active || !k.signer.alive() {
+	if len(coins) == 0 || !k.canSign() {
 		return nil, from, request
 	}
 	if s := l.core.statement; s != nil && s.key == k {
@@ -134,7 +134,7 @@ func (l *log) signBalances(now protocols.Time, out *Effects) {
 	s := &statement{pool.Statement{Text: pool.StatementText(c.height(), balances, holdings), Signer: from.OutputKey}, request, k, from}
 	c.statement = s
 	message := s.Message()
-	c.fromSign(now, out, k.signer, k.signer.sign.Approve(now, request, k.id, []sign.Item{{Message: message[:], Tweaks: from.Tweaks, XOnly: from.XOnly}}))
+	c.approve(now, out, k, request, sign.Item{Message: message[:], Tweaks: from.Tweaks, XOnly: from.XOnly})
 }
 
 // signedBalances returns what the members signed about the balances as they are, or nil.

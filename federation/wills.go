@@ -56,14 +56,14 @@ func (l *log) makeWill(now protocols.Time, out *Effects, coin wire.OutPoint, own
 	if w.signatures != nil {
 		return
 	}
-	if k, _, ok := l.poolCoin(coin); w.spends == nil && ok && k.active && k.signer.alive() {
+	if k, _, ok := l.poolCoin(coin); w.spends == nil && ok && k.canSign() {
 		w.spends = l.core.bequests(w)
 		var items []sign.Item
 		for _, b := range slices.Concat(w.spends...) {
 			items = append(items, inputs(b.Spend)...) // it has one
 		}
 		if len(items) > 0 {
-			l.core.fromSign(now, out, k.signer, k.signer.sign.Approve(now, w.request, k.id, items))
+			l.core.approve(now, out, k, w.request, items...)
 		}
 	}
 }
