@@ -75,11 +75,7 @@ func (c *Core) signaturesOf(id RequestID) [][]byte {
 
 // bip340 returns the signatures of a Bitcoin key.
 func bip340(signatures [][]byte) [][64]byte {
-	out := make([][64]byte, len(signatures))
-	for i, sig := range signatures {
-		out[i] = [64]byte(sig)
-	}
-	return out
+	return protocols.Map(signatures, func(sig []byte) [64]byte { return [64]byte(sig) })
 }
 
 // encoded is the inverse of bip340.

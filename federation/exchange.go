@@ -72,15 +72,6 @@ func ownersPayload(table pool.Table) (treasury.PayloadID, *payload) {
 // size returns the number of bytes that other members receive.
 func (p *payload) size() int { return len(p.raw) + p.bytes }
 
-// stored returns what record writes.
-func (p *payload) stored() *payload {
-	s := *p
-	if p.owners != nil {
-		s.raw = p.owners.Encode()
-	}
-	return &s
-}
-
 func (p *payload) form(f *codec.Codec) {
 	f.Const(recordVersion)
 	codec.Int(f, 1, &p.kind)
@@ -465,7 +456,11 @@ func payloadKey(id treasury.PayloadID) string { return "l/" + chainhash.Hash(id)
 
 func (c *Core) keepPayload(out *Effects, id treasury.PayloadID) {
 	c.payloads[id].kept = true
-	c.save(out, payloadKey(id), c.payloads[id].stored().form)
+	stored := *c.payloads[id]
+	if stored.owners != nil {
+		stored.raw = stored.owners.Encode()
+	}
+	c.save(out, payloadKey(id), stored.form)
 }
 
 func (c *Core) loadPayload(value []byte) error {

@@ -348,11 +348,14 @@ func (l *log) takeCommand(now protocols.Time, out *Effects, from protocols.NodeI
 	return nil
 }
 
+// sortedCommands lists the commands that are not folded yet, in order of their authors.
+func (l *log) sortedCommands() []*treasury.Command {
+	return slices.SortedFunc(maps.Values(l.commands), func(a, b *treasury.Command) int { return a.Author - b.Author })
+}
+
 func (l *log) fetchForCommands() {
-	for i := range l.era.n() {
-		if cmd := l.commands[i]; cmd != nil {
-			l.fetchFor(cmd)
-		}
+	for _, cmd := range l.sortedCommands() {
+		l.fetchFor(cmd)
 	}
 }
 
@@ -408,14 +411,8 @@ func (l *log) Propose(now protocols.Time) []byte {
 	if now < l.gather && !(leads && (len(l.commands) == l.era.n() || l.completes())) {
 		return l.proposal
 	}
-	var commands []*treasury.Command
-	for i := range l.era.n() {
-		if cmd := l.commands[i]; cmd != nil {
-			commands = append(commands, cmd)
-		}
-	}
 	anchor := l.anchor()
-	l.proposal, l.made, l.gather = l.state.Propose(anchor, l.sight(anchor), commands), true, 0
+	l.proposal, l.made, l.gather = l.state.Propose(anchor, l.sight(anchor), l.sortedCommands()), true, 0
 	return l.proposal
 }
 

@@ -32,11 +32,6 @@ func (l *log) bookPayday(out *Effects, s treasury.Settled) {
 	l.core.book(out, p.spend, s.Height)
 }
 
-// bookWill remembers whom a last will paid, if its coin was spent by that.
-func (c *Core) bookWill(out *Effects, w *will) {
-	c.opened(w, func(b treasury.Bequest, height bitcoin.Height) { c.book(out, b.Spend, height) })
-}
-
 // opened calls pay for each transaction of the last will that spent a coin, if one did.
 func (c *Core) opened(w *will, pay func(treasury.Bequest, bitcoin.Height)) {
 	coin, _ := c.tip().Output(w.coin)
@@ -73,6 +68,7 @@ func payees(spend *bitcoin.Spend, height bitcoin.Height) (paid pool.Table) {
 	return paid
 }
 
+// book remembers whom a transaction paid.
 func (c *Core) book(out *Effects, spend *bitcoin.Spend, height bitcoin.Height) {
 	paid := payees(spend, height)
 	if len(paid) == 0 {
@@ -113,9 +109,8 @@ func (c *Core) paidTo(script string) MinerPayments {
 	}
 	for l := range c.logs() {
 		for _, a := range l.state.Live() {
-			coin, _ := c.tip().Output(a.Inputs[0])
-			if p := l.payments[a.TxID]; coin.Spent() && coin.SpentBy == a.TxID && l.state.Debt(a.Debt).Kind == treasury.Payday && p != nil && p.spend != nil {
-				add(p.spend, coin.SpentAt)
+			if p, at := l.payments[a.TxID], l.confirmedAt(a); at != 0 && l.state.Debt(a.Debt).Kind == treasury.Payday && p != nil && p.spend != nil {
+				add(p.spend, at)
 			}
 		}
 		for _, r := range l.state.Rewards() {

@@ -142,7 +142,7 @@ func (l *log) build(out *Effects, a *treasury.Attempt, p *payment) bool {
 		out.Out = append(out.Out, LogBroken{Position: l.state.Position(), Err: err})
 	}
 	p.spend = spend
-	return spend != nil && err == nil
+	return err == nil
 }
 
 // sign has the members of a key sign an attempt. If it is of a State that is not decided yet, they only prepare that.

@@ -30,9 +30,8 @@ func (c *Core) poolKey() *key {
 		if k.era != c.acting || !k.ready() || p == nil || p.Suite != dkg.Bitcoin {
 			continue
 		}
-		if l := k.era.log; c.bonded == nil && l != nil {
-			d, err := k.known.Derive(treasury.PoolPath)
-			if err == nil && slices.ContainsFunc(l.state.Certificates(), func(x pool.Certificate) bool { return x.Key == d.OutputKey }) {
+		if c.bonded == nil {
+			if d, err := k.known.Derive(treasury.PoolPath); err == nil && c.certifies(d.OutputKey) {
 				return k
 			}
 		}
@@ -224,7 +223,7 @@ func (l *log) hearOwners(v *PoolCoin, known *treasury.Reward) {
 	if v.State != PoolOpen {
 		return
 	}
-	v.Accounts, v.Missing = len(own), l.rules().Threshold-most
+	v.Accounts, v.Missing = len(own), l.era.t-most
 	if known != nil {
 		v.Settles = known.SettlesAt()
 	}

@@ -126,7 +126,7 @@ func (c *Core) fits(r *reward, owners treasury.PayloadID) bool {
 // owned reports whether a log knows the owners of a coin.
 func (c *Core) owned(coin wire.OutPoint) bool {
 	for l := range c.logs() {
-		if r := l.state.Reward(coin); r != nil && r.Owners != (treasury.PayloadID{}) {
+		if !l.state.Open(coin) {
 			return true
 		}
 	}
@@ -303,7 +303,7 @@ func (l *log) considerRewards(now protocols.Time, out *Effects, before *treasury
 	}
 	for _, known := range before.Rewards() {
 		if w := l.core.wills[known.Coin]; w != nil && l.state.Reward(known.Coin) == nil {
-			l.core.bookWill(out, w)
+			l.core.opened(w, func(b treasury.Bequest, height bitcoin.Height) { l.core.book(out, b.Spend, height) })
 			l.core.forgetWill(now, out, w)
 		}
 	}

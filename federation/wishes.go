@@ -84,10 +84,8 @@ func (c *Core) home(debt treasury.DebtID) *log {
 	if _, paid := c.paid[debt]; paid {
 		return nil
 	}
-	for l := range c.logs() {
-		if len(l.state.Attempts(debt)) > 0 {
-			return l
-		}
+	if l := c.attempting(debt); l != nil {
+		return l
 	}
 	for _, w := range c.wishes { // all versions of a transaction spend from one key
 		if p := c.payloads[w.payload]; w.debt == debt && p != nil && p.foreign != nil {
@@ -158,7 +156,7 @@ func (c *Core) expireWishes(out *Effects) {
 		switch {
 		case p == nil:
 			c.dropWish(out, w)
-		case p.foreign == nil || c.height() <= p.foreign.Born+expiry || len(c.attempts(w.debt)) > 0:
+		case p.foreign == nil || c.height() <= p.foreign.Born+expiry || c.attempting(w.debt) != nil:
 		case c.height() > p.foreign.Born+keepExpired:
 			c.dropWish(out, w)
 		case w.verdict.Rule != ExpiredRule:
@@ -168,12 +166,14 @@ func (c *Core) expireWishes(out *Effects) {
 	}
 }
 
-// attempts lists the live transactions for a debt, of any log.
-func (c *Core) attempts(debt treasury.DebtID) (out []*treasury.Attempt) {
+// attempting returns the first log with a live transaction for a debt, or nil.
+func (c *Core) attempting(debt treasury.DebtID) *log {
 	for l := range c.logs() {
-		out = append(out, l.state.Attempts(debt)...)
+		if len(l.state.Attempts(debt)) > 0 {
+			return l
+		}
 	}
-	return out
+	return nil
 }
 
 // abandoned reports whether the member that proposed a transaction took it back, or put another
