@@ -235,7 +235,7 @@ func (c *Core) BlockDisconnected(now protocols.Time, height bitcoin.Height, hash
 // The driver then follows the chain from OldestBirth, and everything the chain
 // says is found again.
 func (c *Core) ForgetChain(protocols.Time) (out Effects) {
-	c.reread(&out, c.height())
+	c.reread(&out, max(c.rereadTo, c.height()))
 	c.disconnect(&out, 0)
 	c.persistAll(&out, c.ledger.Forget())
 	from, _ := c.OldestBirth()

@@ -127,18 +127,22 @@ func (d *Daemon) watchReadiness() {
 	failures := 0
 	for first := true; ; first = false {
 		ctx, cancel := context.WithTimeout(d.ctx, readyTimeout)
-		err := d.cfg.Chain.Ready(ctx)
+		err, wait := d.cfg.Chain.Ready(ctx), readyPeriod
+		if err == nil { // a backend that lies is content with itself
+			err = d.chain.followed()
+		}
+		if err == nil && d.ChainTrouble() != nil {
+			if err = d.caughtUp(ctx); err != nil {
+				wait = readyAgain
+			}
+		}
 		cancel()
 		if d.ctx.Err() != nil {
 			return
 		}
-		if err == nil { // a backend that lies is content with itself
-			err = d.chain.followed()
-		}
 		if failures++; err == nil || errors.Is(err, errBehind) {
 			failures = 0
 		}
-		wait := readyPeriod
 		if !first && d.ChainTrouble() == nil && failures > 0 && failures < readyTries {
 			wait = readyAgain
 		} else if d.chain.set(err) || first {
@@ -161,6 +165,21 @@ func (d *Daemon) watchReadiness() {
 			return
 		}
 	}
+}
+
+// caughtUp returns errBehind while the core lacks many blocks of the backend. A node that stood still gets them faster than the
+// follower reads them.
+func (d *Daemon) caughtUp(ctx context.Context) error {
+	tip, err := d.cfg.Chain.Tip(ctx)
+	if err != nil {
+		return err
+	}
+	return d.call(ctx, input{reads: true, apply: func(_ protocols.Time, core *federation.Core) (federation.Effects, error) {
+		if int32(core.Tip().Height)+startDepth < tip.Height {
+			return federation.Effects{}, errBehind
+		}
+		return federation.Effects{}, nil
+	}})
 }
 
 // followChain feeds blocks to the core, and begins again after a rescan.

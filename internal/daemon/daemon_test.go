@@ -446,6 +446,29 @@ func TestNotReadyBeforeAllBlocksAreRead(t *testing.T) {
 	})
 }
 
+// The same holds when its node stood still, and then gets the blocks of days at once.
+func TestNotReadyWhileCatchingUp(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, r *rig) {
+		r.chain.set(func() { r.chain.ready = errors.New("its last block is old") })
+		r.pass(2 * readyPeriod)
+		slow := make(chan struct{})
+		r.chain.set(func() { r.chain.slow = slow })
+		for range 30 {
+			r.chain.mine()
+		}
+		r.chain.set(func() { r.chain.ready = nil })
+		r.pass(2 * readyPeriod)
+		if s := r.status(); s.ChainReady || !errors.Is(r.ChainTrouble(), errBehind) {
+			t.Errorf("at block %d of 32: ready %v, %v", s.Tip.Height, s.ChainReady, r.ChainTrouble())
+		}
+		close(slow)
+		r.pass(readyAgain)
+		if s := r.status(); !s.ChainReady || s.Tip.Height != 32 {
+			t.Errorf("at block %d of 32: ready %v, %v", s.Tip.Height, s.ChainReady, r.ChainTrouble())
+		}
+	})
+}
+
 // A new member begins near the tip that its node has when it is in step, and does not read with it.
 func TestBeginsWhenTheNodeIsInStep(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, r *rig) {
