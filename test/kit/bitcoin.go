@@ -176,6 +176,10 @@ func (b *Bitcoin) bitcoind(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Bitcoin Knots refuses the lock time 21, which wallets and members choose on a short chain. Bitcoin Core ignores this line.
+	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(filepath.Join(b.Dir, "bitcoin.conf"), []byte("rejectparasites=0\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	args := []string{"-regtest", "-server", "-datadir=" + b.Dir, "-printtoconsole", "-nodebuglogfile", "-dbcache=4", "-acceptnonstdtxn=0",
 		"-rpcbind=" + host, "-rpcallowip=" + host, "-rpcport=" + port, "-rpcuser=" + RPCUser, "-rpcpassword=" + rpcPassword,
 		"-maxtipage=2000000000"} // else it calls itself syncing until it has a block of today
