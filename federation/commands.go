@@ -217,6 +217,9 @@ func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt 
 		if other == nil || d.Claims[0].Author != l.era.index || !treasury.SharesInput(other.Tx(), packet.Tx()) {
 			continue
 		}
+		if w := l.core.wishFor(d.ID); w != nil && w.verdict.Rule == WithdrawnRule && len(l.state.Attempts(d.ID)) == 0 {
+			continue // the log is about to forget it, and then nothing can take its place
+		}
 		if other.Tx().TxHash() == packet.Tx().TxHash() {
 			f = other
 			break

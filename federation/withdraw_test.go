@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -75,6 +76,21 @@ func TestWithdrawnTransaction(t *testing.T) {
 	if after := w.cores[0].Status().Log; after != before {
 		t.Errorf("members go on talking about it: %d entries, then %d", before.Position, after.Position)
 	}
+}
+
+// A wallet's payment is refused and taken back, and it pays somebody else with the same coin before the log has heard of that.
+// The second one cannot take the place of the first, which is over by then.
+func TestProposedRightAfterWithdrawal(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, friendly)
+	refused := w.signPSBT(1, w.foreignTx(1, 500, append([]byte{0x00, 0x14}, bytes.Repeat([]byte{1}, 20)...)), true)
+	e, err := w.cores[1].WithdrawTransaction(w.Now, refused)
+	w.must(err)
+	w.settle(1, e)
+	for l := w.cores[1].acting.log; l.draft.state == nil; { // until the members vote on that
+		w.step()
+	}
+	w.wantState(w.signPSBT(1, w.foreignTx(1, 500, friend), false), StateSigned)
 }
 
 // Members keep a proposed transaction while the log names it, and no longer, also if they were restarted meanwhile. The event
