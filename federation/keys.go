@@ -601,11 +601,18 @@ func (c *Core) Keys() []KeyView {
 // OldestBirth is the height up to which no key of this member, finished or in the
 // making, can have coins. It is false if there is none.
 func (c *Core) OldestBirth() (oldest bitcoin.Height, ok bool) {
-	for _, s := range c.sessions() {
-		p := c.keys.proposals[s.CeremonyID]
-		if s.Phase != dkg.PhaseFailed && p != nil && p.Suite == dkg.Bitcoin && (!ok || c.unpaidAt(p.since) < oldest) {
+	see := func(ceremony [32]byte) {
+		if p := c.keys.proposals[ceremony]; p != nil && p.Suite == dkg.Bitcoin && (!ok || c.unpaidAt(p.since) < oldest) {
 			oldest, ok = c.unpaidAt(p.since), true
 		}
+	}
+	for _, s := range c.sessions() {
+		if s.Phase != dkg.PhaseFailed {
+			see(s.CeremonyID)
+		}
+	}
+	for _, k := range c.keys.keys { // after a restart an epoch has no sessions until the chain shows it
+		see(k.ceremony)
 	}
 	return oldest, ok
 }
