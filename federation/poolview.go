@@ -27,7 +27,8 @@ func (c *Core) poolKey() *key {
 	var at bitcoin.Height
 	for _, k := range c.keys.sorted() {
 		p := c.keys.proposals[k.ceremony]
-		if k.era != c.acting || !k.ready() || p == nil || p.Suite != dkg.Bitcoin {
+		// Not k.ready(): after a restart keys turn active one by one, and the first of those may be another key.
+		if k.era != c.acting || !k.verification.done || k.era.making != nil || p == nil || p.Suite != dkg.Bitcoin {
 			continue
 		}
 		if c.bonded == nil {
