@@ -45,6 +45,9 @@ func (wl *workload) releasesReady(m *member, d federation.KeyReady) {
 		return
 	}
 	if len(key.ready) == 0 {
+		if m.faulty {
+			return // it may be alone with the key of an attempt that it stopped
+		}
 		key.id = d.Key
 		for _, msg := range wl.messages {
 			wl.w.after(wl.w.rng.Int64N(60_000), func() { wl.sign(msg) })
