@@ -16,7 +16,8 @@ test: ## all tests, with the counts of vectors and the reasons of skips
 	go run ./test/report
 
 race: ## the race detector, on what has goroutines
-	go run ./test/report -race -short ./internal/... ./p2p/... ./bitcoin/chain/... ./cmd/...
+	go run ./test/report -race -short ./internal/... ./bitcoin/chain/... ./cmd/...
+	go run ./test/report -race -short -cpu=1 ./p2p/... # with more, the detector itself crashes in virtual time
 
 sim: ## simulated federations: make sim SEEDS=100000 START=1
 	go test ./sim -run '^TestSeeds$$' -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
