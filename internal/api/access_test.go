@@ -26,7 +26,7 @@ import (
 	"frostfed/policy"
 )
 
-// TestNeeds wants a right for each method: whoever adds one decides who may call it.
+// TestNeeds checks that each method requires a right, so that a new method must say who may call it.
 func TestNeeds(t *testing.T) {
 	methods := v1.File_v1_frostfed_proto.Services().ByName("MemberService").Methods()
 	for i := range methods.Len() {

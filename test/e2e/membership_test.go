@@ -412,8 +412,8 @@ func (c *club) expel() {
 	c.payout(carol, 3, 30)
 }
 
-// comeBack starts bob, who left and was off since, when the others have forgotten how the
-// last epoch that bob knows ended.
+// comeBack starts bob, who left and has been off since. By now the others have forgotten how
+// the last epoch that bob knows ended.
 func (c *club) comeBack() {
 	c.node.Mine(c.T, 4)
 	bob := c.members[1]
