@@ -236,6 +236,19 @@ func (l *log) submit(out *Effects) {
 	}
 }
 
+// lost names the live attempts of which this member saw an input go for ever. One that spends change goes with its parent.
+func (l *log) lost() (out []treasury.Op) {
+	gone := func(in wire.OutPoint) bool {
+		return l.state.Attempt(in.Hash) == nil && l.core.confirmations(l.core.tip().Lost(in)) >= treasury.Final
+	}
+	for _, a := range l.state.Live() {
+		if slices.ContainsFunc(a.Inputs, gone) {
+			out = append(out, treasury.Lost{TxID: a.TxID})
+		}
+	}
+	return out
+}
+
 // inherited reports whether an epoch before made an attempt.
 func (l *log) inherited(a *treasury.Attempt) bool {
 	k := l.core.keys.keys[a.Key]

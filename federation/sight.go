@@ -119,14 +119,6 @@ func (v *sight) scarce() string {
 	return text
 }
 
-func (v *sight) Lost(o wire.OutPoint) bool {
-	if v.blind {
-		return false
-	}
-	at := v.chain.Lost(o)
-	return at != 0 && v.chain.Height >= at+treasury.Final-1
-}
-
 func (v *sight) Key(id treasury.KeyID) (bitcoin.Key, bool) {
 	k := v.log.core.keys.keys[id]
 	if k == nil || !k.ready() || k.era != v.log.era {

@@ -74,7 +74,7 @@ func (l *log) demands() []treasury.Op {
 			out = append(out, treasury.Withdraw{Debt: d.ID})
 		}
 	}
-	return slices.Concat(out, l.credits(), l.certified(), l.wantedAddresses())
+	return slices.Concat(out, l.lost(), l.credits(), l.certified(), l.wantedAddresses())
 }
 
 // home is the log that pays a debt, or nil if nobody can here. A payout list is for the members that

@@ -31,8 +31,8 @@ const (
 	Sign       Protocol = "sign/4"       // signing sessions
 	Federation Protocol = "federation/4" // status and notices among members
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other
-	Log        Protocol = "log/11"       // agreement on the entries of the log
-	Treasury   Protocol = "treasury/11"  // what members want the log to say, and what it names by hash
+	Log        Protocol = "log/12"       // agreement on the entries of the log
+	Treasury   Protocol = "treasury/12"  // what members want the log to say, and what it names by hash
 )
 
 // Acknowledged returns the channels whose messages package acked carries: all but Overlay.

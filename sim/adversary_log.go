@@ -281,6 +281,9 @@ func (f *flooder) out(p *puppet, l letter) []letter {
 			treasury.Reserve{Key: random(), Total: w.rng.Uint32N(64)},
 			treasury.Watch{Key: random(), Below: w.rng.Uint32N(64)},
 		}
+		for _, r := range p.m.core.Requests() {
+			ops = append(ops, treasury.Lost{TxID: r.TxID})
+		}
 		if w.mining != nil && len(w.mining.held) > 0 {
 			coin := w.mining.held[w.rng.IntN(len(w.mining.held))].coin
 			ops = append(ops, treasury.Credit{Coin: coin, Owners: random(), Size: 100}, treasury.Credit{Coin: coin},

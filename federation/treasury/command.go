@@ -30,7 +30,7 @@ type Command struct {
 	Sig     [64]byte
 }
 
-// Op is one thing that a member says: Report, Consent, Withdraw, Reserve, Watch, Say, Credit or Certify.
+// Op is one thing that a member says: Report, Consent, Withdraw, Reserve, Watch, Say, Credit, Certify or Lost.
 type Op interface {
 	// fold applies it, and reports whether that changed anything.
 	fold(s *State, author int) bool
@@ -91,7 +91,7 @@ const (
 // opForms are the forms of the operations. Each has its number in front, from 1 on.
 var opForms = []opForm{
 	formOf(func(o *Report, c *codec.Codec) { o.form(c); c.Check(o.valid()) }), formOf((*Consent).form), formOf((*Withdraw).form),
-	formOf((*Reserve).form), formOf((*Watch).form), formOf((*Say).form), formOf((*Credit).form), formOf((*Certify).form),
+	formOf((*Reserve).form), formOf((*Watch).form), formOf((*Say).form), formOf((*Credit).form), formOf((*Certify).form), formOf((*Lost).form),
 }
 
 type opForm struct {

@@ -216,6 +216,8 @@ func (s *State) judge(author int, op Op, v *sight) error {
 		return s.judgeCredit(o, v)
 	case Certify:
 		return s.judgeCertify(o, v)
+	case Lost:
+		return s.judgeLost(o, v)
 	case Reserve:
 		key = o.Key
 	case Watch:

@@ -37,6 +37,7 @@ func (s *State) Handover() []byte {
 		taken := *a
 		taken.Own = nil                // of a key that the next epoch does not have
 		taken.Began = chainhash.Hash{} // that is final by now, and the next epoch began with another one
+		clear(taken.Witnesses[:])      // the next epoch numbers its members anew
 		live = append(live, &taken)
 		if h.debts[a.Debt] != nil {
 			continue

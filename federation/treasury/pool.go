@@ -536,7 +536,7 @@ func payOwners(key bitcoin.Key, coins []bitcoin.Coin, p pool.Payment, sequence u
 func (v *sight) ended(r *Reward) bool {
 	c, ok := v.Coin(r.Coin)
 	if !ok {
-		return v.Lost(r.Coin) || v.s.Attempt(r.Coin.Hash) == nil && v.anchor >= r.Born+Final
+		return v.s.Attempt(r.Coin.Hash) == nil && v.anchor >= r.Born+Final
 	}
 	return c.SpentAt != 0 && v.s.Attempt(c.SpentBy) == nil && v.depth(c.SpentAt) >= Final
 }

@@ -90,6 +90,7 @@ func (s *State) open(c *codec.Codec) {
 		codec.Int(c, 4, &a.LockTime, &a.At)
 		codec.Int(c, 8, &a.Order)
 		c.Bool(&a.Signed)
+		c.Fixed(a.Witnesses[:])
 		c.Check(a.TxID != chainhash.Hash{})
 	})
 	if c.Reading() {

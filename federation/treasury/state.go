@@ -174,6 +174,8 @@ type Attempt struct {
 	At       bitcoin.Height // clock when it was made
 	Order    uint64         // among all attempts
 	Signed   bool           // complete signatures were shown
+
+	Witnesses protocols.Members // that say that an input is Lost
 }
 
 // Coin returns the output with an index, if it pays the federation itself.

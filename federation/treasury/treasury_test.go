@@ -331,6 +331,7 @@ func inputs(txid chainhash.Hash) []wire.OutPoint { return []wire.OutPoint{{Hash:
 // never be paid.
 func TestOrphans(t *testing.T) {
 	w := newWorld(t, 4, 3, 1)
+	w.unaware = 2 // one never saw the deposit, and one lies
 	deposit := w.pay(btc)
 	w.mine(deposit)
 	for range minConfirmations {
@@ -359,6 +360,35 @@ func TestOrphans(t *testing.T) {
 	w.run(3)
 	if w.paid(a) != 1 || w.paid(b) != 1 {
 		t.Errorf("paid %d and %d times", w.paid(a), w.paid(b))
+	}
+}
+
+// Liars cannot have an attempt dropped, which could then confirm beside the next one.
+func TestFalseWitnesses(t *testing.T) {
+	w := funded(t, 7, 5, 1)
+	w.say(w.list("a", 1000, 1), upTo(7)...)
+	w.settle()
+	lie := Lost{w.state.Live()[0].TxID}
+	w.say(lie, upTo(7)...)
+	for _, anchor := range []Block{w.anchor(), {}} {
+		if w.state.Propose(anchor, w.view(), w.commands()) != nil {
+			t.Errorf("at height %d members hear that a coin is lost which is there", anchor.Height)
+		}
+	}
+	clear(w.said)
+	for w.tip() > 0 {
+		w.undo()
+	}
+	w.mine()
+	for _, members := range [][]int{{0, 1}, {1}, {2}} { // the coin may come back, and two lie
+		if len(w.state.Live()) != 1 {
+			t.Fatalf("dropped before %v spoke", members)
+		}
+		w.say(lie, members...)
+		w.settle()
+	}
+	if len(w.state.Live()) != 0 {
+		t.Error("three witnesses are not enough")
 	}
 }
 

@@ -21,9 +21,6 @@ type View interface {
 	Coin(o wire.OutPoint) (Coin, bool)
 	// Unspent lists those that nothing spends up to the anchor, the most valuable first.
 	Unspent() []Coin
-	// Lost reports whether an output can never exist again, as a block says that is Final deep
-	// at the anchor: a payer spent otherwise what had paid it.
-	Lost(o wire.OutPoint) bool
 	// Key returns a key that can sign.
 	Key(id KeyID) (bitcoin.Key, bool)
 	// Payout and Transaction return a payload, and false while it is not here.
@@ -174,15 +171,12 @@ func (v *sight) confirmed(a *Attempt) bitcoin.Height {
 	return 0
 }
 
-// gone reports whether an attempt can only confirm after a reorganisation of so many blocks, or never.
+// gone reports whether an attempt can only confirm after a reorganisation of so many blocks.
 func (v *sight) gone(a *Attempt, depth bitcoin.Height) bool {
 	if began, final := v.Began(); a.Began != (chainhash.Hash{}) && a.Began != began && v.anchor >= final {
 		return true // another variant of the transition is final
 	}
 	for _, in := range a.Inputs {
-		if v.Lost(in) {
-			return true
-		}
 		if c, ok := v.Coin(in); ok && c.SpentAt != 0 && c.SpentBy != a.TxID && v.depth(c.SpentAt) >= depth {
 			return true
 		}

@@ -34,6 +34,7 @@ type world struct {
 	rewards map[chainhash.Hash]bool // coinbases that pay the pool
 	signed  map[chainhash.Hash]bool
 	deposit int
+	unaware int      // so many members never read the blocks that were undone
 	next    []uint64 // counters of members
 	said    map[int]*Command
 	past    []*State // before the last entry, and as members that checked one saw it
@@ -218,14 +219,14 @@ func (v *eyes) Unspent() []Coin {
 	return out
 }
 
-// Lost is about deposits only: their payer may spend the same money otherwise.
-func (v *eyes) Lost(o wire.OutPoint) bool {
-	tx := v.txs[o.Hash]
-	if tx == nil || v.height(o.Hash) != 0 {
+// lost is about deposits only: their payer may spend the same money otherwise.
+func (w *world) lost(o wire.OutPoint) bool {
+	tx := w.txs[o.Hash]
+	if tx == nil || w.height(o.Hash) != 0 || w.state.Attempt(o.Hash) != nil {
 		return false
 	}
-	s, ok := v.spent()[tx.TxIn[0].PreviousOutPoint]
-	return ok && s.by != o.Hash && v.tip() >= s.at+Final-1
+	s, ok := w.spent()[tx.TxIn[0].PreviousOutPoint]
+	return ok && s.by != o.Hash && w.tip() >= s.at+Final-1
 }
 
 func (w *world) Key(id KeyID) (bitcoin.Key, bool) { return w.key, id == testKeyID }
@@ -326,6 +327,11 @@ func (w *world) commands() (out []*Command) {
 // decide has one member propose, another one check, and all fold. It returns the entry, or nil.
 func (w *world) decide() *Entry {
 	w.t.Helper()
+	for _, a := range w.state.Live() {
+		if slices.ContainsFunc(a.Inputs, w.lost) {
+			w.say(Lost{a.TxID}, upTo(w.rules.Members-w.unaware)...)
+		}
+	}
 	raw := w.state.Propose(w.anchor(), w.view(), w.commands())
 	if raw == nil {
 		return nil
