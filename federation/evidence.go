@@ -20,7 +20,9 @@ import (
 // shown to one member only. When somebody proposes to remove a member, all that hold proof show it in any case, and
 // each judges the proposal by the proofs that it holds. Suspicion is not kept; the driver counts it.
 //
-//	struct { uint8 kind = 7; opaque context[32]; uint8 source; opaque id[32]; opaque proof<1..2^24-1>; } Proof;
+// A proof says itself who the members were, as a file does. So it convinces alike whichever eras are open at a member.
+//
+//	struct { uint8 kind = 7; opaque id[32]; uint8 source; Scope scope; opaque proof<1..81920>; } Proof;  // proof to the end
 const (
 	noticeProof = 7
 
@@ -58,15 +60,18 @@ type heldProof struct {
 // proofBook holds the proofs against all members.
 type proofBook map[evidence.ID]*heldProof
 
-// room reports whether another proof against a member is kept.
-func (b proofBook) room(culprit protocols.NodeID, kind string) bool {
-	count := 0
-	for _, h := range b {
-		if h.Culprit == culprit && h.Kind == kind {
-			count++
-		}
-	}
-	return count < maxProofs
+// room reports whether another proof of a kind against a member of a scope is kept. Those that are too old to have it removed
+// do not take the place of others.
+func (c *Core) room(scope *evidence.Scope, culprit protocols.NodeID, kind string) bool {
+	return protocols.Count(c.proofs.sorted(), func(h *heldProof) bool {
+		return h.Culprit == culprit && h.Kind == kind && c.liable(h.scope, culprit) == c.liable(scope, culprit)
+	}) < maxProofs
+}
+
+// liable reports whether a member of the current epoch can be removed for what it signed in a scope.
+func (c *Core) liable(scope *evidence.Scope, member protocols.NodeID) bool {
+	i := scope.Index(member)
+	return i >= 0 && c.bonded != nil && c.bonded.machine != nil && c.bonded.machine.Liable(member, scope.Members()[i].Host)
 }
 
 func (b proofBook) sorted() []*heldProof {
@@ -80,7 +85,7 @@ var sources = map[string]evidence.Source{echoPrefix: evidence.Echo, dkgPrefix: e
 
 // noteProof keeps the proof of a fault that a machine of this member reports.
 func (c *Core) noteProof(now protocols.Time, out *Effects, e *era, part string, f protocols.Fault) {
-	if !c.proofs.room(f.Culprit, f.Kind) {
+	if !c.room(e.scope, f.Culprit, f.Kind) {
 		return // before it costs a verification
 	}
 	h, err := c.judgeProof(e.scope, sources[part], f.Proof)
@@ -98,8 +103,8 @@ func (c *Core) noteProof(now protocols.Time, out *Effects, e *era, part string, 
 	}
 }
 
-// judgeProof verifies a proof. Before anything follows from it the scope must turn out to be that
-// of an era known here: a file can name any keys.
+// judgeProof verifies a proof. Before anything follows from it the culprit's key must turn out to be its own:
+// a scope can name any keys.
 func (c *Core) judgeProof(scope *evidence.Scope, source evidence.Source, proof []byte) (*heldProof, error) {
 	v, err := scope.Judge(source, proof)
 	if err != nil {
@@ -121,46 +126,59 @@ func (h *heldProof) found() bool { return h.Own && h.source != evidence.DKG }
 // supports reports whether members vote on the removal of the culprit for such misconduct.
 func (c *Core) supports(h *heldProof, p membership.ProposalView) bool {
 	i := c.acting.scope.Index(h.Culprit)
-	return p.Open && p.Proposal.Kind == membership.Remove && p.Proposal.Class == h.class() && i >= 0 && p.Proposal.Bond == c.acting.state.Members[i].Bond
+	return p.Open && p.Proposal.Kind == membership.Remove && p.Proposal.Class == h.class() && i >= 0 && p.Proposal.Bond == c.acting.state.Members[i].Bond &&
+		c.liable(h.scope, h.Culprit)
 }
 
 func encodeProof(h *heldProof) []byte {
-	context := h.scope.Context()
-	return append([]byte{noticeProof}, codec.Write(func(f *codec.Codec) { h.form(f, &context) })...)
+	return append([]byte{noticeProof}, codec.Write(h.notice(h.scope.Charter()))...)
 }
 
-// form is what members tell each other of a proof, in the era of that context.
-func (h *heldProof) form(f *codec.Codec, context *[32]byte) {
-	f.Fixed(context[:])
-	codec.Int(f, 1, &h.source)
-	f.Fixed(h.ID[:])
-	f.Large(3, &h.proof)
+// notice is what members tell each other of a proof.
+func (h *heldProof) notice(charter *membership.Charter) func(*codec.Codec) {
+	return func(f *codec.Codec) {
+		f.Fixed(h.ID[:])
+		codec.Int(f, 1, &h.source)
+		evidence.Form(f, charter, &h.scope)
+		f.Rest(&h.proof)
+	}
+}
+
+// showProofs tells a member what this one found in an era, and what supports a proposal.
+func (c *Core) showProofs(now protocols.Time, e *era, to protocols.NodeID) {
+	var proposals []membership.ProposalView
+	if len(c.proofs) > 0 && c.bonded != nil && c.bonded.machine != nil && e == c.acting {
+		proposals = c.bonded.machine.View().Proposals
+	}
+	for _, h := range c.proofs.sorted() {
+		if h.found() && h.scope.Context() == e.context || slices.ContainsFunc(proposals, func(p membership.ProposalView) bool { return c.supports(h, p) }) {
+			c.notify(now, to, encodeProof(h))
+		}
+	}
 }
 
 // takeProof takes a proof that another member found. It convinces by itself. A member
 // that shows one that does not is not listened to again. The others pay for the time that each new one takes: they show theirs
 // again whenever they connect, also those for which there is no room here.
 func (c *Core) takeProof(now protocols.Time, out *Effects, from protocols.NodeID, raw []byte) error {
-	var context [32]byte
 	var told heldProof
-	if !codec.Read(raw, func(f *codec.Codec) { told.form(f, &context) }) || len(told.proof) > evidence.MaxProof {
+	p := c.peers[from]
+	if len(raw) < len(told.ID) {
 		return errNotice
 	}
-	p := c.peers[from]
-	e := c.eraByContext(context)
-	if e == nil || e.scope.Index(from) < 0 {
-		return nil // closed here, or not open yet
-	}
-	if c.proofs[told.ID] != nil || p.perjured {
+	if c.proofs[evidence.ID(raw)] != nil || p.perjured {
 		return nil
 	}
-	p.charge(now, protocols.Federation, workPrice+price(len(told.proof)))
-	h, err := c.judgeProof(e.scope, told.source, told.proof)
+	p.charge(now, protocols.Federation, workPrice+price(len(raw)))
+	if !codec.Read(raw, told.notice(c.cfg.Charter)) || len(told.proof) > evidence.MaxProof {
+		return errNotice
+	}
+	h, err := c.judgeProof(told.scope, told.source, told.proof)
 	if err != nil || h.ID != told.ID {
 		p.perjured = true
 		return errors.New("invalid proof")
 	}
-	if c.proofs.room(h.Culprit, h.Kind) {
+	if (c.eraByContext(h.scope.Context()) != nil || c.liable(h.scope, h.Culprit)) && c.room(h.scope, h.Culprit, h.Kind) {
 		c.distrust(h.Culprit)
 		c.keepProof(out, h, from)
 	}

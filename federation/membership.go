@@ -47,7 +47,7 @@ var (
 
 	ErrNoMember        = hint.New("the evidence convicts somebody who is no longer a member", "'frostfed epoch' lists who is")
 	ErrEvidenceForeign = hint.New("the evidence is about another federation", "it convicts nobody of this one")
-	ErrEvidenceOld     = hint.New("the evidence is from an epoch that is over", "members judge what happened in this one and while its key was made")
+	ErrEvidenceOld     = hint.New("the evidence is too old, or names a key that is not the member's", "members judge what was signed in the last epoch or later")
 )
 
 // EpochRule is the rule by which members do not spend what the transition to the next
@@ -396,7 +396,7 @@ func (c *Core) young() bool {
 // others can judge them.
 func (b *bonded) accusations() (out []membership.Accusation) {
 	for _, h := range b.proofs.sorted() {
-		if b.acting.scope.Index(h.Culprit) >= 0 && b.eraByContext(h.scope.Context()) != nil {
+		if b.liable(h.scope, h.Culprit) {
 			out = append(out, membership.Accusation{Member: h.Culprit, Class: h.class(), Evidence: h.ID})
 		}
 	}
@@ -502,7 +502,7 @@ func (c *Core) expel(now protocols.Time, h *heldProof) (out Effects, _ error) {
 		switch {
 		case c.acting.state == nil || i < 0:
 			return none, ErrNoMember
-		case c.eraByContext(h.scope.Context()) == nil:
+		case !c.liable(h.scope, h.Culprit):
 			return none, ErrEvidenceOld // nobody else could judge it either
 		case c.proofs[h.ID] == nil:
 			c.keepProof(&out, h, c.cfg.Self)

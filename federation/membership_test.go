@@ -12,6 +12,7 @@ import (
 
 	"frostfed/bitcoin"
 	"frostfed/bitcoin/epoch"
+	"frostfed/crypto/memberkey"
 	"frostfed/evidence"
 	"frostfed/protocols"
 	"frostfed/protocols/echo"
@@ -457,22 +458,83 @@ func TestLargeProofConvicts(t *testing.T) {
 	}
 }
 
-// Members judge no proof from an epoch whose records they deleted.
+// hush has a liar convicted, and all forget the proof, which it returns: else they would put the liar out.
+func (w *club) hush(liar *person) []byte {
+	_, file, err := w.people[0].core.EvidenceFile(w.equivocate(liar).ID.String())
+	w.must(err)
+	for _, p := range w.people {
+		clear(p.core.proofs)
+	}
+	return file
+}
+
+// A proof from the last epoch convinces members that have deleted its records, and those that never had them.
+func TestEvidenceOfTheLastEpoch(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 4)
+	liar, core := w.people[3], w.people[0].core
+	file := w.hush(liar)
+	newcomer := w.apply(5)
+	w.until("epoch 0 is over", 60, func() bool { return w.acts(1) && core.eraOfEpoch(0) == nil && newcomer.core.eraOfEpoch(0) == nil })
+	w.do(w.people[0], func(c *Core) (Effects, error) { return c.ExpelByFile(w.Now, file) })
+	w.until("epoch 2 acts", 40, func() bool { return w.acts(2) })
+	if len(newcomer.core.Evidence()) != 1 || w.state().MemberByPeer(string(liar.cfg.Self)) >= 0 {
+		t.Errorf("the newcomer holds %+v; changes: %+v", newcomer.core.Evidence(), w.state().Changes)
+	}
+}
+
+// Members judge no proof from the epoch before the last: newcomers do not know who had which key then.
 func TestOldEvidence(t *testing.T) {
 	t.Parallel()
 	w := foundedClub(t, 4)
-	held := w.equivocate(w.people[3])
-	core := w.people[0].core
-	_, file, err := core.EvidenceFile(held.ID.String())
-	w.must(err)
-	for _, p := range w.people {
-		clear(p.core.proofs) // else they put the liar out
-	}
-	w.do(w.people[1], func(c *Core) (Effects, error) { return c.Renew(w.Now) })
-	w.until("epoch 0 is over", 40, func() bool { return w.acts(1) && core.eraOfEpoch(0) == nil })
-	if _, err := core.ExpelByFile(w.Now, file); !errors.Is(err, ErrEvidenceOld) {
+	file := w.hush(w.people[3])
+	w.renew(1)
+	w.renew(2)
+	if _, err := w.people[0].core.ExpelByFile(w.Now, file); !errors.Is(err, ErrEvidenceOld) {
 		t.Error(err)
 	}
+}
+
+// A liar signs two broadcasts in a key generation that no member has open. That counts if it used the host key that it announced
+// for the next epoch. Anybody can put its name beside another key.
+func TestEvidenceOfAnotherKeyGeneration(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	liar, witness := w.people[3], w.people[0]
+	w.faulty[liar.cfg.Self] = true
+	tell := func(host *memberkey.HostKey) []EvidenceView {
+		scope, err := evidence.CeremonyScope(liar.cfg.Charter, 1, [32]byte{7},
+			[]evidence.Participant{{Peer: liar.cfg.Self, Host: host.Public()}})
+		w.must(err)
+		cfg := echo.Config{Federation: scope.Context(), Self: liar.cfg.Self, Members: []protocols.NodeID{liar.cfg.Self, witness.cfg.Self}, Verify: scope.Verify,
+			Sign: func(preimage []byte) ([64]byte, error) { return host.Sign(preimage, [32]byte{}) }}
+		hears := cfg
+		hears.Self = witness.cfg.Self
+		hearer, err := echo.New(hears)
+		w.must(err)
+		var faults []protocols.Fault
+		for i := range 2 {
+			m, err := echo.New(cfg)
+			w.must(err)
+			fx, err := m.Broadcast(w.Now, "topic", []byte{byte(i)})
+			w.must(err)
+			faults = hearer.Step(w.Now, liar.cfg.Self, fx.Send[0].Body).Faults
+		}
+		h, err := witness.core.judgeProof(scope, evidence.Echo, faults[0].Proof)
+		w.must(err)
+		w.do(witness, func(c *Core) (out Effects, err error) {
+			err = c.takeProof(w.Now, &out, w.people[1].cfg.Self, encodeProof(h)[1:])
+			return out, err
+		})
+		return witness.core.Evidence()
+	}
+	if held := tell(&keysOf(t, 9, 1).Host); len(held) != 0 {
+		t.Fatalf("a stranger's key convicts a member: %+v", held)
+	}
+	if held := tell(&keysOf(t, liar.id, 1).Host); len(held) != 1 {
+		t.Fatalf("%+v", held)
+	}
+	w.until("epoch 1 acts with four", 40, func() bool { return w.acts(1) && len(w.members()) == 4 })
 }
 
 // An epoch is renewed when its time comes, and when members ask for it.

@@ -10,7 +10,6 @@ import (
 	"frostfed/protocols/echo"
 	"frostfed/protocols/frost/dkg"
 	"frostfed/protocols/frost/sign"
-	"frostfed/protocols/membership"
 )
 
 // absorb merges the effects of a machine of an era: its records get the era's prefix,
@@ -136,21 +135,13 @@ func (c *Core) resync(now protocols.Time, out *Effects, peer protocols.NodeID) {
 	for _, r := range c.sortedRewards() {
 		c.tellShare(now, peer, r)
 	}
-	var proposals []membership.ProposalView
-	if c.bonded != nil && c.bonded.machine != nil && c.acting.scope.Index(peer) >= 0 {
-		proposals = c.bonded.machine.View().Proposals
-	}
-	for _, h := range c.proofs.sorted() {
-		if h.found() && h.scope.Index(peer) >= 0 || slices.ContainsFunc(proposals, func(p membership.ProposalView) bool { return c.supports(h, p) }) {
-			c.notify(now, peer, encodeProof(h))
-		}
-	}
 }
 
 func (c *Core) resyncEra(now protocols.Time, out *Effects, e *era, peer protocols.NodeID) {
 	e.log.greet(now, out, peer) // first: the others could fill the outbox
 	c.fromEcho(now, out, e, e.echo.Resync(now, peer))
 	c.fromSign(now, out, e, e.sign.Resync(now, peer))
+	c.showProofs(now, e, peer)
 	for _, m := range c.sortedMessages() {
 		if m.era == e && m.proposer == c.cfg.Self && !m.over(c.height()) {
 			c.sendMessage(now, m, peer)

@@ -29,7 +29,7 @@ type Protocol string
 const (
 	Echo       Protocol = "echo/3"       // reliable broadcast, and on it key generation
 	Sign       Protocol = "sign/4"       // signing sessions
-	Federation Protocol = "federation/4" // status and notices among members
+	Federation Protocol = "federation/5" // status and notices among members
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other
 	Log        Protocol = "log/12"       // agreement on the entries of the log
 	Treasury   Protocol = "treasury/12"  // what members want the log to say, and what it names by hash

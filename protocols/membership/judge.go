@@ -176,6 +176,20 @@ func (m *Machine) cast(r *era, id ID, yes bool, e *effects) {
 	}
 }
 
+// Liable reports whether a member of the acting epoch answers for what a host key signed. These are the keys that all members
+// know to be its own: that of this epoch, that of the last one, and those that it announced for the next.
+func (m *Machine) Liable(member protocols.NodeID, host [33]byte) bool {
+	owns := func(r *era) bool {
+		return r != nil && slices.ContainsFunc(r.state.Members, func(o epoch.Member) bool { return o.Peer == string(member) && o.Host == host })
+	}
+	r := m.acting
+	if r == nil || !slices.Contains(r.ids, member) {
+		return false
+	}
+	by := r.named[host]
+	return owns(r) || owns(m.era(r.number()-1)) || by.Has(slices.Index(r.ids, member))
+}
+
 // proved reports whether this member holds proof that another one did something of that class. Which of several proofs a proposal
 // names does not matter.
 func (m *Machine) proved(member protocols.NodeID, class epoch.Class) bool {

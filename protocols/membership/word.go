@@ -98,7 +98,9 @@ func (r *era) takeHost(from int, text []byte) string {
 	if !memberkey.Verify(host[:], msg[:], text[33:]) {
 		return "a host key that did not sign"
 	}
-	r.hosts[from] = &host
+	by := r.named[host]
+	by.Add(from)
+	r.hosts[from], r.named[host] = &host, by
 	return ""
 }
 
