@@ -275,10 +275,12 @@ func (c *checker) keyFailed(m *member, d federation.KeyFailed) {
 // keyReady is I1: everything about a key is equal everywhere. A ceremony has
 // another one only if members were excluded from its first attempt.
 func (c *checker) keyReady(m *member, d federation.KeyReady) {
+	listed := false
 	for _, v := range m.core.Keys() {
 		if v.ID != d.Key {
 			continue
 		}
+		listed = true
 		all := fmt.Sprintf("%x %s t=%d %x", v.Ceremony, v.Label, v.T, v.PublicKey)
 		if v.Xpub != "" || c.w.epochs == nil { // that of an epoch's key follows from the descriptor
 			all += " " + v.Xpub + " " + v.Descriptor
@@ -296,7 +298,9 @@ func (c *checker) keyReady(m *member, d federation.KeyReady) {
 		}
 	}
 	c.stats.Keys = len(c.keys)
-	c.learnShare(m, d.Key)
+	if _, stored := m.disk.records["f/a/"+d.Key.String()]; stored || listed { // else the same batch gave it up
+		c.learnShare(m, d.Key)
+	}
 	c.w.plot.keyReady(m, d)
 }
 
