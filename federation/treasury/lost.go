@@ -38,8 +38,8 @@ func (o Lost) fold(s *State, author int) bool {
 // judgeLost checks the part that all can see. So however many lie, no attempt is dropped whose inputs are there.
 func (s *State) judgeLost(o Lost, v *sight) error {
 	missing := func(in wire.OutPoint) bool {
-		_, there := v.worth(in)
-		return !there
+		_, there := v.Coin(in)
+		return !there && s.Attempt(in.Hash) == nil
 	}
 	if a := s.Attempt(o.TxID); a != nil && (v.anchor == 0 || !slices.ContainsFunc(a.Inputs, missing)) {
 		return waits("transaction %v may still confirm", o.TxID)
