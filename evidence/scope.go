@@ -152,6 +152,11 @@ func (s *Scope) Index(id protocols.NodeID) int {
 	return slices.IndexFunc(s.members, func(p Participant) bool { return p.Peer == id })
 }
 
+// Host returns the host key of a member, or zero.
+func (s *Scope) Host(id protocols.NodeID) [33]byte {
+	return protocols.Find(s.members, func(p Participant) bool { return p.Peer == id }).Host
+}
+
 // Verify checks a signature of a member's host key.
 func (s *Scope) Verify(member protocols.NodeID, preimage, sig []byte) bool {
 	i := s.Index(member)

@@ -13,7 +13,7 @@ import (
 )
 
 // bondedNotices are those that only a federation with terms has.
-var bondedNotices = []byte{noticeOpened, noticeInvitation, noticeNext, noticeProof}
+var bondedNotices = []byte{noticeOpened, noticeInvitation, noticeNext, noticeProof, noticeWhy}
 
 // disks are copies of all disks.
 func (w *club) disks() map[*person]drive.Disk {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"frostfed/bitcoin"
+	"frostfed/bitcoin/epoch"
 	"frostfed/codec"
 	"frostfed/evidence"
 	"frostfed/hint"
@@ -17,16 +18,18 @@ import (
 // Proofs of faults are kept permanently, and shown to the other members where these
 // cannot have found them: what broadcast proves in a key generation all see alike,
 // but two signatures under one topic, or a wrong partial signature, may have been
-// shown to one member only. When somebody proposes to remove a member, all that hold proof show it in any case, and
-// each judges the proposal by the proofs that it holds. Suspicion is not kept; the driver counts it.
+// shown to one member only. Each member judges a proposal to remove somebody by the proofs that it holds. While it has none, it
+// asks those that approve. Suspicion is not kept; the driver counts it.
 //
 // A proof says itself who the members were, as a file does. So it convinces alike whichever eras are open at a member.
 //
 //	struct { uint8 kind = 7; opaque id[32]; uint8 source; Scope scope; opaque proof<1..81920>; } Proof;  // proof to the end
+//	struct { uint8 kind = 11; opaque proposal[32]; } Why;
 const (
 	noticeProof = 7
+	noticeWhy   = 11
 
-	// maxProofs bounds the proofs that are kept against one member, of one kind: one
+	// maxProofs bounds the proofs that are kept against one host key, of one kind: one
 	// convicts, some more show that it was no accident, and a member that goes on
 	// must not fill our disk.
 	maxProofs = 4
@@ -60,23 +63,23 @@ type heldProof struct {
 // proofBook holds the proofs against all members.
 type proofBook map[evidence.ID]*heldProof
 
-// room reports whether another proof of a kind against a member of a scope is kept. Those that are too old to have it removed
-// do not take the place of others.
-func (c *Core) room(scope *evidence.Scope, culprit protocols.NodeID, kind string) bool {
-	return protocols.Count(c.proofs.sorted(), func(h *heldProof) bool {
-		return h.Culprit == culprit && h.Kind == kind && c.liable(h.scope, culprit) == c.liable(scope, culprit)
+// room reports whether another proof of a kind against a member of a scope is kept. Each of its host keys has its own room: else
+// a liar could fill it with proofs that soon count no longer.
+func (b proofBook) room(scope *evidence.Scope, culprit protocols.NodeID, kind string) bool {
+	return protocols.Count(b.sorted(), func(h *heldProof) bool {
+		return h.Culprit == culprit && h.Kind == kind && h.scope.Host(culprit) == scope.Host(culprit)
 	}) < maxProofs
 }
 
-// liable reports whether a member of the current epoch can be removed for what it signed in a scope.
-func (c *Core) liable(scope *evidence.Scope, member protocols.NodeID) bool {
-	i := scope.Index(member)
-	return i >= 0 && c.bonded != nil && c.bonded.machine != nil && c.bonded.machine.Liable(member, scope.Members()[i].Host)
+// liable reports whether a proof counts for the removal of its culprit from the current epoch.
+func (c *Core) liable(h *heldProof) bool {
+	return c.bonded != nil && c.bonded.machine != nil && c.bonded.machine.Liable(h.Culprit, h.scope.Host(h.Culprit))
 }
 
 func (b proofBook) sorted() []*heldProof {
 	return slices.SortedFunc(maps.Values(b), func(a, b *heldProof) int {
-		return cmp.Or(cmp.Compare(a.culprit, b.culprit), cmp.Compare(a.Culprit, b.Culprit), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Place, b.Place))
+		return cmp.Or(cmp.Compare(a.culprit, b.culprit), cmp.Compare(a.Culprit, b.Culprit), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Place, b.Place),
+			slices.Compare(a.ID[:], b.ID[:]))
 	})
 }
 
@@ -85,7 +88,7 @@ var sources = map[string]evidence.Source{echoPrefix: evidence.Echo, dkgPrefix: e
 
 // noteProof keeps the proof of a fault that a machine of this member reports.
 func (c *Core) noteProof(now protocols.Time, out *Effects, e *era, part string, f protocols.Fault) {
-	if !c.room(e.scope, f.Culprit, f.Kind) {
+	if !c.proofs.room(e.scope, f.Culprit, f.Kind) {
 		return // before it costs a verification
 	}
 	h, err := c.judgeProof(e.scope, sources[part], f.Proof)
@@ -99,7 +102,9 @@ func (c *Core) noteProof(now protocols.Time, out *Effects, e *era, part string, 
 	h.Own = true
 	c.keepProof(out, h, c.cfg.Self)
 	if h.found() {
-		c.notifyAll(now, e, encodeProof(h))
+		for _, id := range e.others {
+			c.showProof(now, id, h)
+		}
 	}
 }
 
@@ -123,11 +128,59 @@ func (c *Core) keepProof(out *Effects, h *heldProof, witness protocols.NodeID) {
 // found reports whether this member found a proof that others may not have found.
 func (h *heldProof) found() bool { return h.Own && h.source != evidence.DKG }
 
-// supports reports whether members vote on the removal of the culprit for such misconduct.
-func (c *Core) supports(h *heldProof, p membership.ProposalView) bool {
-	i := c.acting.scope.Index(h.Culprit)
-	return p.Open && p.Proposal.Kind == membership.Remove && p.Proposal.Class == h.class() && i >= 0 && p.Proposal.Bond == c.acting.state.Members[i].Bond &&
-		c.liable(h.scope, h.Culprit)
+// support returns a proof for a proposal to remove a member, or nil.
+func (c *Core) support(p membership.ProposalView) *heldProof {
+	return protocols.Find(c.proofs.sorted(), func(h *heldProof) bool {
+		return c.liable(h) && h.class() == p.Proposal.Class && c.acting.state.MemberByPeer(string(h.Culprit)) == c.acting.state.Member(p.Proposal.Bond)
+	})
+}
+
+// charges lists the open proposals to remove a member for what a proof can show.
+func (b *bonded) charges() []membership.ProposalView {
+	if b.machine == nil || !b.alive {
+		return nil
+	}
+	return slices.DeleteFunc(b.machine.View().Proposals, func(p membership.ProposalView) bool {
+		return !p.Open || p.Proposal.Kind != membership.Remove || p.Proposal.Class == epoch.Silence
+	})
+}
+
+// askWhy asks for the proofs that this member lacks. It does so with each entry and block: an answer may get lost, or come before
+// this member knows whose key it names.
+func (b *bonded) askWhy(now protocols.Time) {
+	for _, p := range b.charges() {
+		if b.support(p) != nil {
+			continue
+		}
+		for _, id := range p.Approved {
+			if peer := b.peers[id]; peer != nil && peer.connected {
+				b.notify(now, id, encodeWhy(p.Proposal.ID()))
+			}
+		}
+	}
+}
+
+func encodeWhy(id membership.ID) []byte { return append([]byte{noticeWhy}, id[:]...) }
+
+// takeWhy answers a member that asks.
+func (b *bonded) takeWhy(now protocols.Time, from protocols.NodeID, raw []byte) error {
+	if len(raw) != len(membership.ID{}) {
+		return errNotice
+	}
+	b.peers[from].charge(now, protocols.Federation, workPrice)
+	for _, p := range b.charges() {
+		if p.Proposal.ID() == membership.ID(raw) {
+			b.showProof(now, from, b.support(p))
+		}
+	}
+	return nil
+}
+
+// showProof sends a proof, if there is one. Liars can sign more large ones against themselves than an outbox holds.
+func (c *Core) showProof(now protocols.Time, to protocols.NodeID, h *heldProof) {
+	if h != nil && !c.crowded(to) {
+		c.notify(now, to, encodeProof(h))
+	}
 }
 
 func encodeProof(h *heldProof) []byte {
@@ -141,19 +194,6 @@ func (h *heldProof) notice(charter *membership.Charter) func(*codec.Codec) {
 		codec.Int(f, 1, &h.source)
 		evidence.Form(f, charter, &h.scope)
 		f.Rest(&h.proof)
-	}
-}
-
-// showProofs tells a member what this one found in an era, and what supports a proposal.
-func (c *Core) showProofs(now protocols.Time, e *era, to protocols.NodeID) {
-	var proposals []membership.ProposalView
-	if len(c.proofs) > 0 && c.bonded != nil && c.bonded.machine != nil && e == c.acting {
-		proposals = c.bonded.machine.View().Proposals
-	}
-	for _, h := range c.proofs.sorted() {
-		if h.found() && h.scope.Context() == e.context || slices.ContainsFunc(proposals, func(p membership.ProposalView) bool { return c.supports(h, p) }) {
-			c.notify(now, to, encodeProof(h))
-		}
 	}
 }
 
@@ -178,7 +218,7 @@ func (c *Core) takeProof(now protocols.Time, out *Effects, from protocols.NodeID
 		p.perjured = true
 		return errors.New("invalid proof")
 	}
-	if (c.eraByContext(h.scope.Context()) != nil || c.liable(h.scope, h.Culprit)) && c.room(h.scope, h.Culprit, h.Kind) {
+	if (c.eraByContext(h.scope.Context()) != nil || c.liable(h)) && c.proofs.room(h.scope, h.Culprit, h.Kind) {
 		c.distrust(h.Culprit)
 		c.keepProof(out, h, from)
 	}

@@ -13,7 +13,6 @@ import (
 	"frostfed/federation/treasury"
 	"frostfed/pool"
 	"frostfed/protocols"
-	"frostfed/protocols/acked"
 )
 
 // Entries of the log name payout lists, transactions and signatures by their hash. Members send
@@ -291,7 +290,7 @@ func (l *log) fromMember(now protocols.Time, out *Effects, from protocols.NodeID
 // serve answers a member that asks, unless much is on its way to it: then it asks others, or again.
 // Package acked bounds what it gets in the long run.
 func (l *log) serve(now protocols.Time, to protocols.NodeID, kind fetchKind, id [32]byte, part int) {
-	if stats, ok := l.core.acked.Stats(to); !ok || stats.OutboxBytes > acked.MaxOutboxBytes/2 {
+	if l.core.crowded(to) {
 		return
 	}
 	if kind == fetchSignatures {

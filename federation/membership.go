@@ -396,15 +396,14 @@ func (c *Core) young() bool {
 // others can judge them.
 func (b *bonded) accusations() (out []membership.Accusation) {
 	for _, h := range b.proofs.sorted() {
-		if b.liable(h.scope, h.Culprit) {
+		if b.liable(h) {
 			out = append(out, membership.Accusation{Member: h.Culprit, Class: h.class(), Evidence: h.ID})
 		}
 	}
 	return out
 }
 
-// tellProposals says which open proposals are new, and on which somebody voted. If this member has proof for
-// one, it sends that to all that vote.
+// tellProposals says which open proposals are new, and on which somebody voted.
 func (l *log) tellProposals(now protocols.Time, out *Effects) {
 	b := l.core.bonded
 	if b == nil || b.machine == nil || l.era != l.core.acting {
@@ -418,13 +417,9 @@ func (l *log) tellProposals(now protocols.Time, out *Effects) {
 		if p.Open && (!known || count > before) {
 			out.Out = append(out.Out, ProposalChanged{Proposal: p, Members: l.era.state.Members, T: l.era.t})
 		}
-		for _, h := range b.proofs.sorted() {
-			if !known && b.supports(h, p) { // the culprit may have proposed it, and shows nothing
-				b.notifyAll(now, l.era, encodeProof(h))
-			}
-		}
 	}
 	b.votes = votes
+	b.askWhy(now)
 }
 
 // class returns the class of the misconduct, on which the penalty depends.
@@ -502,7 +497,7 @@ func (c *Core) expel(now protocols.Time, h *heldProof) (out Effects, _ error) {
 		switch {
 		case c.acting.state == nil || i < 0:
 			return none, ErrNoMember
-		case !c.liable(h.scope, h.Culprit):
+		case !c.liable(h):
 			return none, ErrEvidenceOld // nobody else could judge it either
 		case c.proofs[h.ID] == nil:
 			c.keepProof(&out, h, c.cfg.Self)

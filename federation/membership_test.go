@@ -495,46 +495,89 @@ func TestOldEvidence(t *testing.T) {
 	}
 }
 
-// A liar signs two broadcasts in a key generation that no member has open. That counts if it used the host key that it announced
-// for the next epoch. Anybody can put its name beside another key.
+// confess returns a proof that a host key signed two broadcasts in a member's name, in a key generation that never was.
+func (w *club) confess(liar *person, host *memberkey.HostKey, ceremony byte) *heldProof {
+	w.Helper()
+	w.faulty[liar.cfg.Self] = true
+	scope, err := evidence.CeremonyScope(w.charter, 1, [32]byte{ceremony}, []evidence.Participant{{Peer: liar.cfg.Self, Host: host.Public()}})
+	w.must(err)
+	cfg := echo.Config{Federation: scope.Context(), Self: "witness", Members: []protocols.NodeID{liar.cfg.Self, "witness"}, Verify: scope.Verify,
+		Sign: func(preimage []byte) ([64]byte, error) { return host.Sign(preimage, [32]byte{}) }}
+	witness, err := echo.New(cfg)
+	w.must(err)
+	cfg.Self = liar.cfg.Self
+	var faults []protocols.Fault
+	for i := range 2 {
+		m, err := echo.New(cfg)
+		w.must(err)
+		fx, err := m.Broadcast(w.Now, "topic", []byte{byte(i)})
+		w.must(err)
+		faults = witness.Step(w.Now, liar.cfg.Self, fx.Send[0].Body).Faults
+	}
+	h, err := liar.core.judgeProof(scope, evidence.Echo, faults[0].Proof)
+	w.must(err)
+	return h
+}
+
+// show has the culprit send a proof to a member, and reports whether that keeps it.
+func (w *club) show(to *person, h *heldProof) bool {
+	w.Helper()
+	w.do(to, func(c *Core) (out Effects, err error) {
+		err = c.takeProof(w.Now, &out, h.Culprit, encodeProof(h)[1:])
+		return out, err
+	})
+	return to.core.proofs[h.ID] != nil
+}
+
+// A lie in a key generation that no member has open counts if the liar used the host key that it announced for the next
+// epoch. Anybody can put its name beside another key. One member has the proof, and the others ask for it.
 func TestEvidenceOfAnotherKeyGeneration(t *testing.T) {
 	t.Parallel()
 	w := foundedClub(t, 5)
 	liar, witness := w.people[3], w.people[0]
-	w.faulty[liar.cfg.Self] = true
-	tell := func(host *memberkey.HostKey) []EvidenceView {
-		scope, err := evidence.CeremonyScope(liar.cfg.Charter, 1, [32]byte{7},
-			[]evidence.Participant{{Peer: liar.cfg.Self, Host: host.Public()}})
-		w.must(err)
-		cfg := echo.Config{Federation: scope.Context(), Self: liar.cfg.Self, Members: []protocols.NodeID{liar.cfg.Self, witness.cfg.Self}, Verify: scope.Verify,
-			Sign: func(preimage []byte) ([64]byte, error) { return host.Sign(preimage, [32]byte{}) }}
-		hears := cfg
-		hears.Self = witness.cfg.Self
-		hearer, err := echo.New(hears)
-		w.must(err)
-		var faults []protocols.Fault
-		for i := range 2 {
-			m, err := echo.New(cfg)
-			w.must(err)
-			fx, err := m.Broadcast(w.Now, "topic", []byte{byte(i)})
-			w.must(err)
-			faults = hearer.Step(w.Now, liar.cfg.Self, fx.Send[0].Body).Faults
-		}
-		h, err := witness.core.judgeProof(scope, evidence.Echo, faults[0].Proof)
-		w.must(err)
-		w.do(witness, func(c *Core) (out Effects, err error) {
-			err = c.takeProof(w.Now, &out, w.people[1].cfg.Self, encodeProof(h)[1:])
-			return out, err
-		})
-		return witness.core.Evidence()
+	if w.show(witness, w.confess(liar, &keysOf(t, 9, 1).Host, 0)) {
+		t.Fatal("a stranger's key convicts a member")
 	}
-	if held := tell(&keysOf(t, 9, 1).Host); len(held) != 0 {
-		t.Fatalf("a stranger's key convicts a member: %+v", held)
-	}
-	if held := tell(&keysOf(t, liar.id, 1).Host); len(held) != 1 {
-		t.Fatalf("%+v", held)
+	if !w.show(witness, w.confess(liar, &keysOf(t, liar.id, 1).Host, 0)) {
+		t.Fatal("its own key does not")
 	}
 	w.until("epoch 1 acts with four", 40, func() bool { return w.acts(1) && len(w.members()) == 4 })
+}
+
+// A liar shows as many proofs as a member keeps, all with the key of the last epoch. They count no longer when the next one
+// begins, and must not keep out a proof that does.
+func TestDecoyProofs(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	liar, witness := w.people[3], w.people[0]
+	w.renew(1)
+	for i := range byte(maxProofs + 1) {
+		if kept := w.show(witness, w.confess(liar, &keysOf(t, liar.id, 0).Host, i)); kept != (i < maxProofs) {
+			t.Fatalf("proof %d is kept: %v", i, kept)
+		}
+	}
+	if !w.show(witness, w.confess(liar, &keysOf(t, liar.id, 1).Host, 0)) {
+		t.Error("no room for a proof with the key of this epoch")
+	}
+}
+
+// A member was away when the liar announced its key, and when the others heard of the proof. It gets one all the same, and no more.
+func TestProofReachesWhoLags(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	liar, late := w.people[3], w.people[4]
+	w.renewWithout(late)
+	w.until("epoch 1 acts", 40, func() bool { return w.acts(1) })
+	for i := range byte(maxProofs) {
+		w.show(w.people[0], w.confess(liar, &keysOf(t, liar.id, 2).Host, i))
+	}
+	w.until("its removal is proposed", 20, func() bool { return len(w.people[0].core.bonded.charges()) > 0 })
+	w.start(late)
+	w.run()
+	w.mine(1)
+	if held := late.core.Evidence(); len(held) != 1 {
+		t.Errorf("%+v", held)
+	}
 }
 
 // An epoch is renewed when its time comes, and when members ask for it.

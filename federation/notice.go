@@ -19,7 +19,7 @@ import (
 //	struct { uint8 kind = 1; opaque version<0..2^16-1>; uint32 height; opaque deep[32]; } Hello;
 //	struct { uint8 kind = 2; opaque request[32]; uint8 allow; opaque rule<..>; opaque reason<..>; } Verdict;
 //
-// Kind 3 is about pools, see newestshare.go; kind 7 is about proofs, see evidence.go; kind 8 about eras, see
+// Kind 3 is about pools, see newestshare.go; 7 and 11 are about proofs, see evidence.go; kind 8 about eras, see
 // succession.go; 9 and 10 are about applicants, see applicant.go.
 const (
 	noticeHello   = 1
@@ -175,6 +175,8 @@ func (c *Core) takeNotice(now protocols.Time, out *Effects, from protocols.NodeI
 		return c.bonded.takeInvitation(now, out, from, s)
 	case noticeNext:
 		return c.bonded.takeNext(from, s)
+	case noticeWhy:
+		return c.bonded.takeWhy(now, from, s)
 	default:
 		return errNotice
 	}

@@ -158,6 +158,7 @@ func (b *bonded) chainWasShown(now protocols.Time, out *Effects) {
 		return
 	}
 	b.askOutputs(out)
+	b.askWhy(now)
 	// A reorganisation may have undone what ended the epoch. If its decision arrives after all,
 	// another epoch acts.
 	if b.astray && b.acting.state != nil && b.lives(b.acting.state.ThreadOutPoint()) {

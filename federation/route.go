@@ -69,6 +69,12 @@ func (c *Core) notify(now protocols.Time, to protocols.NodeID, body []byte) {
 	c.acked.Send(now, to, protocols.Federation, body)
 }
 
+// crowded reports whether so much is on its way to a member that what can wait is not sent.
+func (c *Core) crowded(to protocols.NodeID) bool {
+	stats, ok := c.acked.Stats(to)
+	return !ok || stats.OutboxBytes > acked.MaxOutboxBytes/2
+}
+
 func (c *Core) notifyAll(now protocols.Time, e *era, body []byte) {
 	for _, id := range e.others {
 		c.notify(now, id, body)
@@ -135,13 +141,17 @@ func (c *Core) resync(now protocols.Time, out *Effects, peer protocols.NodeID) {
 	for _, r := range c.sortedRewards() {
 		c.tellShare(now, peer, r)
 	}
+	for _, h := range c.proofs.sorted() {
+		if h.found() && h.scope.Index(peer) >= 0 {
+			c.showProof(now, peer, h)
+		}
+	}
 }
 
 func (c *Core) resyncEra(now protocols.Time, out *Effects, e *era, peer protocols.NodeID) {
 	e.log.greet(now, out, peer) // first: the others could fill the outbox
 	c.fromEcho(now, out, e, e.echo.Resync(now, peer))
 	c.fromSign(now, out, e, e.sign.Resync(now, peer))
-	c.showProofs(now, e, peer)
 	for _, m := range c.sortedMessages() {
 		if m.era == e && m.proposer == c.cfg.Self && !m.over(c.height()) {
 			c.sendMessage(now, m, peer)

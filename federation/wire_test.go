@@ -35,7 +35,7 @@ func TestWireForm(t *testing.T) {
 		encodeVerdict(RequestID{1}, policy.Verdict{Rule: policy.Dust, Reason: "too small"}),
 		codec.Write((&countedShare{wire.OutPoint{Hash: chainhash.Hash{1}, Index: 2}, 3}).form),
 		encodeProof(&heldProof{EvidenceView: EvidenceView{ID: evidence.ID{1}}, scope: scope, source: 2, proof: []byte("proof")}),
-		e.encodeOpened(),
+		e.encodeOpened(), encodeWhy(membership.ID{1}),
 		encodeInvitation(e.invitation(), map[int][]byte{0: make([]byte, 64), 2: make([]byte, 64)}),
 		encodeNext(&epoch.Descriptor{Network: bitcoin.Regtest, Key: host, Threshold: 1, Members: []epoch.Member{{Host: host, Peer: "erin", Value: 6}}}),
 	}, protocols.Federation)

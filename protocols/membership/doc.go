@@ -105,7 +105,7 @@
 //
 // # Bounds
 //
-// Per member and epoch: maxProposals proposals; package treasury bounds the bytes of its words. An
+// Per member and epoch: maxProposals proposals and maxHosts host keys; package treasury bounds the bytes of its words. An
 // epoch that decided quickSlots times decides slowly from then on, and never stops. Of strangers: maxWaiting applications, among which those with a deposit
 // displace those without. Evidence travels apart; proposals name it.
 //

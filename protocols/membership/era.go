@@ -25,10 +25,10 @@ type era struct {
 
 	own [][]byte // what this member wants to say and the log does not hold yet
 
-	heard    int                            // words of the log
-	slots    int                            // decisions among them
-	hosts    []*[33]byte                    // by member: host key of the next epoch
-	named    map[[33]byte]protocols.Members // all that were announced, and by whom
+	heard    int          // words of the log
+	slots    int          // decisions among them
+	hosts    []*[33]byte  // by member: host key of the next epoch
+	named    [][][33]byte // by member: all that it announced
 	entries  map[ID]*entry
 	proposed []int     // by member: how many proposals it made
 	reports  []*report // by member: what it says about the last key generation
@@ -83,7 +83,7 @@ type entry struct {
 func newEra(state *epoch.State, charter *Charter, self protocols.NodeID) *era {
 	n := len(state.Members)
 	ids := protocols.Map(state.Members, func(o epoch.Member) protocols.NodeID { return protocols.NodeID(o.Peer) })
-	return &era{state: state, terms: charter.Terms, ids: ids, self: slices.Index(ids, self), hosts: make([]*[33]byte, n), named: make(map[[33]byte]protocols.Members),
+	return &era{state: state, terms: charter.Terms, ids: ids, self: slices.Index(ids, self), hosts: make([]*[33]byte, n), named: make([][][33]byte, n),
 		proposed: make([]int, n), reports: make([]*report, n), entries: make(map[ID]*entry), dead: make(map[ID]bool)}
 }
 

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 
 	"frostfed/bitcoin"
 	"frostfed/bitcoin/epoch"
+	"frostfed/crypto/memberkey"
 	"frostfed/protocols"
 )
 
@@ -1337,4 +1339,27 @@ func TestProposalsInTheWay(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	})
+}
+
+// A member answers for each host key that it announced, not only for the last one. It cannot announce many.
+func TestLiableForAnnouncedKeys(t *testing.T) {
+	w := newWorld(t, 4, 2)
+	m := w.order[0].m
+	r := m.acting
+	for i := range maxHosts { // it has announced one
+		keys, err := memberkey.Derive(bytes.Repeat([]byte{byte(200 + i)}, memberkey.SeedSize), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		host := keys.Host.Public()
+		msg := r.hostPreimage(1, host)
+		sig, err := keys.Host.Sign(msg[:], [32]byte{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		taken := r.takeHost(1, slices.Concat(host[:], sig[:])) == ""
+		if taken != (i < maxHosts-1) || m.Liable(r.ids[1], host) != taken || m.Liable(r.ids[2], host) || !m.Liable(r.ids[1], r.named[1][0]) {
+			t.Errorf("key %d is taken: %v, and its owner liable: %v", i, taken, m.Liable(r.ids[1], host))
+		}
+	}
 }

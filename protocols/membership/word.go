@@ -35,6 +35,9 @@ const (
 const (
 	// maxProposals is the number of proposals that a member may make in one epoch, for a few applicants and itself.
 	maxProposals = 8
+	// maxHosts is the number of host keys that a member may announce in one epoch: others keep proofs against each. An honest
+	// member names another one only when it lost its disk before it heard its own word.
+	maxHosts = 4
 	// joinSlots is the number of decisions after which nobody can join the next epoch: applicants can make one key
 	// generation after another fail, each at the price of a deposit that it gets back.
 	joinSlots = 16
@@ -98,9 +101,10 @@ func (r *era) takeHost(from int, text []byte) string {
 	if !memberkey.Verify(host[:], msg[:], text[33:]) {
 		return "a host key that did not sign"
 	}
-	by := r.named[host]
-	by.Add(from)
-	r.hosts[from], r.named[host] = &host, by
+	if len(r.named[from]) == maxHosts {
+		return "too many host keys"
+	}
+	r.hosts[from], r.named[from] = &host, append(r.named[from], host)
 	return ""
 }
 
