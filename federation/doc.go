@@ -22,6 +22,24 @@
 // it. Each member that consents builds this transaction from its own data and signs it. At
 // most one attempt for a debt can confirm, because all of them exclude each other.
 //
+// These functions do it, in order. Where one does not call the next, Core.Tick or the queue in queue.go does.
+//
+//	Core.AddPayoutList  commands.go          the operator adds a list
+//	Core.judgeWishes    wishes.go            this member's policy allows it
+//	log.demands         wishes.go            so its consent belongs in the log
+//	log.speak           log.go               it sends that to all, in a signed command
+//	log.takeCommand     log.go               the others keep the command, and fetch the list if they lack it
+//	State.Propose       treasury/propose.go  the leader makes an entry: commands, and with t consents an attempt
+//	State.Check         treasury/fold.go     each member compares that with its own chain; then package agree votes
+//	log.follow          log.go               a quorum has voted, and the entry is folded
+//	log.pursue          payments.go          each member that consents builds the transaction; package sign signs it
+//	Core.signed         signing.go           the signatures are complete
+//	log.submit          payments.go          the driver gets the transaction, again with each block until one holds it
+//	State.fact          treasury/fold.go     an entry states that it is 100 blocks deep, which settles the debt
+//	log.archiveSettled  paid.go              this member remembers that for ever
+//
+// An attempt that waits for a block is replaced by one with a higher fee, from State.Propose on.
+//
 // # Where to find what
 //
 //	core.go       the Core, its configuration, and the inputs of every machine
@@ -57,6 +75,7 @@
 //	sight.go      the chain and payloads as the log's rules see them
 //	exchange.go   payout lists, transactions and signatures that the log names by hash
 //	payments.go   signing and sending of live attempts
+//	signing.go    how all that is signed gets to the signing machine, and back
 //	paid.go       what was paid
 //	messages.go   messages to sign, which need no log
 //	debtview.go   what operators see of requests and lists

@@ -252,13 +252,6 @@ func (c *Core) forgetMessage(now protocols.Time, out *Effects, m *message) {
 	c.cancel(now, out, m.id)
 }
 
-// cancel ends this member's part in signing a request, in whichever era it is signed.
-func (c *Core) cancel(now protocols.Time, out *Effects, id RequestID) {
-	for e := range c.live() {
-		c.fromSign(now, out, e, e.sign.Cancel(now, id))
-	}
-}
-
 const messageKeys = "r/"
 
 func messageKey(id RequestID) string { return messageKeys + hex.EncodeToString(id[:]) }

@@ -167,14 +167,6 @@ func (l *log) sign(now protocols.Time, out *Effects, s *treasury.State, a *treas
 	l.core.fromSign(now, out, k.signer, begin(now, p.request, k.id, inputs(spend), without...))
 }
 
-// canSign reports whether this member can take part in signing with a key now. A nil key cannot.
-func (k *key) canSign() bool { return k != nil && k.active && k.signer.alive() }
-
-// approve has this member take part in signing items with a key.
-func (c *Core) approve(now protocols.Time, out *Effects, k *key, id RequestID, items ...sign.Item) {
-	c.fromSign(now, out, k.signer, k.signer.sign.Approve(now, id, k.id, items))
-}
-
 // inputs returns the inputs of a transaction as items to be signed.
 func inputs(spend *bitcoin.Spend) []sign.Item {
 	hashes, err := spend.Sighashes()
