@@ -558,6 +558,39 @@ func TestLateCertificate(t *testing.T) {
 	w.requireKeyOf(c, []int{0, 1, 2})
 }
 
+// The excluded member's signature turns up late, and is wrong. While a member checks it, the first attempt looks complete.
+// It must still say what became due in the second one meanwhile: else the others would miss it, and blame it.
+func TestLateWrongSignature(t *testing.T) {
+	for _, part := range []string{PartM1, PartSignature} {
+		w := byzantineNetwork(t, 4, 74, nil)
+		c := testCeremony("main", 3)
+		first := w.sessionID(c)
+		w.tamper = func(from int, topic string, payload []byte) []byte {
+			if from == 3 && topic == Topic(first, PartSignature) {
+				return nil
+			}
+			return payload
+		}
+		late := true
+		w.Alter = func(i int, e *effects) {
+			m := w.nodes[0].M
+			if i != 0 || !late || len(e.Work) == 0 || len(m.runs[c.ID].sessions) < 2 || m.runs[c.ID].current().dealt != (part == PartSignature) {
+				return
+			}
+			late = false // it has begun to compute that part
+			w.delivered(0, 3, Topic(first, PartSignature), make([]byte, sigSize))
+			job := e.Work[0]
+			e.Work = nil
+			e.Append(m.Done(w.Now, job.ID, job.Run()))
+		}
+		w.start(c)
+		w.Run(30 * minute)
+		if late || len(w.nodes[1].keys()) != 1 {
+			t.Errorf("%s: the signature came: %v; %+v", part, !late, w.nodes[1].sessions())
+		}
+	}
+}
+
 // A complaint about a session that completed convicts its author, who has signed.
 func TestComplaintAfterSigning(t *testing.T) {
 	w := byzantineNetwork(t, 4, 75, nil)

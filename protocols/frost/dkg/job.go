@@ -30,6 +30,7 @@ const (
 
 // proceed starts the next step of a session if everything for it is here.
 func (m *Machine) proceed(s *session, e *effects) {
+	s.say(e)
 	m.judge(s, e)
 	switch missing := s.missing(PartM1); {
 	case m.jobs[s.id.String()] != nil:
@@ -42,11 +43,18 @@ func (m *Machine) proceed(s *session, e *effects) {
 	}
 }
 
-// say asks for the broadcast of a part of a session, unless all have it.
-func (s *session) say(part string, payload []byte, e *effects) {
-	if s.open() && s.heard[part][s.self] == nil {
-		e.Out = append(e.Out, Broadcast{Topic(s.id, part), payload})
+// say asks for the broadcast of what this member has to say in a session, unless all have it. That may have to wait: a wrong
+// signature of an earlier attempt makes this one look needless until it is checked.
+func (s *session) say(e *effects) {
+	if !s.open() {
+		return
 	}
+	for _, part := range []string{PartM1, PartComplaint, PartSignature} {
+		if payload := s.unsaid[part]; payload != nil && s.heard[part][s.self] == nil {
+			e.Out = append(e.Out, Broadcast{Topic(s.id, part), payload})
+		}
+	}
+	clear(s.unsaid)
 }
 
 // deal makes this member's first message. No other session has the same randomness: the proof of possession does not bind
@@ -63,10 +71,7 @@ func (m *Machine) deal(s *session, e *effects) {
 			panic(fmt.Sprintf("dkg: deal: %v", err)) // New checked the host key
 		}
 		return m1
-	}, func(m1 []byte, e *effects) {
-		s.dealt = true
-		s.say(PartM1, m1, e)
-	})
+	}, func(m1 []byte, _ *effects) { s.dealt, s.unsaid[PartM1] = true, m1 })
 }
 
 // checked is the result of checking all first messages.
@@ -92,11 +97,8 @@ func (m *Machine) check(s *session, e *effects) {
 		for _, i := range r.culprits {
 			s.convict(e, i, FaultFirstMessage, "first message of a key generation is wrong", s.proof(claim{kind: formFirst, sender: i, broadcast: *m1[i]}))
 		}
-		if r.complaint != nil {
-			s.say(PartComplaint, r.complaint, e)
-		}
-		if r.eqInput != nil {
-			s.say(PartSignature, r.sig[:], e)
+		if s.unsaid[PartComplaint] = r.complaint; r.eqInput != nil {
+			s.unsaid[PartSignature] = r.sig[:]
 		}
 	})
 }

@@ -27,9 +27,10 @@ type said struct {
 // in the order of the members.
 type session struct {
 	*hearing
-	run   *run
-	self  int                // this member's place among the participants
-	heard map[string][]*said // what was delivered, by part; nil: missing
+	run    *run
+	self   int                // this member's place among the participants
+	heard  map[string][]*said // what was delivered, by part; nil: missing
+	unsaid map[string][]byte  // what this member has yet to broadcast, by part
 
 	dealt    bool     // this member made its first message
 	checked  *checked // what came of checking all first messages
@@ -51,7 +52,7 @@ type silence struct {
 func newSession(h *hearing, r *run, self int) *session {
 	n := len(h.ids)
 	place, _ := slices.BinarySearch(h.members, self)
-	return &session{hearing: h, run: r, self: place, judged: make([]bool, n),
+	return &session{hearing: h, run: r, self: place, judged: make([]bool, n), unsaid: make(map[string][]byte),
 		heard: map[string][]*said{PartM1: make([]*said, n), PartSignature: make([]*said, n), PartComplaint: make([]*said, n)}}
 }
 
