@@ -449,7 +449,7 @@ func (p *people) missing() string {
 			return fmt.Sprintf("member %d does not know that it was expelled", m.index)
 		case p.gone[m.index] && !put && !refunded:
 			return fmt.Sprintf("member %d has no refund", m.index)
-		case should && v.Oldest < acting.Epoch:
+		case should && v.Oldest < acting.Epoch && !p.keptFor(v.Oldest):
 			return fmt.Sprintf("member %d has shares of an epoch before %d", m.index, acting.Epoch)
 		}
 	}
@@ -466,6 +466,18 @@ func (p *people) missing() string {
 		}
 	}
 	return ""
+}
+
+// keptFor reports whether the shares of an epoch stay for a coin that too few members are left to move. The others may come back.
+func (p *people) keptFor(number uint32) bool {
+	for _, o := range p.w.chain.coins {
+		for _, a := range p.addresses {
+			if a.of.Number == number && string(a.script) == string(o.PkScript) && p.w.epochs.check.numbers[number] == a.of.Hash() {
+				return p.w.epochs.check.stranded(a.of)
+			}
+		}
+	}
+	return false
 }
 
 func (p *people) overdue() {
