@@ -561,7 +561,7 @@ func TestDecoyProofs(t *testing.T) {
 	}
 }
 
-// A member was away when the liar announced its key, and when the others heard of the proof. It gets one all the same, and no more.
+// A member was away when the liar announced its key, and when the others heard of the proof. It still gets exactly one.
 func TestProofReachesWhoLags(t *testing.T) {
 	t.Parallel()
 	w := foundedClub(t, 5)
