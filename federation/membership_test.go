@@ -15,6 +15,7 @@ import (
 	"frostfed/crypto/memberkey"
 	"frostfed/evidence"
 	"frostfed/protocols"
+	"frostfed/protocols/acked"
 	"frostfed/protocols/echo"
 	"frostfed/protocols/frost/dkg"
 	"frostfed/protocols/membership"
@@ -438,11 +439,9 @@ func TestLiarProposesItsOwnRemoval(t *testing.T) {
 	w.until("epoch 1 acts with four", 40, func() bool { return w.acts(1) && len(w.members()) == 4 })
 }
 
-// A member says as much nonsense about a key as it can. It is removed for it.
-func TestLargeProofConvicts(t *testing.T) {
-	t.Parallel()
-	w := foundedClub(t, 5)
-	liar := w.people[3]
+// babble has a member say as much nonsense about the key of its epoch as it can. All get a proof of that size.
+func (w *club) babble(liar *person) {
+	w.Helper()
 	w.faulty[liar.cfg.Self] = true
 	made := liar.core.acting.birth
 	var out Effects
@@ -450,11 +449,45 @@ func TestLargeProofConvicts(t *testing.T) {
 	w.settle(liar, out)
 	w.run()
 	if held := w.people[0].core.proofs.sorted(); len(held) != 1 || len(held[0].proof) < echo.MaxPayload {
-		t.Fatalf("%d proofs", len(held))
+		w.Fatalf("%d proofs", len(held))
 	}
+}
+
+func TestLargeProofConvicts(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	w.babble(w.people[3])
 	w.until("epoch 1 acts with four", 40, func() bool { return w.acts(1) && len(w.members()) == 4 })
 	if c := w.state().Changes; len(c) != 1 || c[0].Kind != epoch.Removed || c[0].Class != epoch.Fault {
 		t.Errorf("%+v", c)
+	}
+}
+
+// Large proofs must not crowd out votes. Nobody who has one gets it again, and who asks again and again gets what fills half an outbox.
+func TestProofsLeaveRoom(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	core, asker, liar := w.people[0].core, w.people[1].cfg.Self, w.people[3]
+	sent := 0
+	w.after = func(_ *person, out *Effects) {
+		for _, env := range out.Send {
+			if env.Protocol == protocols.Federation && env.To != liar.cfg.Self { // it keeps no proof against itself, and asks
+				sent += len(env.Body)
+			}
+		}
+	}
+	w.babble(liar)
+	w.until("its removal is proposed", 20, func() bool { return len(core.bonded.charges()) > 0 })
+	if w.run(); sent >= echo.MaxPayload {
+		t.Errorf("all have the proof, yet they sent each other %d bytes of notices", sent)
+	}
+
+	why := encodeWhy(core.bonded.charges()[0].Proposal.ID())
+	for range acked.MaxOutboxBytes / echo.MaxPayload {
+		w.must(core.takeNotice(w.Now, new(Effects), asker, why))
+	}
+	if s, _ := core.acked.Stats(asker); s.OutboxBytes < acked.MaxOutboxBytes/2 || s.OutboxBytes > acked.MaxOutboxBytes/2+2*evidence.MaxProof {
+		t.Errorf("%d bytes are on their way to the member that asks", s.OutboxBytes)
 	}
 }
 
