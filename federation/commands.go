@@ -58,6 +58,9 @@ func (c *Core) AddPayoutList(now protocols.Time, list bitcoin.PayoutList, o Payo
 		}
 		w.key = k.id
 	}
+	if w.verdict.Rule == WithdrawnRule || w.verdict.Rule == policy.ConsentUnknown { // since a restore
+		w.verdict = policy.Verdict{}
+	}
 	w.rate, w.force = max(w.rate, o.FeeRate), w.force || o.Force
 	c.dropWishes(&out, debt, id) // the newer list takes the place of others
 	if c.payloads[id] == nil {

@@ -46,7 +46,7 @@ type Config struct {
 	// memory of when its keys were made; 0 otherwise.
 	ScanFrom bitcoin.Height
 	// Restored is set when the operator restored an older database. Such a member votes in the log only after it has
-	// caught up with the others.
+	// caught up with the others, and consents only as it did there, see restored.go.
 	Restored bool
 	// Release is the newest release of the log's rules that this member folds; 0 means the
 	// newest there is.
@@ -161,6 +161,9 @@ func Restore(now protocols.Time, cfg Config, records []protocols.Record) (*Core,
 		return nil, Effects{}, fmt.Errorf("%w: %w", ErrRecords, err)
 	}
 	var out Effects
+	if cfg.Restored {
+		c.suspendWishes(&out)
+	}
 	if err := c.startMachines(now, &out, parts); err != nil {
 		if !errors.Is(err, ErrConfig) {
 			err = fmt.Errorf("%w: %w", ErrRecords, err)

@@ -71,6 +71,7 @@
 //
 //	commands.go   what operators ask for
 //	wishes.go     what this member consents to, and why; external.go asks the operator's command
+//	restored.go   which of that stands after a restore
 //	log.go        joins agreement, State and chain; sends this member's commands
 //	sight.go      the chain and payloads as the log's rules see them
 //	exchange.go   payout lists, transactions and signatures that the log names by hash

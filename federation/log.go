@@ -47,6 +47,7 @@ type log struct {
 	stored   uint64 // position of the State on disk
 	archived int    // settled debts that were remembered
 	heard    int    // words of the State about keys that were taken
+	resumed  bool   // see resumeWishes
 	broken   error  // why this member takes no part any longer; nil: it does
 
 	commands map[int]*treasury.Command // newest of each member that is not folded yet, by index
@@ -251,6 +252,7 @@ func (l *log) tick(now protocols.Time, out *Effects) {
 	if l.broken != nil {
 		return
 	}
+	l.resumeWishes(now, out)
 	l.speak(now, out)
 	l.fetchMissing(now)
 	l.follow(now, out, l.machine.Tick(now))

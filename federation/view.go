@@ -77,7 +77,7 @@ func (c *Core) Status() Status {
 		}
 	}
 	open := func(r RequestView) {
-		if r.State != StateConfirmed && r.State != StateExpired && (r.Kind != KindMessage || r.State != StateSigned) {
+		if r.State != StateConfirmed && r.State != StateExpired && r.State != StateWithdrawn && (r.Kind != KindMessage || r.State != StateSigned) {
 			s.Open++
 		}
 	}

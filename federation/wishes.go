@@ -38,6 +38,11 @@ const keepExpired = 1008
 // consent is the verdict shown for a member that consents in the log.
 var consent = policy.Verdict{Allow: true, Rule: policy.Allowed}
 
+// over reports whether nothing but the operator can change the verdict.
+func (w *wish) over() bool {
+	return slices.Contains([]policy.Rule{policy.ExternalRefused, ExpiredRule, WithdrawnRule}, w.verdict.Rule)
+}
+
 // consenting reports whether this member wants a payload to be paid.
 func (c *Core) consenting(id treasury.PayloadID) bool {
 	w := c.wishes[id]
@@ -56,6 +61,9 @@ func (l *log) demands() []treasury.Op {
 	out := append([]treasury.Op{l.reportFees()}, l.words()...)
 	consents := make(map[treasury.DebtID]bool)
 	for _, w := range l.core.sortedWishes() {
+		if w.verdict.Rule == policy.ConsentUnknown {
+			consents[w.debt] = true // it stays as it is, see resumeWishes
+		}
 		p := l.core.payloads[w.payload]
 		// The log of the last epoch completes what it began to pay; this one takes that over.
 		if home := l.core.home(w.debt); !w.verdict.Allow || p == nil || home == nil || home != l && (l != l.core.acting.log || p.list == nil) {
@@ -235,7 +243,7 @@ func (c *Core) judgeWishes(now protocols.Time, out *Effects) {
 		return // its day is counted in blocks: with the old ones, many days would pass at once
 	}
 	for _, w := range c.sortedWishes() {
-		if w.verdict.Allow || w.asked == externalAsked || slices.Contains([]policy.Rule{policy.ExternalRefused, ExpiredRule, WithdrawnRule}, w.verdict.Rule) {
+		if w.verdict.Allow || w.asked == externalAsked || w.over() || w.verdict.Rule == policy.ConsentUnknown {
 			continue
 		}
 		verdict, leaving := c.judge(w)

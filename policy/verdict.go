@@ -16,6 +16,7 @@ const (
 	TipUnknown      Rule = "tip_unknown"      // this member's node has not reported its best block
 	TipStale        Rule = "tip_stale"        // this member's node is not synced
 	PayoutUnknown   Rule = "payout_unknown"   // this member has no payout list with that id
+	ConsentUnknown  Rule = "consent_unknown"  // after a restore: the log has not shown yet whether this member still consents
 	CoinUnknown     Rule = "coin_unknown"     // this member's node does not know the coin
 	CoinUnconfirmed Rule = "coin_unconfirmed" // the coin is not deep enough in the chain
 	CoinImmature    Rule = "coin_immature"    // the coin comes from a coinbase younger than 100 blocks
@@ -72,7 +73,7 @@ func (v Verdict) String() string {
 // Transient reports whether asking again later may give another answer.
 func (v Verdict) Transient() bool {
 	switch v.Rule {
-	case KeyUnknown, TipUnknown, TipStale, PayoutUnknown, CoinUnknown, CoinUnconfirmed,
+	case KeyUnknown, TipUnknown, TipStale, PayoutUnknown, ConsentUnknown, CoinUnknown, CoinUnconfirmed,
 		CoinImmature, DailyLimit, ExternalTimeout, ExternalFailed, ExternalGarbage:
 		return true
 	}

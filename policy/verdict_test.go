@@ -19,7 +19,7 @@ func TestRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	covered := map[Rule]bool{Allowed: true, DailyLimit: true, WrongNetwork: true, PayeeOurs: true, PayeeLimit: true, // TestWindow, TestPayout
-		KeyUnknown: true, PayoutUnknown: true, ListDiffers: true, FundsMissing: true} // package federation
+		KeyUnknown: true, PayoutUnknown: true, ConsentUnknown: true, ListDiffers: true, FundsMissing: true} // package federation
 	for _, r := range transactionRefusals {
 		covered[r.rule] = true
 	}

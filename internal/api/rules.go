@@ -14,6 +14,7 @@ var refusals = []struct {
 }{
 	{policy.ListDiffers, "the member has another list with the same reference", "compare the files: 'frostfed payouts list' shows the first row that differs; the operator with the wrong one adds the right one"},
 	{policy.PayoutUnknown, "the content of the list has not arrived yet", "wait"},
+	{policy.ConsentUnknown, "this member was restored, and has not read yet whether it still consents in the log", "wait"},
 	{policy.PayeeOurs, "a row pays the federation itself", "remove that row"},
 	{policy.PayeeLimit, "a row pays more than payee_limit", "check the amount, and raise payee_limit if it is right"},
 	{policy.WrongNetwork, "the list is for another Bitcoin network", "make it for the network of the charter"},
@@ -47,7 +48,7 @@ var refusals = []struct {
 	{policy.Dust, "an output is too small to be relayed", "pay more to it, or leave it out"},
 	{daemon.NodeRefuses, "the Bitcoin node of the member that proposes the PSBT would not relay it", "change what the reason says"},
 	{federation.ExpiredRule, "it was not signed within 144 blocks", "propose it again"},
-	{federation.WithdrawnRule, "the operator took the consent back", "propose it again"},
+	{federation.WithdrawnRule, "the operator took the consent back, or this member was restored and the log did not show its consent", "add or propose it again"},
 }
 
 // refusalAction returns what people can do about a refusal, or "" for a rule of a newer version.

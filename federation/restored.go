@@ -1,0 +1,47 @@
+package federation
+
+import (
+	"errors"
+
+	"frostfed/policy"
+	"frostfed/protocols"
+	"frostfed/protocols/agree"
+)
+
+// An older database holds lists and transactions that the operator may have taken back since. So after a restore this member
+// consents to none of them by itself. Those to which it still consents in the log stand; the operator has to add the others again.
+
+// suspendWishes puts aside what this member's operator asked for before the database was copied.
+func (c *Core) suspendWishes(out *Effects) {
+	for _, w := range c.sortedWishes() {
+		if p := c.payloads[w.payload]; p != nil && p.wanted && !w.over() {
+			w.verdict = policy.Verdict{Rule: policy.ConsentUnknown, Reason: "this member was restored from an older database, and reads the log first"}
+			c.saveWish(out, w)
+		}
+	}
+}
+
+// resumeWishes decides on them, as soon as this member has read the log of the current epoch as far as the others had it.
+func (l *log) resumeWishes(now protocols.Time, out *Effects) {
+	c := l.core
+	if l.resumed || l != c.acting.log || !c.chainReady || c.rereading() || c.bonded != nil && !c.bonded.alive {
+		return
+	}
+	if v := l.machine.View(); v.Abstains != nil && !errors.Is(v.Abstains, agree.ErrOlder) || l.state.Position()+1 < v.Since {
+		return
+	}
+	l.resumed = true
+	for _, w := range c.sortedWishes() {
+		if w.verdict.Rule != policy.ConsentUnknown {
+			continue
+		}
+		verdict := policy.Verdict{Rule: WithdrawnRule, Reason: "this member was restored from an older database, and the log does not show its consent"}
+		if d := l.state.Debt(w.debt); d != nil {
+			if payload, ok := d.Consent(l.era.index); ok && payload == w.payload {
+				verdict = consent
+			}
+		}
+		c.settleVerdict(now, out, w, verdict, 0) // the daily limit has counted it
+		l.pursue(now, out)
+	}
+}

@@ -1,0 +1,65 @@
+package federation
+
+import (
+	"maps"
+	"testing"
+
+	"frostfed/bitcoin"
+)
+
+// putBack restarts a member with an older disk, as its operator does after a failure.
+func (w *world) putBack(i int, disk map[string][]byte) {
+	w.kill(i)
+	w.Nodes[i].Disk, w.configs[i].Restored, w.older = maps.Clone(disk), true, true
+	w.start(i)
+	w.configs[i].Restored = false // the flag is for one start
+}
+
+// After a backup the operator keeps one list, removes one and corrects one. Two others want all three as they were.
+func TestRestoreRevivesNoConsent(t *testing.T) {
+	t.Parallel()
+	for name, restarts := range map[string]bool{"at once": false, "after another restart": true} {
+		t.Run(name, func(t *testing.T) {
+			w := treasured(t, 4, 3, nil)
+			kept, removed, corrected := payouts(t, "kept", 1, 1_000), payouts(t, "removed", 2, 1_000), payouts(t, "corrected", 3, 1_000)
+			var ids []RequestID
+			for _, list := range []bitcoin.PayoutList{kept, removed, corrected} {
+				ids = append(ids, w.addList(list, 3))
+			}
+			backup := maps.Clone(w.Nodes[3].Disk)
+			w.do(3, func(c *Core) (Effects, error) { return c.RemovePayoutList(removed.ID()) })
+			w.addList(payouts(t, "corrected", 3, 2_000), 3)
+			w.addList(removed, 0, 1)
+			w.addList(corrected, 0, 1)
+
+			if w.putBack(3, backup); restarts {
+				w.kill(3)
+				w.start(3)
+			}
+			w.run()
+			w.mine(nil, 0)
+			for _, id := range ids[1:] {
+				if others, own := w.state(0, id), w.state(3, id); others != StateWaiting || own != StateWithdrawn {
+					t.Errorf("a list that was taken back is %s, and %s at the restored member", others, own)
+				}
+			}
+			if a, b := w.state(3, w.addList(kept, 0, 1)), w.state(3, w.addList(removed, 3)); a != StateSigned || b != StateSigned {
+				t.Errorf("the list that was kept is %s, and one that was added again is %s", a, b)
+			}
+		})
+	}
+}
+
+// The same for a transaction that the operator proposed.
+func TestRestoreRevivesNoProposal(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, nil)
+	id := w.signPSBT(3, w.gift("main", append([]byte{0x00, 0x14}, make([]byte, 20)...), 500), true)
+	backup := maps.Clone(w.Nodes[3].Disk)
+	w.do(3, func(c *Core) (Effects, error) { return c.WithdrawTransaction(w.Now, id) })
+	w.putBack(3, backup)
+	w.run()
+	if own, debts := w.state(3, id), w.cores[0].acting.log.state.Debts(); own != StateWithdrawn || len(debts) > 0 {
+		t.Errorf("it is %s, and the log has %d debts", own, len(debts))
+	}
+}
