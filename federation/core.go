@@ -42,8 +42,8 @@ type Config struct {
 	// the usual gap limit of wallets.
 	Gap int
 	// ScanFrom makes a member look for coins from that height on, whenever it
-	// hears of a key. It is for one that lost its database and with it the
-	// memory of when its keys were made; 0 otherwise.
+	// hears of a key. It is for one that lost its database, and does not want to take
+	// the proposers' word for when its keys were made; 0 otherwise.
 	ScanFrom bitcoin.Height
 	// Restored is set when the operator restored an older database. Such a member votes in the log only after it has
 	// caught up with the others, and consents only as it did there, see restored.go.

@@ -244,7 +244,7 @@ func TestFounded(t *testing.T) {
 	}
 	cfg.ScanFrom = 3
 	c := &Core{cfg: cfg, ledger: new(ledger.Ledger)}
-	if at, from := c.Founded(), c.unpaid(0); at != 0 || from != 2 {
+	if at, from := c.Founded(), c.unpaid(new(era), 0); at != 0 || from != 2 {
 		t.Errorf("the operator names a height: time %d, height %d", at, from)
 	}
 }

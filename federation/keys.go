@@ -73,7 +73,7 @@ type ceremony struct {
 	accusers []int              // by participant: how many members accuse it in the log
 	// since is the height above which this member looks for coins of the key: its
 	// own tip when it heard of the ceremony. The key is made with its help, so
-	// nobody can have paid it before. A proposer's word does not count: 0 would
+	// nobody can have paid it before. A proposer's word counts only after a restore: 0 would
 	// make everybody scan the chain from its beginning.
 	since bitcoin.Height
 }
@@ -305,7 +305,7 @@ func (c *Core) ceremonyProposed(now protocols.Time, out *Effects, e *era, sender
 		return
 	}
 	p.proposer, p.era = sender, e
-	p.since = c.unpaid(p.Birth)
+	p.since = c.unpaid(e, p.Birth)
 	c.keys.proposals[id] = p
 	out.Out = append(out.Out, KeyProposed{Ceremony: id, Label: p.Label, Proposer: sender})
 	c.saveCeremony(out, id, p)
@@ -313,9 +313,10 @@ func (c *Core) ceremonyProposed(now protocols.Time, out *Effects, e *era, sender
 }
 
 // unpaid returns the height up to which a key that this member hears of now can have no coins, 0 if it
-// does not know: birth is what the proposer says.
-func (c *Core) unpaid(birth bitcoin.Height) bitcoin.Height {
-	if tip, ok := c.ledger.Tip(); ok {
+// does not know: birth is what the proposer says. After a restore that counts, for the key may be years old.
+func (c *Core) unpaid(e *era, birth bitcoin.Height) bitcoin.Height {
+	restored := e.log != nil && e.log.machine.View().Restored && c.cfg.ScanFrom == 0
+	if tip, ok := c.ledger.Tip(); ok && (!restored || tip.Height < birth) {
 		birth = tip.Height
 	}
 	if from := c.cfg.ScanFrom; from != 0 && (birth == 0 || birth >= from) {
@@ -400,9 +401,17 @@ func (c *Core) register(k *key) (err error) {
 // rescan rewinds the chain view when a key turns active after blocks that could
 // have paid it.
 func (c *Core) rescan(out *Effects, k *key) {
-	if p := c.keys.proposals[k.ceremony]; p != nil {
-		c.rewind(out, p.since)
+	p := c.keys.proposals[k.ceremony]
+	if p == nil {
+		return
 	}
+	if k.era.state != nil {
+		if began := c.start(c.tip(), k.era); began != 0 && began <= p.since { // a member with an older disk made the key again
+			p.since = began - 1
+			c.saveCeremony(out, k.ceremony, p)
+		}
+	}
+	c.rewind(out, p.since)
 }
 
 // settling is how many blocks before a key or an address is made a payment to it may be confirmed in the end:

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"frostfed/bitcoin"
+	"frostfed/protocols/membership"
 )
 
 // putBack restarts a member with an older disk, as its operator does after a failure.
@@ -61,5 +62,53 @@ func TestRestoreRevivesNoProposal(t *testing.T) {
 	w.run()
 	if own, debts := w.state(3, id), w.cores[0].acting.log.state.Debts(); own != StateWithdrawn || len(debts) > 0 {
 		t.Errorf("it is %s, and the log has %d debts", own, len(debts))
+	}
+}
+
+// A member without a database hears of its key long after coins came. Its operator names no height.
+func TestRestoreFindsOldCoins(t *testing.T) {
+	t.Parallel()
+	for name, restarts := range map[string]bool{"at once": false, "after another restart": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 4, nil)
+			w.bury(2 * settling)
+			w.newKey("main")
+			w.mine(nil, 0, w.deposit(w.derive("main", 0).Script, 1_000_000)) // an address from the log would tell how old it is
+			w.bury(3 * settling)
+			if w.putBack(3, map[string][]byte{}); restarts {
+				w.kill(3)
+				w.start(3)
+			}
+			w.run()
+			w.wantCoins(3, 1)
+		})
+	}
+}
+
+// So does a founder, and a member whose database is from the epoch before.
+func TestRestoreFindsCoinsOfAnEpoch(t *testing.T) {
+	t.Parallel()
+	for name, renewed := range map[string]bool{"first epoch": false, "second epoch": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newClub(t, 4, func(terms *membership.Terms) { terms.MinEpoch = 32 })
+			w.found()
+			p, disk := w.people[1], map[string][]byte{}
+			if renewed {
+				disk = maps.Clone(p.Disk)
+				w.renew(1)
+			}
+			to, err := p.core.acting.root().Derive(bitcoin.Path{Branch: bitcoin.Receive})
+			w.must(err)
+			w.pay(to.Script, 500_000)
+			w.mine(2 * settling)
+			w.kill(p)
+			p.Disk, p.older, p.cfg.Restored = disk, true, true
+			w.start(p)
+			w.run()
+			w.mine(2)
+			if got, want := p.core.Funds(), w.people[0].core.Funds(); got != want || got.Balance < 500_000 {
+				t.Errorf("it knows %+v, others %+v", got, want)
+			}
+		})
 	}
 }

@@ -283,7 +283,7 @@ func (b *bonded) startMaking(now protocols.Time, out *Effects, e *era) {
 	if b.keys.proposals[id] == nil {
 		p := &ceremony{Label: epochLabel(e.number), T: e.t, MinMembers: e.making.least, NoExclusion: e.making.founding,
 			era: e, proposer: e.members[0], Birth: b.height()}
-		p.since = b.unpaid(p.Birth)
+		p.since = b.unpaid(e, p.Birth)
 		if begun := b.eraOfEpoch(e.number); begun != nil && !e.making.founding { // a member with an older disk makes the key again
 			p.since = min(p.since, max(1, b.start(b.tip(), begun))-1)
 		}

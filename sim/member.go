@@ -262,7 +262,7 @@ func (m *member) crashAs(c *Crash) {
 	}
 	if c.Image >= 0 {
 		m.disk.rewind(c.Image)
-		m.cfg.ScanFrom, m.restored = 1, true
+		m.restored = true
 	}
 	m.stop()
 	m.w.after(1_000, m.start)
@@ -277,8 +277,10 @@ func (m *member) crash() {
 		w.check.stats.Lost += lost
 		m.disk.lose(lost)
 	}
-	if back, known := m.disk.fail(w); back {
-		m.cfg.ScanFrom, m.restored = 1, known // as its operator is told to do
+	if back, known := m.disk.fail(w); known {
+		m.restored = true
+	} else if back {
+		m.cfg.ScanFrom, m.restored = 1, false // else it would miss coins of a key that it forgot
 	}
 	w.after(1+w.rng.Int64N(w.knobs.Downtime), m.start)
 }

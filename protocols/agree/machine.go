@@ -297,11 +297,12 @@ type View struct {
 	Leader   protocols.NodeID // of this round
 	Abstains error            // why this member casts no votes; nil if it votes
 	Since    uint64           // the first slot that was not open yet when this process started; 0 until the others have said so
+	Restored bool             // Config.Restored was set at this start or an earlier one, and this member has not voted since
 }
 
 // View returns the present state.
 func (m *Machine) View() View {
-	return View{m.round, m.cfg.Members[m.leader(m.slot, m.round)], cmp.Or(m.abstains(), m.failed), m.began()}
+	return View{m.round, m.cfg.Members[m.leader(m.slot, m.round)], cmp.Or(m.abstains(), m.failed), m.began(), m.doubt.restored}
 }
 
 func (m *Machine) send(e *Effects, to int, body []byte) {
