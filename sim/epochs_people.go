@@ -449,7 +449,7 @@ func (p *people) missing() string {
 			return fmt.Sprintf("member %d does not know that it was expelled", m.index)
 		case p.gone[m.index] && !put && !refunded:
 			return fmt.Sprintf("member %d has no refund", m.index)
-		case should && v.Oldest < acting.Epoch && !p.keptFor(v.Oldest):
+		case should && v.Oldest < acting.Epoch && !p.keptFor(v.Oldest) && !p.keptFor(v.Oldest-1): // it may move to its first epoch
 			return fmt.Sprintf("member %d has shares of an epoch before %d", m.index, acting.Epoch)
 		}
 	}
