@@ -26,8 +26,10 @@ const reserve = 5
 var (
 	// ErrAddressSoon is returned while the members reserve new addresses for this one. AddressesReserved follows within
 	// moments if enough members are online.
-	ErrAddressSoon = hint.New("the other members have not given this one new addresses yet", "'frostfed peers' shows who is away")
-	ErrLabelText   = errors.New("the label of an address has at most 64 printable characters")
+	ErrAddressSoon  = hint.New("the other members have not given this one new addresses yet", "'frostfed peers' shows who is away")
+	ErrAddressLimit = hint.Add(fmt.Errorf("this member took %d addresses within 144 blocks", treasury.MaxAddresses), "ask another member, or wait")
+	ErrWatchLimit   = hint.Add(fmt.Errorf("members look at most %d addresses beyond those that they handed out", treasury.MaxWatched), "name a lower count")
+	ErrLabelText    = errors.New("the label of an address has at most 64 printable characters")
 )
 
 // addresses is this member's share of the addresses of a key.
@@ -45,7 +47,7 @@ type IssuedAddress struct {
 }
 
 // NewAddress hands out the next receive address of a key. It returns ErrAddressSoon while this
-// member has none left, and ErrKeyYoung in the first blocks of an epoch.
+// member has none left, ErrAddressLimit if the log gives it no more today, and ErrKeyYoung in the first blocks of an epoch.
 func (c *Core) NewAddress(_ protocols.Time, name, label string) (_ bitcoin.Derived, out Effects, _ error) {
 	k, err := c.keys.find(name)
 	if err != nil {
@@ -65,6 +67,9 @@ func (c *Core) NewAddress(_ protocols.Time, name, label string) (_ bitcoin.Deriv
 		if a.wanted <= a.total {
 			a.wanted = a.total + reserve
 			c.changedWishes()
+		}
+		if l := k.era.log; l != nil && l.state.Addresses(k.id).Given[l.era.index].Total < a.wanted && len(l.state.Missing(l.era.index, c.height(), []treasury.Op{treasury.Reserve{Key: k.id, Total: a.wanted}})) == 0 {
+			return bitcoin.Derived{}, out, ErrAddressLimit
 		}
 		return bitcoin.Derived{}, out, ErrAddressSoon
 	}
@@ -114,6 +119,9 @@ func (c *Core) WatchAddresses(name string, below uint32) (out Effects, _ error) 
 	k, err := c.keys.find(name)
 	if err != nil {
 		return out, err
+	}
+	if l := k.era.log; l != nil && below > l.state.Addresses(k.id).Receive+treasury.MaxWatched {
+		return out, ErrWatchLimit
 	}
 	k.watchBelow = max(k.watchBelow, below)
 	c.saveKey(&out, k)

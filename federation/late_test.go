@@ -1,12 +1,14 @@
 package federation
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"testing"
 
 	"frostfed/bitcoin"
 	"frostfed/federation/treasury"
+	"frostfed/policy"
 )
 
 // A member that was away reads the chain before the log. It finds coins at addresses that the log
@@ -72,6 +74,21 @@ func TestAddressesForgotten(t *testing.T) {
 			next()
 		}
 	}
+}
+
+// A member that has taken all addresses of a day says so, and gets more on the next.
+func TestAddressLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, nil)
+	w.newKey("main")
+	for range treasury.MaxAddresses {
+		w.address(0, "main")
+	}
+	if _, _, err := w.cores[0].NewAddress(w.Now, "main", ""); !errors.Is(err, ErrAddressLimit) {
+		t.Error(err)
+	}
+	w.bury(policy.DayBlocks)
+	w.address(0, "main")
 }
 
 // A member that restarts watches the addresses that the log gave to others before.

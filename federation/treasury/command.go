@@ -378,7 +378,7 @@ func (o Reserve) fold(s *State, author int) bool {
 	if s.clock >= t.since+day {
 		*t = dayCount{since: s.clock}
 	}
-	more := min(o.Total-have, maxAddresses-t.count)
+	more := min(o.Total-have, MaxAddresses-t.count)
 	if more == 0 {
 		return false
 	}
@@ -398,7 +398,7 @@ func (s *State) addresses(key KeyID) *Addresses {
 }
 
 func (o Watch) fold(s *State, _ int) bool {
-	below := (min(o.Below, s.Addresses(o.Key).Receive+maxWatched) + watchStep - 1) / watchStep * watchStep
+	below := (min(o.Below, s.Addresses(o.Key).Receive+MaxWatched) + watchStep - 1) / watchStep * watchStep
 	if below <= s.Addresses(o.Key).Watched {
 		return false
 	}

@@ -48,11 +48,11 @@ const (
 	// not settled; maxBytes bounds the payloads that it was the first to name.
 	maxDebts = 1024
 	maxBytes = 8 << 20
-	// maxAddresses bounds the addresses that one member takes within a day of blocks: every
+	// MaxAddresses bounds the addresses that one member takes within a day of blocks: every
 	// member has to watch all of them.
-	maxAddresses = 1000
-	// maxWatched bounds how far ahead of the addresses given out all members look for coins.
-	maxWatched = 10_000
+	MaxAddresses = 1000
+	// MaxWatched bounds how far ahead of the addresses given out all members look for coins.
+	MaxWatched = 10_000
 	// watchStep is by how much that range grows at least: each time all members read old blocks again.
 	watchStep = 1_000
 	day       = 144

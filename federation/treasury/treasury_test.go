@@ -431,12 +431,12 @@ func TestAddresses(t *testing.T) {
 	w.say(Reserve{Key: testKeyID, Total: 5000}, 1)
 	w.settle()
 	k := w.state.Addresses(testKeyID)
-	if k.Receive != 5+3+maxAddresses || k.Given[2].Last-k.Given[2].First != 5 || k.Given[1].Total != maxAddresses {
+	if k.Receive != 5+3+MaxAddresses || k.Given[2].Last-k.Given[2].First != 5 || k.Given[1].Total != MaxAddresses {
 		t.Errorf("%+v", k)
 	}
 	w.say(Watch{Key: testKeyID, Below: 1 << 30}, 0)
 	w.settle()
-	if got := w.state.Addresses(testKeyID).Watched; got != 12_000 { // 1,008 given out and maxWatched, in whole steps
+	if got := w.state.Addresses(testKeyID).Watched; got != 12_000 { // 1,008 given out and MaxWatched, in whole steps
 		t.Errorf("watched below %d", got)
 	}
 	for range day {

@@ -61,7 +61,7 @@ var codes = []struct {
 		federation.ErrLabelUsed, membership.ErrVoted, federation.ErrListPaid, errTokenUsed,
 	}},
 	{connect.CodeResourceExhausted, []error{
-		membership.ErrTooMany, federation.ErrTooManyKeys, federation.ErrTooManyOpen, errTokenMany,
+		membership.ErrTooMany, federation.ErrTooManyKeys, federation.ErrTooManyOpen, federation.ErrAddressLimit, federation.ErrWatchLimit, errTokenMany,
 	}},
 	{connect.CodeFailedPrecondition, []error{
 		federation.ErrNoOwnTable, federation.ErrSameTable, errRewardAgreed, federation.ErrNoPoolKey,
