@@ -94,7 +94,7 @@ func unready(st federation.Status, trouble error) []Unready {
 	} else if st.Connected < quorum {
 		out = append(out, Unready{"log", fmt.Sprintf("%d members are connected, this one included; they can sign messages, but payments need %d", st.Connected, quorum),
 			"run 'frostfed peers' to see who is away and why"})
-	} else if why := st.Log.Silent; why != nil && !errors.Is(why, agree.ErrOlder) { // with an older database it signs, and votes soon
+	} else if why := st.Log.Silent; why != nil && (!errors.Is(why, agree.ErrOlder) || st.Connected == quorum) { // with an older database it signs, and votes when the others have made an entry
 		reason, _, _ := strings.Cut(why.Error(), "; ")
 		out = append(out, Unready{"log", reason, logAction(why)})
 	}
@@ -131,6 +131,8 @@ func logAction(why error) string {
 	switch {
 	case errors.Is(why, agree.ErrListening):
 		return "wait a few seconds; 'frostfed peers' shows who is away"
+	case errors.Is(why, agree.ErrOlder):
+		return "get another member online; or make sure that no other process runs with this identity, then run 'frostfed vouch'"
 	case errors.Is(why, agree.ErrCopied):
 		return "stop the other process, then run 'frostfed vouch'"
 	case errors.Is(why, treasury.ErrRelease):

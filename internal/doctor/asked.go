@@ -292,6 +292,10 @@ func judgeConduct(res *v1.ListEvidenceResponse) Check {
 // readiness is what keeps this member from signing that no other check says.
 func (s *subject) readiness() Check {
 	const name = "ready"
+	if s.status.Ready && s.status.Log.GetSilent() != "" {
+		return warning(name, "this member can sign now, but does not vote on the log of payments: "+s.status.Log.Silent,
+			"if payments wait because several members say so, make sure that no other process runs with this identity, then run 'frostfed vouch'")
+	}
 	if s.status.Ready {
 		return ok(name, "this member can sign now")
 	}

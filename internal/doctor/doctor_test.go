@@ -389,6 +389,7 @@ func TestReadiness(t *testing.T) {
 		seen   string
 	}{
 		"can sign":   {&v1.GetStatusResponse{Ready: true}, OK, "can sign now"},
+		"no vote":    {&v1.GetStatusResponse{Ready: true, Log: &v1.Log{Silent: "older"}}, Warning, "does not vote"},
 		"told above": {&v1.GetStatusResponse{ActiveKeys: 1, Unready: []*v1.Unready{members}}, Problem, "problems above: members"},
 		"told here":  {&v1.GetStatusResponse{ActiveKeys: 1, Unready: []*v1.Unready{members, log}}, Problem, "copied"},
 	} {
