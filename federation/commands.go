@@ -16,7 +16,7 @@ import (
 // Errors of commands about payments.
 var (
 	ErrListUnknown = hint.New("no such payout list", "'frostfed payouts list' shows them")
-	ErrListPaid    = hint.New("a list with this reference was paid already", "another payment needs another reference")
+	ErrListPaid    = hint.New("a list with this reference was paid already", "'frostfed payouts list' shows which; under another reference list only what is still owed, since every row is paid again")
 	ErrListSigned  = hint.New("the payment is signed, and on its way into a block or there already", "it can no longer be taken back")
 	ErrTooLarge    = hint.Add(fmt.Errorf("a proposal has at most %d bytes", treasury.MaxPayload), "leave previous transactions out of the PSBT")
 	ErrNoPlan      = errors.New("no new transaction would pay this list now")

@@ -66,6 +66,7 @@ const (
 	StateConfirmed State = "confirmed" // a block of this member's chain holds it
 	StateExpired   State = "expired"   // too old, and not signed
 	StateWithdrawn State = "withdrawn" // the operator of this member took its consent back
+	StateReplaced  State = "replaced"  // of a payout list: a block holds the payment of another one with its reference
 )
 
 // Errors of questions about requests.
@@ -410,9 +411,14 @@ func (c *Core) PayoutLists() (out []RequestView) {
 			out = append(out, shown)
 		}
 		for _, payload := range lists[id] {
-			if c.paid[id] == nil && bitcoin.PayoutID(payload) != shown.List {
-				out = append(out, c.claimView(id, payload))
+			if c.paid[id] != nil || bitcoin.PayoutID(payload) == shown.List {
+				continue
 			}
+			other := c.claimView(id, payload)
+			if shown.State == StateConfirmed {
+				other.State = StateReplaced
+			}
+			out = append(out, other)
 		}
 	}
 	return out

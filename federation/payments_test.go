@@ -264,6 +264,19 @@ func TestOperatorsDisagreeAndAgree(t *testing.T) {
 	}
 }
 
+// One operator never corrects its list, and sees that it will not be paid.
+func TestReplacedList(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, nil)
+	wrong := payouts(t, "week 47", 3, 10_001)
+	w.addList(wrong, 3)
+	w.addList(payouts(t, "week 47", 3, 10_000), 0, 1, 2)
+	w.mineSigned(0)
+	if lists := w.cores[3].PayoutLists(); len(lists) != 2 || lists[0].State != StateConfirmed || lists[1].State != StateReplaced || lists[1].List != wrong.ID() {
+		t.Errorf("%+v", lists)
+	}
+}
+
 func TestWithdrawnList(t *testing.T) {
 	t.Parallel()
 	w := treasured(t, 5, 2, nil)

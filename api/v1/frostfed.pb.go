@@ -112,6 +112,7 @@ const (
 	RequestState_REQUEST_STATE_CONFIRMED   RequestState = 5 // a block holds the transaction
 	RequestState_REQUEST_STATE_WITHDRAWN   RequestState = 6 // this member's operator took the consent back
 	RequestState_REQUEST_STATE_EXPIRED     RequestState = 7 // not signed within 144 blocks
+	RequestState_REQUEST_STATE_REPLACED    RequestState = 8 // of a payout list: a block holds the payment of another one with its reference
 )
 
 // Enum value maps for RequestState.
@@ -125,6 +126,7 @@ var (
 		5: "REQUEST_STATE_CONFIRMED",
 		6: "REQUEST_STATE_WITHDRAWN",
 		7: "REQUEST_STATE_EXPIRED",
+		8: "REQUEST_STATE_REPLACED",
 	}
 	RequestState_value = map[string]int32{
 		"REQUEST_STATE_UNSPECIFIED": 0,
@@ -135,6 +137,7 @@ var (
 		"REQUEST_STATE_CONFIRMED":   5,
 		"REQUEST_STATE_WITHDRAWN":   6,
 		"REQUEST_STATE_EXPIRED":     7,
+		"REQUEST_STATE_REPLACED":    8,
 	}
 )
 
@@ -2949,7 +2952,7 @@ func (x *AddPayoutListRequest) GetOptions() *PaymentOptions {
 // PaymentOptions say how a list is to be paid.
 type PaymentOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // to pay from; empty: any with enough coins
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // to try first, unless another member named one before; others pay if it has too little
 	// In sat/vB. 0: what the members estimate. More is paid up to twice that.
 	FeeRate       float64 `protobuf:"fixed64,2,opt,name=fee_rate,json=feeRate,proto3" json:"fee_rate,omitempty"`
 	Force         bool    `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"` // consent even if this member's policy refuses the list
@@ -4483,8 +4486,11 @@ type WaitRequestRequest struct {
 	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Until          RequestState           `protobuf:"varint,2,opt,name=until,proto3,enum=frostfed.v1.RequestState" json:"until,omitempty"`           // SIGNED (also if unspecified) or CONFIRMED; a message is never confirmed
 	TimeoutSeconds uint32                 `protobuf:"varint,3,opt,name=timeout_seconds,json=timeoutSeconds,proto3" json:"timeout_seconds,omitempty"` // 0 means 60; at most 3,600
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A request can have several versions, of which one is paid. These name the one to wait for; empty: any.
+	ListId        string `protobuf:"bytes,4,opt,name=list_id,json=listId,proto3" json:"list_id,omitempty"` // of lists with one reference
+	Txid          string `protobuf:"bytes,5,opt,name=txid,proto3" json:"txid,omitempty"`                   // of transactions that replace each other
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaitRequestRequest) Reset() {
@@ -4538,10 +4544,24 @@ func (x *WaitRequestRequest) GetTimeoutSeconds() uint32 {
 	return 0
 }
 
+func (x *WaitRequestRequest) GetListId() string {
+	if x != nil {
+		return x.ListId
+	}
+	return ""
+}
+
+func (x *WaitRequestRequest) GetTxid() string {
+	if x != nil {
+		return x.Txid
+	}
+	return ""
+}
+
 type WaitRequestResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       *Request               `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
-	Reached       bool                   `protobuf:"varint,2,opt,name=reached,proto3" json:"reached,omitempty"` // else the time is over, or the request has expired or was withdrawn
+	Reached       bool                   `protobuf:"varint,2,opt,name=reached,proto3" json:"reached,omitempty"` // else the time is over, the request has expired or was withdrawn, or a block holds another version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11680,11 +11700,13 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\x11GetRequestRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"D\n" +
 	"\x12GetRequestResponse\x12.\n" +
-	"\arequest\x18\x01 \x01(\v2\x14.frostfed.v1.RequestR\arequest\"~\n" +
+	"\arequest\x18\x01 \x01(\v2\x14.frostfed.v1.RequestR\arequest\"\xab\x01\n" +
 	"\x12WaitRequestRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
 	"\x05until\x18\x02 \x01(\x0e2\x19.frostfed.v1.RequestStateR\x05until\x12'\n" +
-	"\x0ftimeout_seconds\x18\x03 \x01(\rR\x0etimeoutSeconds\"_\n" +
+	"\x0ftimeout_seconds\x18\x03 \x01(\rR\x0etimeoutSeconds\x12\x17\n" +
+	"\alist_id\x18\x04 \x01(\tR\x06listId\x12\x12\n" +
+	"\x04txid\x18\x05 \x01(\tR\x04txid\"_\n" +
 	"\x13WaitRequestResponse\x12.\n" +
 	"\arequest\x18\x01 \x01(\v2\x14.frostfed.v1.RequestR\arequest\x12\x18\n" +
 	"\areached\x18\x02 \x01(\bR\areached\"(\n" +
@@ -12186,7 +12208,7 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\x18REQUEST_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REQUEST_KIND_PAYOUT\x10\x01\x12\x1c\n" +
 	"\x18REQUEST_KIND_TRANSACTION\x10\x02\x12\x18\n" +
-	"\x14REQUEST_KIND_MESSAGE\x10\x03*\xee\x01\n" +
+	"\x14REQUEST_KIND_MESSAGE\x10\x03*\x8a\x02\n" +
 	"\fRequestState\x12\x1d\n" +
 	"\x19REQUEST_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15REQUEST_STATE_WAITING\x10\x01\x12\x19\n" +
@@ -12195,7 +12217,8 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\x14REQUEST_STATE_SIGNED\x10\x04\x12\x1b\n" +
 	"\x17REQUEST_STATE_CONFIRMED\x10\x05\x12\x1b\n" +
 	"\x17REQUEST_STATE_WITHDRAWN\x10\x06\x12\x19\n" +
-	"\x15REQUEST_STATE_EXPIRED\x10\a2\xe7\x1b\n" +
+	"\x15REQUEST_STATE_EXPIRED\x10\a\x12\x1a\n" +
+	"\x16REQUEST_STATE_REPLACED\x10\b2\xe7\x1b\n" +
 	"\rMemberService\x12J\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x1e.frostfed.v1.GetStatusResponse\x12P\n" +
 	"\vListMembers\x12\x1f.frostfed.v1.ListMembersRequest\x1a .frostfed.v1.ListMembersResponse\x12>\n" +

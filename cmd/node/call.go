@@ -15,6 +15,7 @@ import (
 	apiclient "frostfed/api/client"
 	v1 "frostfed/api/v1"
 	"frostfed/api/v1/frostfedv1connect"
+	"frostfed/federation"
 	"frostfed/internal/api"
 	"frostfed/internal/node"
 	"frostfed/protocols"
@@ -136,39 +137,54 @@ func checkTimeout(d time.Duration) error {
 	return nil
 }
 
-// wait waits for a request and shows it. It returns an error if the request did not reach the
+// wait waits for a request, or one version of it, and shows it. It returns an error if that did not reach the
 // state that was asked for.
-func (a *app) wait(ctx context.Context, w waitFlags, id string) error {
-	until := v1.RequestState_REQUEST_STATE_SIGNED
+func (a *app) wait(ctx context.Context, w waitFlags, want *v1.WaitRequestRequest) (*v1.Request, error) {
+	want.Until, want.TimeoutSeconds = v1.RequestState_REQUEST_STATE_SIGNED, uint32(w.timeout/time.Second)
 	if w.until == untilConfirmed {
-		until = v1.RequestState_REQUEST_STATE_CONFIRMED
+		want.Until = v1.RequestState_REQUEST_STATE_CONFIRMED
 	}
-	res, err := call(ctx, a, client.WaitRequest, &v1.WaitRequestRequest{Id: id, Until: until, TimeoutSeconds: uint32(w.timeout / time.Second)})
-	if connect.CodeOf(err) == connect.CodeNotFound && len(id) == 64 {
-		return notReady(fmt.Errorf("request %s is unknown after %v", short(id), w.timeout), "'frostfed requests' shows those that this member knows")
+	res, err := call(ctx, a, client.WaitRequest, want)
+	if connect.CodeOf(err) == connect.CodeNotFound && len(want.Id) == 64 {
+		return nil, notReady(fmt.Errorf("request %s is unknown after %v", short(want.Id), w.timeout), "'frostfed requests' shows those that this member knows")
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := a.showRequest(res.Request); err != nil {
-		return err
+	r := res.Request
+	if err := a.showRequest(r); err != nil {
+		return nil, err
 	}
-	if res.Reached {
-		if res.Request.State == v1.RequestState_REQUEST_STATE_SIGNED && res.Request.Kind != v1.RequestKind_REQUEST_KIND_MESSAGE && !a.json {
-			fmt.Fprintf(a.err, "frostfed: note: signed, and no block holds it yet. To wait for one: frostfed request %s --wait=confirmed\n", short(id))
-		}
-		return nil
+	if !res.Reached {
+		return nil, w.missed(want, r)
 	}
-	state := requestState(res.Request.State)
-	switch res.Request.State {
+	if r.State == v1.RequestState_REQUEST_STATE_SIGNED && r.Kind != v1.RequestKind_REQUEST_KIND_MESSAGE && !a.json {
+		fmt.Fprintf(a.err, "frostfed: note: signed, and no block holds it yet. To wait for one: frostfed request %s --wait=confirmed\n", short(r.Id))
+	}
+	return r, nil
+}
+
+// missed says why a wait ended without what it was for.
+func (w waitFlags) missed(want *v1.WaitRequestRequest, r *v1.Request) error {
+	id, state := short(r.Id), requestState(r.State)
+	switch r.State {
 	case v1.RequestState_REQUEST_STATE_WITHDRAWN, v1.RequestState_REQUEST_STATE_EXPIRED:
-		return hinted(fmt.Errorf("request %s is %s", short(id), state), "make a new request")
+		return hinted(fmt.Errorf("request %s is %s", id, state), "make a new request")
 	case v1.RequestState_REQUEST_STATE_REFUSED:
-		return &failure{api.ExitRefused, fmt.Errorf("request %s is refused by this member and not %s by others after %v", short(id), w.until, w.timeout),
-			fmt.Sprintf("'frostfed request %s' shows the reason of each member", short(id))}
+		return &failure{api.ExitRefused, fmt.Errorf("request %s is refused by this member and not %s by others after %v", id, w.until, w.timeout),
+			fmt.Sprintf("'frostfed request %s' shows the reason of each member", id)}
+	case v1.RequestState_REQUEST_STATE_CONFIRMED:
+		if want.ListId != "" {
+			return federation.ErrListPaid
+		}
+		return hinted(fmt.Errorf("a block holds transaction %s in place of %s", short(r.Txid), short(want.Txid)), "see above whom it paid, before you pay again")
+	case v1.RequestState_REQUEST_STATE_SIGNED:
+		if want.ListId != "" && want.ListId != r.ListId || want.Txid != "" && want.Txid != r.Txid {
+			state = "signed in another version"
+		}
 	}
-	return notReady(fmt.Errorf("request %s is %s after %v, not %s", short(id), state, w.timeout, w.until),
-		"'frostfed request %s' shows what it waits for; with --wait=%s it keeps waiting", short(id), w.until)
+	return notReady(fmt.Errorf("request %s is %s after %v, not %s", id, state, w.timeout, w.until),
+		"'frostfed request %s' shows what it waits for; the same command again keeps waiting", id)
 }
 
 // lower turns the name of an enum value into a word.

@@ -85,7 +85,7 @@ func (a *app) payoutFile(name string) (*v1.PayoutFile, error) {
 
 func paymentFlags(cmd *cobra.Command, o *v1.PaymentOptions) {
 	f := cmd.Flags()
-	f.StringVar(&o.Key, "key", "", "label or ID of the key to pay from (default any with enough coins)")
+	f.StringVar(&o.Key, "key", "", "label or ID of the key to try first; others pay if it has too little, or another member named one before")
 	f.Float64Var(&o.FeeRate, "fee-rate", 0, "sat/vB, at most twice what the members estimate (default their estimate)")
 	f.BoolVar(&o.Force, "force", false, "consent even if this member's policy refuses the list; the other members still apply theirs")
 }
@@ -237,6 +237,8 @@ members have added. Paying a list again changes nothing, and shows its payment.
 A payment that waits for a block pays a higher fee after some blocks by itself. To raise it
 sooner, repeat the command with a higher --fee-rate.
 
+If a block holds the payment of another list with the same reference, the exit code is 1.
+
 A dry run shows the transaction that would pay the list now, and changes nothing. Exit code
 4 means that this member's policy refuses the list.
 
@@ -265,7 +267,11 @@ JSON: PayResponse of the API; with --wait Request.`,
 				return err
 			}
 			if wait.until != "" && res.List != nil {
-				return a.wait(cmd.Context(), wait, res.List.RequestId)
+				r, err := a.wait(cmd.Context(), wait, &v1.WaitRequestRequest{Id: res.List.RequestId, ListId: res.List.Id})
+				if err == nil && r.State == v1.RequestState_REQUEST_STATE_SIGNED && r.FeeRate < options.FeeRate*0.99 && !a.json { // rates are rounded
+					fmt.Fprintf(a.err, "frostfed: note: this transaction pays %g sat/vB. The members replace it if %g, or twice their estimate if that is less, is a quarter more\n", r.FeeRate, options.FeeRate)
+				}
+				return err
 			}
 			return a.show(res, func(w io.Writer) {
 				if res.Plan != nil {

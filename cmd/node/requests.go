@@ -77,7 +77,8 @@ JSON: Request of the API.`,
 				return err
 			}
 			if wait.until != "" {
-				return a.wait(cmd.Context(), wait, args[0])
+				_, err := a.wait(cmd.Context(), wait, &v1.WaitRequestRequest{Id: args[0]})
+				return err
 			}
 			res, err := call(cmd.Context(), a, client.GetRequest, &v1.GetRequestRequest{Id: args[0]})
 			if err != nil {

@@ -28,3 +28,23 @@ func TestRequestShowsPayees(t *testing.T) {
 		t.Error("it shows all")
 	}
 }
+
+// A script must not take the payment of another list or transaction for its own.
+func TestWaitMissesItsVersion(t *testing.T) {
+	w := waitFlags{until: untilSigned, timeout: time.Minute}
+	list, tx := &v1.WaitRequestRequest{ListId: "mine"}, &v1.WaitRequestRequest{Txid: "mine"}
+	for _, c := range []struct {
+		want  *v1.WaitRequestRequest
+		state v1.RequestState
+		text  string
+	}{
+		{list, v1.RequestState_REQUEST_STATE_CONFIRMED, "paid already"},
+		{list, v1.RequestState_REQUEST_STATE_SIGNED, "signed in another version"},
+		{tx, v1.RequestState_REQUEST_STATE_CONFIRMED, "other in place of mine"},
+		{tx, v1.RequestState_REQUEST_STATE_SIGNED, "signed in another version"},
+	} {
+		if err := w.missed(c.want, &v1.Request{Id: "5e884898", State: c.state, ListId: "other", Txid: "other"}); !strings.Contains(err.Error(), c.text) {
+			t.Errorf("%v, %v: %v", c.want, c.state, err)
+		}
+	}
+}

@@ -92,7 +92,8 @@ func (a *app) signTransaction(cmd *cobra.Command, req *v1.SignTransactionRequest
 		return err
 	}
 	if wait.until != "" {
-		return a.wait(cmd.Context(), wait, res.RequestId)
+		_, err := a.wait(cmd.Context(), wait, &v1.WaitRequestRequest{Id: res.RequestId, Txid: res.Txid})
+		return err
 	}
 	return a.show(res, func(w io.Writer) {
 		fields(w, [][2]string{{"request", res.RequestId}, {"txid", res.Txid}})
@@ -112,14 +113,11 @@ func (a *app) signMessage(cmd *cobra.Command, req *v1.SignMessageRequest, wait w
 		return err
 	}
 	if wait.until != "" {
-		if err := a.wait(cmd.Context(), wait, res.RequestId); err != nil || out == "" {
+		signed, err := a.wait(cmd.Context(), wait, &v1.WaitRequestRequest{Id: res.RequestId})
+		if err != nil || out == "" {
 			return err
 		}
-		signed, err := call(cmd.Context(), a, client.GetRequest, &v1.GetRequestRequest{Id: res.RequestId})
-		if err != nil {
-			return err
-		}
-		return writeNew(out, []byte(strings.Join(signed.Request.Signatures, "\n")+"\n"))
+		return writeNew(out, []byte(strings.Join(signed.Signatures, "\n")+"\n"))
 	}
 	return a.show(res, func(w io.Writer) {
 		fields(w, [][2]string{{"request", res.RequestId}, {"message hash", res.MessageHash}})

@@ -172,7 +172,7 @@ func (v *sight) complete(a *Attempt, d *Debt, before []*Attempt) (*bitcoin.Spend
 		}
 		if v.held(in, a.Debt) && !(moves && v.Over()) {
 			if d.Kind == Transaction {
-				return nil, waits("another payment holds input %v, or the next epoch is not final yet", in)
+				return nil, waits("another payment holds input %v, and only its proposer can replace a transaction; or the next epoch is not final yet", in)
 			}
 			return nil, invalid("another payment holds input %v", in)
 		}

@@ -81,7 +81,7 @@ func TestFaultAndSubmittedEvents(t *testing.T) {
 
 func TestEveryStateAndKindHasAName(t *testing.T) {
 	states := []federation.State{federation.StateWaiting, federation.StateRefused, federation.StateApproved, federation.StateSigned,
-		federation.StateConfirmed, federation.StateWithdrawn, federation.StateExpired}
+		federation.StateConfirmed, federation.StateWithdrawn, federation.StateExpired, federation.StateReplaced}
 	for i, s := range states {
 		if got := requestState(s); got != v1.RequestState(i+1) {
 			t.Errorf("%s becomes %v", s, got)

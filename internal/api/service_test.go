@@ -2,7 +2,9 @@ package api
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"frostfed/federation"
 	"frostfed/policy"
 	"frostfed/protocols"
+	"frostfed/test/kit"
 )
 
 // TestFromKeyToConfirmation drives the life of a payout over the socket.
@@ -224,6 +227,50 @@ func TestCorrectedList(t *testing.T) {
 	}
 }
 
+// A caller that waits for one list is not told of success when another one with its reference is paid.
+func TestWaitForOneList(t *testing.T) {
+	m := newMember(t, nil)
+	ctx := t.Context()
+	m.newKey("main")
+	m.mine(1)
+	wrong := ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(ctx, ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", 2)}))).List
+	right := ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(ctx, ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", 1)}))).List
+	m.fund("main")
+	wait := func(list *v1.PayoutList) *v1.WaitRequestResponse {
+		return ok[v1.WaitRequestResponse](t)(m.client.WaitRequest(ctx, ask(&v1.WaitRequestRequest{Id: list.RequestId, ListId: list.Id})))
+	}
+	if r := wait(right); !r.Reached {
+		t.Fatalf("waited for %v", r)
+	}
+	kit.Eventually(t, "a block holds the payment", func(context.Context) error {
+		if m.mine(1); wait(right).Request.Height == 0 {
+			return errors.New("none does")
+		}
+		return nil
+	})
+	if r := wait(wrong); r.Reached || r.Request.ListId != right.Id {
+		t.Errorf("waited for %v", r)
+	}
+}
+
+// A replacement is not signed because the transaction before it is.
+func TestWaitForOneTransaction(t *testing.T) {
+	for _, c := range []struct {
+		state          v1.RequestState
+		txid           string
+		reached, final bool
+	}{
+		{v1.RequestState_REQUEST_STATE_SIGNED, "old", false, false},
+		{v1.RequestState_REQUEST_STATE_SIGNED, "new", true, false},
+		{v1.RequestState_REQUEST_STATE_CONFIRMED, "old", false, true},
+	} {
+		reached, final, err := progress(&v1.Request{State: c.state, Txid: c.txid}, &v1.WaitRequestRequest{Txid: "new"})
+		if err != nil || reached != c.reached || final != c.final {
+			t.Errorf("%+v: reached %v, final %v, %v", c, reached, final, err)
+		}
+	}
+}
+
 func TestAddresses(t *testing.T) {
 	m := newMember(t, nil)
 	ctx := t.Context()
@@ -241,6 +288,8 @@ func TestAddresses(t *testing.T) {
 	m.newKey("other")
 	_, err := m.client.NewAddress(ctx, ask(&v1.NewAddressRequest{}))
 	wantCode(t, err, connect.CodeInvalidArgument, ExitUsage)
+	_, err = m.client.WatchAddresses(ctx, ask(&v1.WatchAddressesRequest{Key: "main", Below: 1_000_000}))
+	wantCode(t, err, connect.CodeResourceExhausted, ExitError)
 	ok[v1.WatchAddressesResponse](t)(m.client.WatchAddresses(ctx, ask(&v1.WatchAddressesRequest{Key: "main", Below: 500})))
 	m.mine(1)
 	if key := ok[v1.ListKeysResponse](t)(m.client.ListKeys(ctx, ask(&v1.ListKeysRequest{}))).Keys[0]; key.Range != 1_000 || key.Issued != 7 {

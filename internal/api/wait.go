@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -42,7 +43,7 @@ func (s *service) WaitRequest(ctx context.Context, req *connect.Request[v1.WaitR
 			return nil, asError(err)
 		}
 		if !awaited {
-			reached, final, err := progress(r, req.Msg.Until)
+			reached, final, err := progress(r, req.Msg)
 			if err != nil {
 				return nil, asError(err)
 			}
@@ -65,9 +66,9 @@ func (s *service) WaitRequest(ctx context.Context, req *connect.Request[v1.WaitR
 	}
 }
 
-// progress reports whether r has reached a state, and whether it has ended without.
-func progress(r *v1.Request, until v1.RequestState) (reached, final bool, err error) {
-	switch until {
+// progress reports whether r has reached what the caller waits for, and whether it has ended without.
+func progress(r *v1.Request, want *v1.WaitRequestRequest) (reached, final bool, err error) {
+	switch want.Until {
 	case v1.RequestState_REQUEST_STATE_UNSPECIFIED, v1.RequestState_REQUEST_STATE_SIGNED:
 		reached = r.State == v1.RequestState_REQUEST_STATE_SIGNED || r.State == v1.RequestState_REQUEST_STATE_CONFIRMED
 	case v1.RequestState_REQUEST_STATE_CONFIRMED:
@@ -79,5 +80,8 @@ func progress(r *v1.Request, until v1.RequestState) (reached, final bool, err er
 		return false, false, errUntil
 	}
 	final = r.State == v1.RequestState_REQUEST_STATE_WITHDRAWN || r.State == v1.RequestState_REQUEST_STATE_EXPIRED
+	if cmp.Or(want.ListId, r.ListId) != r.ListId || cmp.Or(want.Txid, r.Txid) != r.Txid {
+		return false, final || r.State == v1.RequestState_REQUEST_STATE_CONFIRMED, nil // one that is only signed may still be replaced
+	}
 	return reached, final, nil
 }
