@@ -17,6 +17,7 @@ import (
 	"frostfed/crypto/memberkey"
 	"frostfed/evidence"
 	"frostfed/federation"
+	"frostfed/policy"
 	"frostfed/protocols"
 	"frostfed/protocols/echo"
 	"frostfed/protocols/frost/dkg"
@@ -499,6 +500,9 @@ func describe(core *federation.Core) string {
 	fmt.Fprintf(&b, "%v\n", core.Blocks())
 	for _, list := range core.PayoutLists() {
 		list.Tx = nil // it is made again when a block comes
+		list.Verdicts = slices.DeleteFunc(list.Verdicts, func(v federation.MemberVerdict) bool {
+			return !v.Verdict.Allow && v.Verdict.Rule != policy.ListDiffers // a refusal is not in the log
+		})
 		fmt.Fprintf(&b, "%+v\n", list)
 	}
 	if v, err := core.Pool(); err == nil && len(v.Coins) > 0 {
