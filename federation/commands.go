@@ -58,7 +58,9 @@ func (c *Core) AddPayoutList(now protocols.Time, list bitcoin.PayoutList, o Payo
 		}
 		w.key = k.id
 	}
-	if w.verdict.Rule == WithdrawnRule || w.verdict.Rule == policy.ConsentUnknown { // since a restore
+	if w.verdict == standing {
+		w.verdict = consent
+	} else if w.inherited() || w.verdict.Rule == WithdrawnRule { // since a restore
 		w.verdict = policy.Verdict{}
 	}
 	w.rate, w.force = max(w.rate, o.FeeRate), w.force || o.Force

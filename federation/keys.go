@@ -315,7 +315,7 @@ func (c *Core) ceremonyProposed(now protocols.Time, out *Effects, e *era, sender
 // unpaid returns the height up to which a key that this member hears of now can have no coins, 0 if it
 // does not know: birth is what the proposer says. After a restore that counts, for the key may be years old.
 func (c *Core) unpaid(e *era, birth bitcoin.Height) bitcoin.Height {
-	restored := e.log != nil && e.log.machine.View().Restored && c.cfg.ScanFrom == 0
+	restored := c.cfg.ScanFrom == 0 && (c.cfg.Restored || e.log != nil && e.log.machine.View().Restored)
 	if tip, ok := c.ledger.Tip(); ok && (!restored || tip.Height < birth) {
 		birth = tip.Height
 	}

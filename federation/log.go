@@ -44,11 +44,11 @@ type log struct {
 	name     [32]byte
 	machine  *agree.Machine
 	state    *treasury.State
-	stored   uint64 // position of the State on disk
-	archived int    // settled debts that were remembered
-	heard    int    // words of the State about keys that were taken
-	resumed  bool   // see resumeWishes
-	broken   error  // why this member takes no part any longer; nil: it does
+	stored   uint64          // position of the State on disk
+	archived int             // settled debts that were remembered
+	heard    int             // words of the State about keys that were taken
+	resumed  *treasury.State // that resumeWishes saw last
+	broken   error           // why this member takes no part any longer; nil: it does
 
 	commands map[int]*treasury.Command // newest of each member that is not folded yet, by index
 	counter  uint64                    // of this member's last command

@@ -21,27 +21,38 @@ func (c *Core) suspendWishes(out *Effects) {
 	}
 }
 
-// resumeWishes decides on them, as soon as this member has read the log of the current epoch as far as the others had it.
+// standing is the verdict on a wish whose consent the log shows. This member never repeats it: the others may have shown it
+// an old position only, and the entry that takes the consent back is still to come. So it also ends with the epoch.
+var standing = policy.Verdict{Allow: true, Rule: policy.Allowed, Reason: "as the log shows it since this member was restored"}
+
+// inherited reports whether a wish is from before a restore, and the log decides on it.
+func (w *wish) inherited() bool {
+	return w.verdict.Rule == policy.ConsentUnknown || w.verdict == standing
+}
+
+// resumeWishes decides on them with each new entry, once this member has read the log of the current epoch as far as the others had it.
 func (l *log) resumeWishes(now protocols.Time, out *Effects) {
 	c := l.core
-	if l.resumed || l != c.acting.log || !c.chainReady || c.rereading() || c.bonded != nil && !c.bonded.alive {
+	if l.resumed == l.state || l != c.acting.log || !c.chainReady || c.rereading() || c.bonded != nil && !c.bonded.alive {
 		return
 	}
 	if v := l.machine.View(); v.Abstains != nil && !errors.Is(v.Abstains, agree.ErrOlder) || l.state.Position()+1 < v.Since {
 		return
 	}
-	l.resumed = true
+	l.resumed = l.state
 	for _, w := range c.sortedWishes() {
-		if w.verdict.Rule != policy.ConsentUnknown {
+		if !w.inherited() {
 			continue
 		}
 		verdict := policy.Verdict{Rule: WithdrawnRule, Reason: "this member was restored from an older database, and the log does not show its consent"}
 		if d := l.state.Debt(w.debt); d != nil {
 			if payload, ok := d.Consent(l.era.index); ok && payload == w.payload {
-				verdict = consent
+				verdict = standing
 			}
 		}
-		c.settleVerdict(now, out, w, verdict, 0) // the daily limit has counted it
-		l.pursue(now, out)
+		if verdict != w.verdict {
+			c.settleVerdict(now, out, w, verdict, 0) // the daily limit has counted it
+			l.pursue(now, out)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"maps"
+	"math/rand/v2"
 	"testing"
 
 	"frostfed/bitcoin"
@@ -51,6 +52,29 @@ func TestRestoreRevivesNoConsent(t *testing.T) {
 	}
 }
 
+// The first members that the restored one hears of may lag behind, and not know of the removal either.
+func TestRestoreAmongLaggards(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		w := treasured(t, 4, 1, nil)
+		list := payouts(t, "removed", 2, 1_000)
+		id := w.addList(list, 3)
+		backup := maps.Clone(w.Nodes[3].Disk)
+		w.kill(2)
+		w.do(3, func(c *Core) (Effects, error) { return c.RemovePayoutList(list.ID()) })
+		w.addList(list, 0, 1)
+		w.kill(1)
+		w.putBack(3, backup)
+		w.start(2)
+		w.over(rand.New(rand.NewPCG(seed, 1)), 100, 20_000)
+		w.start(1)
+		w.Run(60_000)
+		if others, own := w.state(0, id), w.state(3, id); others != StateWaiting || own != StateWithdrawn {
+			t.Errorf("seed %d: the list is %s, and %s at the restored member", seed, others, own)
+		}
+	}
+}
+
 // The same for a transaction that the operator proposed.
 func TestRestoreRevivesNoProposal(t *testing.T) {
 	t.Parallel()
@@ -68,17 +92,19 @@ func TestRestoreRevivesNoProposal(t *testing.T) {
 // A member without a database hears of its key long after coins came. Its operator names no height.
 func TestRestoreFindsOldCoins(t *testing.T) {
 	t.Parallel()
-	for name, restarts := range map[string]bool{"at once": false, "after another restart": true} {
+	for name, then := range map[string]func(w *world){
+		"at once":               func(*world) {},
+		"after another restart": func(w *world) { w.kill(3); w.start(3) },
+		"after an early vouch":  func(w *world) { w.settle(3, w.cores[3].Vouch(w.Now)) },
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 4, nil)
 			w.bury(2 * settling)
 			w.newKey("main")
 			w.mine(nil, 0, w.deposit(w.derive("main", 0).Script, 1_000_000)) // an address from the log would tell how old it is
 			w.bury(3 * settling)
-			if w.putBack(3, map[string][]byte{}); restarts {
-				w.kill(3)
-				w.start(3)
-			}
+			w.putBack(3, map[string][]byte{})
+			then(w)
 			w.run()
 			w.wantCoins(3, 1)
 		})

@@ -61,8 +61,9 @@ func (l *log) demands() []treasury.Op {
 	out := append([]treasury.Op{l.reportFees()}, l.words()...)
 	consents := make(map[treasury.DebtID]bool)
 	for _, w := range l.core.sortedWishes() {
-		if w.verdict.Rule == policy.ConsentUnknown {
+		if w.inherited() {
 			consents[w.debt] = true // it stays as it is, see resumeWishes
+			continue
 		}
 		p := l.core.payloads[w.payload]
 		// The log of the last epoch completes what it began to pay; this one takes that over.
@@ -243,7 +244,7 @@ func (c *Core) judgeWishes(now protocols.Time, out *Effects) {
 		return // its day is counted in blocks: with the old ones, many days would pass at once
 	}
 	for _, w := range c.sortedWishes() {
-		if w.verdict.Allow || w.asked == externalAsked || w.over() || w.verdict.Rule == policy.ConsentUnknown {
+		if w.verdict.Allow || w.asked == externalAsked || w.over() || w.inherited() {
 			continue
 		}
 		verdict, leaving := c.judge(w)

@@ -428,6 +428,9 @@ func (m *member) act(d federation.Decision) {
 	case federation.RequestJudged:
 		if d.Member == m.cfg.Self {
 			w.trace.add(w.now, "judged %d %s %v", m.index, d.Request.String()[:8], d.Verdict)
+			if d.Verdict.Rule == federation.WithdrawnRule && !m.faulty {
+				w.remind(m) // a restore did that, and doctor tells the operator
+			}
 		}
 	case federation.RequestSigned:
 		w.trace.add(w.now, "signed %d %s", m.index, d.Request.String()[:8])

@@ -169,6 +169,9 @@ func (w waitFlags) missed(want *v1.WaitRequestRequest, r *v1.Request) error {
 	id, state := short(r.Id), requestState(r.State)
 	switch r.State {
 	case v1.RequestState_REQUEST_STATE_WITHDRAWN, v1.RequestState_REQUEST_STATE_EXPIRED:
+		if r.Kind == v1.RequestKind_REQUEST_KIND_PAYOUT {
+			return hinted(fmt.Errorf("request %s is %s since a restore", id, state), "add the same list again if it is to be paid; under another reference both could be paid")
+		}
 		return hinted(fmt.Errorf("request %s is %s", id, state), "make a new request")
 	case v1.RequestState_REQUEST_STATE_REFUSED:
 		return &failure{api.ExitRefused, fmt.Errorf("request %s is refused by this member and not %s by others after %v", id, w.until, w.timeout),

@@ -40,10 +40,11 @@ func TestWaitMissesItsVersion(t *testing.T) {
 	}{
 		{list, v1.RequestState_REQUEST_STATE_CONFIRMED, "paid already"},
 		{list, v1.RequestState_REQUEST_STATE_SIGNED, "signed in another version"},
+		{list, v1.RequestState_REQUEST_STATE_WITHDRAWN, "since a restore"},
 		{tx, v1.RequestState_REQUEST_STATE_CONFIRMED, "other in place of mine"},
 		{tx, v1.RequestState_REQUEST_STATE_SIGNED, "signed in another version"},
 	} {
-		if err := w.missed(c.want, &v1.Request{Id: "5e884898", State: c.state, ListId: "other", Txid: "other"}); !strings.Contains(err.Error(), c.text) {
+		if err := w.missed(c.want, &v1.Request{Id: "5e884898", Kind: v1.RequestKind_REQUEST_KIND_PAYOUT, State: c.state, ListId: "other", Txid: "other"}); !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%v, %v: %v", c.want, c.state, err)
 		}
 	}

@@ -51,12 +51,28 @@ func (s *subject) asked(ctx context.Context) []Check {
 		out = append(out, judgePool(res.Msg, s.status.GetTip().GetHeight())...)
 		out = append(out, judgePoolNodes(members, int(res.Msg.T))...)
 	}
+	if res, err := s.Client.ListPayoutLists(ctx, connect.NewRequest(&v1.ListPayoutListsRequest{})); err != nil {
+		out = append(out, explained("lists", err, "read the log of the daemon"))
+	} else {
+		out = append(out, judgeLists(res.Msg.Lists)...)
+	}
 	if res, err := s.Client.ListEvidence(ctx, connect.NewRequest(&v1.ListEvidenceRequest{})); err != nil {
 		out = append(out, explained("conduct", err, "read the log of the daemon"))
 	} else {
 		out = append(out, judgeConduct(res.Msg))
 	}
 	return append(append(out, old...), s.readiness())
+}
+
+// judgeLists names the payout lists that wait for the operator since a restore. Those that it removed itself are gone.
+func judgeLists(lists []*v1.PayoutList) (out []Check) {
+	for _, l := range lists {
+		if l.State == v1.RequestState_REQUEST_STATE_WITHDRAWN {
+			out = append(out, warning("lists", "a restore took back this member's consent to this payout list",
+				"add the same list again if it is to be paid, else remove it").about(cmp.Or(l.Reference, l.Id)))
+		}
+	}
+	return out
 }
 
 // judgeLost counts coins that somebody paid to addresses of past epochs, and that are lost or will be.

@@ -308,6 +308,13 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+func TestLists(t *testing.T) {
+	got := judgeLists([]*v1.PayoutList{{Reference: "week 1", State: v1.RequestState_REQUEST_STATE_WAITING}, {Reference: "week 2", State: v1.RequestState_REQUEST_STATE_WITHDRAWN}})
+	if c := find(t, got, "lists", "week 2"); c.Verdict != Warning || len(got) != 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestPool(t *testing.T) {
 	const tip = 1000
 	for name, c := range map[string]struct {
