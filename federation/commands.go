@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -217,21 +218,22 @@ func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt 
 		return RequestID{}, ErrTooLarge
 	}
 	f := &treasury.Foreign{Key: k.id, Born: l.anchor().Height, PSBT: raw}
+	var same *treasury.Foreign
 	for _, d := range l.state.Debts() {
-		other := l.foreign(d)
-		if other == nil || d.Claims[0].Author != l.era.index || !treasury.SharesInput(other.Tx(), packet.Tx()) {
-			continue
-		}
 		if w := l.core.wishFor(d.ID); w != nil && w.verdict.Rule == WithdrawnRule && len(l.state.Attempts(d.ID)) == 0 {
 			continue // the log is about to forget it, and then nothing can take its place
 		}
-		if other.Tx().TxHash() == packet.Tx().TxHash() {
-			f = other
-			break
+		for _, claim := range d.Claims {
+			switch p := l.core.payloads[claim.Payload]; {
+			case p == nil || p.foreign == nil || claim.Author != l.era.index:
+			case p.foreign.Tx().TxHash() == packet.Tx().TxHash():
+				same = cmp.Or(same, p.foreign)
+			case treasury.SharesInput(p.foreign.Tx(), packet.Tx()):
+				f.Replaces = d.ID
+			}
 		}
-		f.Replaces = d.ID
 	}
-	if f, err = treasury.DecodeForeign(f.Encode()); err != nil {
+	if f, err = treasury.DecodeForeign(cmp.Or(same, f).Encode()); err != nil {
 		return RequestID{}, err
 	}
 	w := &wish{payload: f.ID(), debt: f.Debt(), kind: KindTransaction, force: force}
@@ -251,13 +253,4 @@ func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt 
 	l.core.addWish(out, w)
 	l.core.judgeWishes(now, out)
 	return RequestID(w.debt), nil
-}
-
-func (l *log) foreign(d *treasury.Debt) *treasury.Foreign {
-	if d.Kind == treasury.Transaction {
-		if p := l.core.payloads[d.Claims[0].Payload]; p != nil {
-			return p.foreign
-		}
-	}
-	return nil
 }

@@ -424,6 +424,20 @@ func TestRaisePSBT(t *testing.T) {
 	}
 }
 
+// An operator repeats the command for a replacement when a block holds that already. It must not hear that the coin is spent, and pay again.
+func TestReplacementRepeated(t *testing.T) {
+	t.Parallel()
+	for fee := int64(1_000); fee < 1_004; fee++ { // the log sorts the two by their hashes
+		w := treasured(t, 4, 1, friendly)
+		first, raised := w.signPSBT(1, w.foreignTx(1, 200, friend), false), w.foreignTx(1, fee, friend)
+		w.signPSBT(1, raised, false)
+		w.mineSigned(0)
+		if again := w.signPSBT(1, raised, false); again != first {
+			t.Errorf("request %s, then %s", first, again)
+		}
+	}
+}
+
 // A payout pays what the members' nodes estimate, by the lower median, so that no single node
 // counts. Without an estimate a member says 1 sat/vB, and no member says less than its fee_min.
 func TestEstimatesOfNodes(t *testing.T) {

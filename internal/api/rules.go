@@ -36,7 +36,7 @@ var refusals = []struct {
 	{policy.CoinUnknown, "the member does not know the coin", "wait until a block holds it"},
 	{policy.CoinUnconfirmed, "the coin has fewer than min_confirmations", "wait for blocks"},
 	{policy.CoinImmature, "the coin is from a coinbase of less than 100 blocks ago", "wait for blocks"},
-	{policy.CoinSpent, "the coin is spent", "compose the transaction again"},
+	{policy.CoinSpent, "the coin is spent", "see in 'frostfed requests' whether this was paid already; if not, compose the transaction again"},
 	{policy.CoinNotOurs, "the coin does not belong to the key", "compose the transaction again, with coins of the key"},
 	{policy.ChangeNotOurs, "the change goes to a reserved address", "use a change address of the key"},
 	{policy.ChangeTooFar, "the change address is so far ahead that wallets would miss it", "use an earlier one, or one from 'frostfed address new'"},
