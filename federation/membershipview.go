@@ -88,7 +88,10 @@ func (c *Core) Membership() (MembershipView, bool) {
 			v.Waits = "its host key for this epoch, which is missing: it is read-only"
 		} else if !b.alive {
 			v.Waits = "the transaction of its epoch to be confirmed"
-			if thread, _ := b.tip().Output(c.acting.state.ThreadOutPoint()); b.astray || thread.Spent() {
+			if v.State == nil {
+				break // a founder that restarted just before the first epoch began to act
+			}
+			if thread, _ := b.tip().Output(v.State.ThreadOutPoint()); b.astray || thread.Spent() {
 				v.Waits = "the others' record of this epoch's end, which it missed"
 			}
 		}
