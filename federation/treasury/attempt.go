@@ -144,9 +144,16 @@ func (v *sight) ready(d *Debt, before []*Attempt) error {
 	return nil
 }
 
-// rate is the fee rate of the next attempt. It need not exceed that of one that can no longer confirm.
+// rival reports whether nodes may have an earlier attempt, so that the next one has to pay more. They do not have one that can no
+// longer confirm. Nor is one outbid for ever that nobody signed in its time, and whose list was corrected: nobody will sign it now,
+// and to pay more may not be allowed. Should it be signed after all, it still excludes the next one.
+func (v *sight) rival(old *Attempt) bool {
+	return v.open(old) && (old.Signed || old.Payload == v.s.debts[old.Debt].Chosen || v.s.clock < old.At+v.s.release().hold)
+}
+
+// rate is the fee rate of the next attempt.
 func (v *sight) rate(d *Debt, old *Attempt) bitcoin.SatPerKWU {
-	if old != nil && !v.open(old) {
+	if old != nil && !v.rival(old) {
 		old = nil
 	}
 	return v.s.rate(d, old)
@@ -323,7 +330,7 @@ func (v *sight) payout(a *Attempt, before []*Attempt, key bitcoin.Key, coins []b
 	}
 	p := bitcoin.Payout{Key: key, List: *list, Coins: coins, FeeRate: a.Rate, Ancestors: v.lacking(a), Change: a.Change, LockTime: a.LockTime}
 	for _, old := range before {
-		if v.open(old) { // else no node still has it
+		if v.rival(old) {
 			p.Replaces = max(p.Replaces, old.Fee)
 		}
 	}

@@ -100,6 +100,29 @@ func TestThreeVersionsOfAList(t *testing.T) {
 	}
 }
 
+// A small list is corrected before anybody signed it, while fees are high. To outbid its attempt would cost more than half of the
+// amount. When fees have fallen, the right list is paid all the same.
+func TestCorrectedWhileFeesAreHigh(t *testing.T) {
+	w := funded(t, 5, 4, 1)
+	w.estimate(bitcoin.PerVByte(30))
+	wrong, right := w.list("week 47", 10_001, 1), w.list("week 47", 10_000, 1)
+	w.say(wrong, upTo(5)...)
+	w.settle()
+	w.say(right, upTo(5)...)
+	w.estimate(bitcoin.PerVByte(1))
+	if live := w.state.Live(); len(live) != 1 || live[0].Payload != wrong.Payload {
+		t.Fatalf("%d attempts", len(live))
+	}
+	for range w.state.release().hold {
+		w.mine()
+		w.settle()
+	}
+	live := w.state.Live()
+	if len(live) != 2 || live[1].Payload != right.Payload || live[1].Rate != bitcoin.PerVByte(1) || !w.state.Exclusive(live[0], live[1]) {
+		t.Errorf("%d attempts, the last one %+v", len(live), last(live))
+	}
+}
+
 // Two lists with equal amounts and different references are two payments.
 func TestSameAmountsTwice(t *testing.T) {
 	w := funded(t, 5, 4, 2)
