@@ -201,7 +201,10 @@ func (c *complainer) in(p *puppet, l letter) *letter {
 		m.sender, m.hash = string(victim), echo.HashPayload(m.payload)
 	}
 	id, part, _ := dkg.ParseTopic(m.topic)
-	if !ok || part != dkg.PartM1 || m.sender != string(victim) || !m.hasSig() || c.done[id] || l.era.index(c.plan.victim) < 0 {
+	if !ok || part != dkg.PartM1 || m.sender != string(victim) || !m.hasSig() || c.done[id] {
+		return &l
+	}
+	if l.era.index(c.plan.victim) < 0 || l.era.index(p.m.index) < 0 { // another liar may replay to anybody
 		return &l
 	}
 	c.done[id] = true
