@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"frostfed/bitcoin"
+	"frostfed/policy"
 	"frostfed/protocols/membership"
 )
 
@@ -72,6 +73,14 @@ func TestRestoreAmongLaggards(t *testing.T) {
 		if others, own := w.state(0, id), w.state(3, id); others != StateWaiting || own != StateWithdrawn {
 			t.Errorf("seed %d: the list is %s, and %s at the restored member", seed, others, own)
 		}
+	}
+}
+
+// Databases hold this text. If it changed, a member that was restored before would say such a consent again.
+func TestStandingAsStored(t *testing.T) {
+	stored := policy.Verdict{Allow: true, Rule: "allowed", Reason: "as the log shows it since this member was restored"}
+	if w := (wish{opinion: opinion{verdict: stored}}); !w.inherited() {
+		t.Errorf("%+v is no longer known as a consent from before a restore", stored)
 	}
 }
 
