@@ -209,12 +209,8 @@ func TestReloadedPolicy(t *testing.T) {
 
 // A list waits until there are coins, and can be corrected and taken back until then.
 func TestCorrectedList(t *testing.T) {
-	m := newMember(t, nil)
+	m, wrong, right := corrected(t)
 	ctx := t.Context()
-	m.newKey("main")
-	m.mine(1)
-	wrong := ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(ctx, ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", 2)}))).List
-	right := ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(ctx, ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", 1)}))).List
 	if right.RequestId != wrong.RequestId {
 		t.Errorf("one reference, two payments: %v, %v", wrong, right)
 	}
@@ -229,12 +225,8 @@ func TestCorrectedList(t *testing.T) {
 
 // A caller that waits for one list is not told of success when another one with its reference is paid.
 func TestWaitForOneList(t *testing.T) {
-	m := newMember(t, nil)
+	m, wrong, right := corrected(t)
 	ctx := t.Context()
-	m.newKey("main")
-	m.mine(1)
-	wrong := ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(ctx, ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", 2)}))).List
-	right := ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(ctx, ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", 1)}))).List
 	m.fund("main")
 	wait := func(list *v1.PayoutList) *v1.WaitRequestResponse {
 		return ok[v1.WaitRequestResponse](t)(m.client.WaitRequest(ctx, ask(&v1.WaitRequestRequest{Id: list.RequestId, ListId: list.Id})))
@@ -251,6 +243,17 @@ func TestWaitForOneList(t *testing.T) {
 	if r := wait(wrong); r.Reached || r.Request.ListId != right.Id {
 		t.Errorf("waited for %v", r)
 	}
+}
+
+// corrected returns a member whose operator added a list, and then another one with the same reference.
+func corrected(t *testing.T) (m *member, wrong, right *v1.PayoutList) {
+	m = newMember(t, nil)
+	m.newKey("main")
+	m.mine(1)
+	add := func(n int) *v1.PayoutList {
+		return ok[v1.AddPayoutListResponse](t)(m.client.AddPayoutList(t.Context(), ask(&v1.AddPayoutListRequest{File: payees(t, "week 1", n)}))).List
+	}
+	return m, add(2), add(1)
 }
 
 // A replacement is not signed because the transaction before it is.
