@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -97,9 +98,22 @@ func (w *world) order(m *member, b *bill) {
 				fx, err = m.core.RemovePayoutList(b.lists[i].ID())
 			}
 		}
+		if errors.Is(err, federation.ErrListPaid) {
+			w.at(max(w.now, w.knobs.FaultTime)+60_000, func() { w.reconsider(m, b) })
+		}
 		w.trace.add(w.now, "operator %d wants %s in version %d: %v", m.index, b.lists[0].Reference, version, err)
 		return fx
 	})
+}
+
+// reconsider has an operator that was told "paid already" say its wish again, if a reorganisation has undone that payment.
+func (w *world) reconsider(m *member, b *bill) {
+	if m.core == nil || m.faulty {
+		return // see remind
+	}
+	if r, err := m.core.Request(b.request().String()); err == nil && r.State != federation.StateConfirmed {
+		w.order(m, b)
+	}
 }
 
 // holds reports whether a member consents to a version of a bill.
