@@ -241,7 +241,7 @@ func (c *epochCheck) stranded(state *epoch.State) bool {
 	honest := 0
 	for i := range state.Members {
 		m := c.w.members[c.w.indexOf(protocols.NodeID(state.Members[i].Peer))]
-		if lost := m.cfg.Start != nil && m.cfg.Start.Number > state.Number; !lost && !c.e.people.bad(m) { // else it began anew, with an empty disk
+		if lost := m.cfg.Start != nil && m.cfg.Start.Number > state.Number || m.shareless > state.Number; !lost && !c.e.people.bad(m) { // else it began anew, with an empty disk
 			honest++
 		}
 	}

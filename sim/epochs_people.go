@@ -477,6 +477,17 @@ func (p *people) keptFor(number uint32) bool {
 			}
 		}
 	}
+	for _, m := range p.w.honest() { // of change only members know, and they have to warn their operators
+		if m.core == nil {
+			continue
+		}
+		waiting, _ := m.core.WaitingCoins()
+		for _, coin := range waiting {
+			if past := p.w.epochs.past(); coin.Epoch == number && p.w.chain.coins[coin.OutPoint] != nil && int(number) < len(past) {
+				return p.w.epochs.check.stranded(&past[number].State)
+			}
+		}
+	}
 	return false
 }
 

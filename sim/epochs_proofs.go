@@ -105,6 +105,9 @@ func (e *epochs) begin(m *member) {
 		e.w.trace.add(e.w.now, "member %d begins with epoch %d", m.index, last.Number)
 		m.disk.rewind(0)
 		m.cfg.Start, m.cfg.StartHeight = &last.State, last.Height
+		if _, over := e.check.numbers[last.Number+1]; over { // then nobody tells any longer how its key was made
+			m.shareless = last.Number + 1
+		}
 	}
 }
 

@@ -35,6 +35,8 @@ type member struct {
 	restored bool // its operator put back an older database, and says so at the next start
 	decided  bool // its log may have another State than when somebody looked last
 
+	shareless uint32 // it lost its disk, and cannot get its shares of epochs before this one again
+
 	core   *federation.Core           // nil while down
 	view   *federation.MembershipView // of core as it is; nil: not asked yet
 	boot   int                        // counts processes; events of an older one do nothing
