@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"frostfed/bitcoin"
 	"frostfed/federation/treasury"
@@ -20,6 +21,7 @@ var (
 	ErrListPaid    = hint.New("a list with this reference was paid already", "'frostfed payouts list' shows which; under another reference list only what is still owed, since every row is paid again")
 	ErrListSigned  = hint.New("the payment is signed, and on its way into a block or there already", "it can no longer be taken back")
 	ErrTooLarge    = hint.Add(fmt.Errorf("a proposal has at most %d bytes", treasury.MaxPayload), "leave previous transactions out of the PSBT")
+	ErrReplacement = hint.New("this transaction replaces an earlier one, but shares no coin with another version of that, so both could be paid", "compose it with a coin that all versions spend")
 	ErrNoPlan      = errors.New("no new transaction would pay this list now")
 	ErrNoTip       = hint.New("the chain backend has not reported its best block yet", "'frostfed status' shows why")
 )
@@ -133,15 +135,17 @@ func (c *Core) paying(w *wish) bool {
 // it, the others take theirs back as well. Errors are ErrRequestUnknown and, once it is signed,
 // ErrListSigned.
 func (c *Core) WithdrawTransaction(now protocols.Time, id RequestID) (out Effects, _ error) {
-	w := c.wishFor(treasury.DebtID(id))
-	if w == nil || w.kind != KindTransaction {
+	versions := slices.DeleteFunc(c.sortedWishes(), func(w *wish) bool { return w.debt != treasury.DebtID(id) || w.kind != KindTransaction })
+	if len(versions) == 0 {
 		return out, ErrRequestUnknown
 	}
-	if c.paying(w) {
+	if slices.ContainsFunc(versions, c.paying) {
 		return out, ErrListSigned
 	}
-	w.asked = externalNotAsked // an answer of the command that is still to come changes nothing
-	c.settleVerdict(now, &out, w, policy.Verdict{Rule: WithdrawnRule, Reason: "the operator of this member took its consent back"}, 0)
+	for _, w := range versions {
+		w.asked = externalNotAsked // an answer of the command that is still to come changes nothing
+		c.settleVerdict(now, &out, w, policy.Verdict{Rule: WithdrawnRule, Reason: "the operator of this member took its consent back"}, 0)
+	}
 	return out, nil
 }
 
@@ -217,6 +221,9 @@ func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt 
 	if len(raw) > treasury.MaxPayload/2 {
 		return RequestID{}, ErrTooLarge
 	}
+	if debt, ok := l.paidBy(packet.Tx().TxHash()); ok {
+		return RequestID(debt), nil
+	}
 	f := &treasury.Foreign{Key: k.id, Born: l.anchor().Height, PSBT: raw}
 	var same *treasury.Foreign
 	for _, d := range l.state.Debts() {
@@ -235,6 +242,9 @@ func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt 
 	}
 	if f, err = treasury.DecodeForeign(cmp.Or(same, f).Encode()); err != nil {
 		return RequestID{}, err
+	}
+	if errors.Is(l.state.Replaces(f, l.whole()), treasury.ErrInvalid) {
+		return RequestID{}, ErrReplacement
 	}
 	w := &wish{payload: f.ID(), debt: f.Debt(), kind: KindTransaction, force: force}
 	if old := l.core.wishes[w.payload]; old != nil && old.verdict.Allow {

@@ -285,6 +285,8 @@ func (l *log) speak(now protocols.Time, out *Effects) {
 	}
 	l.outdated = false
 	missing := l.state.Missing(l.era.index, l.core.height(), l.demands())
+	// An entry may have made a wish impossible. It must not take the others with it.
+	missing = slices.DeleteFunc(missing, func(op treasury.Op) bool { return l.state.Refuses(op, l.whole()) })
 	old := l.commands[l.era.index]
 	if len(missing) == 0 {
 		delete(l.commands, l.era.index)

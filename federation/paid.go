@@ -28,6 +28,19 @@ func (d *paidDebt) kind() Kind {
 	return KindPayout
 }
 
+// paidBy returns the debt that a transaction pays, if a block holds it.
+func (l *log) paidBy(txid chainhash.Hash) (treasury.DebtID, bool) {
+	if a := l.state.Attempt(txid); a != nil {
+		return a.Debt, l.confirmedAt(a) != 0
+	}
+	for debt, d := range l.core.paid {
+		if d.settled.TxID == txid && d.settled.Height != 0 {
+			return debt, true
+		}
+	}
+	return treasury.DebtID{}, false
+}
+
 // reportPaid tells of payments that a block held before this member heard of them: newBlock cannot.
 func (l *log) reportPaid(out *Effects, before *treasury.State) {
 	for _, a := range l.state.Live() {

@@ -351,19 +351,24 @@ func TestPaidStaysPaid(t *testing.T) {
 // foreignTx spends the newest coins of the key to scripts.
 func (w *world) foreignTx(coins int, fee int64, scripts ...[]byte) []byte {
 	w.Helper()
+	return w.spending(protocols.Map(w.cores[0].Coins()[:coins], func(o ledger.Output) bitcoin.Coin { return o.Coin }), fee, scripts...)
+}
+
+// spending is such a transaction of certain coins.
+func (w *world) spending(coins []bitcoin.Coin, fee int64, scripts ...[]byte) []byte {
+	w.Helper()
 	k, err := w.cores[0].keys.find("main")
 	w.must(err)
 	tx := wire.NewMsgTx(2)
-	var own []bitcoin.Coin
 	sum := -fee
-	for _, c := range w.cores[0].Coins()[:coins] {
+	for _, c := range coins {
 		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: c.OutPoint, Sequence: bitcoin.Sequence})
-		own, sum = append(own, c.Coin), sum+int64(c.Amount)
+		sum += int64(c.Amount)
 	}
 	for _, s := range scripts {
 		tx.AddTxOut(wire.NewTxOut(sum/int64(len(scripts)), s))
 	}
-	spend, err := bitcoin.NewSpend(k.root, tx, treasury.Among(own), nobodys)
+	spend, err := bitcoin.NewSpend(k.root, tx, treasury.Among(coins), nobodys)
 	w.must(err)
 	psbt, err := spend.PSBT(nil)
 	w.must(err)

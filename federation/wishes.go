@@ -60,14 +60,16 @@ func (l *log) demands() []treasury.Op {
 	}
 	out := append([]treasury.Op{l.reportFees()}, l.words()...)
 	consents := make(map[treasury.DebtID]bool)
-	for _, w := range l.core.sortedWishes() {
+	wishes := l.core.sortedWishes()
+	preferred := l.core.preferred(wishes)
+	for _, w := range wishes {
 		if w.inherited() {
 			consents[w.debt] = true // it stays as it is, see resumeWishes
 			continue
 		}
 		p := l.core.payloads[w.payload]
 		// The log of the last epoch completes what it began to pay; this one takes that over.
-		if home := l.core.home(w.debt); !w.verdict.Allow || p == nil || home == nil || home != l && (l != l.core.acting.log || p.list == nil) {
+		if home := l.core.home(w.debt); preferred[w.debt] != w || home == nil || home != l && (l != l.core.acting.log || p.list == nil) {
 			continue
 		}
 		consents[w.debt] = true
@@ -84,6 +86,26 @@ func (l *log) demands() []treasury.Op {
 		}
 	}
 	return slices.Concat(out, l.lost(), l.credits(), l.certified(), l.wantedAddresses())
+}
+
+// preferred chooses for each debt one of the wishes that are allowed. The log holds one consent of a member to a debt, so two
+// would replace each other without end. Several members may stand behind versions of one transaction: then the one that was
+// proposed in the latest block counts, and of equals this member's own, or else the last.
+func (c *Core) preferred(wishes []*wish) map[treasury.DebtID]*wish {
+	best := make(map[treasury.DebtID]*wish)
+	for _, w := range wishes {
+		p := c.payloads[w.payload]
+		if !w.verdict.Allow || p == nil {
+			continue
+		}
+		if old := best[w.debt]; old != nil && p.foreign != nil {
+			if q := c.payloads[old.payload]; q.foreign != nil && (q.foreign.Born > p.foreign.Born || q.foreign.Born == p.foreign.Born && q.wanted) {
+				continue
+			}
+		}
+		best[w.debt] = w
+	}
+	return best
 }
 
 // home is the log that pays a debt, or nil if nobody can here. A payout list is for the members that
@@ -144,7 +166,8 @@ func (l *log) considerProposals(now protocols.Time, out *Effects) {
 			if !p.kept {
 				l.core.keepPayload(out, claim.Payload)
 			}
-			if p.foreign != nil && l.core.wishes[claim.Payload] == nil && claim.Consents.Has(claim.Author) {
+			replaced := claim.Author == l.era.index && l.core.wishFor(d.ID) != nil // by this member's operator; the log will hear of it
+			if p.foreign != nil && l.core.wishes[claim.Payload] == nil && claim.Consents.Has(claim.Author) && !replaced {
 				l.core.addWish(out, &wish{payload: claim.Payload, debt: d.ID, kind: KindTransaction})
 			}
 		}

@@ -30,7 +30,7 @@ transactions that pay addresses on its allow_list and the federation itself.
 All members see a proposed transaction at once. It expires after 144 blocks. Until it is
 signed, 'frostfed withdraw' takes it back. Another proposal of this member that spends a
 common coin replaces it, also after it was signed: so wallets raise its fee (Bitcoin Core:
-psbtbumpfee).
+psbtbumpfee). It must share a coin with each earlier version.
 
 A message is never signed as it is. A Bitcoin key signs its hash under a tag of its
 own, untweaked; a key of another suite signs "frostfed/v1/message", a newline, and the

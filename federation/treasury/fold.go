@@ -189,7 +189,7 @@ func (s *State) command(c *Command, v *sight) error {
 			return waits("member %d names more than others keep for it", c.Author)
 		}
 		for _, op := range c.Ops {
-			if err := s.judge(c.Author, op, v); err != nil {
+			if err := s.judge(op, v); err != nil {
 				return err
 			}
 		}
@@ -205,13 +205,18 @@ func (s *State) command(c *Command, v *sight) error {
 	return nil
 }
 
+// Refuses reports whether members find an operation invalid, and with it the whole command that holds it.
+func (s *State) Refuses(op Op, v View) bool {
+	return errors.Is(s.judge(op, &sight{View: v, s: s}), ErrInvalid)
+}
+
 // judge compares what an operation names with what this member holds. Of keys that do not exist a
 // member could name any number, and the State would keep them all.
-func (s *State) judge(author int, op Op, v *sight) error {
+func (s *State) judge(op Op, v *sight) error {
 	var key KeyID
 	switch o := op.(type) {
 	case Consent:
-		return s.match(author, o, v)
+		return s.match(o, v)
 	case Credit:
 		return s.judgeCredit(o, v)
 	case Certify:

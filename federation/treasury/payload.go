@@ -87,7 +87,7 @@ func (f *Foreign) Debt() DebtID {
 func (f *Foreign) Tx() *wire.MsgTx { return f.tx }
 
 // match compares a consent with the payload that it names.
-func (s *State) match(author int, o Consent, v *sight) error {
+func (s *State) match(o Consent, v *sight) error {
 	if o.Kind == Payout {
 		list, ok := v.Payout(o.Payload)
 		if !ok {
@@ -108,17 +108,17 @@ func (s *State) match(author int, o Consent, v *sight) error {
 	if f.Born > s.clock {
 		return waits("transaction proposal %x is from block %d", o.Payload[:8], f.Born)
 	}
-	return s.replaces(f, o.Payload, v)
+	return s.Replaces(f, v)
 }
 
-// replaces reports whether a payload may take the place of earlier ones: both must spend a
-// common coin.
-func (s *State) replaces(f *Foreign, id PayloadID, v *sight) error {
+// Replaces checks that a payload may take the place of earlier ones: it must spend a common coin with each of them, so
+// that no two can confirm. Errors are ErrInvalid, and ErrWaits while an earlier one is not here.
+func (s *State) Replaces(f *Foreign, v View) error {
 	if f.Replaces == (DebtID{}) {
 		return nil
 	}
 	d := s.debts[f.Replaces]
-	if d == nil || d.Kind != Transaction || d.claim(id) != nil {
+	if d == nil || d.Kind != Transaction || d.claim(f.ID()) != nil {
 		return nil // it is over, which folding notices, or somebody named the payload before
 	}
 	for _, c := range d.Claims {
@@ -127,7 +127,7 @@ func (s *State) replaces(f *Foreign, id PayloadID, v *sight) error {
 			return waits("transaction proposal %x is not here", c.Payload[:8])
 		}
 		if !SharesInput(old.Tx(), f.Tx()) {
-			return invalid("a proposal may replace only one that spends a common coin")
+			return invalid("it spends no coin of transaction %v, which it is to replace", old.Tx().TxHash())
 		}
 	}
 	return nil

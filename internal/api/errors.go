@@ -67,7 +67,7 @@ var codes = []struct {
 		federation.ErrNoOwnTable, federation.ErrSameTable, errRewardAgreed, federation.ErrNoPoolKey,
 		federation.ErrEvidenceOld, federation.ErrNoMember, federation.ErrNoTerms, federation.ErrEpochKey,
 		federation.ErrKeyDying, membership.ErrOutside, federation.ErrNotFounded, federation.ErrNotAdmitted,
-		membership.ErrEpoch, federation.ErrListSigned, federation.ErrNoPlan, federation.ErrNotMember, errNotAdded,
+		membership.ErrEpoch, federation.ErrListSigned, federation.ErrReplacement, federation.ErrNoPlan, federation.ErrNotMember, errNotAdded,
 		errWithdrawMessage, federation.ErrSuiteThreshold, federation.ErrOutsideBitcoin, errNoConfig,
 	}},
 	{connect.CodeInvalidArgument, []error{
