@@ -269,7 +269,7 @@ JSON: PayResponse of the API; with --wait Request.`,
 			if wait.until != "" && res.List != nil {
 				r, err := a.wait(cmd.Context(), wait, &v1.WaitRequestRequest{Id: res.List.RequestId, ListId: res.List.Id})
 				if err == nil && r.State == v1.RequestState_REQUEST_STATE_SIGNED && r.FeeRate < options.FeeRate*0.99 && !a.json { // rates are rounded
-					fmt.Fprintf(a.err, "frostfed: note: this transaction pays %g sat/vB. The members replace it if %g, or twice their estimate if that is less, is a quarter more\n", r.FeeRate, options.FeeRate)
+					fmt.Fprintf(a.err, "frostfed: note: this transaction pays %g sat/vB, not %g. The members pay at most twice their estimate, and raise a fee only by a quarter or more\n", r.FeeRate, options.FeeRate)
 				}
 				return err
 			}

@@ -69,7 +69,7 @@ func judgeLists(lists []*v1.PayoutList) (out []Check) {
 	for _, l := range lists {
 		if l.State == v1.RequestState_REQUEST_STATE_WITHDRAWN {
 			out = append(out, warning("lists", "a restore took back this member's consent to this payout list",
-				"add the same list again if it is to be paid, else remove it").about(cmp.Or(l.Reference, l.Id)))
+				"if it is to be paid, add its newest version again, with the same reference; else remove it").about(cmp.Or(l.Reference, l.Id)))
 		}
 	}
 	return out
