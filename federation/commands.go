@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"frostfed/bitcoin"
 	"frostfed/federation/treasury"
 	"frostfed/hint"
@@ -17,13 +19,14 @@ import (
 
 // Errors of commands about payments.
 var (
-	ErrListUnknown = hint.New("no such payout list", "'frostfed payouts list' shows them")
-	ErrListPaid    = hint.New("a list with this reference was paid already", "'frostfed payouts list' shows which; under another reference list only what is still owed, since every row is paid again")
-	ErrListSigned  = hint.New("the payment is signed, and on its way into a block or there already", "it can no longer be taken back")
-	ErrTooLarge    = hint.Add(fmt.Errorf("a proposal has at most %d bytes", treasury.MaxPayload), "leave previous transactions out of the PSBT")
-	ErrReplacement = hint.New("this transaction replaces an earlier one, but shares no coin with another version of that, so both could be paid", "compose it with a coin that all versions spend")
-	ErrNoPlan      = errors.New("no new transaction would pay this list now")
-	ErrNoTip       = hint.New("the chain backend has not reported its best block yet", "'frostfed status' shows why")
+	ErrListUnknown   = hint.New("no such payout list", "'frostfed payouts list' shows them")
+	ErrListPaid      = hint.New("a list with this reference was paid already", "'frostfed payouts list' shows which; under another reference list only what is still owed, since every row is paid again")
+	ErrListSigned    = hint.New("the payment is signed, and on its way into a block or there already", "it can no longer be taken back")
+	ErrTooLarge      = hint.Add(fmt.Errorf("a proposal has at most %d bytes", treasury.MaxPayload), "leave previous transactions out of the PSBT")
+	ErrReplacement   = hint.New("this transaction replaces an earlier one, but shares no coin with another version of that, so both could be paid", "compose it with a coin that all versions spend")
+	ErrProposalWaits = hint.New("an earlier transaction of this member spends a coin of this one, and the log does not hold it yet", "try again in a moment, or take it back with 'frostfed withdraw'")
+	ErrNoPlan        = errors.New("no new transaction would pay this list now")
+	ErrNoTip         = hint.New("the chain backend has not reported its best block yet", "'frostfed status' shows why")
 )
 
 // RefusedError is returned when this member's own policy refuses its operator's request.
@@ -208,6 +211,17 @@ func (c *Core) SignTransaction(now protocols.Time, name string, psbt []byte, for
 	return id, out, err
 }
 
+// unlogged returns a proposal of this member's operator that spends a coin of tx and that the log does not hold yet, or nil.
+func (l *log) unlogged(tx *wire.MsgTx) *wish {
+	if l != l.core.acting.log {
+		return nil // it only moves late coins, and members propose that as often as it takes
+	}
+	return protocols.Find(l.core.sortedWishes(), func(w *wish) bool {
+		p := l.core.payloads[w.payload]
+		return p != nil && p.foreign != nil && p.wanted && !w.over() && !l.claimed(w) && treasury.SharesInput(p.foreign.Tx(), tx)
+	})
+}
+
 // proposeTransaction names a transaction in a log, and consents to it.
 func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt []byte, force bool) (RequestID, error) {
 	packet, err := bitcoin.DecodePSBT(psbt)
@@ -238,6 +252,17 @@ func (l *log) proposeTransaction(now protocols.Time, out *Effects, k *key, psbt 
 			case treasury.SharesInput(p.foreign.Tx(), packet.Tx()):
 				f.Replaces = d.ID
 			}
+		}
+	}
+	// Else it would become a request of its own, and be paid beside an earlier version.
+	if w := l.unlogged(packet.Tx()); w != nil && same == nil {
+		switch pending := l.core.payloads[w.payload].foreign; {
+		case pending.Tx().TxHash() == packet.Tx().TxHash():
+			same = pending
+		case l.state.Debt(w.debt) == nil:
+			return RequestID{}, ErrProposalWaits
+		default:
+			f.Replaces = w.debt
 		}
 	}
 	if f, err = treasury.DecodeForeign(cmp.Or(same, f).Encode()); err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"frostfed/bitcoin"
+	"frostfed/protocols"
 )
 
 // offer has an operator propose to give coins to a friend, without waiting for what follows.
@@ -92,6 +93,105 @@ func TestTwoVersionsProposed(t *testing.T) {
 	d := w.cores[0].acting.log.state.Debt([32]byte(id))
 	if r, err := w.cores[0].Request(id.String()); err != nil || r.Fee != 1_000 || d.Consents(d.Chosen) != 4 {
 		t.Errorf("a fee of %v, and %d consents: %v", r.Fee, d.Consents(d.Chosen), err)
+	}
+}
+
+// The log stands still while an operator proposes versions.
+func TestReplacementInSilentLog(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 3, friendly)
+	x, y, z := w.cores[0].Coins()[0].Coin, w.cores[0].Coins()[1].Coin, w.cores[0].Coins()[2].Coin
+	w.offered(1, 500, x)
+	w.kill(2)
+	w.kill(3)
+	w.offered(1, 1_000, x, y)
+	if _, err := w.offer(1, 1_500, y); !errors.Is(err, ErrReplacement) {
+		t.Errorf("a third version that could be paid beside the first: %v", err)
+	}
+	other := w.offered(1, 500, z)
+	if _, err := w.offer(1, 1_000, z); !errors.Is(err, ErrProposalWaits) {
+		t.Errorf("a replacement of what the log does not hold: %v", err)
+	}
+	w.addBlock(nil, 0)
+	if again := w.offered(1, 500, z); again != other {
+		t.Errorf("request %s, and a block later %s", other, again)
+	}
+}
+
+// offered is offer, and some seconds pass.
+func (w *world) offered(i int, fee int64, coins ...bitcoin.Coin) RequestID {
+	w.Helper()
+	id, err := w.offer(i, fee, coins...)
+	w.must(err)
+	w.Run(5_000)
+	return id
+}
+
+// twoAllow has members 1 and 2 pay the friend by rule. allow has another one do so, too.
+func twoAllow(i int, cfg *Config) {
+	if i == 1 || i == 2 {
+		friendly(i, cfg)
+	}
+}
+
+func (w *world) allow(i int) {
+	friendly(i, &w.configs[i])
+	w.settle(i, w.cores[i].SetPolicy(w.Now, w.configs[i].Policy))
+	w.Run(5_000)
+}
+
+// A higher fee does not bring back the consent of a member whose operator took it back.
+func TestWithdrawalCoversReplacement(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, twoAllow)
+	x := w.cores[0].Coins()[0].Coin
+	id := w.offered(1, 500, x)
+	w.do(2, func(c *Core) (Effects, error) { return c.WithdrawTransaction(w.Now, id) })
+	w.allow(0)
+	w.offered(1, 600, x)
+	if others, own := w.state(1, id), w.state(2, id); others != StateWaiting || own != StateWithdrawn {
+		t.Errorf("it is %s, and %s at the member that withdrew", others, own)
+	}
+}
+
+// The proposer goes back to the first version so soon that the log forgets the second, which a slow member still allows.
+func TestBackToFirstVersion(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, twoAllow)
+	x := w.cores[0].Coins()[0].Coin
+	id := w.offered(1, 500, x)
+	w.mine(nil, 0)
+	w.Delay = func(from, to int) protocols.Time {
+		if from == 2 && to != 2 {
+			return 400
+		}
+		return 1
+	}
+	position := w.cores[1].Log().Position
+	_, err := w.offer(1, 1_000, x)
+	w.must(err)
+	for w.cores[1].Log().Position == position {
+		w.step()
+	}
+	w.offered(1, 500, x)
+	w.allow(0)
+	w.Run(20_000)
+	if state := w.state(1, id); state != StateSigned {
+		t.Errorf("it is %s", state)
+	}
+}
+
+// Another member proposes a version that was replaced. The proposer can still raise the fee.
+func TestReplacedVersionProposed(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, friendly)
+	x := w.cores[0].Coins()[0].Coin
+	id := w.offered(1, 500, x)
+	w.offered(1, 1_000, x)
+	w.offered(3, 500, x)
+	w.offered(1, 1_500, x)
+	if r, err := w.cores[0].Request(id.String()); err != nil || r.State != StateSigned || r.Fee != 1_500 {
+		t.Errorf("it is %s with a fee of %v: %v", r.State, r.Fee, err)
 	}
 }
 

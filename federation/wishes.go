@@ -61,7 +61,7 @@ func (l *log) demands() []treasury.Op {
 	out := append([]treasury.Op{l.reportFees()}, l.words()...)
 	consents := make(map[treasury.DebtID]bool)
 	wishes := l.core.sortedWishes()
-	preferred := l.core.preferred(wishes)
+	preferred := l.preferred(wishes)
 	for _, w := range wishes {
 		if w.inherited() {
 			consents[w.debt] = true // it stays as it is, see resumeWishes
@@ -91,21 +91,30 @@ func (l *log) demands() []treasury.Op {
 // preferred chooses for each debt one of the wishes that are allowed. The log holds one consent of a member to a debt, so two
 // would replace each other without end. Several members may stand behind versions of one transaction: then the one that was
 // proposed in the latest block counts, and of equals this member's own, or else the last.
-func (c *Core) preferred(wishes []*wish) map[treasury.DebtID]*wish {
+func (l *log) preferred(wishes []*wish) map[treasury.DebtID]*wish {
+	rank := func(w *wish) int64 {
+		switch p := l.core.payloads[w.payload]; {
+		case p.foreign == nil, !p.wanted && !l.claimed(w): // the log has forgotten it
+			return 0
+		case p.wanted:
+			return 2*int64(p.foreign.Born) + 2
+		default:
+			return 2*int64(p.foreign.Born) + 1
+		}
+	}
 	best := make(map[treasury.DebtID]*wish)
 	for _, w := range wishes {
-		p := c.payloads[w.payload]
-		if !w.verdict.Allow || p == nil {
-			continue
+		if old := best[w.debt]; w.verdict.Allow && l.core.payloads[w.payload] != nil && (old == nil || rank(w) >= rank(old)) {
+			best[w.debt] = w
 		}
-		if old := best[w.debt]; old != nil && p.foreign != nil {
-			if q := c.payloads[old.payload]; q.foreign != nil && (q.foreign.Born > p.foreign.Born || q.foreign.Born == p.foreign.Born && q.wanted) {
-				continue
-			}
-		}
-		best[w.debt] = w
 	}
 	return best
+}
+
+// claimed reports whether the log holds the payload of a wish.
+func (l *log) claimed(w *wish) bool {
+	d := l.state.Debt(w.debt)
+	return d != nil && slices.ContainsFunc(d.Claims, func(c treasury.Claim) bool { return c.Payload == w.payload })
 }
 
 // home is the log that pays a debt, or nil if nobody can here. A payout list is for the members that
@@ -166,9 +175,8 @@ func (l *log) considerProposals(now protocols.Time, out *Effects) {
 			if !p.kept {
 				l.core.keepPayload(out, claim.Payload)
 			}
-			replaced := claim.Author == l.era.index && l.core.wishFor(d.ID) != nil // by this member's operator; the log will hear of it
-			if p.foreign != nil && l.core.wishes[claim.Payload] == nil && claim.Consents.Has(claim.Author) && !replaced {
-				l.core.addWish(out, &wish{payload: claim.Payload, debt: d.ID, kind: KindTransaction})
+			if p.foreign != nil && l.core.wishes[claim.Payload] == nil && claim.Consents.Has(claim.Author) {
+				l.takeUp(out, &wish{payload: claim.Payload, debt: d.ID, kind: KindTransaction}, claim.Author)
 			}
 		}
 	}
@@ -179,6 +187,18 @@ func (l *log) considerProposals(now protocols.Time, out *Effects) {
 	}
 	l.core.expireWishes(out)
 	l.core.judgeWishes(now, out)
+}
+
+// takeUp has this member judge a version of a transaction that the log names.
+func (l *log) takeUp(out *Effects, w *wish, author int) {
+	old := l.core.wishFor(w.debt)
+	if old != nil && author == l.era.index {
+		return // its operator has replaced it, and the log will hear of that
+	}
+	if old != nil && old.verdict.Rule == WithdrawnRule && !l.core.sweeps(w) {
+		w.verdict = old.verdict // an operator withdraws from a request, not from one version
+	}
+	l.core.addWish(out, w)
 }
 
 // expireWishes ends proposals that were not signed in time, and forgets them later.

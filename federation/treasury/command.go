@@ -269,10 +269,9 @@ func (o Consent) fold(s *State, author int) bool {
 }
 
 // adopts reports whether this proposes a payload that its author took back, or whose author has been
-// unknown since the last epoch.
+// unknown since the last epoch. One that its author replaced is not taken back: else anybody could stop the fee from being raised.
 func (o Consent) adopts(d *Debt) bool {
-	c := d.claim(o.Payload)
-	return o.Kind == Transaction && !o.Seconds && c != nil && !c.Consents.Has(c.Author)
+	return o.Kind == Transaction && !o.Seconds && d.claim(o.Payload) != nil && !slices.ContainsFunc(d.Claims, func(c Claim) bool { return c.Consents.Has(c.Author) })
 }
 
 // replaces reports whether the payload is to take the place of another transaction: by itself it

@@ -67,8 +67,8 @@ var codes = []struct {
 		federation.ErrNoOwnTable, federation.ErrSameTable, errRewardAgreed, federation.ErrNoPoolKey,
 		federation.ErrEvidenceOld, federation.ErrNoMember, federation.ErrNoTerms, federation.ErrEpochKey,
 		federation.ErrKeyDying, membership.ErrOutside, federation.ErrNotFounded, federation.ErrNotAdmitted,
-		membership.ErrEpoch, federation.ErrListSigned, federation.ErrReplacement, federation.ErrNoPlan, federation.ErrNotMember, errNotAdded,
-		errWithdrawMessage, federation.ErrSuiteThreshold, federation.ErrOutsideBitcoin, errNoConfig,
+		membership.ErrEpoch, federation.ErrListSigned, federation.ErrNoPlan, federation.ErrNotMember, errNotAdded,
+		errWithdrawMessage, federation.ErrSuiteThreshold, federation.ErrOutsideBitcoin, errNoConfig, federation.ErrReplacement, federation.ErrProposalWaits,
 	}},
 	{connect.CodeInvalidArgument, []error{
 		errOutPoint, errReward, errRewardAmbig, errOwnersAmbig, evidence.ErrFile, evidence.ErrProof,
