@@ -79,6 +79,13 @@ func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 		return from.(*net.UDPAddr).AddrPort(), nil
 	}
 
+	// The first packet of a host waits until it has found its router, and would be overtaken below.
+	if _, err := b.WriteTo([]byte("."), a1.LocalAddr()); err != nil {
+		return Behaviour{}, err
+	}
+	if _, _, err := a1.ReadFrom(make([]byte, 16)); err != nil {
+		return Behaviour{}, fmt.Errorf("await the other witness: %w", err)
+	}
 	at1, err := seen(a1)
 	if err != nil {
 		return Behaviour{}, err
