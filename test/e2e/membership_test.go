@@ -391,7 +391,7 @@ func (c *club) expel() {
 	if after.Role != "outsider" || after.N != 3 {
 		c.Errorf("dave: %v", &after)
 	}
-	// A fault costs a fifth of the bond. Nothing else makes a pot of this size grow.
+	// A fault costs a fifth of the bond. Beside that only swept coins make the pot grow, up to its target and their share of the highest fee.
 	var hash string
 	if err := c.node.Call(c.Context(), &hash, "getblockhash", after.Since); err != nil {
 		c.Fatal(err)
@@ -403,7 +403,9 @@ func (c *club) expel() {
 		if refund := tx.TxOut[1+after.N]; refund.Value != 80_000 {
 			c.Errorf("dave got %d sat back", refund.Value)
 		}
-		if after.Pot != tx.TxOut[0].Value || after.Pot <= before.Pot || after.Pot > before.Pot+20_000 {
+		swept := int64(len(tx.TxIn)) - 1 - int64(before.N)
+		filled := 200_000 + swept*int64(bitcoin.InputFee(bitcoin.PerVByte(200)))
+		if after.Pot != tx.TxOut[0].Value || after.Pot <= before.Pot || after.Pot > max(before.Pot+20_000, filled) {
 			c.Errorf("the pot grew from %d to %d sat", before.Pot, after.Pot)
 		}
 	}
