@@ -74,6 +74,7 @@ type checker struct {
 	wire     *wiretap.Nonces                // I2
 	asked    map[chainhash.Hash]bool        // I3: transactions with signatures
 	granted  []map[signature]bool           // I3: by member: what it consented to when it was asked
+	pending  [][]signature                  // I3: by member, the questions that came before it might sign
 	proposed map[federation.RequestID]int64 // when all operators wanted it and the money was there
 	scripts  map[string]bool                // of the federation, by the best chain
 	hosts    [][]*memberkey.HostKey         // by member
@@ -84,7 +85,7 @@ type checker struct {
 func newChecker(w *world) *checker {
 	c := &checker{w: w, keys: make(map[federation.KeyID]string), out: make(map[string]map[int]bool), voted: make(map[int]bool), wire: wiretap.NewNonces(),
 		asked: make(map[chainhash.Hash]bool), proposed: make(map[federation.RequestID]int64), shared: make(map[string]bool),
-		hosts: make([][]*memberkey.HostKey, len(w.members)), secrets: make([][][]byte, len(w.members))}
+		hosts: make([][]*memberkey.HostKey, len(w.members)), secrets: make([][][]byte, len(w.members)), pending: make([][]signature, len(w.members))}
 	for range w.members {
 		c.granted = append(c.granted, make(map[signature]bool))
 	}
@@ -124,6 +125,7 @@ func (c *checker) committed(m *member, records []protocols.Record) {
 			c.w.fail("I8", "record %q of member %d holds a secret", r.Key, m.index)
 		}
 	}
+	c.grant(m)
 }
 
 // maxFrame is what p2p carries.
@@ -173,11 +175,18 @@ func (c *checker) received(m *member, protocol protocols.Protocol, frame []byte)
 	if protocol != protocols.Sign || m.faulty {
 		return
 	}
-	for _, s := range questionsIn(c.w.messages(protocol, frame)) {
+	c.pending[m.index] = append(c.pending[m.index], questionsIn(c.w.messages(protocol, frame))...)
+	c.grant(m)
+}
+
+// grant notes which of the questions that a member holds it may answer now. Some come while members still vote on the payment.
+func (c *checker) grant(m *member) {
+	c.pending[m.index] = slices.DeleteFunc(c.pending[m.index], func(s signature) bool {
 		if c.consents(m, s.request) {
 			c.granted[m.index][s] = true
 		}
-	}
+		return c.granted[m.index][s]
+	})
 }
 
 // consents reads from the disk whether a member may sign under an ID.
