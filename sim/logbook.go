@@ -23,6 +23,7 @@ type logbook struct {
 	attempts map[chainhash.Hash]*treasury.Attempt       // all that there ever were
 	requests map[federation.RequestID]*treasury.Attempt // by the ID under which members sign them
 	left     map[[32]byte][]byte                        // what logs left when members changed, by its hash
+	named    map[treasury.DebtID]bool                   // by a consent
 }
 
 // page is a State of a log, and the entry that follows it.
@@ -40,7 +41,7 @@ type journal struct {
 
 func newLogbook(w *world) *logbook {
 	return &logbook{w: w, pages: make(map[[32]byte]*page), attempts: make(map[chainhash.Hash]*treasury.Attempt), requests: make(map[federation.RequestID]*treasury.Attempt),
-		left: make(map[[32]byte][]byte)}
+		left: make(map[[32]byte][]byte), named: make(map[treasury.DebtID]bool)}
 }
 
 // open begins the log of an era, unless it is known.
@@ -115,7 +116,7 @@ func (b *logbook) follow(j *journal, e *treasury.Entry) {
 				if j.consents[op.Debt] == nil {
 					j.consents[op.Debt] = make(map[int]treasury.PayloadID)
 				}
-				j.consents[op.Debt][c.Author] = op.Payload
+				j.consents[op.Debt][c.Author], b.named[op.Debt] = op.Payload, true
 			case treasury.Withdraw:
 				delete(j.consents[op.Debt], c.Author)
 			}
@@ -124,7 +125,7 @@ func (b *logbook) follow(j *journal, e *treasury.Entry) {
 	for _, a := range e.Attempts {
 		consents := slices.DeleteFunc(slices.Collect(maps.Values(j.consents[a.Debt])), func(id treasury.PayloadID) bool { return id != a.Payload })
 		w.trace.add(w.now, "attempt %v for %x, %d consents", a.TxID, a.Debt[:4], len(consents))
-		if len(consents) < j.era.t && !isPayday(a) {
+		if len(consents) < j.era.t && !b.isPayday(a) {
 			w.fail("I3", "transaction %v has the consent of %d members, and t is %d", a.TxID, len(consents), j.era.t)
 		}
 		b.attempts[a.TxID], b.requests[memberkey.Hash("frostfed/v1/log/attempt", j.era.log[:], a.TxID[:])] = a, a
@@ -149,7 +150,7 @@ func (b *logbook) consents(m *member, id federation.RequestID) bool {
 	if a == nil {
 		return false
 	}
-	if isPayday(a) {
+	if b.isPayday(a) {
 		return m.hasWills(a)
 	}
 	wish := m.disk.records["f/v/"+hex.EncodeToString(a.Payload[:])]

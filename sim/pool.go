@@ -470,5 +470,7 @@ func (m *member) hasWills(a *treasury.Attempt) bool {
 	})
 }
 
-// isPayday reports whether an attempt pays the miners of a pool. Members consent to these by rule.
-func isPayday(a *treasury.Attempt) bool { return a.Payload == treasury.PayloadID(a.Debt) }
+// isPayday reports whether an attempt pays the miners of a pool. Members consent to these by rule, never in a command.
+func (b *logbook) isPayday(a *treasury.Attempt) bool {
+	return a.Payload == treasury.PayloadID(a.Debt) && !b.named[a.Debt]
+}
