@@ -178,7 +178,7 @@ func (b *bill) pays(tx *wire.MsgTx) int {
 
 // billOf returns the bill to whose payees a transaction pays something, or nil.
 func (w *world) billOf(tx *wire.MsgTx) *bill {
-	for _, b := range w.bills {
+	for _, b := range slices.Concat(w.bills, w.spent) {
 		for _, p := range b.lists[0].Payees {
 			if slices.ContainsFunc(tx.TxOut, func(o *wire.TxOut) bool { return bytes.Equal(o.PkScript, p.Script) }) {
 				return b

@@ -57,6 +57,7 @@ type Knobs struct {
 	Keys, Lists, Fundings int
 	Mistakes              float64 // how often an operator changes its mind about a list
 	Messages              int     // signed with a key outside Bitcoin, see suite.go
+	Versions              int     // of one payment by PSBT, see wallet.go; never drawn
 
 	Pool int // how many blocks of a mining pool pay the federation, see pool.go; 0: no pool
 

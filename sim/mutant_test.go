@@ -41,6 +41,9 @@ var mutants = []struct {
 		{"protocols/echo/machine.go", "protocols.DeliveryQuorum(n)", "1"},
 		{"crypto/chilldkg/recover.go", "if id := certEq.culprit(params, eqInput, cert); id >= 0 {", "if id := certEq.culprit(params, eqInput, cert); id >= 1000 {"},
 	}},
+	{name: "a proposal is compared only with the versions that the log holds", by: "I3", knobs: "Small=true,Versions=6,Pool=0", patches: []mutant.Patch{
+		{"federation/commands.go", "w != nil && same == nil {", "w != nil && same == nil && false {"},
+	}},
 	{name: "the chain code is each member's own", by: "I1", quick: true, patches: []mutant.Patch{
 		{"federation/keys.go", "bitcoin.ChainCode(c.id, k.threshPK)", "bitcoin.ChainCode([32]byte{byte(c.acting.index)}, k.threshPK)"},
 	}},

@@ -51,6 +51,11 @@ func (wl *workload) schedule() {
 		w.after(1_000, func() { w.turnFaulty(int(w.seed % 7)) })
 	}
 	wl.scheduleSuite()
+	if k.Versions > 0 {
+		wallet := newWallet(wl)
+		w.spent = []*bill{wallet.bill}
+		w.after(20_000, wallet.turn)
+	}
 	w.after(5_000, wl.review)
 }
 

@@ -90,6 +90,7 @@ type world struct {
 	check   *checker
 	logs    *logbook
 	bills   []*bill
+	spent   []*bill            // by PSBT: no operator has their lists
 	ids     []protocols.NodeID // of members, in order
 	watch   watcher            // check, or of a world with epochs its own
 	plot    plot               // work, likewise
@@ -195,6 +196,9 @@ func (w *world) build() {
 	addresses := new(bitcoin.Cache)
 	rules := policy.DefaultConfig()
 	rules.MinConfirmations = k.Confirmations
+	if address, err := bitcoin.EncodeAddress(bitcoin.Regtest, walletPayee.Script); err == nil && k.Versions > 0 {
+		rules.AllowList = []string{address}
+	}
 	if k.Messages > 0 && !k.Epochs {
 		rules.External = []string{"judge"} // which messages need
 	}
