@@ -435,6 +435,11 @@ func (l *log) needs(need func(kind fetchKind, ids ...treasury.PayloadID)) {
 			need(fetchKind(d.Kind), claim.Payload)
 		}
 	}
+	for _, w := range l.core.wishes {
+		if l.withdrew(w) {
+			need(fetchKind(w.kind), w.payload)
+		}
+	}
 	for _, r := range l.state.Rewards() {
 		need(fetchOwners, tablesOf(r)...)
 	}

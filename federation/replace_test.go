@@ -140,17 +140,30 @@ func (w *world) allow(i int) {
 	w.Run(5_000)
 }
 
-// A higher fee does not bring back the consent of a member whose operator took it back.
+// A higher fee does not bring back the consent of a member whose operator took it back, also if the member hears of it late.
 func TestWithdrawalCoversReplacement(t *testing.T) {
 	t.Parallel()
-	w := treasured(t, 4, 1, twoAllow)
-	x := w.cores[0].Coins()[0].Coin
-	id := w.offered(1, 500, x)
-	w.do(2, func(c *Core) (Effects, error) { return c.WithdrawTransaction(w.Now, id) })
-	w.allow(0)
-	w.offered(1, 600, x)
-	if others, own := w.state(1, id), w.state(2, id); others != StateWaiting || own != StateWithdrawn {
-		t.Errorf("it is %s, and %s at the member that withdrew", others, own)
+	for _, away := range []bool{false, true} {
+		w := treasured(t, 4, 1, twoAllow)
+		x := w.cores[0].Coins()[0].Coin
+		id := w.offered(1, 500, x)
+		w.do(2, func(c *Core) (Effects, error) { return c.WithdrawTransaction(w.Now, id) })
+		w.allow(0)
+		if away {
+			w.kill(2)
+		}
+		w.offered(1, 600, x)
+		w.offered(1, 700, x)
+		if away {
+			w.Run(30_000)
+			w.start(2)
+			w.Run(30_000)
+			w.addList(payouts(t, "other", 1, 1_000), 0) // versions that are over go with the next entries
+			w.mine(nil, 0)
+		}
+		if others, own := w.state(1, id), w.state(2, id); others != StateWaiting || own != StateWithdrawn || len(w.cores[2].wishes) != 1 {
+			t.Errorf("away %v: it is %s, and %s at the member that withdrew, which holds %d versions", away, others, own, len(w.cores[2].wishes))
+		}
 	}
 }
 

@@ -181,7 +181,7 @@ func (l *log) considerProposals(now protocols.Time, out *Effects) {
 		}
 	}
 	for _, w := range l.core.sortedWishes() {
-		if l.core.home(w.debt) == l && l.abandoned(w) {
+		if l.core.home(w.debt) == l && l.abandoned(w) && !l.withdrew(w) {
 			l.core.dropWish(out, w)
 		}
 	}
@@ -199,6 +199,12 @@ func (l *log) takeUp(out *Effects, w *wish, author int) {
 		w.verdict = old.verdict // an operator withdraws from a request, not from one version
 	}
 	l.core.addWish(out, w)
+}
+
+// withdrew reports whether a wish is the newest one of a request that the log holds and that the operator withdrew from. It
+// is kept for takeUp: the next version may come long after the entry that names it.
+func (l *log) withdrew(w *wish) bool {
+	return w.verdict.Rule == WithdrawnRule && l.state.Debt(w.debt) != nil && l.core.wishFor(w.debt) == w
 }
 
 // expireWishes ends proposals that were not signed in time, and forgets them later.
