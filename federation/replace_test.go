@@ -2,6 +2,7 @@ package federation
 
 import (
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -93,6 +94,32 @@ func TestTwoVersionsProposed(t *testing.T) {
 	d := w.cores[0].acting.log.state.Debt([32]byte(id))
 	if r, err := w.cores[0].Request(id.String()); err != nil || r.Fee != 1_000 || d.Consents(d.Chosen) != 4 {
 		t.Errorf("a fee of %v, and %d consents: %v", r.Fee, d.Consents(d.Chosen), err)
+	}
+}
+
+// Two members stand behind two versions from one block. Which one a third prefers does not depend on which came first.
+func TestTwoVersionsInOneBlock(t *testing.T) {
+	t.Parallel()
+	w := treasured(t, 4, 1, twoAllow)
+	x := w.cores[0].Coins()[0].Coin
+	id := w.offered(1, 500, x)
+	w.cores[2].payloads[[32]byte(id)].wanted = true // as if both had proposed it at once
+	w.offered(1, 1_000, x)
+	w.allow(3)
+	w.kill(3) // its consent keeps the second version in the log
+	backup := w.cores[1].wishFor([32]byte(id))
+	w.do(1, func(c *Core) (Effects, error) { return c.WithdrawTransaction(w.Now, id) })
+	w.Run(5_000)
+	backup.verdict = consent // as a restore would
+	w.cores[1].changedWishes()
+	w.Run(5_000)
+	w.allow(0)
+	l, versions := w.cores[0].acting.log, w.cores[0].sortedWishes()
+	if len(versions) != 2 || !versions[0].verdict.Allow || !versions[1].verdict.Allow {
+		t.Fatalf("the third member does not allow two versions: %v", versions)
+	}
+	if !maps.Equal(l.preferred(versions), l.preferred([]*wish{versions[1], versions[0]})) {
+		t.Error("it prefers one by its arrival")
 	}
 }
 

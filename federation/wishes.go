@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/hex"
 	"maps"
@@ -90,7 +91,7 @@ func (l *log) demands() []treasury.Op {
 
 // preferred chooses for each debt one of the wishes that are allowed. The log holds one consent of a member to a debt, so two
 // would replace each other without end. Several members may stand behind versions of one transaction: then the one that was
-// proposed in the latest block counts, and of equals this member's own, or else the last.
+// proposed in the latest block counts, and of equals this member's own, or else the first by ID, as for every member.
 func (l *log) preferred(wishes []*wish) map[treasury.DebtID]*wish {
 	rank := func(w *wish) int64 {
 		switch p := l.core.payloads[w.payload]; {
@@ -104,7 +105,10 @@ func (l *log) preferred(wishes []*wish) map[treasury.DebtID]*wish {
 	}
 	best := make(map[treasury.DebtID]*wish)
 	for _, w := range wishes {
-		if old := best[w.debt]; w.verdict.Allow && l.core.payloads[w.payload] != nil && (old == nil || rank(w) >= rank(old)) {
+		if !w.verdict.Allow || l.core.payloads[w.payload] == nil {
+			continue
+		}
+		if old := best[w.debt]; old == nil || cmp.Or(cmp.Compare(rank(w), rank(old)), bytes.Compare(old.payload[:], w.payload[:])) > 0 {
 			best[w.debt] = w
 		}
 	}
