@@ -37,12 +37,16 @@ func (o Lost) fold(s *State, author int) bool {
 
 // judgeLost checks the part that all can see. So however many lie, no attempt is dropped whose inputs are there.
 func (s *State) judgeLost(o Lost, v *sight) error {
-	missing := func(in wire.OutPoint) bool {
-		_, there := v.Coin(in)
-		return !there && s.Attempt(in.Hash) == nil
-	}
-	if a := s.Attempt(o.TxID); a != nil && (v.anchor == 0 || !slices.ContainsFunc(a.Inputs, missing)) {
+	if a := s.Attempt(o.TxID); a != nil && (v.anchor == 0 || !v.orphaned(a)) {
 		return waits("transaction %v may still confirm", o.TxID)
 	}
 	return nil
+}
+
+// orphaned reports whether an input of an attempt is neither in the chain nor made by a live attempt.
+func (v *sight) orphaned(a *Attempt) bool {
+	return slices.ContainsFunc(a.Inputs, func(in wire.OutPoint) bool {
+		_, there := v.Coin(in)
+		return !there && v.s.Attempt(in.Hash) == nil
+	})
 }

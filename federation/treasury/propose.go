@@ -101,7 +101,8 @@ func (s *State) proposeFacts(e *Entry, v *sight) {
 		if a.Signed || v.confirmed(a) != 0 || s.clock < a.At+s.release().hold/2 && !s.waiting() {
 			continue
 		}
-		if len(e.Signed) < maxFacts && v.Complete(a.TxID) {
+		// A voter that lacks the signatures fetches them, and needs the coins to check them.
+		if len(e.Signed) < maxFacts && v.Complete(a.TxID) && !v.orphaned(a) {
 			e.Signed = append(e.Signed, a.TxID)
 		}
 	}

@@ -386,6 +386,29 @@ func TestOrphans(t *testing.T) {
 	}
 }
 
+// A voter that lacks signatures checks them against the coins. So nobody states them while a coin is out of the chain: if each
+// member held some that the others lack, no entry would be decided again.
+func TestSignedWithoutCoin(t *testing.T) {
+	w := funded(t, 4, 2, 1)
+	w.say(w.list("a", 1000, 1), upTo(2)...)
+	w.settle()
+	w.sign()
+	a := w.state.Live()[0]
+	for w.tip() > 0 {
+		w.undo()
+	}
+	for range a.At + w.state.release().hold {
+		w.mine()
+	}
+	if w.settle(); w.state.Attempt(a.TxID).Signed {
+		t.Error("a leader states signatures that the others cannot check")
+	}
+	w.mine(a.Inputs[0].Hash)
+	if w.settle(); !w.state.Attempt(a.TxID).Signed {
+		t.Error("the coin is back, and nobody states the signatures")
+	}
+}
+
 // Liars cannot have an attempt dropped, which could then confirm beside the next one.
 func TestFalseWitnesses(t *testing.T) {
 	w := funded(t, 7, 5, 1)
