@@ -691,3 +691,33 @@ func TestWhoWasAwayMovesLateCoins(t *testing.T) {
 	w.until("the coin is at the new key", 12, func() bool { return w.balance("epoch-2") > 290_000 })
 	w.until("the shares of epoch 0 are gone", 30, func() bool { return w.forgotten(0) && away.erased[0] })
 }
+
+// A member that left is restored from an older database, and so casts no vote until the next entry. Without it the log of its
+// epoch has no quorum to move a late coin. Its operator must learn that, although that epoch is over.
+func TestRestoredLeaverIsAskedToVouch(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	d := w.address(w.people[0], "epoch-0")
+	left := w.people[4]
+	w.do(left, func(c *Core) (Effects, error) { return c.Leave(w.Now) })
+	w.until("epoch 1 acts with four", 60, func() bool { return w.acts(1) && len(w.members()) == 4 })
+	w.mine(int(w.charter.Terms.Depth))
+	w.kill(w.people[3])
+	w.kill(left)
+	left.cfg.Restored, left.older = true, true
+	w.start(left)
+	w.run()
+	if got := left.core.Abstentions(); got != nil {
+		t.Fatalf("there is no coin to move, and its vote is missed in epochs %v", got)
+	}
+	w.pay(d.Script, 300_000)
+	w.mine(8)
+	if got := left.core.Abstentions(); !slices.Equal(got, []uint32{0}) || w.balance("epoch-1") > 290_000 || w.people[0].core.Abstentions() != nil {
+		t.Fatalf("its vote is missed in epochs %v; the new key has %d sat", got, w.balance("epoch-1"))
+	}
+	w.do(left, func(c *Core) (Effects, error) { return c.Vouch(w.Now), nil })
+	w.until("the coin is at the new key", 12, func() bool { return w.balance("epoch-1") > 290_000 })
+	if got := left.core.Abstentions(); got != nil {
+		t.Errorf("its vote is still missed in epochs %v", got)
+	}
+}

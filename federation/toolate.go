@@ -2,6 +2,7 @@ package federation
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"frostfed/codec"
 	"frostfed/federation/ledger"
 	"frostfed/federation/treasury"
+	"frostfed/protocols/agree"
 )
 
 // When the shares of an epoch are gone, nobody can spend what still comes to its addresses. This member goes on
@@ -269,6 +271,23 @@ func (c *Core) WaitingCoins() (waiting, small []LostCoin) {
 		}
 	}
 	return waiting, small
+}
+
+// Abstentions lists the past epochs that are about to move a coin, and in whose log this member casts no vote because it may have
+// forgotten one. If the others cannot decide without it, only Vouch helps. Log tells the same of the current epoch.
+func (c *Core) Abstentions() (epochs []uint32) {
+	for l := range c.logs() {
+		v := l.view()
+		if l.era == c.acting || l.era.state == nil || !v.Busy || !errors.Is(v.Silent, agree.ErrOlder) && !errors.Is(v.Silent, agree.ErrCopied) {
+			continue
+		}
+		if k := c.bonded.keyMade(l.era.state.Key); k != nil && slices.ContainsFunc(c.tip().Coins(), func(o ledger.Output) bool {
+			return o.Key == k.id && o.Amount >= leastMoved(bitcoin.MinFeeRate)
+		}) {
+			epochs = append(epochs, l.era.number)
+		}
+	}
+	return epochs
 }
 
 // leastWaiting returns the least value at which a coin of a past epoch is missed. A small payment of a stranger to the pool

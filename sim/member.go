@@ -417,7 +417,7 @@ func (m *member) act(d federation.Decision) {
 			})
 		} else if !d.Copied { // if the others cannot go on without this member, its operator decides
 			w.after(w.knobs.CalmTime/2, func() {
-				if m.core != nil && m.core.Log().Silent != nil {
+				if m.core != nil && (m.core.Log().Silent != nil || m.core.Abstentions() != nil) {
 					m.give(func(now protocols.Time) federation.Effects { return m.core.Vouch(now) })
 				}
 			})

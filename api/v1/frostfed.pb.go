@@ -7961,12 +7961,13 @@ type GetMembershipResponse struct {
 	Waits         string                 `protobuf:"bytes,13,opt,name=waits,proto3" json:"waits,omitempty"`                              // what this node waits for; empty: nothing
 	Members       []*EpochMember         `protobuf:"bytes,14,rep,name=members,proto3" json:"members,omitempty"`
 	Proposals     []*Proposal            `protobuf:"bytes,15,rep,name=proposals,proto3" json:"proposals,omitempty"`
-	Founding      *Founding              `protobuf:"bytes,16,opt,name=founding,proto3" json:"founding,omitempty"`   // until the first epoch acts
-	Answers       []*JoinAnswer          `protobuf:"bytes,17,rep,name=answers,proto3" json:"answers,omitempty"`     // of members, to this applicant
-	Departure     *Departure             `protobuf:"bytes,18,opt,name=departure,proto3" json:"departure,omitempty"` // of an outsider, if proofs of the epochs show it
-	Lost          []*CoinLost            `protobuf:"bytes,19,rep,name=lost,proto3" json:"lost,omitempty"`           // of the last two weeks
-	Waiting       []*CoinLost            `protobuf:"bytes,20,rep,name=waiting,proto3" json:"waiting,omitempty"`     // not lost yet: of past epochs, and nobody can spend them when the next one begins
-	Small         []*CoinLost            `protobuf:"bytes,21,rep,name=small,proto3" json:"small,omitempty"`         // of past epochs, and worth less than the fee to move them now; they wait for lower fees
+	Founding      *Founding              `protobuf:"bytes,16,opt,name=founding,proto3" json:"founding,omitempty"`               // until the first epoch acts
+	Answers       []*JoinAnswer          `protobuf:"bytes,17,rep,name=answers,proto3" json:"answers,omitempty"`                 // of members, to this applicant
+	Departure     *Departure             `protobuf:"bytes,18,opt,name=departure,proto3" json:"departure,omitempty"`             // of an outsider, if proofs of the epochs show it
+	Lost          []*CoinLost            `protobuf:"bytes,19,rep,name=lost,proto3" json:"lost,omitempty"`                       // of the last two weeks
+	Waiting       []*CoinLost            `protobuf:"bytes,20,rep,name=waiting,proto3" json:"waiting,omitempty"`                 // not lost yet: of past epochs, and nobody can spend them when the next one begins
+	Small         []*CoinLost            `protobuf:"bytes,21,rep,name=small,proto3" json:"small,omitempty"`                     // of past epochs, and worth less than the fee to move them now; they wait for lower fees
+	Abstentions   []uint32               `protobuf:"varint,22,rep,packed,name=abstentions,proto3" json:"abstentions,omitempty"` // past epochs that have coins to move, and in whose log this node casts no vote: see Vouch
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8144,6 +8145,13 @@ func (x *GetMembershipResponse) GetWaiting() []*CoinLost {
 func (x *GetMembershipResponse) GetSmall() []*CoinLost {
 	if x != nil {
 		return x.Small
+	}
+	return nil
+}
+
+func (x *GetMembershipResponse) GetAbstentions() []uint32 {
+	if x != nil {
+		return x.Abstentions
 	}
 	return nil
 }
@@ -11933,7 +11941,7 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"TipChanged\x12(\n" +
 	"\x05block\x18\x01 \x01(\v2\x12.frostfed.v1.BlockR\x05block\x12\x14\n" +
 	"\x05reorg\x18\x02 \x01(\bR\x05reorg\"\x16\n" +
-	"\x14GetMembershipRequest\"\xcf\x05\n" +
+	"\x14GetMembershipRequest\"\xf1\x05\n" +
 	"\x15GetMembershipResponse\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n" +
@@ -11957,7 +11965,8 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\tdeparture\x18\x12 \x01(\v2\x16.frostfed.v1.DepartureR\tdeparture\x12)\n" +
 	"\x04lost\x18\x13 \x03(\v2\x15.frostfed.v1.CoinLostR\x04lost\x12/\n" +
 	"\awaiting\x18\x14 \x03(\v2\x15.frostfed.v1.CoinLostR\awaiting\x12+\n" +
-	"\x05small\x18\x15 \x03(\v2\x15.frostfed.v1.CoinLostR\x05small\"\x83\x01\n" +
+	"\x05small\x18\x15 \x03(\v2\x15.frostfed.v1.CoinLostR\x05small\x12 \n" +
+	"\vabstentions\x18\x16 \x03(\rR\vabstentions\"\x83\x01\n" +
 	"\tDeparture\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\rR\x06height\x12\x16\n" +

@@ -123,12 +123,13 @@ func (a *app) vouchCmd() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "vouch --yes",
-		Short: "Let this member vote again after a copy of it was found",
+		Short: "Let this member vote again after a restore, or after a copy of it was found",
 		Long: `Confirm that no other process runs with this member's identity, and that votes which its
 database lost do not matter. The member then votes on the log of payments again. 'frostfed
-status' says when this is needed: when other members received votes that this process did
-not cast. Find and stop the other process first: two that vote without knowing of each other
-count as a lie, and with bonds they can cost the bond.
+doctor' says when this is needed: when other members received votes that this process did
+not cast, or cannot decide without a restored member. Find and stop any other process first:
+two that vote without knowing of each other count as a lie, and with bonds they can cost
+the bond.
 
 JSON: an empty object.`,
 		Example: "  frostfed vouch --yes",

@@ -28,6 +28,7 @@ func (s *service) GetMembership(ctx context.Context, _ *connect.Request[v1.GetMe
 		reply.Lost = protocols.Map(core.LostCoins(), lostCoin)
 		waiting, small := core.WaitingCoins()
 		reply.Waiting, reply.Small = protocols.Map(waiting, lostCoin), protocols.Map(small, lostCoin)
+		reply.Abstentions = core.Abstentions()
 	})
 	if err == nil && !known {
 		err = federation.ErrNoTerms

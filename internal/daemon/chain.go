@@ -247,7 +247,7 @@ func (d *Daemon) follow(ctx context.Context) error {
 				d.chain.read(bitcoin.Height(ev.Height), &ev.Block.Header)
 				e, err = core.BlockConnected(now, bitcoin.Height(ev.Height), ev.Block)
 				waiting, small := core.WaitingCoins()
-				d.remind(ev.Height, waiting, small)
+				d.remind(ev.Height, waiting, small, core.Abstentions())
 			case chain.Disconnected:
 				e, err = core.BlockDisconnected(now, bitcoin.Height(ev.Height), ev.Hash)
 			}

@@ -719,10 +719,10 @@ func TestWaitingCoinIsReported(t *testing.T) {
 		charter := &membership.Charter{Terms: &membership.Terms{MinEpoch: least}}
 		d := &Daemon{cfg: Config{Log: slog.New(slog.NewTextHandler(&log, nil)), Core: federation.Config{Charter: charter}}}
 		for height := range int32(least) {
-			d.remind(height+1, []federation.LostCoin{{Epoch: 3, Amount: 50_000}}, []federation.LostCoin{{Amount: 7}, {Amount: 9}})
+			d.remind(height+1, []federation.LostCoin{{Epoch: 3, Amount: 50_000}}, []federation.LostCoin{{Amount: 7}, {Amount: 9}}, []uint32{2})
 		}
-		if n := strings.Count(log.String(), "level=ERROR"); n != want || !strings.Contains(log.String(), "epoch=3") {
-			t.Errorf("in %d blocks the log says it %d times, want %d", least, n, want)
+		if n := strings.Count(log.String(), "level=ERROR"); n != 2*want || strings.Count(log.String(), "epoch=3") != want || strings.Count(log.String(), "epoch=2") != want {
+			t.Errorf("in %d blocks the log has %d errors, want %d for the coin and as many for the vote", least, n, want)
 		}
 		if n := strings.Count(log.String(), "coins=2"); n != want || !strings.Contains(log.String(), "sat=9") {
 			t.Errorf("in %d blocks the log says %d times that coins are too small, want %d", least, n, want)

@@ -49,14 +49,19 @@ func (d *Daemon) actMembers(decision federation.Decision) {
 // reminders is how often a coin that waits is named at least before it is lost: each day where an epoch lasts two weeks.
 const reminders = 14
 
-// remind names the coins of past epochs that will be lost if nobody moves them, and says how many are too small for that.
-func (d *Daemon) remind(height int32, waiting, small []federation.LostCoin) {
-	if len(waiting)+len(small) == 0 || height%max(1, min(144, int32(d.cfg.Core.Charter.Terms.MinEpoch)/reminders)) != 0 {
+// remind names the coins of past epochs that will be lost if nobody moves them, says how many are too small for that,
+// and in which of these epochs this member abstains.
+func (d *Daemon) remind(height int32, waiting, small []federation.LostCoin, abstentions []uint32) {
+	if len(waiting)+len(small)+len(abstentions) == 0 || height%max(1, min(144, int32(d.cfg.Core.Charter.Terms.MinEpoch)/reminders)) != 0 {
 		return
 	}
 	for _, coin := range waiting {
-		d.cfg.Log.Error("a coin of a past epoch is not moved yet, and nobody can spend it when the next epoch begins; start the members of that epoch that are away",
+		d.cfg.Log.Error("a coin of a past epoch is not moved yet, and nobody can spend it when the next epoch begins; start the members of that epoch that are away, and ask them to run 'frostfed doctor'",
 			"epoch", coin.Epoch, "outpoint", coin.OutPoint.String(), "sat", int64(coin.Amount), "height", coin.Height)
+	}
+	for _, number := range abstentions {
+		d.cfg.Log.Error("the members of a past epoch have coins to move, and this node does not vote, since its database may lack votes that it cast; run 'frostfed doctor'",
+			"epoch", number)
 	}
 	if len(small) > 0 { // strangers can make thousands
 		largest := slices.MaxFunc(small, func(a, b federation.LostCoin) int { return cmp.Compare(a.Amount, b.Amount) })

@@ -23,10 +23,11 @@ func (s *subject) asked(ctx context.Context) []Check {
 	if s.bonded() {
 		res, err := s.Client.GetMembership(ctx, connect.NewRequest(&v1.GetMembershipRequest{}))
 		if err == nil && res.Msg.Role == string(federation.RoleOutsider) {
-			return []Check{skipped("members", "this node is no longer a member; 'frostfed epoch' shows since when, and what happened to its bond")}
+			return append(judgeAbstentions(res.Msg.Abstentions),
+				skipped("members", "this node is no longer a member; 'frostfed epoch' shows since when, and what happened to its bond"))
 		}
 		if err == nil {
-			old = []Check{judgeLost(res.Msg.Lost, res.Msg.Waiting, res.Msg.Small)}
+			old = append(judgeAbstentions(res.Msg.Abstentions), judgeLost(res.Msg.Lost, res.Msg.Waiting, res.Msg.Small))
 		}
 	}
 	out := []Check{reachCheck(s.status)}
@@ -75,12 +76,20 @@ func judgeLists(lists []*v1.PayoutList) (out []Check) {
 	return out
 }
 
+// judgeAbstentions names the past epochs that may be unable to move their coins without the vote of this node.
+func judgeAbstentions(epochs []uint32) []Check {
+	return protocols.Map(epochs, func(number uint32) Check {
+		return problem("old epoch", fmt.Sprintf("the members of epoch %d have coins to move, and this node does not vote, since its database may lack votes that it cast", number),
+			"if this lasts, make sure that no other process runs with this identity, then run 'frostfed vouch --yes'")
+	})
+}
+
 // judgeLost counts coins that somebody paid to addresses of past epochs, and that are lost or will be.
 func judgeLost(lost, waiting, small []*v1.CoinLost) Check {
 	const name = "old addresses"
 	if len(waiting) > 0 {
 		return problem(name, fmt.Sprintf("%d coins of past epochs are not moved yet, the first one %s of epoch %d; nobody can spend them when the next epoch begins",
-			len(waiting), waiting[0].Outpoint, waiting[0].Epoch), "start the members of that epoch that are away")
+			len(waiting), waiting[0].Outpoint, waiting[0].Epoch), "start the members of that epoch that are away, also those that left, and ask them to run 'frostfed doctor'")
 	}
 	if len(lost) == 0 && len(small) > 0 {
 		return ok(name, "%d coins of past epochs are worth less than the fee to move them, the first one %s of epoch %d; they wait for lower fees",

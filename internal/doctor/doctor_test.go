@@ -48,17 +48,22 @@ func TestHangingCheck(t *testing.T) {
 // who answers for a daemon whose member has this role.
 type who struct {
 	frostfedv1connect.MemberServiceClient
-	role federation.Role
+	role        federation.Role
+	abstentions []uint32
 }
 
 func (w who) GetMembership(context.Context, *connect.Request[v1.GetMembershipRequest]) (*connect.Response[v1.GetMembershipResponse], error) {
-	return connect.NewResponse(&v1.GetMembershipResponse{Role: string(w.role)}), nil
+	return connect.NewResponse(&v1.GetMembershipResponse{Role: string(w.role), Abstentions: w.abstentions}), nil
 }
 
 // A former member is not told to find out why nobody speaks with it.
 func TestOutsider(t *testing.T) {
 	s := &subject{Options: Options{Client: who{role: federation.RoleOutsider}}, charter: &membership.Charter{Terms: &membership.Terms{}}}
 	if got := s.asked(t.Context()); len(got) != 1 || got[0].Verdict != Skipped || !strings.Contains(got[0].Seen, "frostfed epoch") {
+		t.Errorf("got %+v", got)
+	}
+	s.Client = who{role: federation.RoleOutsider, abstentions: []uint32{4}} // but that the others wait for its vote
+	if got := s.asked(t.Context()); got[0].Verdict != Problem || !strings.Contains(got[0].Seen, "epoch 4") || !strings.Contains(got[0].Action, "frostfed vouch") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -58,7 +58,7 @@ function coinsInTrouble(a, decisions) {
       action: "Find out whom it was meant for. 'frostfed pool accept --shares' names them" },
     { list: coins.filter(c => c.outdated), title: l => `An old address of the pool was paid by ${blocks(l)}`, text: 'Its miners are paid, but later coins there will be lost.',
       action: "Find the pool node that has it in its configuration. 'frostfed pool address' prints the new one" },
-    { list: waiting, title: l => `${plural(l.length, 'coin')} of past epochs not moved yet`, text: 'Nobody can spend them when the next epoch begins.', bad: true, action: 'Start the members of those epochs that are away' },
+    { list: waiting, title: l => `${plural(l.length, 'coin')} of past epochs not moved yet`, text: 'Nobody can spend them when the next epoch begins.', bad: true, action: "Start the members of those epochs that are away, and ask them to run 'frostfed doctor'" },
     { list: lost, title: l => `${plural(l.length, 'coin')} lost at old addresses`, text: 'Somebody paid to an address of a past epoch.', bad: true, action: "Find out who, and give them a new one with 'frostfed address new'" },
   ].filter(x => x.list.length).map(({ list, title, ...x }) => ({ ...x, title: title(list), raw: list[0].outpoint }));
 }
