@@ -326,3 +326,55 @@ func TestShareBeforeProofs(t *testing.T) {
 		t.Error("it has no part of the key")
 	}
 }
+
+// A member that has left starts once without its database, and so has no share of its last epoch. With the host key a backup
+// brings the share back. So that key stays as long as the shares of the others do.
+func TestStartWithoutDatabaseDestroysNothing(t *testing.T) {
+	t.Parallel()
+	for name, proofs := range map[string]bool{"from the log": false, "from proofs": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newClub(t, 5, func(terms *membership.Terms) { terms.MinEpoch = 4 * terms.Final })
+			w.found()
+			epochs, d, left := w.past(nil), w.address(w.people[0], "epoch-0"), w.people[4]
+			w.do(left, func(c *Core) (Effects, error) { return c.Leave(w.Now) })
+			w.until("epoch 1 acts with four", 60, func() bool { return w.acts(1) && len(w.members()) == 4 })
+			w.mine(int(w.charter.Terms.Final))
+			epochs = w.past(epochs)
+			w.kill(left)
+			backup, cfg := left.Disk, left.cfg
+
+			left.Disk, left.older, w.cut[left] = make(map[string][]byte), true, proofs
+			if !proofs {
+				left.cfg.Start, left.cfg.StartHeight = &epochs[0].State, epochs[0].Height
+			}
+			w.start(left)
+			w.run()
+			if proofs {
+				w.do(left, func(c *Core) (Effects, error) { return c.LeapTo(w.Now, epochs) })
+			}
+			clear(w.cut)
+			w.mine(1)
+			w.restart(left)
+			w.mine(1)
+			if v, _ := left.core.Membership(); v.Epoch != 1 || left.erased[0] {
+				t.Fatalf("it knows epoch %d; host key erased: %v", v.Epoch, left.erased[0])
+			}
+			w.kill(left)
+			empty := left.Disk
+
+			left.Disk, left.cfg = backup, cfg
+			w.start(left)
+			w.run()
+			w.do(left, func(c *Core) (Effects, error) { return c.Vouch(w.Now), nil })
+			w.kill(w.people[3]) // so that it is needed
+			w.pay(d.Script, 300_000)
+			w.until("the coin is at the new key", 12, func() bool { return w.balance("epoch-1") > 290_000 })
+
+			w.kill(left) // without the backup the host key goes in time, too
+			left.Disk = empty
+			w.start(left)
+			w.until("the host key is gone", int(w.charter.Terms.MinEpoch), func() bool { return left.erased[0] })
+		})
+	}
+}

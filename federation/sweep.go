@@ -199,15 +199,18 @@ func (b *bonded) awaitsSweep(number uint32) bool {
 		return b.confirmations(thread.SpentAt) < max(int(b.terms().MinEpoch), 2*int(b.terms().Final))
 	}
 	e, next := b.eraOfEpoch(number), b.eraOfEpoch(number+1)
-	if !e.alive() || next == nil || b.tooLate(number) {
+	if _, host := b.erasing[number]; !e.alive() && !host || next == nil || b.tooLate(number) {
+		return false
+	}
+	if b.confirmations(b.start(b.tip(), next)) < int(b.terms().MinEpoch) {
+		return true // also without a share: while the host key is there, a backup of the database brings it back
+	}
+	if !e.alive() {
 		return false
 	}
 	k := b.keyMade(e.state.Key)
 	if k == nil {
 		return false
-	}
-	if b.confirmations(b.start(b.tip(), next)) < int(b.terms().MinEpoch) {
-		return true
 	}
 	if last := b.eraOfEpoch(number - 1); last.alive() {
 		return true // shares go in order
