@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"frostfed/bitcoin/epoch"
@@ -376,5 +377,20 @@ func TestStartWithoutDatabaseDestroysNothing(t *testing.T) {
 			w.start(left)
 			w.until("the host key is gone", int(w.charter.Terms.MinEpoch), func() bool { return left.erased[0] })
 		})
+	}
+}
+
+// A member starts without the host key of the current epoch. It can only watch, and says why.
+func TestMissingHostKeyIsNamed(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 4)
+	p := w.people[0]
+	for _, missing := range []bool{true, false} {
+		p.erased[0] = missing
+		w.restart(p)
+		w.run()
+		if v, _ := p.core.Membership(); strings.Contains(v.Waits, "host key") != missing || (v.Role == RoleMember) == missing {
+			t.Errorf("missing: %v; %s, waits for %q", missing, v.Role, v.Waits)
+		}
 	}
 }

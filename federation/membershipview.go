@@ -84,9 +84,7 @@ func (c *Core) Membership() (MembershipView, bool) {
 		}
 	case c.acting.index >= 0:
 		v.Role = RoleMember
-		if !c.acting.alive() {
-			v.Waits = "its host key for this epoch, which is missing: it is read-only"
-		} else if !b.alive {
+		if !b.alive {
 			v.Waits = "the transaction of its epoch to be confirmed"
 			if v.State == nil {
 				break // a founder that restarted just before the first epoch began to act
@@ -95,6 +93,8 @@ func (c *Core) Membership() (MembershipView, bool) {
 				v.Waits = "the others' record of this epoch's end, which it missed"
 			}
 		}
+	case c.acting.scope.Index(c.cfg.Self) >= 0:
+		v.Waits = "its host key for this epoch, which is missing: it can only watch until that file is restored"
 	}
 	if v.State != nil {
 		v.Taken = b.exits(v.State)
