@@ -246,8 +246,10 @@ func (d *Daemon) follow(ctx context.Context) error {
 				begun = true
 				d.chain.read(bitcoin.Height(ev.Height), &ev.Block.Header)
 				e, err = core.BlockConnected(now, bitcoin.Height(ev.Height), ev.Block)
-				waiting, small := core.WaitingCoins()
-				d.remind(ev.Height, waiting, small, core.Abstentions())
+				if d.chain.followed() == nil { // else a later block may have moved these coins already
+					waiting, small := core.WaitingCoins()
+					d.remind(ev.Height, waiting, small, core.Abstentions())
+				}
 			case chain.Disconnected:
 				e, err = core.BlockDisconnected(now, bitcoin.Height(ev.Height), ev.Hash)
 			}
