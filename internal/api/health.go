@@ -132,9 +132,9 @@ func logAction(why error) string {
 	case errors.Is(why, agree.ErrListening):
 		return "wait a few seconds; 'frostfed peers' shows who is away"
 	case errors.Is(why, agree.ErrOlder):
-		return "get another member online; or make sure that no other process runs with this identity, then run 'frostfed vouch'"
+		return "get another member online; or make sure that no other process runs with this identity, then run 'frostfed vouch --yes'"
 	case errors.Is(why, agree.ErrCopied):
-		return "stop the other process, then run 'frostfed vouch'"
+		return "stop the other process, then run 'frostfed vouch --yes'"
 	case errors.Is(why, treasury.ErrRelease):
 		return "update frostfed on this member"
 	}

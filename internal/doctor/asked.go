@@ -96,7 +96,7 @@ func judgeLost(lost, waiting, small []*v1.CoinLost) Check {
 			len(small), small[0].Outpoint, small[0].Epoch)
 	}
 	if len(lost) == 0 {
-		return ok(name, "nobody pays to addresses of past epochs")
+		return ok(name, "no coin at an address of a past epoch is lost or overdue")
 	}
 	last := lost[len(lost)-1]
 	return problem(name, fmt.Sprintf("%d coins came too late to addresses of past epochs in two weeks, the last one in block %d: %s to epoch %d; nobody can spend them",
@@ -319,7 +319,7 @@ func (s *subject) readiness() Check {
 	const name = "ready"
 	if s.status.Ready && s.status.Log.GetSilent() != "" {
 		return warning(name, "this member can sign now, but does not vote on the log of payments: "+s.status.Log.Silent,
-			"if payments wait because several members say so, make sure that no other process runs with this identity, then run 'frostfed vouch'")
+			"if payments wait because several members say so, make sure that no other process runs with this identity, then run 'frostfed vouch --yes'")
 	}
 	if s.status.Ready {
 		return ok(name, "this member can sign now")
