@@ -37,7 +37,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		// Not the neighbour's fault: rosters change, and not everywhere at once.
 		m.stats.OtherContext++
 		return e
-	case int(f.src) >= len(m.members) || f.dst != everybody && int(f.dst) >= len(m.members):
+	case m.nobody(f.src) || f.dst != everybody && m.nobody(f.dst) || slices.ContainsFunc(f.route, m.nobody):
 		e.Blame(from, FaultMisrouted, "")
 		return e
 	case f.src == m.self:
@@ -102,6 +102,9 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	m.tellReach(&e)
 	return e
 }
+
+// nobody reports whether a position lies beyond the roster.
+func (m *Machine) nobody(at uint16) bool { return int(at) >= len(m.members) }
 
 // worthChecking reports whether a frame may count if its source signed it. Checking that takes
 // longest, and a member can send genuine frames without end.

@@ -22,6 +22,7 @@ func seeds(w *world) [][]byte {
 		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: encodeLinks([32]byte{}, []link{{1, 1}, {3, 16}})}),
 		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: make([]byte, 33)}),
 		encodeLinks([32]byte{}, []link{{1, 1}, {3, 16}}),
+		w.frame(0, frame{dst: 3, route: []uint16{0, 1, 4, 3}}),
 		{},
 	}
 }

@@ -216,6 +216,8 @@ func TestForwardingRule(t *testing.T) {
 			return w.frame(0, frame{dst: 5, route: []uint16{0, 1, 2, 5}})
 		}, FaultMisrouted},
 		{"own frame that comes back", 1, func(w *world) []byte { return w.frame(2, frame{kind: kindFlood, dst: 4, seq: 1}) }, "-"},
+		{"next hop is nobody", 0, func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 2, 9999, 4}}) }, FaultMisrouted},
+		{"earlier hop is nobody", 1, func(w *world) []byte { return w.frame(0, frame{dst: 2, route: []uint16{0, 5, 1, 2}}) }, FaultMisrouted},
 		{"not on the route", 1, func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 1, 4}}) }, FaultMisrouted},
 		{"not from the one before", 3, func(w *world) []byte { return w.frame(0, good) }, FaultMisrouted},
 		{"route that begins here", 1, func(w *world) []byte { return w.frame(2, frame{dst: 4, route: []uint16{2, 3, 4}, boot: 9}) }, "-rebooted"},
