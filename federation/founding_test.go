@@ -70,7 +70,10 @@ func TestFounderRenamesItsDeposit(t *testing.T) {
 	for _, p := range w.people {
 		w.payDeposit(p)
 	}
-	w.until("the founding is in a block", 12, func() bool { return w.people[0].core.bonded.foundingView().Stage == "confirming" })
+	w.until("the founding is in a block", 12, func() bool {
+		v, _ := w.people[0].core.bonded.foundingView()
+		return v.Stage == "confirming"
+	})
 	liar := w.find(protocols.NodeID(w.people[0].core.bonded.founding.next.Members[0].Peer))
 	l := liar.core.eras[0].log
 	said := &treasury.Command{Author: l.era.index, Counter: l.state.Counter(l.era.index) + 9}

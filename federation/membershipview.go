@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -71,8 +72,8 @@ func (c *Core) Membership() (MembershipView, bool) {
 	v := MembershipView{Role: RoleOutsider, Epoch: c.acting.number, State: c.acting.state, Since: b.since, Alive: b.alive}
 	switch {
 	case b.founding != nil:
-		v.Role, v.Founding = RoleFounder, b.foundingView()
-		v.Waits = b.foundingWaits(v.Founding)
+		v.Role = RoleFounder
+		v.Founding, v.Waits = b.foundingView()
 	case b.applies():
 		v.Role, v.Waits = RoleApplicant, "the members to admit it"
 		for e := range c.live() {
@@ -140,9 +141,10 @@ func (b *bonded) exits(state *epoch.State) []bitcoin.Height {
 	return out
 }
 
-func (b *bonded) foundingView() *FoundingView {
+// foundingView returns the progress of the founding, and what this founder waits for.
+func (b *bonded) foundingView() (v *FoundingView, waits string) {
 	f := b.founding
-	v := &FoundingView{Stage: "announcing"}
+	v = new(FoundingView)
 	confirmed := false
 	for _, card := range b.cfg.Charter.Cards {
 		id := card.NodeID()
@@ -163,15 +165,18 @@ func (b *bonded) foundingView() *FoundingView {
 	}
 	switch {
 	case f.sigs != nil && (confirmed || b.machine != nil):
-		v.Stage = "confirming"
+		v.Stage, waits = "confirming", fmt.Sprintf("%d confirmations of the founding", b.terms().Depth)
 	case f.sigs != nil && f.base != nil:
-		v.Stage = "founding"
+		v.Stage, waits = "founding", "signatures of the founding, and a block"
 	case f.sigs != nil:
-		v.Stage = "depositing"
+		deposit := fmt.Sprintf("the deposit, %d blocks deep,", b.terms().Depth)
+		v.Stage, waits = "depositing", v.missing(deposit, func(o FounderView) bool { return o.Ripe })
 	case f.next != nil:
-		v.Stage = "signing"
+		v.Stage, waits = "signing", v.missing("the signature", func(o FounderView) bool { return o.Signed })
 	case len(f.terms) == b.eras[0].n():
-		v.Stage = "generating"
+		v.Stage, waits = "generating", "the founders' key: all of them must be there"
+	default:
+		v.Stage, waits = "announcing", v.missing("bond and refund address", func(o FounderView) bool { return o.Announced })
 	}
 	if f.sigs != nil {
 		paid := slices.ContainsFunc(v.Founders, func(o FounderView) bool { return o.Peer == b.cfg.Self && o.Confirmations > 0 })
@@ -188,36 +193,18 @@ func (b *bonded) foundingView() *FoundingView {
 	if f.base != nil {
 		v.TxID = f.base.Spend.TxID()
 	}
-	return v
+	return v, cmp.Or(f.trouble, waits)
 }
 
-// foundingWaits says for whom a founder waits.
-func (b *bonded) foundingWaits(v *FoundingView) string {
-	f := b.founding
-	missing := func(what string, is func(FounderView) bool) string {
-		var names []string
-		for _, o := range v.Founders {
-			if !is(o) {
-				names = append(names, o.Name)
-			}
+// missing names the founders that have not done something yet.
+func (v *FoundingView) missing(what string, done func(FounderView) bool) string {
+	var names []string
+	for _, o := range v.Founders {
+		if !done(o) {
+			names = append(names, o.Name)
 		}
-		return what + " of " + strings.Join(names, ", ")
 	}
-	switch {
-	case f.trouble != "":
-		return f.trouble
-	case v.Stage == "announcing":
-		return missing("bond and refund address", func(o FounderView) bool { return o.Announced })
-	case v.Stage == "generating":
-		return "the founders' key: all of them must be there"
-	case v.Stage == "signing":
-		return missing("the signature", func(o FounderView) bool { return o.Signed })
-	case v.Stage == "depositing":
-		return missing(fmt.Sprintf("the deposit, %d blocks deep,", b.terms().Depth), func(o FounderView) bool { return o.Ripe })
-	case v.Stage == "founding":
-		return "signatures of the founding, and a block"
-	}
-	return fmt.Sprintf("%d confirmations of the founding", b.terms().Depth)
+	return what + " of " + strings.Join(names, ", ")
 }
 
 // History is the public record of the epochs, as far as this member can prove it or needs it itself.
