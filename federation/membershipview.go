@@ -230,18 +230,13 @@ func (c *Core) History() (History, bool) {
 		return History{}, false
 	}
 	var h History
-	if f := b.founding; f != nil && f.next != nil && f.sigs != nil {
+	if f := b.founding; f != nil && f.sigs != nil {
 		h.Founding = &FoundingHistory{Descriptor: &f.next.Descriptor, Signatures: f.sigs}
 	}
-	for _, e := range c.eras {
-		if e.state == nil || e.state.Number != 0 || b.founders == nil {
-			continue
-		}
-		f := &FoundingHistory{Descriptor: &e.state.Descriptor, Signatures: b.founders, TxID: e.state.TxID}
-		if thread, ok := c.tip().Output(e.state.ThreadOutPoint()); ok {
-			f.Height, f.Depth = thread.Height, bitcoin.Height(c.confirmations(thread.Height))
-		}
-		h.Founding = f
+	if e := c.eraOfEpoch(0); e != nil && b.founders != nil {
+		height := c.start(c.tip(), e)
+		h.Founding = &FoundingHistory{Descriptor: &e.state.Descriptor, Signatures: b.founders, TxID: e.state.TxID,
+			Height: height, Depth: bitcoin.Height(c.confirmations(height))}
 	}
 	if b.machine != nil {
 		h.Begun, h.Pending = b.machine.History(), b.machine.Sealed()
