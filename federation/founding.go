@@ -58,7 +58,7 @@ type founding struct {
 	next     *epoch.Epoch   // the descriptor, when key and terms are there
 	sigs     [][64]byte     // all of them, by member
 	trouble  string         // why it cannot go on
-	scripts  map[string]int // of deposits, by member
+	scripts  map[string]int // of deposits, by member; empty until all have signed
 
 	base  *epoch.Transition
 	rate  bitcoin.SatPerKWU // of base, the lowest
@@ -105,7 +105,8 @@ type RefundStands struct{ Address string }
 func (RefundStands) decision() {}
 
 func newFounding() *founding {
-	return &founding{terms: make(map[protocols.NodeID]foundersTerms), raw: make(map[protocols.NodeID][64]byte), deposits: make(map[protocols.NodeID][]foundersDeposit)}
+	return &founding{terms: make(map[protocols.NodeID]foundersTerms), raw: make(map[protocols.NodeID][64]byte),
+		deposits: make(map[protocols.NodeID][]foundersDeposit), scripts: make(map[string]int)}
 }
 
 // foundingEra returns the era of the founders: all of them make the key, or none.
@@ -246,6 +247,10 @@ func (b *bonded) foundersSigned(out *Effects, f *founding) bool {
 		sigs = append(sigs, raw)
 	}
 	f.sigs = sigs
+	for i := range f.next.Members {
+		o, _ := f.depositOf(i)
+		f.scripts[string(o.Script)] = i
+	}
 	if k := b.keyMade(f.next.Key); b.founders == nil && k != nil {
 		b.rescan(out, k) // a member that lost its disk has already read past the block with its deposit
 	}
@@ -267,23 +272,15 @@ func (f *founding) depositOf(i int) (epoch.Output, bitcoin.Sat) {
 
 // depositScripts are those that founders pay to, while that matters.
 func (c *Core) depositScripts() map[string]int {
-	if c.bonded == nil || c.bonded.founding == nil || c.bonded.founding.sigs == nil {
+	if c.bonded == nil || c.bonded.founding == nil {
 		return nil
 	}
-	f := c.bonded.founding
-	if f.scripts == nil {
-		f.scripts = make(map[string]int)
-		for i := range f.next.Members {
-			o, _ := f.depositOf(i)
-			f.scripts[string(o.Script)] = i
-		}
-	}
-	return f.scripts
+	return c.bonded.founding.scripts
 }
 
-// deposits reports whether an output is the deposit of a founder, unspent.
-func (b *bonded) deposits(f *founding, o ledger.Output, i int) bool {
-	founder, ok := b.depositScripts()[string(o.Script)]
+// isDeposit reports whether an output is the deposit of a founder, unspent.
+func (f *founding) isDeposit(o ledger.Output, i int) bool {
+	founder, ok := f.scripts[string(o.Script)]
 	return ok && founder == i && o.Amount == f.next.Members[i].Value+f.next.Terms.EntryFee && !o.Spent()
 }
 
@@ -295,7 +292,7 @@ func (b *bonded) ownDeposit(f *founding) (wire.OutPoint, bool) {
 	i := f.next.MemberByPeer(string(b.cfg.Self))
 	var paid ledger.Output // the first such one
 	for _, o := range b.tip().Outputs() {
-		if b.deposits(f, o, i) && (paid.Height == 0 || o.Height < paid.Height) {
+		if f.isDeposit(o, i) && (paid.Height == 0 || o.Height < paid.Height) {
 			paid = o
 		}
 	}
@@ -323,7 +320,7 @@ func (b *bonded) lives(op wire.OutPoint) bool {
 func (b *bonded) ripe(f *founding, i int) bool {
 	d, said := b.named(f, protocols.NodeID(f.next.Members[i].Peer))
 	o, ok := b.tip().Output(d.op)
-	return said && ok && b.deposits(f, o, i) && f.next.Terms.Ripe(o.Height, b.height())
+	return said && ok && f.isDeposit(o, i) && f.next.Terms.Ripe(o.Height, b.height())
 }
 
 // buildFounding makes transition 0 when all deposits count. Its fee rate is the median
@@ -384,9 +381,8 @@ func (b *bonded) submitFounding(out *Effects) {
 // finishFounding goes on as a member when the transition is deep enough. It is found by
 // any deposit: what founders say of theirs may change until the end.
 func (b *bonded) finishFounding(out *Effects, f *founding) {
-	scripts := b.depositScripts()
 	for _, o := range b.tip().Outputs() {
-		if _, deposit := scripts[string(o.Script)]; !deposit || b.confirmations(o.SpentAt) < int(b.terms().Depth) {
+		if _, deposit := f.scripts[string(o.Script)]; !deposit || b.confirmations(o.SpentAt) < int(b.terms().Depth) {
 			continue
 		}
 		if state, ok := b.outcome(f.next, o.SpentBy); ok {
