@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -302,18 +303,16 @@ func (b *bonded) missing() (out []protocols.NodeID) {
 // outcome is the state of an epoch that the transaction with that ID began, as far as
 // its outputs show: they pay to scripts that commit to the descriptor.
 func (b *bonded) outcome(next *epoch.Epoch, txid chainhash.Hash) (*epoch.State, bool) {
-	pays := func(index int, script []byte, value bitcoin.Sat) bool {
-		o, ok := b.tip().Output(wire.OutPoint{Hash: txid, Index: uint32(index)})
-		return ok && string(o.Script) == string(script) && (value == 0 || o.Amount == value)
-	}
-	if !pays(0, next.Thread().Script, 0) {
+	thread, ok := b.tip().Output(wire.OutPoint{Hash: txid})
+	if !ok || !bytes.Equal(thread.Script, next.Thread().Script) {
 		return nil, false
 	}
-	for i := range next.Members {
-		if !pays(i+1, next.Bond(i).Script, next.Members[i].Value) {
+	state := &epoch.State{Epoch: next, TxID: txid, Pot: thread.Amount}
+	for i, m := range next.Members {
+		bond, ok := b.tip().Output(state.BondOutPoint(i))
+		if !ok || !bytes.Equal(bond.Script, next.Bond(i).Script) || bond.Amount != m.Value {
 			return nil, false
 		}
 	}
-	pot, _ := b.tip().Output(wire.OutPoint{Hash: txid})
-	return &epoch.State{Epoch: next, TxID: txid, Pot: pot.Amount}, true
+	return state, true
 }
