@@ -59,22 +59,19 @@ func (s *State) excludes(a *Attempt) func(b *Attempt) bool {
 	}
 }
 
-// drop forgets live attempts and leaves their debts tidy.
-func (s *State) drop(ids ...chainhash.Hash) {
-	var debts []DebtID
-	for _, id := range ids {
-		a := s.Attempt(id)
-		debts = append(debts, a.Debt)
-		for _, o := range a.Own {
-			delete(s.rewards, wire.OutPoint{Hash: id, Index: o.Index})
+// drop forgets live attempts and leaves their debts tidy. It also forgets who owns their change, unless that is settled.
+func (s *State) drop(gone []*Attempt) {
+	s.live = arrange(slices.DeleteFunc(slices.Clone(s.live.all), func(a *Attempt) bool { return slices.Contains(gone, a) }))
+	for _, a := range gone {
+		if s.settled[a.Debt].TxID != a.TxID {
+			for _, o := range a.Own {
+				delete(s.rewards, wire.OutPoint{Hash: a.TxID, Index: o.Index})
+			}
 		}
-	}
-	s.live = arrange(slices.DeleteFunc(slices.Clone(s.live.all), func(a *Attempt) bool { return slices.Contains(ids, a.TxID) }))
-	for _, id := range debts {
-		switch d := s.debts[id]; {
+		switch d := s.debts[a.Debt]; {
 		case d == nil:
-		case d.Kind == Payday && len(s.Attempts(id)) == 0:
-			delete(s.debts, id) // the next one pays all
+		case d.Kind == Payday && len(s.Attempts(d.ID)) == 0:
+			delete(s.debts, d.ID) // the next one pays all
 			s.payday.more = true
 		default:
 			s.tidy(s.edit(d))
@@ -84,10 +81,10 @@ func (s *State) drop(ids ...chainhash.Hash) {
 
 // settle ends the debt that a pays: what a excludes can never confirm.
 func (s *State) settle(a *Attempt, f Fact) {
-	gone, excluded := []chainhash.Hash{a.TxID}, s.excludes(a)
+	gone, excluded := []*Attempt{a}, s.excludes(a)
 	for _, other := range s.Live() {
 		if other != a && excluded(other) {
-			gone = append(gone, other.TxID)
+			gone = append(gone, other)
 		}
 	}
 	if s.borrowed {
@@ -98,13 +95,7 @@ func (s *State) settle(a *Attempt, f Fact) {
 	for _, in := range a.Inputs {
 		delete(s.rewards, in)
 	}
-	rewards := maps.Clone(s.rewards)
-	s.drop(gone...)
-	for _, o := range a.Own { // of the change of a payday others are owners
-		if r := rewards[wire.OutPoint{Hash: a.TxID, Index: o.Index}]; r != nil {
-			s.rewards[r.Coin] = r
-		}
-	}
+	s.drop(gone)
 }
 
 // enter notes a settled debt. Its caller owns settled and history.
@@ -116,15 +107,15 @@ func (s *State) enter(v Settled) {
 
 // bury forgets an attempt that can never confirm, and those that need it.
 func (s *State) bury(id chainhash.Hash) {
-	gone := []chainhash.Hash{id}
+	gone := []*Attempt{s.Attempt(id)}
 	for i := 0; i < len(gone); i++ {
 		for _, a := range s.Live() {
-			if !slices.Contains(gone, a.TxID) && a.spendsOf(gone[i]) {
-				gone = append(gone, a.TxID)
+			if !slices.Contains(gone, a) && a.spendsOf(gone[i].TxID) {
+				gone = append(gone, a)
 			}
 		}
 	}
-	s.drop(gone...)
+	s.drop(gone)
 }
 
 // Spends reports whether a live attempt spends an output.
