@@ -48,7 +48,7 @@ func (s *State) attempt(a *Attempt, v *sight) error {
 		if a.Rate != want.Rate || a.Change != want.Change || d.Kind != Transaction && a.Rate == 0 {
 			return invalid("an attempt with another fee rate or change address than the log gives")
 		}
-		if _, err := v.complete(want, d, before); err != nil {
+		if err := v.complete(want, d, before); err != nil {
 			return err
 		}
 		if !a.equal(want) {
@@ -165,23 +165,23 @@ func (v *sight) parent(a *Attempt) bool {
 }
 
 // complete builds the transaction that an attempt names, and fills in what follows from it.
-func (v *sight) complete(a *Attempt, d *Debt, before []*Attempt) (*bitcoin.Spend, error) {
+func (v *sight) complete(a *Attempt, d *Debt, before []*Attempt) error {
 	key, ok := v.Key(a.Key)
 	if !ok {
-		return nil, waits("key %x is not here", a.Key[:8])
+		return waits("key %x is not here", a.Key[:8])
 	}
 	moves := d.Kind == Transaction && v.moves(a.Payload)
 	coins := make([]bitcoin.Coin, len(a.Inputs))
 	for i, in := range a.Inputs {
 		c, ok := v.spendable(in)
 		if !ok || c.Key != a.Key || (c.Path == PoolPath) != (d.Kind == Payday) {
-			return nil, waits("input %v is not there, or spent, or too young, or of another key", in)
+			return waits("input %v is not there, or spent, or too young, or of another key", in)
 		}
 		if v.held(in, a.Debt) && !(moves && v.Over()) {
 			if d.Kind == Transaction {
-				return nil, waits("another payment holds input %v, and only its proposer can replace a transaction; or the next epoch is not final yet", in)
+				return waits("another payment holds input %v, and only its proposer can replace a transaction; or the next epoch is not final yet", in)
 			}
-			return nil, invalid("another payment holds input %v", in)
+			return invalid("another payment holds input %v", in)
 		}
 		coins[i] = c.Coin
 	}
@@ -189,45 +189,45 @@ func (v *sight) complete(a *Attempt, d *Debt, before []*Attempt) (*bitcoin.Spend
 		switch f, ok := v.Transaction(a.Payload); {
 		case !ok:
 		case v.s.proposed(a, d)+bitcoin.SignedWeight(f.Tx()) > bitcoin.MaxStandardWeight:
-			return nil, errHeavy
+			return errHeavy
 		case v.cheap(f, coins):
-			return nil, errCheap
+			return errCheap
 		}
 	}
 	if d.Kind != Payday { // each coin of a pool is a debt of its own
 		if !v.bound(a) {
-			return nil, v.unbound()
+			return v.unbound()
 		}
 		a.Began = v.root()
 	}
 	if d.Kind == Payday && len(before) == 0 {
 		if err := v.readyForPayday(a); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	spend, err := v.build(a, d, before, key, coins)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	a.fill(spend)
 	if d.Kind == Payday && slices.ContainsFunc(before, func(old *Attempt) bool { return v.open(old) && a.Fee < old.Fee+a.Rate.Increment().Fee(a.Weight) }) {
-		return nil, waits("at a higher fee rate fewer would be paid, and nodes would not take that for the last payday")
+		return waits("at a higher fee rate fewer would be paid, and nodes would not take that for the last payday")
 	}
 	if moves || d.Kind == Payday && a.inherits() {
 		a.Paid = 0
 	}
 	if debts, weight := v.family(a); debts > 0 && (debts >= maxFamily || weight+a.Weight > bitcoin.MaxStandardWeight) {
-		return nil, errFamily
+		return errFamily
 	}
 	if d.Kind == Payout {
 		if a.Fee > a.Paid/feeShare {
-			return nil, errDear
+			return errDear
 		}
 		if i := v.spare(a, before, coins); i >= 0 {
-			return nil, invalid("input %v is not needed", a.Inputs[i])
+			return invalid("input %v is not needed", a.Inputs[i])
 		}
 	}
-	return spend, nil
+	return nil
 }
 
 // moves reports whether a transaction does nothing but move coins to the next epoch.

@@ -280,7 +280,7 @@ func (v *sight) planPayday() (*Attempt, error) {
 	for i := range sorted {
 		key := sorted[(int(v.s.payday.count)+i)%len(sorted)] // they take turns
 		a := &Attempt{Debt: d.ID, Payload: d.Chosen, Key: key, Inputs: v.paydayCoins(key), Rate: v.rate(d, nil), LockTime: v.anchor}
-		if _, why = v.complete(a, d, nil); why == nil {
+		if why = v.complete(a, d, nil); why == nil {
 			return a, nil
 		}
 	}
@@ -294,8 +294,7 @@ func (v *sight) replanPayday(d *Debt, before []*Attempt) (*Attempt, error) {
 	if a.Rate == 0 {
 		return nil, waits("a higher fee rate than %v is not allowed", v.s.MaxFeeRate())
 	}
-	_, err := v.complete(a, d, before)
-	return a, err
+	return a, v.complete(a, d, before)
 }
 
 // payable returns a coin that a payday may spend: it has owners, and is deep enough.

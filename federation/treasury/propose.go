@@ -173,8 +173,7 @@ func (v *sight) plan(d *Debt) (*Attempt, error) {
 			return nil, waits("transaction proposal %x is not here", d.Chosen[:8])
 		}
 		a := &Attempt{Debt: d.ID, Payload: d.Chosen, Key: f.Key, Inputs: Inputs(f.Tx()), LockTime: v.anchor}
-		_, err := v.complete(a, d, before)
-		return a, err
+		return a, v.complete(a, d, before)
 	}
 	var first error
 	for _, key := range v.payers(d, before) {
@@ -313,7 +312,7 @@ func (v *sight) choose(d *Debt, before []*Attempt, id KeyID, unconfirmed bool) (
 	}
 	for {
 		try := *a
-		_, err := v.complete(&try, d, before)
+		err := v.complete(&try, d, before)
 		if err == nil || try.TxID == (chainhash.Hash{}) { // it is good, or could not be built
 			return &try, err
 		}
