@@ -175,7 +175,7 @@ func (v *sight) plan(d *Debt) (*Attempt, error) {
 		a := &Attempt{Debt: d.ID, Payload: d.Chosen, Key: f.Key, Inputs: Inputs(f.Tx()), LockTime: v.anchor}
 		return a, v.complete(a, d, before)
 	}
-	var first error
+	why := ErrFunds // or the first other reason
 	for _, key := range v.payers(d, before) {
 		// Coins of blocks first: fewer payments then hang on each other.
 		for _, unconfirmed := range []bool{false, true} {
@@ -183,15 +183,12 @@ func (v *sight) plan(d *Debt) (*Attempt, error) {
 			if err == nil {
 				return a, nil
 			}
-			if first == nil || errors.Is(first, ErrFunds) {
-				first = err
+			if errors.Is(why, ErrFunds) {
+				why = err
 			}
 		}
 	}
-	if first == nil {
-		first = ErrFunds
-	}
-	return nil, first
+	return nil, why
 }
 
 // payers lists the keys from which a debt could be paid: that of earlier attempts, else the one
