@@ -26,22 +26,17 @@ func (s *State) Certificates() []pool.Certificate { return s.certificates }
 
 // fold keeps a certificate if it says more than another one, and its signer is an address of the pool.
 func (o Certify) fold(s *State, _ int) bool {
-	all := slices.Clone(s.certificates) // clones of the State share it
-	known := false
-	for i, c := range all {
-		if c.Signer == o.Signer && c.Key == o.Key {
-			if o.Until <= c.Until {
-				return false
-			}
-			all[i], s.certificates = o.Certificate, all
-			return true
-		}
-		known = known || c.Key == o.Signer
-	}
-	if !known && o.Signer != o.Key {
+	i := slices.IndexFunc(s.certificates, func(c pool.Certificate) bool { return c.Signer == o.Signer && c.Key == o.Key })
+	known := o.Signer == o.Key || slices.ContainsFunc(s.certificates, func(c pool.Certificate) bool { return c.Key == o.Signer })
+	switch {
+	case i >= 0 && o.Until > s.certificates[i].Until:
+		s.certificates = slices.Clone(s.certificates) // clones of the State share it
+		s.certificates[i] = o.Certificate
+	case i < 0 && known:
+		s.certificates = append(slices.Clip(s.certificates), o.Certificate)
+	default:
 		return false
 	}
-	s.certificates = append(all, o.Certificate)
 	return true
 }
 

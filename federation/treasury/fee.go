@@ -69,23 +69,18 @@ func (s *State) rate(d *Debt, last *Attempt) bitcoin.SatPerKWU {
 
 // lacking returns what the unconfirmed transactions that a needs lack to reach its fee rate: a
 // child pays for its parents, since replacing a parent would throw the child out.
-func (v *sight) lacking(a *Attempt) (lacking bitcoin.Sat) {
-	seen := make(map[chainhash.Hash]bool)
+func (v *sight) lacking(a *Attempt) bitcoin.Sat {
 	var weight bitcoin.Weight
 	var fees bitcoin.Sat
-	var visit func(a *Attempt)
-	visit = func(a *Attempt) {
-		for _, in := range a.Inputs {
-			parent := v.s.Attempt(in.Hash)
-			if parent == nil || seen[in.Hash] || v.confirmed(parent) != 0 {
-				continue
+	needed := []*Attempt{a}
+	for i := 0; i < len(needed); i++ {
+		for _, in := range needed[i].Inputs {
+			if parent := v.s.Attempt(in.Hash); parent != nil && !slices.Contains(needed, parent) && v.confirmed(parent) == 0 {
+				needed = append(needed, parent)
+				weight, fees = weight+parent.Weight, fees+parent.Fee
 			}
-			seen[in.Hash] = true
-			weight, fees = weight+parent.Weight, fees+parent.Fee
-			visit(parent)
 		}
 	}
-	visit(a)
 	return max(0, a.Rate.Fee(weight)-fees)
 }
 

@@ -14,7 +14,7 @@ var mutants = []mutant.Case{
 	{"the next epoch pays with coins that do not need its transition", "TestPaymentsNeedTheTransition", "1 attempts", "view.go",
 		"return v.anchor >= final || ", "return v.anchor >= final || v.anchor > 0 || "},
 	{"no payment keeps its coins", "TestCheapTransaction", "the coin is free at height", "view.go",
-		"if keeper != debt {", "if keeper != debt && v.anchor == 0 {"},
+		"return keeper != debt }", "return keeper != debt && v.anchor == 0 }"},
 }
 
 func TestMutants(t *testing.T) {

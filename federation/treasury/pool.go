@@ -270,10 +270,8 @@ func (s *State) bearChange(a *Attempt) {
 func (v *sight) planPayday() (*Attempt, error) {
 	d := v.s.nextPayday()
 	keys := make(map[KeyID]bool)
-	for _, r := range v.s.Rewards() {
-		if c, ok := v.payable(r); ok {
-			keys[c.Key] = true
-		}
+	for _, c := range v.payable() {
+		keys[c.Key] = true
 	}
 	why := ErrFunds
 	sorted := protocols.SortedIDs(keys)
@@ -297,24 +295,24 @@ func (v *sight) replanPayday(d *Debt, before []*Attempt) (*Attempt, error) {
 	return a, v.complete(a, d, before)
 }
 
-// payable returns a coin that a payday may spend: it has owners, and is deep enough.
-func (v *sight) payable(r *Reward) (Coin, bool) {
-	c, ok := v.Coin(r.Coin)
-	deep := bitcoin.Height(1)
-	if c.Coinbase {
-		deep = membership.CoinbaseMaturity
+// payable lists the coins that a payday may spend: they have owners, and are deep enough.
+func (v *sight) payable() (coins []Coin) {
+	for _, r := range v.s.Rewards() {
+		c, ok := v.Coin(r.Coin)
+		deep := bitcoin.Height(1)
+		if c.Coinbase {
+			deep = membership.CoinbaseMaturity
+		}
+		if ok && r.Owners != (PayloadID{}) && c.SpentAt == 0 && v.depth(c.Height) >= deep {
+			coins = append(coins, c)
+		}
 	}
-	return c, ok && r.Owners != PayloadID{} && c.SpentAt == 0 && v.depth(c.Height) >= deep
+	return coins
 }
 
 // paydayCoins lists what a payday spends: all coins of a key that are deep enough, or the largest if there are more than maxCoins.
 func (v *sight) paydayCoins(key KeyID) (out []wire.OutPoint) {
-	var coins []Coin
-	for _, r := range v.s.Rewards() {
-		if c, ok := v.payable(r); ok && c.Key == key {
-			coins = append(coins, c)
-		}
-	}
+	coins := slices.DeleteFunc(v.payable(), func(c Coin) bool { return c.Key != key })
 	slices.SortStableFunc(coins, func(a, b Coin) int { return cmp.Compare(b.Amount, a.Amount) })
 	for _, c := range coins[:min(len(coins), maxCoins)] {
 		out = append(out, c.OutPoint)

@@ -176,12 +176,10 @@ func (v *sight) gone(a *Attempt, depth bitcoin.Height) bool {
 	if began, final := v.Began(); a.Began != (chainhash.Hash{}) && a.Began != began && v.anchor >= final {
 		return true // another variant of the transition is final
 	}
-	for _, in := range a.Inputs {
-		if c, ok := v.Coin(in); ok && c.SpentAt != 0 && c.SpentBy != a.TxID && v.depth(c.SpentAt) >= depth {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.Inputs, func(in wire.OutPoint) bool {
+		c, ok := v.Coin(in)
+		return ok && c.SpentAt != 0 && c.SpentBy != a.TxID && v.depth(c.SpentAt) >= depth
+	})
 }
 
 // holds reports whether an attempt keeps its coins from other debts: while they are there, and
@@ -210,12 +208,7 @@ func (v *sight) held(o wire.OutPoint, debt DebtID) bool {
 			}
 		}
 	}
-	for _, keeper := range v.keepers[o] {
-		if keeper != debt {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.keepers[o], func(keeper DebtID) bool { return keeper != debt })
 }
 
 // Held reports whether a live attempt keeps an output from everything else.
