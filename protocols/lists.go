@@ -35,6 +35,17 @@ func Count[T any](values []T, fits func(T) bool) (n int) {
 	return n
 }
 
+// TrueFirst compares two values for sorting: true comes before false.
+func TrueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
 // SortedIDs returns the keys of a map in order.
 func SortedIDs[K ~[32]byte, V any](m map[K]V) []K {
 	return slices.SortedFunc(maps.Keys(m), func(a, b K) int { return bytes.Compare(a[:], b[:]) })

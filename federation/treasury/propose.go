@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"frostfed/bitcoin"
+	"frostfed/protocols"
 )
 
 const (
@@ -202,13 +203,7 @@ func (v *sight) payers(d *Debt, before []*Attempt) []KeyID {
 		sums[c.Key] += c.Amount
 	}
 	return slices.SortedFunc(maps.Keys(sums), func(a, b KeyID) int {
-		switch {
-		case a == d.Key:
-			return -1
-		case b == d.Key:
-			return 1
-		}
-		return cmp.Or(cmp.Compare(sums[b], sums[a]), slices.Compare(a[:], b[:]))
+		return cmp.Or(protocols.TrueFirst(a == d.Key, b == d.Key), cmp.Compare(sums[b], sums[a]), slices.Compare(a[:], b[:]))
 	})
 }
 
@@ -243,10 +238,7 @@ func (v *sight) coins(d *Debt, unconfirmed bool) []Coin {
 		}
 	}
 	slices.SortFunc(out, func(a, b Coin) int {
-		if unwanted[a.OutPoint] != unwanted[b.OutPoint] {
-			return map[bool]int{true: -1, false: 1}[unwanted[a.OutPoint]]
-		}
-		return compareCoins(a, b)
+		return cmp.Or(protocols.TrueFirst(unwanted[a.OutPoint], unwanted[b.OutPoint]), compareCoins(a, b))
 	})
 	return out
 }

@@ -318,13 +318,7 @@ func (s *State) Debt(id DebtID) *Debt { return s.debts[id] }
 // Debts lists the debts that are not settled: those that are due first, in order.
 func (s *State) Debts() []*Debt {
 	return slices.SortedFunc(maps.Values(s.debts), func(a, b *Debt) int {
-		switch due := a.Due(); {
-		case due && !b.Due():
-			return -1
-		case !due && b.Due():
-			return 1
-		}
-		return cmp.Or(cmp.Compare(a.Order, b.Order), bytes.Compare(a.ID[:], b.ID[:]))
+		return cmp.Or(protocols.TrueFirst(a.Due(), b.Due()), cmp.Compare(a.Order, b.Order), bytes.Compare(a.ID[:], b.ID[:]))
 	})
 }
 

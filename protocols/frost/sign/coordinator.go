@@ -123,13 +123,7 @@ func (m *Machine) candidates(l *lot) (ready, others []int) {
 		}
 	}
 	slices.SortFunc(ready, func(a, b int) int {
-		if ta, tb := m.trusts(l, a), m.trusts(l, b); ta != tb {
-			if ta {
-				return -1
-			}
-			return 1
-		}
-		return cmp.Compare(l.seats[a].order, l.seats[b].order)
+		return cmp.Or(protocols.TrueFirst(m.trusts(l, a), m.trusts(l, b)), cmp.Compare(l.seats[a].order, l.seats[b].order))
 	})
 	return ready, others
 }

@@ -94,14 +94,9 @@ func (m *Machine) begin(now protocols.Time, id, keyID [32]byte, items []Item, wi
 		}
 		r.approved = approved
 		m.requests[id] = r
-		late := func(place int) int {
-			if slices.Contains(without, m.peers[r.key.members[place]].id) {
-				return 1
-			}
-			return 0
-		}
+		willing := func(place int) bool { return !slices.Contains(without, m.peers[r.key.members[place]].id) }
 		for _, l := range r.lots {
-			slices.SortStableFunc(l.ranks, func(a, b int) int { return late(a) - late(b) })
+			slices.SortStableFunc(l.ranks, func(a, b int) int { return protocols.TrueFirst(willing(a), willing(b)) })
 			if !l.over {
 				m.open = append(m.open, l)
 			}
