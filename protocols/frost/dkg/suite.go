@@ -75,11 +75,7 @@ func (c chill) open(id chilldkg.SessionID, dealings [][]byte) (round, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := chilldkg.Combine(opened)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	return chilldkg.Combine(opened)
 }
 
 func (c chill) recover(host, data []byte) (*output, error) {
@@ -100,11 +96,7 @@ func (o other) open(id chilldkg.SessionID, dealings [][]byte) (round, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := rfc9591.Combine(opened)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	return rfc9591.Combine(opened)
 }
 
 func (other) recover(host, data []byte) (*output, error) {
