@@ -35,7 +35,7 @@ type Conviction struct {
 // The forms of a proof. All begin with a broadcast that its sender signed, under
 // the topic of a session:
 //
-//	version u8=1 | form u8 | ceremony 32 | suite u8 | t u8 | out u8+bytes | sender u8 | signature 64 | payload u24+bytes | rest
+//	version u8=2 | form u8 | ceremony 32 | suite u8 | t u8 | out u8+bytes | sender u8 | signature 64 | payload u24+bytes | rest
 //
 // out are the members that were excluded before, ascending, which with ceremony,
 // suite and t gives the session ID, and with it the topic; sender is its place among the
@@ -137,43 +137,36 @@ func (h *hearing) proof(p claim) []byte {
 // the federation, in order, and how their broadcasts are signed, needs nothing
 // else. Errors wrap ErrProof.
 func VerifyProof(members []Member, notary Notary, proof []byte) (Conviction, error) {
+	fail := func(why error) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %w", ErrProof, why) }
 	var p claim
-	err := errMalformed
-	if codec.Read(proof, p.form) {
-		var c Conviction
-		if c, err = p.verify(members, notary); err == nil {
-			return c, nil
-		}
+	if !codec.Read(proof, p.form) {
+		return fail(errMalformed)
 	}
-	return Conviction{}, fmt.Errorf("%w: %w", ErrProof, err)
-}
-
-var errUnsigned = errors.New("signature of a broadcast")
-
-func (p *claim) verify(members []Member, notary Notary) (Conviction, error) {
 	if _, ok := protocols.DecodeSet(protocols.EncodeSet(p.out), len(members)); !ok {
-		return Conviction{}, errMalformed
+		return fail(errMalformed)
 	}
 	h, err := newHearing(members, notary, p.ceremony, p.out)
 	if err != nil {
-		return Conviction{}, err
+		return fail(err)
 	}
 	if p.sender >= len(h.ids) {
-		return Conviction{}, errMalformed
+		return fail(errMalformed)
 	}
 	part := PartComplaint
 	if p.kind == formFirst {
 		part = PartM1
 	}
 	if !notary.Verify(h.ids[p.sender], Topic(h.id, part), notary.Hash(p.broadcast.payload), p.broadcast.sig[:]) {
-		return Conviction{}, errUnsigned
+		return fail(errUnsigned)
 	}
-	culprit, kind, err := h.verdict(p)
+	culprit, kind, err := h.verdict(&p)
 	if err != nil {
-		return Conviction{}, err
+		return fail(err)
 	}
 	return Conviction{Culprit: h.ids[culprit], Kind: kind, Session: h.id}, nil
 }
+
+var errUnsigned = errors.New("signature of a broadcast")
 
 // verdict says which participant a claim convicts, of what.
 func (h *hearing) verdict(p *claim) (culprit int, kind string, err error) {
