@@ -79,14 +79,6 @@ func (s *statement) preimage() []byte {
 
 func (s *statement) encode() []byte { return codec.Write(s.form) } // Config bounds names, wire.go the rest, and the composer messages
 
-func parseStatement(raw []byte) (*statement, error) {
-	s := new(statement)
-	if !codec.Read(raw, s.form) {
-		return nil, malformed("statement")
-	}
-	return s, nil
-}
-
 func (s *statement) form(c *codec.Codec) {
 	c.Fixed(s.federation[:])
 	codec.Bytes(c, 1, &s.signer)
@@ -166,10 +158,10 @@ func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Co
 	if !codec.Read(proof, func(c *codec.Codec) { formProof(c, &info, &body, &sig) }) {
 		return fail("malformed")
 	}
-	st, err := parseStatement(body)
+	var st statement
 	switch {
-	case err != nil:
-		return fail(err)
+	case !codec.Read(body, st.form):
+		return fail(malformed("statement"))
 	case st.federation != federation:
 		return fail("another federation")
 	case st.group != memberkey.Hash(groupTag, info):
