@@ -16,11 +16,11 @@ type instance struct {
 	values []value
 
 	// echoes and readies hold, by member, the value it voted for: an index into
-	// values, or none, or void. Own votes are at the place of Self. struck holds,
-	// by member, the kinds of message no longer looked at, so that repeating a
+	// values, or none. Own votes are at the place of Self. struck holds,
+	// by member and kind, the messages no longer looked at, so that repeating a
 	// bad one costs us nothing.
 	echoes, readies []int16
-	struck          []kinds
+	struck          [][kindPayload + 1]bool
 
 	sendSeen  bool // the first SEND was taken
 	reported  bool // equivocation was reported
@@ -44,16 +44,7 @@ type value struct {
 	echoes, readies int
 }
 
-const (
-	none int16 = -1
-	void int16 = -2 // voted, but with a signature the sender never made
-)
-
-// kinds is a set of message kinds.
-type kinds uint8
-
-func (s kinds) has(kind byte) bool { return s&(1<<kind) != 0 }
-func (s *kinds) add(kind byte)     { *s |= 1 << kind }
+const none int16 = -1
 
 // find returns the value with that hash, or none.
 func (in *instance) find(hash Hash) int16 {
@@ -132,7 +123,7 @@ func (in *instance) hold(v int16, payload []byte) {
 
 // onVote counts an ECHO or a READY: one each per member and instance.
 func (m *Machine) onVote(in *instance, peer int, msg message, e *Effects) {
-	if in.struck[peer].has(msg.kind) {
+	if in.struck[peer][msg.kind] {
 		return
 	}
 	v := in.find(msg.hash)
@@ -141,15 +132,14 @@ func (m *Machine) onVote(in *instance, peer int, msg message, e *Effects) {
 		if v == slot {
 			return // again
 		}
-		in.struck[peer].add(msg.kind)
+		in.struck[peer][msg.kind] = true
 		e.Blame(m.cfg.Members[peer], FaultConflict, "")
 		m.evidence(in, msg, e)
 		return
 	}
 	if v == none {
 		if v = m.addValue(in, m.cfg.Members[peer], msg, e); v == none {
-			in.slots(msg.kind)[peer] = void
-			in.struck[peer].add(msg.kind)
+			in.struck[peer][msg.kind] = true
 			return
 		}
 	}

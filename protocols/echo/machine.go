@@ -218,7 +218,7 @@ func (m *Machine) open(k key, values ...value) *instance {
 	n := len(m.cfg.Members)
 	in := &instance{
 		key: k, values: values, echoes: slices.Repeat([]int16{none}, n),
-		readies: slices.Repeat([]int16{none}, n), struck: make([]kinds, n),
+		readies: slices.Repeat([]int16{none}, n), struck: make([][kindPayload + 1]bool, n),
 		payloadOf: none, delivered: none, wanted: none, askAt: protocols.Never,
 	}
 	m.instances[k] = in

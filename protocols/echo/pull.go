@@ -37,7 +37,7 @@ func (m *Machine) ask(in *instance, e *Effects) {
 // holds reports whether peer claims to hold the wanted payload and has not been caught
 // lying about it.
 func (in *instance) holds(peer int) bool {
-	return in.echoes[peer] == in.wanted && !in.struck[peer].has(kindPayload)
+	return in.echoes[peer] == in.wanted && !in.struck[peer][kindPayload]
 }
 
 // onPull answers with the payload, if it is here.
@@ -63,7 +63,7 @@ func (m *Machine) onPayload(in *instance, peer int, msg message, e *Effects) {
 		return // late, or never asked for
 	}
 	if HashPayload(msg.payload) != in.values[in.wanted].hash {
-		in.struck[peer].add(kindPayload)
+		in.struck[peer][kindPayload] = true
 		e.Blame(m.cfg.Members[peer], FaultBadPayload, "")
 		if peer == in.asked {
 			m.ask(in, e)
