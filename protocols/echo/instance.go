@@ -99,15 +99,13 @@ func (m *Machine) onSend(in *instance, msg message, e *Effects) {
 
 // receivePayload follows the first SEND of an instance.
 func (m *Machine) receivePayload(in *instance, v int16, payload []byte, e *Effects) {
+	in.sendSeen = true
 	if in.delivered != none {
-		// Everybody honest will get there without our ECHO.
-		in.sendSeen = true
-		return
+		return // everybody honest will get there without our ECHO
 	}
 	if in.payloadOf == none {
 		in.hold(v, payload)
 	}
-	in.sendSeen = true
 	// Bracha 1987, step 1: ECHO the first value from the sender, once. The payload
 	// becomes durable with it, so that any echo quorum holds f+1 lasting copies.
 	if in.echoes[m.self] == none {

@@ -130,22 +130,19 @@ func (m *Machine) Broadcast(now protocols.Time, topic string, payload []byte) (E
 	}
 	hash := HashPayload(payload)
 	in := m.instances[k]
-	if in != nil {
-		// Also when others show us a signature of ours that this disk does not
-		// know, as after restoring an old backup: then we must not sign again.
-		if len(in.values) != 1 || in.values[0].hash != hash {
-			return Effects{}, fmt.Errorf("echo: broadcast: %w", ErrConflict)
-		}
-		if in.sendSeen {
-			return Effects{}, nil
-		}
-	}
-	if in == nil {
+	switch {
+	case in == nil:
 		sig, err := m.cfg.Sign(preimage(m.cfg.Federation, k.sender, k.topic, hash))
 		if err != nil {
 			return Effects{}, fmt.Errorf("echo: sign: %w", err)
 		}
 		in = m.open(k, value{signed: signed{hash, sig}})
+	case len(in.values) != 1 || in.values[0].hash != hash:
+		// Also when others show us a signature of ours that this disk does not
+		// know, as after restoring an old backup: then we must not sign again.
+		return Effects{}, fmt.Errorf("echo: broadcast: %w", ErrConflict)
+	case in.sendSeen:
+		return Effects{}, nil
 	}
 	var e Effects
 	m.toOthers(&e, in.sendMessage(0, payload))
