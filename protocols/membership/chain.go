@@ -73,13 +73,11 @@ func (m *Machine) watching() []wire.OutPoint {
 // depth returns the confirmations of a block of the chain.
 func (m *Machine) depth(block bitcoin.Height) bitcoin.Height { return m.chain.Height - block + 1 }
 
+// thread returns the output that the transition to r made, and that the next transition spends.
+func (m *Machine) thread(r *era) Output { return m.outs[r.state.ThreadOutPoint()] }
+
 // born is the height of the transition that began r, 0 if it is in no block.
-func (m *Machine) born(r *era) bitcoin.Height {
-	if o := m.outs[r.state.ThreadOutPoint()]; o != nil {
-		return o.Height
-	}
-	return 0
-}
+func (m *Machine) born(r *era) bitcoin.Height { return m.thread(r).Height }
 
 // age returns the confirmations of the transition that began r.
 func (m *Machine) age(r *era) bitcoin.Height {
@@ -116,7 +114,7 @@ func (m *Machine) final(r *era) bool {
 // exited reports whether member i took its bond by script.
 func (m *Machine) exited(r *era, i int) bool {
 	o := m.outs[r.state.BondOutPoint(i)]
-	return o != nil && o.SpentAt != 0 && r.transition(o.SpentBy) == nil && m.depth(o.SpentAt) >= bitcoin.Height(r.terms.Depth)
+	return o.SpentAt != 0 && r.transition(o.SpentBy) == nil && m.depth(o.SpentAt) >= bitcoin.Height(r.terms.Depth)
 }
 
 // transition returns the one with that ID, or nil if this member has not heard that it was decided.
@@ -139,7 +137,7 @@ func (m *Machine) funded(r *era, a *Application) bool {
 // and value, unspent.
 func (m *Machine) deposited(r *era, a *Application) bool {
 	o := m.outs[a.Deposit]
-	if o == nil || o.Height == 0 || o.SpentAt != 0 || a.Value < r.terms.MinBond || o.Value != a.Value+r.terms.EntryFee {
+	if o.Height == 0 || o.SpentAt != 0 || a.Value < r.terms.MinBond || o.Value != a.Value+r.terms.EntryFee {
 		return false
 	}
 	return bytes.Equal(o.Script, r.state.Deposit(a.Card.Bond).Script)
@@ -161,7 +159,7 @@ func (m *Machine) walk(e *effects) *era {
 	}
 	m.tell(m.eras[i], e)
 	if r := m.eras[i]; lost { // after EpochActive, which a restart brings again
-		e.Out = append(e.Out, Unknown{State: r.state, TxID: m.outs[r.state.ThreadOutPoint()].SpentBy})
+		e.Out = append(e.Out, Unknown{State: r.state, TxID: m.thread(r).SpentBy})
 	}
 	for _, r := range m.eras[:i] {
 		if m.alive && m.final(r) && !r.erased && !r.told { // the next one acts, as far as this member sees
@@ -199,8 +197,8 @@ func (m *Machine) cut(i int, e *effects) {
 func (m *Machine) follow(r *era) (lost bool) {
 	before := r.lost
 	r.next, r.lost = nil, false
-	o := m.outs[r.state.ThreadOutPoint()]
-	if o == nil || o.SpentAt == 0 {
+	o := m.thread(r)
+	if o.SpentAt == 0 {
 		return false
 	}
 	if t := r.transition(o.SpentBy); t != nil {
@@ -221,8 +219,7 @@ func (m *Machine) follow(r *era) (lost bool) {
 func (m *Machine) tell(r *era, e *effects) {
 	// The oldest epoch known here may have lost its own transition, or its shares: then
 	// a reorganisation reached behind what was final.
-	thread := m.outs[r.state.ThreadOutPoint()]
-	over := thread != nil && thread.SpentAt != 0 // by a transaction of which this member has not heard yet
+	over := m.thread(r).SpentAt != 0 // by a transaction of which this member has not heard yet
 	alive := m.acts(r) && !over
 	if m.acting == r && m.alive == alive {
 		return

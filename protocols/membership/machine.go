@@ -68,7 +68,7 @@ type Machine struct {
 	acting  *era   // nil before the first Chain
 	alive   bool   // its transition is in the chain
 	chain   Chain
-	outs    map[wire.OutPoint]*Output
+	outs    map[wire.OutPoint]Output // of chain; an output that does not exist has the zero value
 	waiting []waiting
 	watched []wire.OutPoint
 	fresh   bool // this input is a block
@@ -94,7 +94,7 @@ func newMachine(cfg Config) (*Machine, error) {
 	if cfg.Charter == nil || cfg.Charter.Terms == nil || cfg.Host == nil {
 		return nil, fmt.Errorf("%w: a charter with terms and host keys are required", ErrConfig)
 	}
-	return &Machine{cfg: cfg, outs: make(map[wire.OutPoint]*Output)}, nil
+	return &Machine{cfg: cfg}, nil
 }
 
 func (m *Machine) add(state *epoch.State, e *effects) {
@@ -122,10 +122,10 @@ func (m *Machine) Tip(c Chain) protocols.Effects[Event] {
 
 func (m *Machine) see(c Chain) {
 	m.chain = c
-	m.outs = make(map[wire.OutPoint]*Output, len(c.Outputs))
+	m.outs = make(map[wire.OutPoint]Output, len(c.Outputs))
 	for _, o := range c.Outputs {
 		if o.Height <= c.Height && o.SpentAt <= c.Height { // nothing happens above the tip
-			m.outs[o.OutPoint] = &o
+			m.outs[o.OutPoint] = o
 		}
 	}
 }

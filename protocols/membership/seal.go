@@ -135,7 +135,7 @@ func topUp(r *era, p epoch.Proposal) (bitcoin.Sat, error) {
 // deposit counts only when it is deep: an applicant could take back a younger one.
 func (m *Machine) present(r *era, prop *epoch.Proposal) bool {
 	for _, op := range locked(r, prop) {
-		if o := m.outs[op]; o == nil || o.Height == 0 || o.SpentAt != 0 {
+		if o := m.outs[op]; o.Height == 0 || o.SpentAt != 0 {
 			return false
 		}
 	}
@@ -202,7 +202,7 @@ func (m *Machine) dead(r *era, s *seal) bool {
 	final := bitcoin.Height(r.terms.Final)
 	return slices.ContainsFunc(inputs(r, s.proposal), func(op wire.OutPoint) bool {
 		o := m.outs[op]
-		if o == nil || o.Height == 0 {
+		if o.Height == 0 {
 			return m.chain.Height >= s.height+final && !slices.Contains(m.chain.Unknown, op)
 		}
 		return o.SpentAt != 0 && s.variant(r, o.SpentBy) < 0 && m.depth(o.SpentAt) >= final

@@ -185,7 +185,7 @@ func (m *Machine) History() []Begun {
 				continue
 			}
 			op := r.state.BondOutPoint(r.state.Member(c.Bond))
-			if o := m.outs[op]; o != nil {
+			if o, ok := m.outs[op]; ok {
 				b.Exits = append(b.Exits, ExitAt{op, o.SpentAt})
 			}
 		}
