@@ -98,19 +98,6 @@ func (m *Machine) acts(r *era) bool {
 	return !r.erased && m.age(r) >= least
 }
 
-// confirmations of the transition that ends r.
-func (m *Machine) confirmations(r *era) bitcoin.Height {
-	if r.next == nil {
-		return 0
-	}
-	return m.depth(r.mined)
-}
-
-// final reports whether what ended r is final.
-func (m *Machine) final(r *era) bool {
-	return m.confirmations(r) >= bitcoin.Height(r.terms.Final)
-}
-
 // exited reports whether member i took its bond by script.
 func (m *Machine) exited(r *era, i int) bool {
 	o := m.outs[r.state.BondOutPoint(i)]
@@ -162,7 +149,8 @@ func (m *Machine) walk(e *effects) *era {
 		e.Out = append(e.Out, Unknown{State: r.state, TxID: m.thread(r).SpentBy})
 	}
 	for _, r := range m.eras[:i] {
-		if m.alive && m.final(r) && !r.erased && !r.told { // the next one acts, as far as this member sees
+		final := m.depth(r.mined) >= bitcoin.Height(r.terms.Final)
+		if m.alive && final && !r.erased && !r.told { // the next one acts, as far as this member sees
 			r.told = true
 			e.Out = append(e.Out, EraseShares{Epoch: r.number()})
 		}

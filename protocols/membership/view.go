@@ -179,7 +179,7 @@ func (m *Machine) History() []Begun {
 		if t == nil {
 			continue // this member joined with it
 		}
-		b := Begun{Transition: t, Height: r.mined, Depth: m.confirmations(r)}
+		b := Begun{Transition: t, Height: r.mined, Depth: m.depth(r.mined)}
 		for _, c := range t.Next.Changes {
 			if c.Kind != epoch.Exited {
 				continue
