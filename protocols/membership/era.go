@@ -27,8 +27,7 @@ type era struct {
 
 	heard    int          // words of the log
 	slots    int          // decisions among them
-	hosts    []*[33]byte  // by member: host key of the next epoch
-	named    [][][33]byte // by member: all that it announced
+	hosts    [][][33]byte // by member: the host keys that it announced for the next epoch; the last one counts
 	entries  map[ID]*entry
 	proposed []int     // by member: how many proposals it made
 	reports  []*report // by member: what it says about the last key generation
@@ -83,7 +82,7 @@ type entry struct {
 func newEra(state *epoch.State, charter *Charter, self protocols.NodeID) *era {
 	n := len(state.Members)
 	ids := protocols.Map(state.Members, func(o epoch.Member) protocols.NodeID { return protocols.NodeID(o.Peer) })
-	return &era{state: state, terms: charter.Terms, ids: ids, self: slices.Index(ids, self), hosts: make([]*[33]byte, n), named: make([][][33]byte, n),
+	return &era{state: state, terms: charter.Terms, ids: ids, self: slices.Index(ids, self), hosts: make([][][33]byte, n),
 		proposed: make([]int, n), reports: make([]*report, n), entries: make(map[ID]*entry), dead: make(map[ID]bool)}
 }
 
@@ -177,8 +176,8 @@ func (r *era) nextHosts() [][33]byte {
 	out := make([][33]byte, r.n())
 	for i := range out {
 		out[i] = r.state.Members[i].Host
-		if r.hosts[i] != nil {
-			out[i] = *r.hosts[i]
+		if announced := r.hosts[i]; len(announced) > 0 {
+			out[i] = announced[len(announced)-1]
 		}
 	}
 	for again := true; again; {

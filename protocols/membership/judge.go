@@ -186,7 +186,7 @@ func (m *Machine) Liable(member protocols.NodeID, host [33]byte) bool {
 	if r == nil || !slices.Contains(r.ids, member) {
 		return false
 	}
-	return owns(r) || owns(m.era(r.number()-1)) || slices.Contains(r.named[slices.Index(r.ids, member)], host)
+	return owns(r) || owns(m.era(r.number()-1)) || slices.Contains(r.hosts[slices.Index(r.ids, member)], host)
 }
 
 // proved reports whether this member holds proof that another one did something of that class. Which of several proofs a proposal

@@ -235,7 +235,7 @@ func (m *Machine) watch(e *effects) {
 
 // announce says which host key this member takes to the next epoch.
 func (m *Machine) announce(r *era, e *effects) {
-	if r.hosts[r.self] != nil || r.says(func(text []byte) bool { return text[0] == wordHost }) {
+	if len(r.hosts[r.self]) > 0 || r.says(func(text []byte) bool { return text[0] == wordHost }) {
 		return
 	}
 	key, err := m.cfg.Host(r.number() + 1)

@@ -832,7 +832,7 @@ func TestHostKeys(t *testing.T) {
 	if len(r.nextHosts()) != 4 || r.hosts[0] == nil {
 		t.Fatal("no announcements")
 	}
-	stolen := append([]byte(nil), r.hosts[1][:]...)
+	stolen := append([]byte(nil), r.hosts[1][0][:]...)
 	stolen = append(stolen, make([]byte, 64)...)
 	if r.takeHost(0, stolen) == "" {
 		t.Error("a key without signature")
@@ -843,7 +843,7 @@ func TestHostKeys(t *testing.T) {
 		t.Error("two members with one key")
 	}
 	// A member announces the present key of one that announced nothing.
-	r.hosts[2], r.hosts[0] = nil, &r.state.Members[2].Host
+	r.hosts[2], r.hosts[0] = nil, [][33]byte{r.state.Members[2].Host}
 	if hosts := r.nextHosts(); sameX(hosts[0], hosts[2]) {
 		t.Error("two members with one key")
 	}
@@ -1358,7 +1358,7 @@ func TestLiableForAnnouncedKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		taken := r.takeHost(1, slices.Concat(host[:], sig[:])) == ""
-		if taken != (i < maxHosts-1) || m.Liable(r.ids[1], host) != taken || m.Liable(r.ids[2], host) || !m.Liable(r.ids[1], r.named[1][0]) {
+		if taken != (i < maxHosts-1) || m.Liable(r.ids[1], host) != taken || m.Liable(r.ids[2], host) || !m.Liable(r.ids[1], r.hosts[1][0]) {
 			t.Errorf("key %d is taken: %v, and its owner liable: %v", i, taken, m.Liable(r.ids[1], host))
 		}
 	}

@@ -101,10 +101,10 @@ func (r *era) takeHost(from int, text []byte) string {
 	if !memberkey.Verify(host[:], msg[:], text[33:]) {
 		return "a host key that did not sign"
 	}
-	if len(r.named[from]) == maxHosts {
+	if len(r.hosts[from]) == maxHosts {
 		return "too many host keys"
 	}
-	r.hosts[from], r.named[from] = &host, append(r.named[from], host)
+	r.hosts[from] = append(r.hosts[from], host)
 	return ""
 }
 
