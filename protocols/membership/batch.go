@@ -104,7 +104,7 @@ func (r *era) plan(exited [][32]byte, fits func(*plan, *entry) bool) *plan {
 			goes(epoch.Change{Bond: bond, Kind: epoch.Removed, Class: epoch.Silence, Evidence: r.stoppedBy})
 		}
 	}
-	for _, en := range r.sorted() {
+	for _, en := range r.entries {
 		q := en.proposal
 		if !fits(p, en) {
 			continue

@@ -3,7 +3,6 @@ package membership
 import (
 	"bytes"
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -28,9 +27,9 @@ type era struct {
 	heard    int          // words of the log
 	slots    int          // decisions among them
 	hosts    [][][33]byte // by member: the host keys that it announced for the next epoch; the last one counts
-	entries  map[ID]*entry
-	proposed []int     // by member: how many proposals it made
-	reports  []*report // by member: what it says about the last key generation
+	entries  []*entry     // in the order of byRank
+	proposed []int        // by member: how many proposals it made
+	reports  []*report    // by member: what it says about the last key generation
 
 	phase phase
 	begun *begun      // the last batch
@@ -83,7 +82,7 @@ func newEra(state *epoch.State, charter *Charter, self protocols.NodeID) *era {
 	n := len(state.Members)
 	ids := protocols.Map(state.Members, func(o epoch.Member) protocols.NodeID { return protocols.NodeID(o.Peer) })
 	return &era{state: state, terms: charter.Terms, ids: ids, self: slices.Index(ids, self), hosts: make([][][33]byte, n),
-		proposed: make([]int, n), reports: make([]*report, n), entries: make(map[ID]*entry), dead: make(map[ID]bool)}
+		proposed: make([]int, n), reports: make([]*report, n), dead: make(map[ID]bool)}
 }
 
 func (r *era) n() int         { return len(r.ids) }
@@ -96,13 +95,16 @@ func (r *era) approved(en *entry) bool {
 	return protocols.Count(en.yes, func(yes bool) bool { return yes }) >= r.state.Threshold
 }
 
-// sorted are the proposals in the order in which batches take them: by kind, the gravest charges
+// byRank is the order in which batches take proposals: by kind, the gravest charges
 // first, then by which expires first, then by ID.
-func (r *era) sorted() []*entry {
-	return slices.SortedFunc(maps.Values(r.entries), func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(a.proposal.Kind, b.proposal.Kind), cmp.Compare(b.proposal.Class, a.proposal.Class), cmp.Compare(a.proposal.Expires, b.proposal.Expires),
-			bytes.Compare(a.proposal.id[:], b.proposal.id[:]))
-	})
+func byRank(a, b *entry) int {
+	p, q := a.proposal, b.proposal
+	return cmp.Or(cmp.Compare(p.Kind, q.Kind), cmp.Compare(q.Class, p.Class), cmp.Compare(p.Expires, q.Expires), bytes.Compare(p.id[:], q.id[:]))
+}
+
+// entry returns the proposal with that ID and its votes, or nil.
+func (r *era) entry(id ID) *entry {
+	return protocols.Find(r.entries, func(en *entry) bool { return en.proposal.id == id })
 }
 
 // decide folds what all decided.

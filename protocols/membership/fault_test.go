@@ -149,7 +149,7 @@ var liars = map[string]lie{
 	"garbage": {words: func(_ *world, _ *era, text []byte) [][]byte { return [][]byte{{text[0], 1, 2}, {}, {9}} }},
 	"votes for anything": {words: func(w *world, r *era, text []byte) [][]byte {
 		out := [][]byte{text}
-		for _, en := range r.sorted() {
+		for _, en := range r.entries {
 			out = append(out, append(append([]byte{wordVote}, en.proposal.id[:]...), 0))
 		}
 		return out

@@ -145,7 +145,7 @@ func (m *Machine) blame(r *era, key *report) (blamed [][32]byte, over bool) {
 
 // vote votes on proposals, as far as this member can judge them without asking its operator.
 func (m *Machine) vote(r *era, e *effects) {
-	for _, en := range r.sorted() {
+	for _, en := range r.entries {
 		if m.chain.Height > en.proposal.Expires || r.voted(en) {
 			continue
 		}

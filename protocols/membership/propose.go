@@ -75,7 +75,7 @@ func (m *Machine) Expel(bond [32]byte, class epoch.Class, evidence [32]byte) (pr
 // Vote approves or rejects a proposal by hand.
 func (m *Machine) Vote(id ID, approve bool) (protocols.Effects[Event], error) {
 	return m.command(func(r *era, e *effects) error {
-		en := r.entries[id]
+		en := r.entry(id)
 		if en == nil || m.chain.Height > en.proposal.Expires {
 			return ErrUnknown
 		}
@@ -126,17 +126,14 @@ func (m *Machine) Apply(raw []byte) (protocols.Effects[Event], error) {
 // that kind about it: of removals, one for silence. Any other open one may be a liar's, to stand in the way. An applicant whose
 // deposit no longer counts may be proposed again with another one.
 func (m *Machine) proposed(r *era, kind Kind, bond [32]byte) bool {
-	for _, en := range r.entries {
+	return slices.ContainsFunc(r.entries, func(en *entry) bool {
 		p := en.proposal
 		if p.Bond != bond || p.Kind == Join && !m.funded(r, p.Application) {
-			continue
+			return false
 		}
 		same := p.Kind == kind && (kind != Remove || p.Class == epoch.Silence)
-		if r.holds(en, m.chain.Height) || same && m.chain.Height <= p.Expires {
-			return true
-		}
-	}
-	return false
+		return r.holds(en, m.chain.Height) || same && m.chain.Height <= p.Expires
+	})
 }
 
 // turn reports whether it is this member's turn to speak for somebody, and it made fewer proposals than most. Turns go round, so
@@ -148,12 +145,7 @@ func (m *Machine) turn(r *era, bond [32]byte, most int) bool {
 
 // leaves reports whether a member asked to leave the epoch.
 func (r *era) leaves(i int) bool {
-	for _, en := range r.entries {
-		if en.by == i && en.proposal.Kind == Leave {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.entries, func(en *entry) bool { return en.by == i && en.proposal.Kind == Leave })
 }
 
 // sponsor proposes applications, and removals for proven misconduct or silence, on this member's turn. It also repeats this member's
@@ -194,14 +186,11 @@ func (m *Machine) sponsor(r *era, e *effects) {
 
 // accused reports whether somebody proposed to remove a member for what it did, or for worse. Members that hold the proof approve that.
 func (m *Machine) accused(r *era, a Accusation) bool {
-	for _, en := range r.entries {
+	return slices.ContainsFunc(r.entries, func(en *entry) bool {
 		i := r.member(en.proposal.Bond)
 		same := en.proposal.Kind == Remove && i >= 0 && r.ids[i] == a.Member && en.proposal.Class >= a.Class && m.proved(a.Member, en.proposal.Class)
-		if same && (m.chain.Height <= en.proposal.Expires || r.approved(en)) {
-			return true
-		}
-	}
-	return false
+		return same && (m.chain.Height <= en.proposal.Expires || r.approved(en))
+	})
 }
 
 // asked reports whether an own proposal about somebody is on its way into the log.

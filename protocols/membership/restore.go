@@ -72,8 +72,7 @@ func (r *era) forget() []protocols.Record {
 	for _, text := range r.own {
 		out = append(out, del(ownKey(r, text)))
 	}
-	r.own = nil
-	clear(r.entries)
+	r.own, r.entries = nil, nil
 	return out
 }
 

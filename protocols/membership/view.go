@@ -95,7 +95,7 @@ func (m *Machine) View() View {
 			v.Stage = Signed
 		}
 	}
-	for _, en := range r.sorted() {
+	for _, en := range r.entries {
 		p := ProposalView{Proposal: en.proposal, By: r.ids[en.by], Enough: r.approved(en), Open: m.chain.Height <= en.proposal.Expires,
 			Waits: m.waits(r, en)}
 		p.N, p.T = r.after(en.proposal.Kind)
@@ -144,7 +144,7 @@ func (m *Machine) Decided() (next []*epoch.Epoch) {
 func (m *Machine) Applications() []*Application {
 	out := protocols.Map(m.waiting, func(w waiting) *Application { return w.application })
 	if m.acting != nil {
-		for _, en := range m.acting.sorted() {
+		for _, en := range m.acting.entries {
 			if en.proposal.Kind == Join {
 				out = append(out, en.proposal.Application)
 			}

@@ -117,8 +117,9 @@ func (r *era) takeProposal(from int, text []byte) string {
 		return "too many proposals"
 	}
 	r.proposed[from]++
-	if r.entries[p.id] == nil && !r.repeats(p) {
-		r.entries[p.id] = &entry{proposal: p, by: from, yes: make([]bool, r.n()), no: make([]bool, r.n())}
+	if r.entry(p.id) == nil && !r.repeats(p) {
+		r.entries = append(r.entries, &entry{proposal: p, by: from, yes: make([]bool, r.n()), no: make([]bool, r.n())})
+		slices.SortFunc(r.entries, byRank)
 	}
 	return ""
 }
@@ -126,12 +127,10 @@ func (r *era) takeProposal(from int, text []byte) string {
 // repeats reports whether members could still vote on the same application when p was made: several may have spoken for it at
 // once. As one proposal it gets all votes.
 func (r *era) repeats(p *Proposal) bool {
-	for _, en := range r.entries {
-		if q := en.proposal; p.Kind == Join && q.Kind == Join && bytes.Equal(p.Application.Bytes(), q.Application.Bytes()) && q.Expires+bitcoin.Height(r.terms.Window) >= p.Expires {
-			return true
-		}
-	}
-	return false
+	return p.Kind == Join && slices.ContainsFunc(r.entries, func(en *entry) bool {
+		q := en.proposal
+		return q.Kind == Join && bytes.Equal(p.Application.Bytes(), q.Application.Bytes()) && q.Expires+bitcoin.Height(r.terms.Window) >= p.Expires
+	})
 }
 
 // takeVote counts the first vote of a member.
@@ -139,7 +138,7 @@ func (r *era) takeVote(from int, text []byte) string {
 	if len(text) != 33 || text[32] > 1 {
 		return "a malformed vote"
 	}
-	en := r.entries[ID(text[:32])]
+	en := r.entry(ID(text[:32]))
 	if en == nil {
 		return "a vote about something that nobody proposed"
 	}
