@@ -150,31 +150,18 @@ func (m *Machine) vote(r *era, e *effects) {
 			continue
 		}
 		if v := m.verdict(r, en); v != Ask {
-			m.cast(r, en.proposal.id, v == Approve, e)
+			m.say(r, voteWord(en.proposal.id, v == Approve), e)
 		}
 	}
 }
 
 // voted reports whether this member has an opinion about a proposal, also if the log does not hold it yet.
 func (r *era) voted(en *entry) bool {
-	return en.yes[r.self] || en.no[r.self] || r.casts(en, 0) || r.casts(en, 1)
+	return en.yes[r.self] || en.no[r.self] || r.casts(en, true) || r.casts(en, false)
 }
 
 // casts reports whether this member is about to vote so on a proposal.
-func (r *era) casts(en *entry, vote byte) bool {
-	return r.says(func(text []byte) bool {
-		return text[0] == wordVote && ID(text[1:33]) == en.proposal.id && text[33] == vote
-	})
-}
-
-func (m *Machine) cast(r *era, id ID, yes bool, e *effects) {
-	text := append([]byte{wordVote}, id[:]...)
-	if yes {
-		m.say(r, append(text, 1), e)
-	} else {
-		m.say(r, append(text, 0), e)
-	}
-}
+func (r *era) casts(en *entry, yes bool) bool { return r.pending(voteWord(en.proposal.id, yes)) >= 0 }
 
 // Liable reports whether a member of the acting epoch answers for what a host key signed. These are the keys that all members
 // know to be its own: that of this epoch, that of the last one, and those that it announced for the next.

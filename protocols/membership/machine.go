@@ -207,7 +207,7 @@ func (m *Machine) react(e *effects) {
 
 // say has the log hold a word of this member, as soon as it can. It is durable until then.
 func (m *Machine) say(r *era, text []byte, e *effects) {
-	if r.says(func(own []byte) bool { return bytes.Equal(own, text) }) {
+	if r.pending(text) >= 0 {
 		return
 	}
 	r.own = append(r.own, text)
@@ -216,10 +216,15 @@ func (m *Machine) say(r *era, text []byte, e *effects) {
 
 // unsay forgets a word that the log holds.
 func (m *Machine) unsay(r *era, text []byte, e *effects) {
-	if i := slices.IndexFunc(r.own, func(own []byte) bool { return bytes.Equal(own, text) }); i >= 0 {
+	if i := r.pending(text); i >= 0 {
 		r.own = slices.Delete(slices.Clone(r.own), i, i+1)
 		e.Persist = append(e.Persist, del(ownKey(r, text)))
 	}
+}
+
+// pending returns the index of a word among those that this member is about to say, or -1.
+func (r *era) pending(text []byte) int {
+	return slices.IndexFunc(r.own, func(own []byte) bool { return bytes.Equal(own, text) })
 }
 
 // says reports whether this member is about to say something that fits.

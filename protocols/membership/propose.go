@@ -82,7 +82,7 @@ func (m *Machine) Vote(id ID, approve bool) (protocols.Effects[Event], error) {
 		if r.voted(en) {
 			return ErrVoted
 		}
-		m.cast(r, id, approve, e)
+		m.say(r, voteWord(id, approve), e)
 		return nil
 	})
 }

@@ -100,10 +100,10 @@ func (m *Machine) View() View {
 			Waits: m.waits(r, en)}
 		p.N, p.T = r.after(en.proposal.Kind)
 		for i, id := range r.ids {
-			if en.yes[i] || i == r.self && r.casts(en, 1) {
+			if en.yes[i] || i == r.self && r.casts(en, true) {
 				p.Approved = append(p.Approved, id)
 			}
-			if en.no[i] || i == r.self && r.casts(en, 0) {
+			if en.no[i] || i == r.self && r.casts(en, false) {
 				p.Rejected = append(p.Rejected, id)
 			}
 		}

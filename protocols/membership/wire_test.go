@@ -208,7 +208,7 @@ func TestWireFormOfWords(t *testing.T) {
 		{Kind: Remove, Bond: [32]byte{5}, Class: epoch.Equivocation, Evidence: [32]byte{6}}} {
 		nd.m.propose(r, p, new(effects))
 	}
-	nd.m.cast(r, ID{7}, true, new(effects))
+	nd.m.say(r, voteWord(ID{7}, true), new(effects))
 	nd.m.announce(r, new(effects))
 	forms := append(r.own, (&report{[32]byte{1}, true, [33]byte{2}, [][32]byte{{3}}}).encode(), (&report{ceremony: [32]byte{1}}).encode())
 	seal := &epoch.Proposal{Next: state.Epoch, Deposits: []epoch.Deposit{{Bond: [32]byte{1}, OutPoint: wire.OutPoint{Index: 2}}},

@@ -133,6 +133,14 @@ func (r *era) repeats(p *Proposal) bool {
 	})
 }
 
+// voteWord returns the word that approves or rejects a proposal.
+func voteWord(id ID, yes bool) []byte {
+	return codec.Append([]byte{wordVote}, func(c *codec.Codec) {
+		c.Fixed(id[:])
+		c.Bool(&yes)
+	})
+}
+
 // takeVote counts the first vote of a member.
 func (r *era) takeVote(from int, text []byte) string {
 	if len(text) != 33 || text[32] > 1 {
