@@ -107,14 +107,13 @@ func (r *era) entry(id ID) *entry {
 	return protocols.Find(r.entries, func(en *entry) bool { return en.proposal.id == id })
 }
 
-// decide folds what all decided.
-func (r *era) decide(text []byte) string {
+// decide folds what all decided. A decision that is damaged, or does not fit the phase, only takes its slot.
+func (r *era) decide(text []byte) {
 	v, err := decodeValue(text)
 	slot := r.slots
 	r.slots++
 	switch {
 	case err != nil:
-		return err.Error()
 	case v.kind == valueBatch && r.phase == collecting:
 		r.phase, r.reports = generating, make([]*report, r.n())
 		hash := r.state.Hash()
@@ -141,7 +140,6 @@ func (r *era) decide(text []byte) string {
 		r.phase = collecting
 		r.last.abandoned = true
 	}
-	return ""
 }
 
 func (r *era) sealIn(slot int) *seal {

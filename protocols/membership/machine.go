@@ -140,8 +140,8 @@ func (m *Machine) Heard(number uint32, words []Word) protocols.Effects[Event] {
 	}
 	seals := len(r.seals)
 	for _, w := range words[r.heard:] {
-		if wrong := r.hear(w); wrong != "" && w.Author != All {
-			e.Faults = append(e.Faults, protocols.Fault{Culprit: r.ids[w.Author], Kind: FaultMalformed, Detail: wrong})
+		if wrong := r.hear(w); wrong != "" {
+			e.Blame(r.ids[w.Author], FaultMalformed, wrong)
 		}
 		if w.Author == r.self && r.self >= 0 {
 			m.unsay(r, w.Text, &e)
@@ -298,10 +298,8 @@ func (m *Machine) Leap(state *epoch.State) (protocols.Effects[Event], error) {
 	if len(m.eras) > 0 && state.Number <= m.eras[len(m.eras)-1].number() {
 		return e, ErrEpoch
 	}
-	for _, r := range m.eras {
-		e.Persist = append(e.Persist, r.remove()...)
-	}
-	m.eras, m.acting, m.alive, m.waiting = nil, nil, false, nil
+	m.cut(0, &e)
+	m.acting, m.alive, m.waiting = nil, false, nil
 	m.add(state, &e)
 	m.watch(&e)
 	return e, nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -35,8 +34,8 @@ func record(key string, form func(*codec.Codec)) protocols.Record {
 
 func stateRecord(s *epoch.State) protocols.Record { return record(stateKey(s.Number), s.Form) }
 
-func stateKey(number uint32) string  { return "e/" + strconv.FormatUint(uint64(number), 10) }
-func erasedKey(number uint32) string { return "x/" + strconv.FormatUint(uint64(number), 10) }
+func stateKey(number uint32) string  { return fmt.Sprintf("e/%d", number) }
+func erasedKey(number uint32) string { return fmt.Sprintf("x/%d", number) }
 
 func ownKey(r *era, text []byte) string {
 	hash := sha256.Sum256(text)

@@ -71,7 +71,8 @@ func (p *report) form(c *codec.Codec) {
 // hear folds one word. It says what is wrong with it, or nothing. A wrong word changes nothing.
 func (r *era) hear(w Word) string {
 	if w.Author == All {
-		return r.decide(w.Text)
+		r.decide(w.Text)
+		return ""
 	}
 	if len(w.Text) == 0 {
 		return "an empty word"
