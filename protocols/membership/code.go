@@ -80,16 +80,20 @@ func (s Secret) mac(direction byte, from, to protocols.NodeID, body []byte) []by
 	return h.Sum(nil)
 }
 
-func (s Secret) seal(direction byte, from, to protocols.NodeID, body []byte) []byte {
+// seal writes a message and authenticates it.
+func (s Secret) seal(direction byte, from, to protocols.NodeID, form func(*codec.Codec)) []byte {
+	body := codec.Write(form) // cards and sizes were checked
 	return append(body, s.mac(direction, from, to, body)...)
 }
 
-func (s Secret) open(direction byte, from, to protocols.NodeID, sealed []byte) ([]byte, bool) {
+// open reads a message if it is authentic, and reports whether it is also well formed.
+func (s Secret) open(direction byte, from, to protocols.NodeID, sealed []byte, form func(*codec.Codec)) bool {
 	size := len(sealed) - macSize
 	if size < 0 {
-		return nil, false
+		return false
 	}
-	return sealed[:size], hmac.Equal(sealed[size:], s.mac(direction, from, to, sealed[:size]))
+	body, mac := sealed[:size], sealed[size:]
+	return hmac.Equal(mac, s.mac(direction, from, to, body)) && codec.Read(body, form)
 }
 
 // question is a founder's message to the meeting.
@@ -115,26 +119,6 @@ func (q *question) form(c *codec.Codec) {
 	}
 }
 
-func (q question) encode() []byte { return codec.Write(q.form) } // a card was checked
-
-func decodeQuestion(raw []byte) (question, bool) {
-	var q question
-	ok := codec.Read(raw, q.form)
-	return q, ok
-}
-
-func (s Secret) sealQuestion(from, to protocols.NodeID, q question) []byte {
-	return s.seal(fromFounder, from, to, q.encode())
-}
-
-func (s Secret) openQuestion(from, to protocols.NodeID, sealed []byte) (question, bool) {
-	body, ok := s.open(fromFounder, from, to, sealed)
-	if !ok {
-		return question{}, false
-	}
-	return decodeQuestion(body)
-}
-
 // answer is the meeting's reply to a founder.
 type answer struct {
 	refusal refusal // why this founder cannot go on
@@ -158,24 +142,4 @@ func (a *answer) form(c *codec.Codec) {
 	codec.Bytes(c, 2, &a.list)
 	codec.List(c, 1, &a.numbers, func(n *[32]byte) { c.Fixed(n[:]) })
 	c.Check(int(a.refusal.number) <= len(refusals) && a.about.Founders > 0 && max(a.about.Founders, len(a.numbers)) <= MaxFounders && a.stage <= Adopted)
-}
-
-func (a answer) encode() []byte { return codec.Write(a.form) } // sizes were checked
-
-func decodeAnswer(raw []byte) (answer, bool) {
-	var a answer
-	ok := codec.Read(raw, a.form)
-	return a, ok
-}
-
-func (s Secret) sealAnswer(from, to protocols.NodeID, a answer) []byte {
-	return s.seal(fromMeeting, from, to, a.encode())
-}
-
-func (s Secret) openAnswer(from, to protocols.NodeID, sealed []byte) (answer, bool) {
-	body, ok := s.open(fromMeeting, from, to, sealed)
-	if !ok {
-		return answer{}, false
-	}
-	return decodeAnswer(body)
 }

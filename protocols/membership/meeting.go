@@ -149,9 +149,9 @@ func NewMeeting(self protocols.NodeID, plan Plan, secret Secret) (*Meeting, erro
 }
 
 // Answer answers a founder. It returns nil to those that do not know the code.
-func (c *Meeting) Answer(now protocols.Time, from protocols.NodeID, question []byte) []byte {
-	q, ok := c.secret.openQuestion(from, c.self, question)
-	if !ok {
+func (c *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) []byte {
+	var q question
+	if !c.secret.open(fromFounder, from, c.self, raw, q.form) {
 		return nil
 	}
 	c.forget(now)
@@ -172,7 +172,7 @@ func (c *Meeting) Answer(now protocols.Time, from protocols.NodeID, question []b
 			a.numbers = protocols.Map(c.seats, func(s *seat) [32]byte { return s.number })
 		}
 	}
-	return c.secret.sealAnswer(c.self, from, a)
+	return c.secret.seal(fromMeeting, c.self, from, a.form)
 }
 
 // stage is the last step that all founders have done.
@@ -339,7 +339,7 @@ func (f *Founder) Question() []byte {
 	case Opened, Agreed, Adopted:
 		q.number = f.number
 	}
-	return f.secret.sealQuestion(f.self, f.host, q)
+	return f.secret.seal(fromFounder, f.self, f.host, q.form)
 }
 
 // Enter gives the card, after the first answer.
@@ -402,8 +402,8 @@ func (f *Founder) Waiting() (did int, missing []string) {
 // Take reads an answer. Errors are ErrAnswer, after which the founder can ask again, and ErrMeeting, after which it
 // cannot go on.
 func (f *Founder) Take(raw []byte) error {
-	a, ok := f.secret.openAnswer(f.host, f.self, raw)
-	if !ok {
+	var a answer
+	if !f.secret.open(fromMeeting, f.host, f.self, raw, a.form) {
 		return ErrAnswer
 	}
 	if a.refusal != (refusal{}) {

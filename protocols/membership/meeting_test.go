@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"frostfed/codec"
 	"frostfed/protocols"
 	"frostfed/test/alloc"
 	"frostfed/test/wireform"
@@ -375,14 +376,14 @@ func TestFounderIsDeceived(t *testing.T) {
 				if err := p.ask(0); err != nil {
 					t.Fatal(err)
 				}
-				a, ok := p.secret.openAnswer(f.host, f.self, p.meeting.Answer(0, f.self, f.Question()))
-				if !ok {
+				var a answer
+				if !p.secret.open(fromMeeting, f.host, f.self, p.meeting.Answer(0, f.self, f.Question()), a.form) {
 					t.Fatal("no answer")
 				}
 				if f.Step() != Looking {
 					lie(&a)
 				}
-				if err := f.Take(p.secret.sealAnswer(f.host, f.self, a)); err != nil {
+				if err := f.Take(p.secret.seal(fromMeeting, f.host, f.self, a.form)); err != nil {
 					if !errors.Is(err, ErrDeceived) {
 						t.Errorf("%v", err)
 					}
@@ -444,48 +445,52 @@ func TestWireForm(t *testing.T) {
 		p := newParty(t, plain(2), 1)
 		var said [][]byte
 		for _, q := range []question{{step: Looking}, {step: Entered, commitment: [32]byte{1}, card: p.cards[0].encode()}, {step: Opened, list: [32]byte{2}, number: [32]byte{3}}} {
-			said = append(said, p.secret.sealQuestion(p.founders[1].self, p.founders[0].self, q))
+			said = append(said, p.secret.seal(fromFounder, p.founders[1].self, p.founders[0].self, q.form))
 		}
 		for _, a := range []answer{{about: About{"pool", "regtest", 2, true}, refusal: refuse(ErrTaken, "bob")},
 			{about: About{"pool", "regtest", 2, false}, stage: Opened, did: 2, list: []byte{4}, numbers: [][32]byte{{5}, {6}}}} {
-			said = append(said, p.secret.sealAnswer(p.founders[0].self, p.founders[1].self, a))
+			said = append(said, p.secret.seal(fromMeeting, p.founders[0].self, p.founders[1].self, a.form))
 		}
 		wireform.Hold(t, said, "found/1")
 	})
 }
+
+// verbatim is the form of a message whose bytes are given.
+func verbatim(raw *[]byte) func(*codec.Codec) { return func(c *codec.Codec) { c.Rest(raw) } }
 
 // FuzzMeeting: what founders and meetings that know the code send has one encoding, and harms nobody.
 func FuzzMeeting(f *testing.F) {
 	p := newParty(f, plain(2), 1)
 	p.until(Opened)
 	for i, founder := range p.founders {
-		asked, _ := p.secret.open(fromFounder, founder.self, founder.host, founder.Question())
-		said, _ := p.secret.open(fromMeeting, founder.host, founder.self, p.meeting.Answer(p.now, founder.self, founder.Question()))
+		var asked, said []byte
+		p.secret.open(fromFounder, founder.self, founder.host, founder.Question(), verbatim(&asked))
+		p.secret.open(fromMeeting, founder.host, founder.self, p.meeting.Answer(p.now, founder.self, founder.Question()), verbatim(&said))
 		f.Add(asked)
 		f.Add(said)
 		f.Add(asked[:1])
-		f.Add(question{step: Entered, card: p.cards[i].encode()}.encode())
+		f.Add(codec.Write((&question{step: Entered, card: p.cards[i].encode()}).form))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var q question
 		var a answer
 		var isQuestion, isAnswer bool
 		alloc.Limit(t, len(raw), 64, 0, func() {
-			q, isQuestion = decodeQuestion(raw)
-			a, isAnswer = decodeAnswer(raw)
+			isQuestion = codec.Read(raw, q.form)
+			isAnswer = codec.Read(raw, a.form)
 		})
-		if isQuestion && !bytes.Equal(q.encode(), raw) || isAnswer && !bytes.Equal(a.encode(), raw) {
-			t.Errorf("read %x, wrote %x or %x", raw, q.encode(), a.encode())
+		if isQuestion && !bytes.Equal(codec.Write(q.form), raw) || isAnswer && !bytes.Equal(codec.Write(a.form), raw) {
+			t.Errorf("read %x, wrote %x or %x", raw, codec.Write(q.form), codec.Write(a.form))
 		}
 		if !isQuestion && !isAnswer {
 			return
 		}
 		meeting, founder := *p.meeting, *p.founders[1] // as they were
 		meeting.seats = protocols.Map(meeting.seats, func(s *seat) *seat { clone := *s; return &clone })
-		if (meeting.Answer(p.now, founder.self, p.secret.seal(fromFounder, founder.self, meeting.self, bytes.Clone(raw))) != nil) != isQuestion {
+		if (meeting.Answer(p.now, founder.self, p.secret.seal(fromFounder, founder.self, meeting.self, verbatim(&raw))) != nil) != isQuestion {
 			t.Error("answers what is no question, or not what is one")
 		}
-		if err := founder.Take(p.secret.seal(fromMeeting, founder.host, founder.self, bytes.Clone(raw))); err != nil && errors.Is(err, ErrAnswer) == isAnswer {
+		if err := founder.Take(p.secret.seal(fromMeeting, founder.host, founder.self, verbatim(&raw))); err != nil && errors.Is(err, ErrAnswer) == isAnswer {
 			t.Errorf("%v", err)
 		}
 		meeting.Answer(p.now, founder.self, founder.Question())
