@@ -72,8 +72,11 @@ func (c *Charter) WithCut(cut Cut) (*Charter, error) {
 func newCharter(name, network string, threshold int, cards []*Card, terms *Terms, cut Cut) (*Charter, error) {
 	c := &Charter{Name: name, Network: network, Threshold: threshold, Cards: slices.Clone(cards), Terms: terms, Cut: cut}
 	slices.SortFunc(c.Cards, byHost)
-	if err := c.check(); err != nil {
+	if err := c.checkRules(len(c.Cards)); err != nil {
 		return nil, err
+	}
+	if a, b, what := shared(c.Cards); what != "" {
+		return nil, charterError("the cards of %q and %q have the same %s; each member gives one card of its own", a, b, what)
 	}
 	return c, nil
 }
@@ -136,10 +139,7 @@ func (c *Charter) form(k *codec.Codec, version *uint8, cards *[][]byte) {
 	codec.List(k, 1, cards, func(card *[]byte) { codec.Bytes(k, 2, card) })
 	k.Check(c.Threshold > 0 && len(*cards) <= protocols.MaxMembers)
 	if hasTerms(int(*version)) {
-		if k.Reading() {
-			c.Terms = new(Terms)
-		}
-		c.Terms.form(k)
+		codec.New(k, &c.Terms).form(k)
 	}
 	if hasCut(int(*version)) {
 		codec.Int(k, 2, &c.Cut.Part)
@@ -165,16 +165,6 @@ func hasTerms(v int) bool     { return v == charterBonded || v == charterBonded+
 func hasCut(v int) bool       { return v > charterBonded }
 
 func byHost(a, b *Card) int { return bytes.Compare(a.Host[:], b.Host[:]) }
-
-func (c *Charter) check() error {
-	if err := c.checkRules(len(c.Cards)); err != nil {
-		return err
-	}
-	if a, b, what := shared(c.Cards); what != "" {
-		return charterError("the cards of %q and %q have the same %s; each member gives one card of its own", a, b, what)
-	}
-	return nil
-}
 
 func charterError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCharter, fmt.Sprintf(format, args...))
@@ -269,16 +259,15 @@ func ParseCharter(text []byte) (*Charter, error) {
 	if f.Threshold == 0 {
 		return nil, fmt.Errorf("%w: threshold is missing", ErrCharter)
 	}
+	var err error
 	var terms *Terms
 	if f.Terms != nil {
-		var err error
 		if terms, err = f.Terms.terms(); err != nil {
 			return nil, err
 		}
 	}
 	var cut Cut
 	if f.Pool != nil {
-		var err error
 		if cut, err = NewCut(f.Network, f.Pool.Part, f.Pool.Address); err != nil {
 			return nil, err
 		}
