@@ -200,12 +200,11 @@ func (m *Machine) tellReach(e *Effects) {
 	if m.knownVersion == m.version {
 		return
 	}
+	before := m.known.from(m.self)
 	m.known, m.knownVersion = m.collect(), m.version
-	now := m.known.from(m.self)
-	for i, up := range now {
-		if up != m.reach[i] && uint16(i) != m.self {
+	for i, up := range m.known.from(m.self) {
+		if up != before[i] {
 			e.Out = append(e.Out, Reach{m.members[i].ID, up})
 		}
 	}
-	m.reach = now
 }

@@ -109,7 +109,6 @@ type Machine struct {
 
 	known        graph
 	knownVersion uint64
-	reach        []bool // who can be reached in it
 
 	linkDue, linkSent, linkWait protocols.Time
 
@@ -158,7 +157,7 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	cfg.Faulty = cmp.Or(cfg.Faulty, protocols.MaxFaulty(n))
 	m := &Machine{cfg: cfg, members: slices.Clone(cfg.Members), index: make(map[protocols.NodeID]uint16, n),
 		roster: [rosterSize]byte(cfg.Context[:]), neighbours: make([]neighbour, n), sources: make([]source, n),
-		paths: make([]paths, n), reach: make([]bool, n), known: make(graph, n), knownVersion: 1, version: 1, ownVersion: 1, linkDue: protocols.Never, linkSent: -linkStateMin, linkWait: linkStateMin,
+		paths: make([]paths, n), known: make(graph, n), knownVersion: 1, version: 1, ownVersion: 1, linkDue: protocols.Never, linkSent: -linkStateMin, linkWait: linkStateMin,
 		node: protocols.Bucket{Rate: nodeRate, Burst: nodeBurst}}
 	for i, member := range m.members {
 		if _, twice := m.index[member.ID]; twice {
