@@ -71,7 +71,6 @@ func (l *lane) transmit(p *peer, e *Effects) {
 			break
 		}
 		if fl.sent {
-			p.resent++
 			fl.resent, fl.quiet = true, false
 		} else {
 			fl.sentAt = p.now

@@ -121,8 +121,8 @@ func TestSelectiveResend(t *testing.T) {
 	if len(bodies(p.events["bob"])) != 1 {
 		t.Fatal("not complete after the resend")
 	}
-	if s := p.alice.peers["bob"]; s.resent != 1 || s.attempts != 0 {
-		t.Fatalf("%+v", s)
+	if s := p.alice.peers["bob"]; p.resent != 1 || s.attempts != 0 {
+		t.Fatalf("%d frames were sent again: %+v", p.resent, s)
 	}
 }
 
@@ -145,8 +145,8 @@ func TestLossUnderTraffic(t *testing.T) {
 	if got := len(bodies(p.events["bob"])); got != 8 {
 		t.Errorf("%d of 8 messages arrived", got)
 	}
-	if s := p.alice.peers["bob"]; s.resent != 1 {
-		t.Errorf("%d frames were sent again", s.resent)
+	if p.resent != 1 {
+		t.Errorf("%d frames were sent again", p.resent)
 	}
 }
 
@@ -236,7 +236,7 @@ func TestOverflow(t *testing.T) {
 			p.send(p.alice, "bob", make([]byte, r.size))
 		}
 		s := p.alice.peers["bob"]
-		if over := r.sent > r.wantArrived; s.lost != over || s.dropped != r.sent-r.wantArrived {
+		if over := r.sent > r.wantArrived; s.lost != over || s.messages != r.wantArrived {
 			t.Errorf("%s: %+v", r.name, s)
 		}
 		p.alice.PeerUp(0, "bob")

@@ -33,6 +33,7 @@ type pair struct {
 	events     map[protocols.NodeID][]Event
 	faults     []protocols.Fault
 	frames     int
+	resent     int // frames with messages that were sent before
 	drop       func(from protocols.NodeID, f frame) bool
 }
 
@@ -43,12 +44,18 @@ func newPair(t *testing.T) *pair {
 func pairWith(t *testing.T, alice *Machine) *pair {
 	p := &pair{World: drivetest.New[*node, Event](t, 0, members...), alice: alice, events: map[protocols.NodeID][]Event{}}
 	p.Delay = func(int, int) protocols.Time { return 0 }
+	sent := map[[3]any]bool{} // by boots, lane and number
 	p.Send = func(from, to int, e protocols.Envelope) {
 		f, err := decode(e.Body)
 		if err != nil || len(e.Body) > MaxFrame {
 			t.Fatalf("frame of %d bytes: %v", len(e.Body), err)
 		}
 		p.frames++
+		if name := [3]any{f.boots, e.Protocol, f.seq}; sent[name] && f.hasSegments() {
+			p.resent++
+		} else if f.hasSegments() {
+			sent[name] = true
+		}
 		if p.drop == nil || !p.drop(members[from], f) {
 			p.Carry(from, to, laned(e))
 		}

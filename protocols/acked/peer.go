@@ -41,9 +41,7 @@ type peer struct {
 	rtt      protocols.Time // mean, if measured
 	measured bool
 
-	early   int // bytes held out of order
-	resent  int // frames
-	dropped int // messages that found the outbox full
+	early int // bytes held out of order
 
 	budget protocols.Bucket // of bytes
 	freeAt protocols.Time   // when frames that wait for sendRate may leave; Never: none does
@@ -58,7 +56,6 @@ func (p *peer) enqueue(now protocols.Time, l *lane, body []byte, quiet bool) {
 		// Dropping everything from here on, rather than what happens not to fit,
 		// lets the peer see a prefix of the messages and then a fresh start.
 		p.lost = true
-		p.dropped++
 		return
 	}
 	if !p.waiting() {
