@@ -137,11 +137,9 @@ func decodePiece(b []byte) (piece, error) {
 // cut splits a message (1 to MaxMessage bytes) into pieces, which alias it.
 func cut(message []byte) []piece {
 	count := (len(message) + maxPiece - 1) / maxPiece
-	pieces := make([]piece, count)
-	for i := range pieces {
-		n := min(len(message), maxPiece)
-		pieces[i] = piece{position: uint8(i), count: uint8(count), data: message[:n]}
-		message = message[n:]
+	pieces := make([]piece, 0, count)
+	for data := range slices.Chunk(message, maxPiece) {
+		pieces = append(pieces, piece{position: uint8(len(pieces)), count: uint8(count), data: data})
 	}
 	return pieces
 }
