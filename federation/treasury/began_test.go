@@ -41,9 +41,10 @@ func TestPaymentsNeedTheTransition(t *testing.T) {
 	}
 }
 
-// A list is paid from what came with the transition. Then a reorganisation puts another variant of that into the chain, which paid
-// another fee. The list is paid again at once, from what that one brought, and only one of both payments can ever be in a chain.
-func TestAnotherVariantOfTheTransition(t *testing.T) {
+// payFromTwoVariants pays a list from what came with the transition. Then a reorganisation puts another variant of that into the
+// chain, which paid another fee, and the list is paid from what that one brought.
+func payFromTwoVariants(t *testing.T) (*world, Consent, []*Attempt) {
+	t.Helper()
 	w := funded(t, 4, 3, 1)
 	low, high := w.pay(btc/2), w.pay(btc/2)
 	l := w.list("week 47", btc/10, 1)
@@ -66,6 +67,12 @@ func TestAnotherVariantOfTheTransition(t *testing.T) {
 		w.sign()
 		w.mine(live[len(live)-1].TxID)
 	}
+	return w, l, paid
+}
+
+// The list is paid again at once, and only one of both payments can ever be in a chain.
+func TestAnotherVariantOfTheTransition(t *testing.T) {
+	w, l, paid := payFromTwoVariants(t)
 	if !w.state.Exclusive(paid[0], paid[1]) || w.paid(l) != 1 {
 		t.Errorf("paid %d times", w.paid(l))
 	}
@@ -81,6 +88,21 @@ func TestAnotherVariantOfTheTransition(t *testing.T) {
 	if a := w.state.Attempt(paid[1].TxID); a == nil || a.Began != (chainhash.Hash{}) {
 		t.Error("the next epoch does not know what it took over")
 	}
+}
+
+// No leader states that the first payment is dead before the epoch ends, and the next epoch cannot see that the two exclude each
+// other. The dead one goes with its debt all the same: much code takes the debt of a live attempt for granted.
+func TestNoAttemptOutlivesItsDebt(t *testing.T) {
+	w, l, _ := payFromTwoVariants(t)
+	w.succeed()
+	if got := len(w.state.Attempts(l.Debt)); got != 2 {
+		t.Fatalf("%d attempts were handed over", got)
+	}
+	w.run(Final + 1)
+	if _, ok := w.state.Settled(l.Debt); !ok || len(w.state.Live()) != 0 {
+		t.Errorf("settled: %v; %d payments could still confirm", ok, len(w.state.Live()))
+	}
+	w.succeed()
 }
 
 // Nothing came with the transition. Until it is final nobody begins a payment, nor votes for one that a liar

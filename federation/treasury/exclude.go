@@ -96,6 +96,10 @@ func (s *State) settle(a *Attempt, f Fact) {
 		delete(s.rewards, in)
 	}
 	s.drop(gone)
+	// Attempts that the last epoch handed over may have excluded each other by Began alone. None may outlive its debt.
+	for len(s.Attempts(a.Debt)) > 0 {
+		s.bury(s.Attempts(a.Debt)[0].TxID)
+	}
 }
 
 // enter notes a settled debt. Its caller owns settled and history.
