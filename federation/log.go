@@ -516,16 +516,9 @@ func (l *log) report(out *Effects, before, after *treasury.State) {
 			out.Out = append(out.Out, proposed)
 		}
 		for i, id := range l.era.members {
-			payload, consents := d.Consent(i)
-			if !consents {
-				continue
+			if payload, consents := d.Consent(i); consents && !backs(old, i, payload) {
+				out.Out = append(out.Out, RequestJudged{Request: RequestID(d.ID), Member: id, Verdict: consent})
 			}
-			if old != nil {
-				if was, did := old.Consent(i); did && was == payload {
-					continue
-				}
-			}
-			out.Out = append(out.Out, RequestJudged{Request: RequestID(d.ID), Member: id, Verdict: consent})
 		}
 	}
 }

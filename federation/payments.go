@@ -123,11 +123,7 @@ func (l *log) consents(s *treasury.State, a *treasury.Attempt) bool {
 	if d != nil && d.Kind == treasury.Payday {
 		return true // t members agree on who owns what it spends
 	}
-	if d == nil || !l.core.consenting(a.Payload) {
-		return false
-	}
-	payload, ok := d.Consent(l.era.index)
-	return ok && payload == a.Payload
+	return l.core.consenting(a.Payload) && backs(d, l.era.index, a.Payload)
 }
 
 // build makes the transaction from this member's own data.
@@ -156,7 +152,7 @@ func (l *log) sign(now protocols.Time, out *Effects, s *treasury.State, a *treas
 	}
 	var without []protocols.NodeID
 	for i, id := range l.era.members {
-		if payload, ok := s.Debt(a.Debt).Consent(i); !ok || payload != a.Payload {
+		if !backs(s.Debt(a.Debt), i, a.Payload) {
 			without = append(without, id)
 		}
 	}

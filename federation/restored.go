@@ -45,10 +45,8 @@ func (l *log) resumeWishes(now protocols.Time, out *Effects) {
 			continue
 		}
 		verdict := policy.Verdict{Rule: WithdrawnRule, Reason: "this member was restored from an older database, and the log does not show its consent"}
-		if d := l.state.Debt(w.debt); d != nil {
-			if payload, ok := d.Consent(l.era.index); ok && payload == w.payload {
-				verdict = standing
-			}
+		if backs(l.state.Debt(w.debt), l.era.index, w.payload) {
+			verdict = standing
 		}
 		if verdict != w.verdict {
 			c.settleVerdict(now, out, w, verdict, 0) // the daily limit has counted it

@@ -50,6 +50,15 @@ func (c *Core) consenting(id treasury.PayloadID) bool {
 	return w != nil && w.verdict.Allow
 }
 
+// backs reports whether the log shows a member's consent to pay a debt with a payload. The debt may be nil.
+func backs(d *treasury.Debt, member int, payload treasury.PayloadID) bool {
+	if d == nil {
+		return false
+	}
+	id, ok := d.Consent(member)
+	return ok && id == payload
+}
+
 func (c *Core) sortedWishes() []*wish {
 	return slices.SortedFunc(maps.Values(c.wishes), func(a, b *wish) int { return cmp.Compare(a.order, b.order) })
 }

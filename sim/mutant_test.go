@@ -66,8 +66,8 @@ var mutants = []struct {
 		{"federation/wishes.go", "c.save(out, wishKey(w.payload), w.form)", ""},
 	}},
 	{name: "members sign what others consent to", by: "I3", quick: true, patches: []mutant.Patch{
-		{"federation/payments.go", "if d == nil || !l.core.consenting(a.Payload) {", "if d == nil {"},
-		{"federation/payments.go", "return ok && payload == a.Payload", "return ok && payload == a.Payload || !ok"},
+		{"federation/payments.go", "return l.core.consenting(a.Payload) && backs(d, l.era.index, a.Payload)",
+			"if d == nil { return false }; payload, ok := d.Consent(l.era.index); return !ok || payload == a.Payload"},
 	}},
 	{name: "the log pays what one member less than t consents to", by: "I3", quick: true, patches: []mutant.Patch{
 		{"federation/treasury/command.go", "best := s.rules.Threshold - 1", "best := s.rules.Threshold - 2"},
