@@ -2,6 +2,7 @@ package federation
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -559,12 +560,9 @@ func (l *log) view() LogView {
 	if l.broken == errNoHandover {
 		return LogView{Silent: l.broken}
 	}
-	v := LogView{Position: l.state.Position(), State: l.state.Hash(), Silent: l.broken,
-		Busy: l.gather != 0 || len(l.commands) > 0 || l.machine.View().Round > 0}
-	if v.Silent == nil {
-		v.Silent = l.machine.View().Abstains
-	}
-	return v
+	v := l.machine.View()
+	return LogView{Position: l.state.Position(), State: l.state.Hash(), Silent: cmp.Or(l.broken, v.Abstains),
+		Busy: l.gather != 0 || len(l.commands) > 0 || v.Round > 0}
 }
 
 // Vouch is the operator's word that no other process runs with this member's identity, and that

@@ -14,7 +14,6 @@ import (
 
 // MemberView describes one member of the current epoch.
 type MemberView struct {
-	Index     int
 	ID        protocols.NodeID
 	Name      string
 	Self      bool
@@ -32,7 +31,7 @@ func (c *Core) Members() []MemberView {
 	out := make([]MemberView, e.n())
 	for i, who := range e.scope.Members() {
 		id := who.Peer
-		v := MemberView{Index: i, ID: id, Name: who.Name, Self: id == c.cfg.Self}
+		v := MemberView{ID: id, Name: who.Name, Self: id == c.cfg.Self}
 		if p := c.peers[id]; p != nil {
 			v.Route = c.Route(id)
 			v.Connected, v.Stalled, v.LastSeen, v.Version, v.Height = p.connected, p.stalled, p.lastSeen, p.version, p.height
@@ -47,7 +46,6 @@ func (c *Core) Members() []MemberView {
 // Status is this member in short.
 type Status struct {
 	Self       protocols.NodeID
-	Index      int
 	N, T       int
 	Epoch      uint32 // the current one; 0 without terms
 	Connected  int    // members, this one included
@@ -62,20 +60,11 @@ type Status struct {
 
 // Status returns the short view.
 func (c *Core) Status() Status {
-	tip := c.tip().BlockID
-	s := Status{Self: c.cfg.Self, Index: c.acting.index, Epoch: c.acting.number,
-		N: c.acting.n(), T: c.acting.t, Tip: tip, ChainReady: c.chainReady, Log: c.Log()}
+	s := Status{Self: c.cfg.Self, Epoch: c.acting.number,
+		N: c.acting.n(), T: c.acting.t, Tip: c.Tip(), ChainReady: c.chainReady, Log: c.Log()}
 	s.Elsewhere, s.Ahead = c.compareChains()
-	for _, k := range c.keys.keys {
-		if k.signs() {
-			s.Keys++
-		}
-	}
-	for _, id := range c.acting.members {
-		if p := c.peers[id]; p == nil || p.connected {
-			s.Connected++
-		}
-	}
+	s.Keys = protocols.Count(c.keys.sorted(), (*key).signs)
+	s.Connected = protocols.Count(c.acting.members, func(id protocols.NodeID) bool { return c.peers[id] == nil || c.peers[id].connected })
 	open := func(r RequestView) {
 		if r.State != StateConfirmed && r.State != StateExpired && r.State != StateWithdrawn && (r.Kind != KindMessage || r.State != StateSigned) {
 			s.Open++

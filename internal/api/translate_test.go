@@ -21,7 +21,7 @@ func TestMemberStatusJoinsBothViews(t *testing.T) {
 	s := &service{Deps: Deps{Daemon: new(daemon.Daemon), Charter: &membership.Charter{Cards: []*membership.Card{{Name: "alice"}, bob}}}}
 	seen := time.Unix(1_700_000_000, 0)
 	start := seen.Add(-time.Minute)
-	view := federation.MemberView{Index: 1, ID: bob.NodeID(), Connected: true, Stalled: true, Version: "1.0", Height: 800_000,
+	view := federation.MemberView{ID: bob.NodeID(), Connected: true, Stalled: true, Version: "1.0", Height: 800_000,
 		Route: federation.RouteView{Direct: true, RTT: 99, Measured: true}}
 	way := p2p.PeerInfo{ID: bob.NodeID(), Up: true, Connected: true, Direct: true, Inbound: true, Addr: "/ip4/192.0.2.7/tcp/4001",
 		Agent: "frostfed/1.0", RTT: 1500 * time.Microsecond, LastSeen: seen, LastError: "reset", Cloned: true}
