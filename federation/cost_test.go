@@ -84,7 +84,7 @@ func TestWorkOfOneMember(t *testing.T) {
 	t.Logf("a signature check takes %v; %d in a second are allowed on each channel", check, most/seconds)
 	for _, name := range slices.Sorted(maps.Keys(said)) {
 		m := said[name]
-		victim.peers[liar].owes = nil
+		clear(victim.peers[liar].owes)
 		random := rand.New(rand.NewPCG(1, 2))
 		places := make([]int, len(m.Body)) // where a change is not found wrong
 		for i := range places {

@@ -234,7 +234,7 @@ func (c *Core) meet() {
 		if c.peers[id] != nil {
 			continue
 		}
-		c.peers[id] = &peerState{heardAt: c.height()}
+		c.peers[id] = &peerState{heardAt: c.height(), owes: make(map[protocols.Protocol]price)}
 		if c.acked == nil {
 			continue
 		}

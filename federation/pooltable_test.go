@@ -224,7 +224,7 @@ func TestLiarPaysForTables(t *testing.T) {
 	for counter := range 50 {
 		commands = append(commands, w.signed(3, uint64(counter), ops...))
 	}
-	core.peers[liar].owes = nil
+	clear(core.peers[liar].owes)
 	began := processorTime(t)
 	for _, raw := range commands {
 		var out Effects

@@ -52,9 +52,6 @@ func (p *peerState) charge(now protocols.Time, protocol protocols.Protocol, amou
 	if p == nil {
 		return
 	}
-	if p.owes == nil {
-		p.owes = make(map[protocols.Protocol]price)
-	}
 	p.owes[protocol] = min(max(p.owes[protocol], since(now))+amount, since(now)+credit+longestWait)
 }
 
