@@ -132,10 +132,11 @@ func decodePart(raw []byte) (p ownersPart, err error) {
 	return p, err
 }
 
-// right reports whether the part has the content that its name says.
+// right reports whether the part has the content that its name says, and begins as a table does. Else the list of names
+// would pass for the only part of the table that it names, see treasury.PartsID.
 func (p *ownersPart) right() bool {
 	id := treasury.PartID(p.content)
-	return bytes.Equal(id[:], p.names[p.part*len(id):][:len(id)])
+	return bytes.Equal(id[:], p.names[p.part*len(id):][:len(id)]) && bytes.HasPrefix(p.content, pool.Table{}.Encode())
 }
 
 func decodePayload(kind fetchKind, raw []byte) (id [32]byte, p *payload, err error) {

@@ -72,6 +72,14 @@ func TestPoolTableInParts(t *testing.T) {
 	if faults := give(wrong); len(faults) != 1 || faults[0].Culprit != liar || begun().missing() != next {
 		t.Errorf("a wrong part: %+v", faults)
 	}
+	parts := begun().parts
+	begun().parts = nil // as before the first one came
+	names := ownersPart{0, id[:], append([]byte{2}, whole.parts...)}
+	if faults, f := give(names), w.cores[3].acting.log.fetching[item{fetchOwners, id}]; len(faults) != 1 || f == nil || f.parts != nil {
+		t.Fatalf("the names as the only part: %+v; fetching %+v", faults, f)
+	} else {
+		f.parts = parts
+	}
 	if faults := give(right); len(faults) != 0 || begun().missing() == next {
 		t.Errorf("the right part: %+v", faults)
 	}
