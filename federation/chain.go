@@ -77,9 +77,14 @@ func (c *Core) needs(o wire.OutPoint, script []byte) bool {
 
 // spending returns the log with a live payment that spends an output, or nil.
 func (c *Core) spending(o wire.OutPoint) *log {
-	for _, e := range c.eras {
-		if e.log != nil && e.log.state.Spends(o) {
-			return e.log
+	return c.logWith(func(l *log) bool { return l.state.Spends(o) })
+}
+
+// logWith returns the oldest log that fits, or nil.
+func (c *Core) logWith(fits func(*log) bool) *log {
+	for l := range c.logs() {
+		if fits(l) {
+			return l
 		}
 	}
 	return nil

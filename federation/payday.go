@@ -50,12 +50,7 @@ func (c *Core) opened(w *will, pay func(treasury.Bequest, bitcoin.Height)) {
 
 // attempted reports whether a transaction is one of a log, like a payday.
 func (c *Core) attempted(txid chainhash.Hash) bool {
-	for l := range c.logs() {
-		if l.payments[txid] != nil {
-			return true
-		}
-	}
-	return false
+	return c.logWith(func(l *log) bool { return l.payments[txid] != nil }) != nil
 }
 
 // payees lists whom a transaction pays that a block holds.

@@ -125,12 +125,7 @@ func (c *Core) fits(r *reward, owners treasury.PayloadID) bool {
 
 // owned reports whether a log knows the owners of a coin.
 func (c *Core) owned(coin wire.OutPoint) bool {
-	for l := range c.logs() {
-		if !l.state.Open(coin) {
-			return true
-		}
-	}
-	return false
+	return c.logWith(func(l *log) bool { return !l.state.Open(coin) }) != nil
 }
 
 func (c *Core) sortedRewards() []*reward {
@@ -333,12 +328,7 @@ func (c *Core) loseRewards(out *Effects, from bitcoin.Height) {
 
 // rewarded reports whether a log has a coin among those of the pool.
 func (c *Core) rewarded(o wire.OutPoint) bool {
-	for l := range c.logs() {
-		if l.state.Reward(o) != nil {
-			return true
-		}
-	}
-	return false
+	return c.logWith(func(l *log) bool { return l.state.Reward(o) != nil }) != nil
 }
 
 // ErrRewardUnknown says that no open reward has that coin.
