@@ -73,14 +73,12 @@ func (c *Core) findRewards(out *Effects, height bitcoin.Height, block *wire.MsgB
 			for _, o := range tx.TxOut {
 				r.outputs = append(r.outputs, wire.NewTxOut(o.Value, slices.Clone(o.PkScript)))
 			}
-			c.rewards[r.coin] = r
 			if n > 0 {
 				r.owners = owners
-				c.changedWishes()
 			} else {
 				out.Out = append(out.Out, RewardFound{r.coin, r.block, bitcoin.Sat(o.Value), c.outdated(height, o.PkScript)})
 			}
-			c.saveReward(out, r)
+			c.keepReward(out, r)
 		}
 	}
 	// A member that reads old blocks finds rewards that the log paid and forgot. The block that spends them tells.
@@ -252,8 +250,7 @@ func (c *Core) settleTables(out *Effects, known *treasury.Reward) {
 	}
 	if median := pool.Settle(own.Sum(), r.block.Height, tables).Fit(treasury.MaxOwners); median.Differs(own) <= own.Sum()/tolerance {
 		r.settled = c.holdOwners(out, median)
-		c.saveReward(out, r)
-		c.changedWishes()
+		c.keepReward(out, r)
 	}
 }
 
@@ -312,6 +309,13 @@ func tablesOf(r *treasury.Reward) []treasury.PayloadID {
 	return slices.Concat(r.Tables, r.Fixed)
 }
 
+// keepReward stores a new or changed reward. This member may then have something to say about it in the log.
+func (c *Core) keepReward(out *Effects, r *reward) {
+	c.rewards[r.coin] = r
+	c.saveReward(out, r)
+	c.changedWishes()
+}
+
 func (c *Core) forgetReward(out *Effects, r *reward) {
 	delete(c.rewards, r.coin)
 	c.persist(out, rewardKey(r.coin), nil)
@@ -341,7 +345,8 @@ func (c *Core) AcceptReward(coin wire.OutPoint, owners treasury.PayloadID) (out 
 	if r == nil || !c.fits(r, owners) {
 		return out, ErrRewardUnknown
 	}
-	c.choose(&out, r, owners)
+	r.chosen = owners
+	c.keepReward(&out, r)
 	return out, nil
 }
 
@@ -355,15 +360,9 @@ func (c *Core) AssignReward(coin wire.OutPoint, shares pool.Shares) (out Effects
 	if err != nil {
 		return out, err
 	}
-	c.choose(&out, r, c.holdOwners(&out, table))
+	r.chosen = c.holdOwners(&out, table)
+	c.keepReward(&out, r)
 	return out, nil
-}
-
-func (c *Core) choose(out *Effects, r *reward, owners treasury.PayloadID) {
-	r.chosen = owners
-	c.rewards[r.coin] = r
-	c.saveReward(out, r)
-	c.changedWishes()
 }
 
 // disputed returns a coin of the pool whose owners people may decide, or nil. It may have come otherwise than by a block.

@@ -254,9 +254,7 @@ func (l *log) creditLeft(out *Effects) {
 			}
 			if r := l.core.disputed(coin); r != nil { // a block holds it, and nothing spent it
 				r.owners = l.core.holdOwners(out, b.Left)
-				l.core.rewards[coin] = r
-				l.core.saveReward(out, r)
-				l.core.changedWishes()
+				l.core.keepReward(out, r)
 			}
 		})
 	}
