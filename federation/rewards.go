@@ -269,26 +269,22 @@ func (l *log) considerRewards(now protocols.Time, out *Effects, before *treasury
 			if id == (treasury.PayloadID{}) {
 				continue
 			}
-			if p := l.core.payloads[id]; p != nil {
-				if !p.kept {
-					l.core.keepPayload(out, id)
-				}
-			} else {
+			if p := l.core.payloads[id]; p == nil {
 				l.want(fetchOwners, id, i%l.era.n())
+			} else if !p.kept {
+				l.core.keepPayload(out, id)
 			}
 		}
 		l.core.settleTables(out, known)
-		if r := l.core.rewards[known.Coin]; r != nil && l.core.owned(known.Coin) {
-			if table, ok := l.core.owners(known.Owners); ok {
-				out.Out = append(out.Out, RewardCredited{known.Coin, len(table), table.Sum()})
-				l.core.forgetReward(out, r)
-			}
+		r := l.core.rewards[known.Coin]
+		if table, decided := l.core.owners(known.Owners); decided && r != nil {
+			out.Out = append(out.Out, RewardCredited{known.Coin, len(table), table.Sum()})
+			l.core.forgetReward(out, r)
 		}
 	}
 	for _, a := range before.Live() {
-		if l.state.Attempt(a.TxID) == nil {
-			coin, moved := a.Moved()
-			if _, mined := l.core.tip().Output(coin); moved && !mined && l.core.wills[coin] != nil {
+		if coin, moved := a.Moved(); moved && l.state.Attempt(a.TxID) == nil {
+			if _, mined := l.core.tip().Output(coin); !mined && l.core.wills[coin] != nil {
 				l.core.forgetWill(now, out, l.core.wills[coin])
 			}
 		}
