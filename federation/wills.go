@@ -56,7 +56,7 @@ func (l *log) makeWill(now protocols.Time, out *Effects, coin wire.OutPoint, own
 	if w.signatures != nil {
 		return
 	}
-	if k, _, ok := l.poolCoin(coin); w.spends == nil && ok && k.canSign() {
+	if k, _ := l.poolCoin(coin); w.spends == nil && k.canSign() {
 		w.spends = l.core.bequests(w)
 		var items []sign.Item
 		for _, b := range slices.Concat(w.spends...) {
@@ -76,8 +76,8 @@ func (c *Core) bequests(w *will) (spends [][]treasury.Bequest) {
 	}
 	owners, here := c.owners(w.owners)
 	for l := range c.logs() {
-		k, coin, ok := l.poolCoin(w.coin)
-		if !ok || !here {
+		k, coin := l.poolCoin(w.coin)
+		if k == nil || !here {
 			continue
 		}
 		for _, rung := range pool.Ladder {
@@ -93,23 +93,21 @@ func (c *Core) bequests(w *will) (spends [][]treasury.Bequest) {
 }
 
 // poolCoin returns a coin of the pool, in a block or made by a payday that is not in one yet, and its key.
-func (l *log) poolCoin(o wire.OutPoint) (*key, bitcoin.Coin, bool) {
+// The key is nil if this member lacks either of them.
+func (l *log) poolCoin(o wire.OutPoint) (*key, bitcoin.Coin) {
 	if out, ok := l.core.tip().Output(o); ok && out.Own() {
-		k := l.core.keys.keys[out.Key]
-		return k, out.Coin, k != nil
+		return l.core.keys.keys[out.Key], out.Coin
 	}
 	if a := l.state.Attempt(o.Hash); a != nil {
 		if coin, ok := a.Coin(o.Index); ok {
-			k := l.core.keys.keys[a.Key]
-			return k, coin, k != nil
+			return l.core.keys.keys[a.Key], coin
 		}
 		owners, here := l.core.owners(a.Left)
 		if coin, ok := a.Moved(); ok && coin == o && here {
-			k := l.heir()
-			return k, bitcoin.Coin{OutPoint: o, Amount: owners.Sum(), Path: treasury.PoolPath}, k != nil
+			return l.heir(), bitcoin.Coin{OutPoint: o, Amount: owners.Sum(), Path: treasury.PoolPath}
 		}
 	}
-	return nil, bitcoin.Coin{}, false
+	return nil, bitcoin.Coin{}
 }
 
 // heir is the key of the next epoch, or nil if this member does not have it.
