@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -232,7 +231,7 @@ func (l *log) hearOwners(v *PoolCoin, known *treasury.Reward) {
 
 // balanceSheet is what was computed last of the balances. With many miners that takes long, and it seldom changes.
 type balanceSheet struct {
-	coins    []treasury.PayloadID // tables of their owners, sorted
+	coins    []treasury.PayloadID // tables of their owners, in order of the coins
 	balances pool.Table
 	tree     [][]pool.Node // nil until somebody needs it
 }
@@ -240,18 +239,13 @@ type balanceSheet struct {
 // Balances is what each miner is owed: the sum of all credited coins that nothing spent. Treat it as read-only.
 func (c *Core) Balances() pool.Table {
 	var coins []treasury.PayloadID
+	var tables []pool.Table
 	for _, coin := range c.credited() {
-		if _, here := c.owners(coin.owners); here {
-			coins = append(coins, coin.owners)
+		if owners, here := c.owners(coin.owners); here {
+			coins, tables = append(coins, coin.owners), append(tables, owners)
 		}
 	}
-	slices.SortFunc(coins, func(a, b treasury.PayloadID) int { return bytes.Compare(a[:], b[:]) })
 	if !slices.Equal(coins, c.sheet.coins) {
-		var tables []pool.Table
-		for _, id := range coins {
-			owners, _ := c.owners(id)
-			tables = append(tables, owners)
-		}
 		c.sheet = balanceSheet{coins: coins, balances: pool.Join(tables...)}
 	}
 	return c.sheet.balances
