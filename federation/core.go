@@ -244,9 +244,6 @@ func (c *Core) startMachines(now protocols.Time, out *Effects, records map[strin
 	return nil
 }
 
-// ID returns the federation ID.
-func (c *Core) ID() membership.FederationID { return c.id }
-
 // Step takes a frame that p2p received from a peer on a protocol.
 func (c *Core) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, frame []byte) (out Effects) {
 	if c.bonded != nil && c.peers[from] == nil {

@@ -95,7 +95,7 @@ func TestEquivocationIsKnownToAll(t *testing.T) {
 			w.must(err)
 			e, err := evidence.Parse(file)
 			w.must(err)
-			if v, err := e.Verify(); err != nil || v.ID != held[0].ID || v.Culprit != liar || v.Federation != w.cores[i].ID() {
+			if v, err := e.Verify(); err != nil || v.ID != held[0].ID || v.Culprit != liar || v.Federation != w.cores[i].id {
 				t.Fatalf("%+v %v", v, err)
 			}
 			if got := news(w, i); len(got) != 1 || got[0].ID != held[0].ID || got[0].Witness != w.configs[0].Self {

@@ -537,8 +537,7 @@ type KeyView struct {
 	Phase      string
 	Waiting    []protocols.NodeID
 	Acks       int
-	PublicKey  []byte      // of a Bitcoin key ThreshPK
-	ThreshPK   [33]byte    // of a Bitcoin key: compressed, untweaked
+	PublicKey  []byte      // of a Bitcoin key: compressed, untweaked
 	Root       bitcoin.Key // of which the addresses of a Bitcoin key are children
 	Xpub       string
 	Descriptor string
@@ -585,7 +584,7 @@ func (c *Core) Keys() []KeyView {
 		if k.active && !k.verification.done {
 			v.Phase = PhaseVerifying
 		}
-		v.ThreshPK, v.Verification, v.Issued = k.threshPK, k.verification.sig, uint32(len(k.addresses.issued))
+		v.Verification, v.Issued = k.verification.sig, uint32(len(k.addresses.issued))
 		if k.era.making == nil {
 			v.Root, v.Xpub, v.Descriptor = k.root, k.root.Xpub(), k.root.Descriptor()
 			v.Range = max(k.paid[bitcoin.Receive], k.given[bitcoin.Receive])

@@ -42,7 +42,7 @@ func (w *world) mustBeVerified(members ...int) {
 			w.Errorf("member %d: the key is %s", i, v.Phase)
 			continue
 		}
-		pub, err := btcec.ParsePubKey(v.ThreshPK[:])
+		pub, err := btcec.ParsePubKey(v.PublicKey)
 		w.must(err)
 		sig, err := schnorr.ParseSignature(v.Verification[:])
 		message := core.keys.keys[v.ID].verification.message
