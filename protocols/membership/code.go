@@ -141,5 +141,6 @@ func (a *answer) form(c *codec.Codec) {
 	codec.Int(c, 4, &a.did)
 	codec.Bytes(c, 2, &a.list)
 	codec.List(c, 1, &a.numbers, func(n *[32]byte) { c.Fixed(n[:]) })
-	c.Check(int(a.refusal.number) <= len(refusals) && a.about.Founders > 0 && max(a.about.Founders, len(a.numbers)) <= MaxFounders && a.stage <= Adopted)
+	c.Check(int(a.refusal.number) <= len(refusals) && (a.refusal.number > 0 || a.refusal.who == ""))
+	c.Check(a.about.Founders > 0 && max(a.about.Founders, len(a.numbers)) <= MaxFounders && a.stage <= Adopted)
 }

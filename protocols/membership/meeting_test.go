@@ -496,3 +496,15 @@ func FuzzMeeting(f *testing.F) {
 		meeting.Answer(p.now, founder.self, founder.Question())
 	})
 }
+
+// The host refuses a founder and gives no reason.
+func TestRefusalWithoutReason(t *testing.T) {
+	var s Secret
+	a := answer{refusal: refusal{1, "x"}, about: About{Founders: 2}}
+	raw := codec.Write(a.form)
+	raw[0] = 0
+	sealed := s.seal(fromMeeting, "host", "me", func(c *codec.Codec) { c.Fixed(raw) })
+	if err := NewFounder("me", "host", s, nil).Take(sealed); !errors.Is(err, ErrAnswer) {
+		t.Error(err)
+	}
+}
