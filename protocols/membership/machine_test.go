@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"fmt"
 	"testing"
 
+	"frostfed/bitcoin"
 	"frostfed/bitcoin/epoch"
 )
 
@@ -39,5 +41,31 @@ func TestLife(t *testing.T) {
 		if len(nd.faults) > 0 {
 			t.Errorf("node %d blames %+v", nd.id, nd.faults[0])
 		}
+	}
+}
+
+// A third of 97 members each propose as often as they may to renew the key, and all is approved.
+func TestManyWishesToRenew(t *testing.T) {
+	const n = 97
+	d := epoch.Descriptor{Threshold: 65}
+	for i := range n {
+		d.Members = append(d.Members, epoch.Member{Host: [33]byte{2, byte(i)}, Bond: [32]byte{byte(i)}, Peer: fmt.Sprint(i)})
+	}
+	state := &epoch.State{Epoch: &epoch.Epoch{Descriptor: d}}
+	charter := &Charter{Terms: &Terms{Num: 2, Den: 3, MinEpoch: 10, Refresh: 1000, Joins: 1, Departs: 1}}
+	r := newEra(state, charter, "96")
+	for i := range 256 {
+		p := &Proposal{Kind: Refresh, Expires: bitcoin.Height(1000 + i)}
+		r.hear(Word{i / 8, append([]byte{wordProposal}, p.encode()...)})
+	}
+	for _, en := range r.entries {
+		for voter := range n {
+			r.hear(Word{voter, voteWord(en.proposal.id, true)})
+		}
+	}
+	m := &Machine{cfg: Config{Self: "96", Charter: charter}, eras: []*era{r}, acting: r, alive: true}
+	v, err := decodeValue(m.Decide(Chain{Height: 100, Outputs: []Output{{OutPoint: state.ThreadOutPoint(), Height: 1}}}))
+	if len(r.entries) != 256 || err != nil || len(v.proposals) != 1 {
+		t.Errorf("of %d proposals: %+v, %v", len(r.entries), v, err)
 	}
 }
