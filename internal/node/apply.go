@@ -270,7 +270,12 @@ func (c BondConfig) admit() func(*membership.Proposal) membership.Verdict {
 	if c.Admit != admitAll {
 		return nil
 	}
-	return func(*membership.Proposal) membership.Verdict { return membership.Approve }
+	return func(p *membership.Proposal) membership.Verdict {
+		if p.Kind != membership.Join {
+			return membership.Ask // a renewal costs the pot a fee
+		}
+		return membership.Approve
+	}
 }
 
 // Values of bond.admit: who judges applicants.

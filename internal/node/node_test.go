@@ -591,3 +591,11 @@ func TestNeighboursByName(t *testing.T) {
 		t.Errorf("a stranger's name: %v", err)
 	}
 }
+
+// Who admits all applicants still decides on everything else.
+func TestAdmitAllIsAboutApplicants(t *testing.T) {
+	judge := BondConfig{Admit: admitAll}.admit()
+	if judge(&membership.Proposal{Kind: membership.Join}) != membership.Approve || judge(&membership.Proposal{Kind: membership.Refresh}) != membership.Ask {
+		t.Error("it approves other than applicants, or not these")
+	}
+}
