@@ -2,6 +2,7 @@ package agree
 
 import (
 	"errors"
+	"math"
 	"testing"
 
 	"frostfed/protocols"
@@ -201,5 +202,24 @@ func TestView(t *testing.T) {
 	v := w.nodes[0].M.View()
 	if w.nodes[0].M.slot != 5 || v.Round != 0 || v.Leader != name(1) || v.Abstains != nil {
 		t.Errorf("%+v", v)
+	}
+}
+
+// Among three members one liar can make the others enter the last round. The log stops then, but no process does.
+func TestLastRound(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.start()
+	m := w.nodes[1].M
+	m.Step(1, name(0), wishFor(0, math.MaxUint32).encode())
+	m.Step(1, name(0), (&message{vote: signed(0, kindPrecommit, 0, 0, hash{1})}).encode())
+	m.Tick(2)
+	if m.round != math.MaxUint32 {
+		t.Fatalf("round %d", m.round)
+	}
+	m.now = 60_000
+	for turns := 0; m.act(new(Effects)); turns++ { // as Tick does
+		if turns == 100 {
+			t.Fatal("Tick does not end")
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package agree
 
 import (
+	"math"
 	"slices"
 
 	"frostfed/protocols"
@@ -205,7 +206,7 @@ func (m *Machine) lastVote(kind byte) *message {
 func (m *Machine) watch(e *Effects) bool {
 	switch {
 	case m.now < m.due && m.due != protocols.Never:
-	case !m.busy():
+	case !m.busy() || m.round == math.MaxUint32: // only more than f liars lead there, and the next number would be 0
 		m.due = protocols.Never
 	case m.due == protocols.Never:
 		m.due = m.now + m.length()
