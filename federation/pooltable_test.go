@@ -280,3 +280,19 @@ func FuzzDecodePart(f *testing.F) {
 		}
 	})
 }
+
+// Two tables have no miner in common, so their median is empty. Nobody takes that for the owners, nor writes it to disk.
+func TestEmptyMedian(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2, nil)
+	w.newKey("pool")
+	w.reward(1_000_000, func(i int) pool.Weights { return pool.Weights{"\x00\x14" + strings.Repeat(string(rune('a'+i)), 20): 1} }, 0, 1)
+	for range 75 {
+		w.mine(nil, 0)
+	}
+	w.kill(0)
+	w.start(0)
+	if rewards := w.cores[0].sortedRewards(); len(rewards) != 1 || rewards[0].settled != (treasury.PayloadID{}) {
+		t.Errorf("%+v", rewards)
+	}
+}

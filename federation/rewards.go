@@ -248,7 +248,8 @@ func (c *Core) settleTables(out *Effects, known *treasury.Reward) {
 		}
 		tables = append(tables, table)
 	}
-	if median := pool.Settle(own.Sum(), r.block.Height, tables).Fit(treasury.MaxOwners); median.Differs(own) <= own.Sum()/tolerance {
+	median := pool.Settle(own.Sum(), r.block.Height, tables).Fit(treasury.MaxOwners) // empty if no miner is in most tables
+	if len(median) > 0 && median.Differs(own) <= own.Sum()/tolerance {
 		r.settled = c.holdOwners(out, median)
 		c.keepReward(out, r)
 	}
