@@ -6,8 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"frostfed/codec"
 	"frostfed/crypto/memberkey"
 	"frostfed/protocols"
+	"frostfed/protocols/sealed"
 )
 
 // withOverlay lets members forward for each other.
@@ -199,5 +201,17 @@ func TestOverlayView(t *testing.T) {
 	}
 	if v := newWorld(t, 5, nil).cores[0].Overlay(); v.RoutesMin != -1 || v.Stats.Sent != 0 {
 		t.Errorf("without: %+v", v)
+	}
+}
+
+// A member names a protocol in each sealed message. One that does not exist gets no account, nor credit.
+func TestUnknownProtocolIsSealed(t *testing.T) {
+	w := newWorld(t, 4, nil)
+	c, from := w.cores[0], w.configs[1].Self
+	protocol, body := protocols.Protocol("/none"), []byte{1}
+	var out Effects
+	c.handle(w.Now, &out, c.acting, sealed.Opened{From: from, Body: codec.Write(func(f *codec.Codec) { formSealed(f, &protocol, &body) })})
+	if _, kept := c.peers[from].owes[protocol]; kept || len(out.Faults) != 1 || out.Faults[0].Culprit != from {
+		t.Errorf("an account: %v; faults %+v", kept, out.Faults)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"frostfed/protocols/membership"
 	"frostfed/protocols/overlay"
 	"frostfed/protocols/sealed"
+	"slices"
 )
 
 // The Core joins machines that do not know each other. A command goes down to a machine by a call. What
@@ -101,7 +102,7 @@ func (c *Core) handle(now protocols.Time, out *Effects, e *era, event any) {
 	case sealed.Opened:
 		var protocol protocols.Protocol
 		var frame []byte
-		if !codec.Read(event.Body, func(f *codec.Codec) { formSealed(f, &protocol, &frame) }) {
+		if !codec.Read(event.Body, func(f *codec.Codec) { formSealed(f, &protocol, &frame) }) || !slices.Contains(protocols.Acknowledged(), protocol) {
 			out.Faults = append(out.Faults, protocols.Fault{Culprit: event.From, Kind: FaultBadSealed})
 			return
 		}
