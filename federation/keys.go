@@ -44,7 +44,7 @@ const (
 // Errors of commands about keys.
 var (
 	ErrLabel       = errors.New("the label of a key has 1 to 32 characters: letters, digits, '-', '_' and '.'")
-	ErrLabelUsed   = hint.New("a key with this label exists", "choose another label")
+	ErrLabelUsed   = hint.New("a key with this label exists, or it is kept for the keys of epochs", "choose another label")
 	ErrTooManyKeys = hint.New("this member has proposed as many keys as it may", "let another member propose one")
 	ErrKeyUnknown  = hint.New("no such key", "'frostfed key list' shows the keys")
 	ErrKeyAmbig    = hint.New("more than one key has this name", "use the first digits of its ID, which 'frostfed key list' shows")
@@ -223,7 +223,7 @@ func (c *Core) NewSuiteKey(now protocols.Time, label string, suite dkg.Suite) (i
 		return id, out, ErrNotMember
 	case !ValidLabel(label):
 		return id, out, ErrLabel
-	case c.labelUsed(label):
+	case c.labelUsed(label) || c.epochsOwn(suite, label):
 		return id, out, ErrLabelUsed
 	case !c.mayPropose(e, c.cfg.Self, len(c.keys.asked)):
 		return id, out, ErrTooManyKeys
@@ -243,6 +243,12 @@ func (c *Core) NewSuiteKey(now protocols.Time, label string, suite dkg.Suite) (i
 func (c *Core) unask(out *Effects, id [32]byte) {
 	delete(c.keys.asked, id)
 	c.persist(out, "k/"+hex.EncodeToString(id[:]), nil)
+}
+
+// epochsOwn reports whether a key or its label is of the kind that only epochs have. Another such key could be taken for the
+// epoch's, and its coins would not move to the next one.
+func (c *Core) epochsOwn(suite dkg.Suite, label string) bool {
+	return c.bonded != nil && (suite == dkg.Bitcoin || strings.HasPrefix(label, epochPrefix))
 }
 
 // labelUsed reports whether a key, or one in the making, has the label. A ceremony
@@ -286,6 +292,8 @@ func (c *Core) ceremonyProposed(now protocols.Time, out *Effects, e *era, sender
 	p, err := decodeCeremony(payload)
 	switch n := e.n(); {
 	case err != nil:
+	case c.epochsOwn(p.Suite, p.Label):
+		err = errors.New("a key or a label that only an epoch may have")
 	case p.T != e.t:
 		err = errors.New("the threshold is not the federation's")
 	case p.Suite != dkg.Bitcoin && p.T < 2:

@@ -107,7 +107,9 @@ type making struct {
 	invited  bool     // volatile: the guests have their newest invitation
 }
 
-func epochLabel(number uint32) string { return fmt.Sprintf("epoch-%d", number) }
+func epochLabel(number uint32) string { return fmt.Sprint(epochPrefix, number) }
+
+const epochPrefix = "epoch-"
 
 func (c *Core) terms() *membership.Terms { return c.cfg.Charter.Terms }
 

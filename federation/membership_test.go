@@ -866,3 +866,27 @@ func TestKeyAfterOlderDisk(t *testing.T) {
 	w.kill(w.people[3]) // so that it is needed
 	w.settled(late, w.payout("after", 50_000), StateSigned)
 }
+
+// A liar proposes what its program refuses: a second Bitcoin key, or one with the label of an epoch. Nobody makes it.
+func TestKeysOfEpochsOnly(t *testing.T) {
+	t.Parallel()
+	for label, suite := range map[string]dkg.Suite{"other": dkg.Bitcoin, "epoch-1": dkg.Bitcoin + 1} {
+		w := foundedClub(t, 4)
+		liar, honest := w.people[0], w.people[1]
+		w.faulty[liar.cfg.Self] = true
+		if _, _, err := liar.core.NewSuiteKey(w.Now, label, suite); err == nil {
+			t.Fatalf("%s: an operator may ask for it", label)
+		}
+		w.do(liar, func(c *Core) (Effects, error) {
+			e := c.acting
+			p := &ceremony{Label: label, Suite: suite, T: e.t, MinMembers: e.minMembers(), proposer: c.cfg.Self, era: e}
+			c.keys.asked[e.proposalID(ceremonyTag, c.cfg.Self, p.encode())] = p
+			e.log.outdated = true
+			return Effects{}, nil
+		})
+		w.mine(2)
+		if keys := honest.core.Keys(); len(keys) != 1 || len(w.faults) != 4 {
+			t.Errorf("%s: %d keys; faults %+v", label, len(keys), w.faults)
+		}
+	}
+}
