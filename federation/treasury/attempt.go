@@ -25,6 +25,9 @@ func (s *State) attempt(a *Attempt, v *sight) error {
 	if s.Attempt(a.TxID) != nil {
 		return invalid("transaction %v is an attempt already", a.TxID)
 	}
+	if len(slices.Compact(slices.SortedFunc(slices.Values(a.Inputs), bitcoin.CompareOutPoints))) < len(a.Inputs) {
+		return invalid("transaction %v spends a coin twice", a.TxID) // before a table of owners is added up for each input
+	}
 	before := s.Attempts(a.Debt)
 	for _, old := range before {
 		if !s.Exclusive(a, old) {

@@ -128,3 +128,18 @@ func TestUnknownKeys(t *testing.T) {
 		}
 	}
 }
+
+// An attempt that names one coin twice is refused before anything is built from its inputs.
+func TestCoinIsNamedTwice(t *testing.T) {
+	w := funded(t, 4, 3, 2)
+	w.say(w.list("week 47", 100_000, 2), upTo(4)...)
+	e, err := DecodeEntry(w.state.Propose(w.anchor(), w.view(), w.commands()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := e.Attempts[0]
+	a.Inputs = append(a.Inputs, a.Inputs[0])
+	if err := w.state.clone().apply(e, nil); !errors.Is(err, ErrInvalid) {
+		t.Errorf("without a view of the chain: %v", err)
+	}
+}
