@@ -592,7 +592,7 @@ func TestNeighboursByName(t *testing.T) {
 	}
 }
 
-// Who admits all applicants still decides on everything else.
+// An operator who admits all applicants still decides on everything else.
 func TestAdmitAllIsAboutApplicants(t *testing.T) {
 	judge := BondConfig{Admit: admitAll}.admit()
 	if judge(&membership.Proposal{Kind: membership.Join}) != membership.Approve || judge(&membership.Proposal{Kind: membership.Refresh}) != membership.Ask {
