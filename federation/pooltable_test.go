@@ -3,11 +3,13 @@ package federation
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"frostfed/bitcoin"
@@ -294,5 +296,28 @@ func TestEmptyMedian(t *testing.T) {
 	w.start(0)
 	if rewards := w.cores[0].sortedRewards(); len(rewards) != 1 || rewards[0].settled != (treasury.PayloadID{}) {
 		t.Errorf("%+v", rewards)
+	}
+}
+
+// A liar gives a few satoshi to each miner, in a table that says when they earned them. A day in the future would decide for ever
+// whether they count as idle.
+func TestGiftFromTheFuture(t *testing.T) {
+	t.Parallel()
+	for credited, counts := range map[bitcoin.Height]bool{1: true, math.MaxUint32: false} {
+		w := newWorld(t, 4, nil)
+		w.newKey("pool")
+		table := pool.Apportion(400, workers(100))
+		for i := range table {
+			table[i].Credited = credited
+		}
+		id, p := ownersPayload(table)
+		p.wanted, w.cores[3].payloads[id] = true, p
+		gift := w.deposit(w.poolAddress(0).Script, 400)
+		gift.AddTxOut(wire.NewTxOut(0, append([]byte{txscript.OP_RETURN, txscript.OP_DATA_32}, id[:]...)))
+		w.mine(nil, 0, gift)
+		w.mine(nil, 0)
+		if open := w.cores[0].acting.log.state.Open(wire.OutPoint{Hash: gift.TxHash()}); open == counts {
+			t.Errorf("earned at block %d; the owners are open: %v", credited, open)
+		}
 	}
 }

@@ -115,10 +115,12 @@ func (c *Core) inherited(r *reward) bool {
 }
 
 // fits reports whether a table is here and adds up to a coin. Strangers can name any table: without this, one that
-// is not of their coin would change balances, and all that this member tells the log would be refused.
+// is not of their coin would change balances, and all that this member tells the log would be refused. Nor may it say that
+// anybody earned after the coin's block: that miner would never count as idle.
 func (c *Core) fits(r *reward, owners treasury.PayloadID) bool {
 	table, ok := c.owners(owners)
-	return ok && table.Sum() == bitcoin.Sat(r.outputs[r.coin.Index].Value)
+	return ok && table.Sum() == bitcoin.Sat(r.outputs[r.coin.Index].Value) &&
+		!slices.ContainsFunc(table, func(a pool.Account) bool { return a.Credited > r.block.Height })
 }
 
 // owned reports whether a log knows the owners of a coin.

@@ -66,7 +66,7 @@ type Payment struct {
 func Payday(coins []Table, rate bitcoin.SatPerKWU, height bitcoin.Height) Payment {
 	balance := Join(coins...)
 	limit := func(a Account) bitcoin.Sat {
-		if a.Credited+Idle < height {
+		if height > a.Credited && height-a.Credited > Idle {
 			return IdleCap
 		}
 		return Cap
