@@ -155,6 +155,12 @@ func (m *Machine) vote(r *era, e *effects) {
 	}
 }
 
+// timely reports whether a proposal expires about as soon as one that an honest member makes now. A removal for silence
+// that lasts longer would hit a member that is back long since.
+func (m *Machine) timely(r *era, p *Proposal) bool {
+	return p.Expires <= m.chain.Height+2*bitcoin.Height(r.terms.Window)
+}
+
 // voted reports whether this member has an opinion about a proposal, also if the log does not hold it yet.
 func (r *era) voted(en *entry) bool {
 	return en.yes[r.self] || en.no[r.self] || r.casts(en, true) || r.casts(en, false)
@@ -200,7 +206,7 @@ func (m *Machine) verdict(r *era, en *entry) Verdict {
 			return Reject
 		}
 		if q.Class == epoch.Silence {
-			if slices.Contains(m.chain.Silent, r.ids[i]) {
+			if slices.Contains(m.chain.Silent, r.ids[i]) && m.timely(r, q) {
 				return Approve
 			}
 			return Ask

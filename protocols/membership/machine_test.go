@@ -6,6 +6,7 @@ import (
 
 	"frostfed/bitcoin"
 	"frostfed/bitcoin/epoch"
+	"frostfed/protocols"
 )
 
 func TestLife(t *testing.T) {
@@ -67,5 +68,22 @@ func TestManyWishesToRenew(t *testing.T) {
 	v, err := decodeValue(m.Decide(Chain{Height: 100, Outputs: []Output{{OutPoint: state.ThreadOutPoint(), Height: 1}}}))
 	if len(r.entries) != 256 || err != nil || len(v.proposals) != 1 {
 		t.Errorf("of %d proposals: %+v, %v", len(r.entries), v, err)
+	}
+}
+
+// A liar proposes in advance to remove a member for silence, in a proposal that never expires. That neither hits the member when
+// it is back, nor keeps the others from removing it when it stays away.
+func TestRemovalThatNeverExpires(t *testing.T) {
+	for _, back := range []bool{true, false} {
+		w := newWorld(t, 4, 3, func(terms *Terms) { terms.MinEpoch, terms.Window = 60, 20 })
+		victim := w.order[2]
+		w.insist(w.order[0], Proposal{Kind: Remove, Bond: victim.card.Bond, Class: epoch.Silence})
+		w.silent = []protocols.NodeID{victim.cfg.Self}
+		if w.mine(10); back {
+			w.silent = nil
+		}
+		if w.until(1, 200); has(w.state(), victim) != back {
+			t.Errorf("it is back: %v, and belongs: %v", back, !back)
+		}
 	}
 }

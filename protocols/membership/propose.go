@@ -131,7 +131,7 @@ func (m *Machine) proposed(r *era, kind Kind, bond [32]byte) bool {
 		if p.Bond != bond || p.Kind == Join && !m.funded(r, p.Application) {
 			return false
 		}
-		same := p.Kind == kind && (kind != Remove || p.Class == epoch.Silence)
+		same := p.Kind == kind && (kind != Remove || p.Class == epoch.Silence && m.timely(r, p))
 		return r.holds(en, m.chain.Height) || same && m.chain.Height <= p.Expires
 	})
 }
