@@ -68,6 +68,7 @@ type ceremony struct {
 
 	proposer protocols.NodeID
 	era      *era               // in which the key is made
+	place    int                // among the words of the log
 	accused  []protocols.NodeID // whom this member accuses
 	excluded []protocols.NodeID // by the log
 	accusers []int              // by participant: how many members accuse it in the log
@@ -306,13 +307,14 @@ func (c *Core) ceremonyProposed(now protocols.Time, out *Effects, e *era, sender
 		return
 	}
 	if known := c.keys.proposals[id]; known != nil {
+		known.place = e.log.heard
 		known.accusers, known.excluded = nil, nil // after a restart: accusations follow the proposal
 		return
 	}
 	if !c.mayPropose(e, sender, 0) {
 		return
 	}
-	p.proposer, p.era = sender, e
+	p.proposer, p.era, p.place = sender, e, e.log.heard
 	p.since = c.unpaid(e, p.Birth)
 	c.keys.proposals[id] = p
 	out.Out = append(out.Out, KeyProposed{Ceremony: id, Label: p.Label, Proposer: sender})

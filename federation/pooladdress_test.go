@@ -154,3 +154,28 @@ func TestPoolThroughChanges(t *testing.T) {
 	t.Logf("%d blocks of the pool, %d stayed; epoch %d", len(work), len(owed), w.state().Number)
 	w.earned(owed...)
 }
+
+// A liar proposes a key and says that it did so at block 0. The pool keeps its address, also after a restart.
+func TestLaterKeyIsNotThePools(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 4, nil)
+	w.bury(5)
+	w.newKey("pool")
+	want := w.poolAddress(0).Address
+	w.do(3, func(c *Core) (Effects, error) {
+		e := c.acting
+		p := &ceremony{Label: "other", T: e.t, MinMembers: e.minMembers(), proposer: c.cfg.Self, era: e}
+		c.keys.asked[e.proposalID(ceremonyTag, c.cfg.Self, p.encode())] = p
+		e.log.outdated = true
+		return Effects{}, nil
+	})
+	w.mine(nil, 0)
+	w.kill(1)
+	w.start(1)
+	w.run()
+	for i := range 2 {
+		if got, keys := w.poolAddress(i).Address, w.cores[i].Status().Keys; got != want || keys != 2 {
+			t.Errorf("member %d has %d keys and the address %s, before %s", i, keys, got, want)
+		}
+	}
+}

@@ -19,11 +19,11 @@ import (
 // ErrNoPoolKey says that nothing can be paid to the pool's address yet.
 var ErrNoPoolKey = hint.New("the federation has no key for a pool yet", "generate one with 'frostfed key new LABEL'")
 
-// poolKey is the key that pools pay: the first one that was proposed. All members name the same one. Without epochs it
+// poolKey is the key that pools pay: the first one in the log. All members name the same one. Without epochs it
 // stays once its address is certified, even if an older key is completed later: pool nodes may have it in their configuration.
 func (c *Core) poolKey() *key {
 	var first *key
-	var at bitcoin.Height
+	var at int
 	for _, k := range c.keys.sorted() {
 		p := c.keys.proposals[k.ceremony]
 		// Not k.ready(): after a restart keys turn active one by one, and the first of those may be another key.
@@ -35,8 +35,8 @@ func (c *Core) poolKey() *key {
 				return k
 			}
 		}
-		if first == nil || p.Birth < at {
-			first, at = k, p.Birth
+		if first == nil || p.place < at {
+			first, at = k, p.place
 		}
 	}
 	return first
