@@ -187,7 +187,7 @@ func (c *Core) judgeAgain(now protocols.Time, out *Effects, m *message) {
 }
 
 func (c *Core) judgeMessage(m *message) policy.Verdict {
-	if c.keys.active(m.key) == nil {
+	if k := c.keys.active(m.key); k == nil || k.era != m.era { // applicants and former members have eras with this one, too
 		return policy.Verdict{Rule: policy.KeyUnknown, Reason: "this member does not sign with that key"}
 	}
 	if len(c.cfg.Policy.External) == 0 {

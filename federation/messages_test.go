@@ -217,3 +217,19 @@ func TestMessageWhileBlocksAreRead(t *testing.T) {
 		}
 	}
 }
+
+// A member that has left still speaks with the others in its old epoch. It cannot ask there for a signature with the new key.
+func TestFormerMemberAsksForSignature(t *testing.T) {
+	t.Parallel()
+	w := foundedClub(t, 5)
+	left, c := w.people[4], w.people[0].core
+	w.do(left, func(c *Core) (Effects, error) { return c.Leave(w.Now) })
+	w.until("epoch 1 acts with four", 60, func() bool { return w.acts(1) && len(w.members()) == 4 })
+	w.mine(2)
+	for number, want := range []policy.Rule{policy.KeyUnknown, MessagesOff} {
+		m := &message{era: c.eraOfEpoch(uint32(number)), key: c.bonded.keyMade(w.state().Key).id, body: []byte("x")}
+		if v := c.judgeMessage(m); v.Rule != want {
+			t.Errorf("asked in epoch %d: %+v", number, v)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package federation
 
 import (
+	"slices"
+
 	"frostfed/codec"
 	"frostfed/federation/treasury"
 	"frostfed/protocols"
@@ -11,7 +13,6 @@ import (
 	"frostfed/protocols/membership"
 	"frostfed/protocols/overlay"
 	"frostfed/protocols/sealed"
-	"slices"
 )
 
 // The Core joins machines that do not know each other. A command goes down to a machine by a call. What
