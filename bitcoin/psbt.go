@@ -34,6 +34,9 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 	if err != nil {
 		return nil, err
 	}
+	if crowdedPSBT(data) {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, errPSBTFields)
+	}
 	data, err = psbtVersion0(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)

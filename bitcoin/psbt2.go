@@ -67,7 +67,24 @@ func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 		if err != nil {
 			return nil, err
 		}
-		m = append(m, [2][]byte{key, value})
+		if m = append(m, [2][]byte{key, value}); len(m) > maxPSBTFields {
+			return nil, errPSBTFields
+		}
+	}
+}
+
+// maxPSBTFields bounds the fields of one map. The library compares each with all before it: for 100,000 it takes half a minute.
+const maxPSBTFields = 256
+
+var errPSBTFields = fmt.Errorf("more than %d fields for one input or output, or for the whole", maxPSBTFields)
+
+// crowdedPSBT reports whether a map has too many fields. What else is wrong the library finds.
+func crowdedPSBT(data []byte) bool {
+	r := bytes.NewReader(bytes.TrimPrefix(data, psbtMagic))
+	for {
+		if _, err := readPSBTMap(r, data); err != nil {
+			return errors.Is(err, errPSBTFields)
+		}
 	}
 }
 

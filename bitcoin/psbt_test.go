@@ -247,3 +247,21 @@ func TestFinishRefuses(t *testing.T) {
 		t.Error("Finish wrote into the unsigned transaction")
 	}
 }
+
+// An input has very many fields that nobody knows.
+func TestPSBTWithManyFields(t *testing.T) {
+	tx := wire.NewMsgTx(2)
+	tx.AddTxIn(&wire.TxIn{})
+	tx.AddTxOut(wire.NewTxOut(1000, []byte{0x51}))
+	for _, fields := range []int{maxPSBTFields, maxPSBTFields + 1} {
+		b := bytes.NewBuffer(bytes.Clone(psbtMagic))
+		psbtMap{field(globalUnsignedTx, encodeTx(tx))}.write(b)
+		for i := range fields {
+			b.Write([]byte{3, 0x40, byte(i >> 8), byte(i), 0})
+		}
+		b.Write([]byte{0, 0})
+		if _, err := DecodePSBT(b.Bytes()); errors.Is(err, ErrPSBT) != (fields > maxPSBTFields) {
+			t.Errorf("%d fields: %v", fields, err)
+		}
+	}
+}
