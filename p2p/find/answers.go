@@ -24,8 +24,10 @@ const (
 	maxAnswer          = 256 << 10 // bytes
 	maxAnswerPeers     = 21        // closest peers: a bucket, and the one asked for
 	maxAnswerProviders = 64
-	maxFound           = 8  // addresses of a peer
-	maxClaimed         = 64 // addresses of a peer, or it is counted as a lie
+	maxFound           = 8   // addresses of a peer
+	maxClaimed         = 64  // addresses of a peer, or it is counted as a lie
+	maxAddr            = 320 // bytes of an address
+	maxAddrParts       = 12  // of an address; each takes far more memory than bytes
 )
 
 // hints drops what a stranger's word is not good for: addresses of private
@@ -34,6 +36,9 @@ const (
 type hints struct{ local bool }
 
 func (h hints) good(a ma.Multiaddr) bool {
+	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr {
+		return false
+	}
 	if h.local {
 		return true
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
@@ -83,5 +84,21 @@ func TestHints(t *testing.T) {
 	}
 	if got := (hints{local: true}).filter(slices.Clone(all)); len(got) != maxFound {
 		t.Errorf("kept %d", len(got))
+	}
+}
+
+// A stranger's address is kept for hours, so it must not be of any length.
+func TestLongAddresses(t *testing.T) {
+	const relay = "/ip4/51.15.1.2/udp/1/quic-v1/p2p/12D3KooWMbqTJHNZ8X9ma5taE9RPwWoyJg3yrMHRAvnNAWgmHeFP/p2p-circuit"
+	for _, h := range []hints{{local: true}, {}} {
+		for addr, want := range map[string]bool{
+			relay: true,
+			"/ip4/51.15.1.2/tcp/1" + strings.Repeat("/tls", 100):    false,
+			"/ip4/51.15.1.2/tcp/1/sni/" + strings.Repeat("a", 1000): false,
+		} {
+			if h.good(ma.StringCast(addr)) != want {
+				t.Errorf("%+v takes %.40s: %v", h, addr, !want)
+			}
+		}
 	}
 }

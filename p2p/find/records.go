@@ -19,7 +19,7 @@ const (
 	providersPerKey  = 256
 	providersPerNet  = 32       // of a key, in one network: IPv4 /24, IPv6 /48
 	keysPerProvider  = 16       // federations that one node is a member of
-	maxProviders     = 16 << 10 // in all; with maxFound addresses about 10 MB
+	maxProviders     = 16 << 10 // in all; with maxFound usual addresses about 10 MB, with the longest some ten times that
 	providerValidity = time.Hour
 	advertisePeriod  = 10 * time.Minute // so a record outlives five failures
 )
