@@ -283,7 +283,7 @@ func (d *Daemon) startBlocks(ctx context.Context) (from []chain.BlockID, begun b
 			oldest, keys = core.OldestBirth()
 			founded = core.Founded()
 		})
-		if err != nil { // the loop may still write to blocks
+		if err != nil {
 			return nil, false, err
 		}
 		if len(blocks) > 0 {

@@ -241,10 +241,13 @@ func (d *Daemon) call(ctx context.Context, in input) error {
 	}
 }
 
-// View lets read look at the core. It must not change it or keep it.
+// View lets read look at the core. It must not change it or keep it. Once View has returned, read does not run: else
+// strangers who ask and hang up could queue any amount of work.
 func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, core *federation.Core)) error {
+	var once sync.Once
+	defer once.Do(func() {}) // waits for read, if that has begun
 	return d.call(ctx, input{reads: true, apply: func(now protocols.Time, core *federation.Core) (federation.Effects, error) {
-		read(now, core)
+		once.Do(func() { read(now, core) })
 		return federation.Effects{}, nil
 	}})
 }

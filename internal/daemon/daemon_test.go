@@ -789,3 +789,21 @@ func TestClonedIdentityStopsTheDaemon(t *testing.T) {
 		}
 	})
 }
+
+// The loop does not work for a caller that has given up.
+func TestAbandonedView(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, r *rig) {
+		stuck, release := make(chan struct{}), make(chan struct{})
+		go r.View(context.Background(), func(protocols.Time, *federation.Core) { close(stuck); <-release })
+		<-stuck
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := r.View(ctx, func(protocols.Time, *federation.Core) { t.Error("it runs") }); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+		close(release)
+		if err := r.View(t.Context(), func(protocols.Time, *federation.Core) {}); err != nil {
+			t.Error(err)
+		}
+	})
+}
