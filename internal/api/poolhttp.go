@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -61,15 +63,24 @@ func PoolHandler(deps Deps) http.Handler {
 		res, err := s.GetMiner(r.Context(), connect.NewRequest(&v1.GetMinerRequest{Address: r.PathValue("address")}))
 		reply(w, res, err)
 	})
+	wills := make(turns, 1)
+	will := func(r *http.Request) (*connect.Response[v1.GetWillResponse], error) {
+		done, err := wills.take(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		return s.GetWill(r.Context(), connect.NewRequest(&v1.GetWillRequest{Outpoint: r.PathValue("outpoint")}))
+	}
 	mux.HandleFunc("GET /pool/wills/{outpoint}", func(w http.ResponseWriter, r *http.Request) {
-		res, err := s.GetWill(r.Context(), connect.NewRequest(&v1.GetWillRequest{Outpoint: r.PathValue("outpoint")}))
+		res, err := will(r)
 		if err == nil { // it never changes, and for 100,000 miners takes a second to make
 			w.Header().Set("Cache-Control", "public, max-age=86400")
 		}
 		reply(w, res, err)
 	})
 	mux.HandleFunc("GET /pool/wills/{outpoint}/{rung}", func(w http.ResponseWriter, r *http.Request) {
-		res, err := s.GetWill(r.Context(), connect.NewRequest(&v1.GetWillRequest{Outpoint: r.PathValue("outpoint")}))
+		res, err := will(r)
 		n, bad := strconv.Atoi(r.PathValue("rung"))
 		if err == nil && (bad != nil || n < 1 || n > len(res.Msg.Rungs)) {
 			err = connect.NewError(connect.CodeNotFound, errNoRung)
@@ -83,6 +94,20 @@ func PoolHandler(deps Deps) http.Handler {
 		_, _ = fmt.Fprintln(w, strings.Join(append([]string{rung.Transaction}, rung.More...), "\n")) // the caller may be gone
 	})
 	return mux
+}
+
+// turns lets strangers have costly work done one after the other, and for a quarter of the time at most: the member does
+// nothing else meanwhile.
+type turns chan struct{}
+
+func (t turns) take(ctx context.Context) (done func(), _ error) {
+	select {
+	case t <- struct{}{}:
+		begin := time.Now()
+		return func() { time.AfterFunc(3*time.Since(begin), func() { <-t }) }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // reply writes a message of the API, or an error with its status.
