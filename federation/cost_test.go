@@ -269,7 +269,7 @@ func TestMemoryOfOneMember(t *testing.T) {
 		var parts [][]byte
 		for k := range treasury.MaxParts - 1 {
 			part := make([]byte, treasury.MaxPayload)
-			part[0], part[1] = byte(i), byte(k)
+			copy(part, append(pool.Table{}.Encode(), byte(i), byte(k))) // as a table begins
 			id := treasury.PartID(part)
 			parts, names = append(parts, part), append(names, id[:]...)
 		}
