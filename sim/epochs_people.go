@@ -481,14 +481,35 @@ func (p *people) keptFor(number uint32) bool {
 		if m.core == nil {
 			continue
 		}
-		waiting, _ := m.core.WaitingCoins()
-		for _, coin := range waiting {
-			if past := p.w.epochs.past(); coin.Epoch == number && p.w.chain.coins[coin.OutPoint] != nil && int(number) < len(past) {
+		for _, coin := range coinsLeft(m.core, number) {
+			if past := p.w.epochs.past(); p.w.chain.coins[coin] != nil && int(number) < len(past) {
 				return p.w.epochs.check.stranded(&past[number].State)
 			}
 		}
 	}
 	return false
+}
+
+// coinsLeft lists the coins of a past epoch of which a member warns. Those of the last epoch it need only show: they are
+// not overdue before the next one begins.
+func coinsLeft(core *federation.Core, number uint32) (out []wire.OutPoint) {
+	waiting, _ := core.WaitingCoins()
+	for _, coin := range waiting {
+		if coin.Epoch == number {
+			out = append(out, coin.OutPoint)
+		}
+	}
+	if core.Status().Epoch != number+1 {
+		return out
+	}
+	for _, k := range core.Keys() {
+		for _, coin := range core.Coins() {
+			if k.Label == fmt.Sprintf("epoch-%d", number) && coin.Key == k.ID {
+				out = append(out, coin.OutPoint)
+			}
+		}
+	}
+	return out
 }
 
 func (p *people) overdue() {
