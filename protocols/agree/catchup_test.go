@@ -1,6 +1,7 @@
 package agree
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -185,5 +186,35 @@ func TestWithoutWork(t *testing.T) {
 		w.tell(n, 1)
 	}
 	w.Run(5000)
+	w.wantAll()
+}
+
+// The same for a member with an older database. The others have heard its wish before, and it has forgotten theirs.
+func TestLaterRoundAndOlderDisk(t *testing.T) {
+	w := newWorld(t, 1, 4)
+	w.delay = 5
+	w.start()
+	w.Run(100)
+	older := maps.Clone(w.nodes[3].Disk)
+	for range 8 {
+		w.command()
+		w.Run(2000)
+	}
+	w.nodes[0].stop() // it leads the next slot
+	w.pass = func(_, _ int, msg *message) bool { return msg.kind == kindWish }
+	w.command()
+	for w.nodes[1].M.round == 0 || w.nodes[2].M.round == 0 {
+		w.Run(1)
+	}
+	w.nodes[3].olderDisk(older, state{})
+	w.Run(10_000)
+	if w.nodes[1].M.own().wish != 2 || w.nodes[1].M.seats[0][3].wish != 1 {
+		t.Fatal("the script does not fit")
+	}
+	w.pass = nil
+	w.nodes[3].start(false)
+	w.Run(20_000)
+	w.nodes[3].take(w.nodes[3].M.Vouch(w.Now))
+	w.Run(60_000)
 	w.wantAll()
 }

@@ -140,6 +140,7 @@ type Machine struct {
 // peer is what this member knows of another one, across slots.
 type peer struct {
 	up    bool
+	anew  bool   // since PeerUp no wish of it was answered: with an older database it repeats one that is known here
 	slot  uint64 // the open slot that it claims
 	began uint64 // one more than the slot that it claimed in its first greeting since this process started; 0: none
 
@@ -187,7 +188,7 @@ func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
 	var e Effects
 	if i, ok := m.index[id]; ok && i != m.self {
 		p := &m.peers[i]
-		p.up = true
+		p.up, p.anew = true, true
 		m.greet(i, p.newest, &e)
 		m.repeat(i, &e)
 		if m.catching.waiting && m.catching.from == i {

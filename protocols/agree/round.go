@@ -271,15 +271,16 @@ func (m *Machine) onWish(i int, w *message, e *Effects) {
 		return
 	}
 	s := m.seat(i, w.slot)
-	if s == nil || w.round <= s.wish {
+	if s == nil {
 		return
 	}
-	s.wish = w.round
-	if w.slot > m.slot {
-		return
-	}
-	if w.round < m.own().wish {
+	news := w.round > s.wish
+	if w.slot == m.slot && w.round < m.own().wish && (news || p.anew) {
+		p.anew = false
 		m.sendWish(i, e) // it was too far behind to keep the first one
+	}
+	if s.wish = max(s.wish, w.round); !news || w.slot > m.slot {
+		return
 	}
 	if w.entry != nil && (m.high == nil || w.entry.round > m.high.round) {
 		m.learn(i, w.entry, e)
