@@ -438,13 +438,16 @@ func TestM4CrashWhileSigning(t *testing.T) {
 			c.stopAll()
 			return victim, killed
 		}
-		answers := func() int { return c.tap.Answers(c.members[0]) + c.tap.Answers(c.members[1]) } // one of them is among any three
+		// Two of four answer over the network, for the coordinator does not. So one of any three does.
+		answers := func() int {
+			return c.tap.Answers(c.members[0]) + c.tap.Answers(c.members[1]) + c.tap.Answers(c.members[2])
+		}
 		before := answers()
-		for index := range 2 {
+		for index := range 3 {
 			killThroughout(t, func(at moment, after int) (*life, bool) { return play(index, at, after) })
 		}
 		if answers() == before {
-			t.Error("neither victim answered with a pair of nonces")
+			t.Error("no victim answered with a pair of nonces")
 		}
 	})
 }
