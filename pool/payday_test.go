@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"math"
 	"strings"
 	"testing"
 
@@ -25,6 +26,17 @@ func TestAffords(t *testing.T) {
 			if paid := p.Paid.Find(a.Script).Amount > 0; c.rate > 0 && paid != c.paid {
 				t.Errorf("%v at %d sat/vB: paid is %v", amount, c.rate, paid)
 			}
+		}
+	}
+}
+
+// Only an account that earned nothing for Idle blocks pays more than Cap, whatever height its table names.
+func TestIdlePaysMore(t *testing.T) {
+	const height = 900_000
+	for credited, idle := range map[bitcoin.Height]bool{0: true, height - Idle - 1: true, height - Idle: false, height: false, math.MaxUint32: false} {
+		small := Account{Script: "\x00\x14" + strings.Repeat("a", 20), Amount: 2000, Credited: credited} // its fee is 7%
+		if paid := len(Payday([]Table{{small}}, bitcoin.PerVByte(1), height).Paid) > 0; paid != idle {
+			t.Errorf("earned at block %d: paid is %v", credited, paid)
 		}
 	}
 }
