@@ -113,7 +113,7 @@ func unready(st federation.Status, trouble error) []Unready {
 			"check that it has peers, and runs the same software and version as theirs: see Another chain in docs/run/bitcoin-node.md"})
 	}
 	if st.Keys == 0 {
-		out = append(out, Unready{"key", "no key is active", "run 'frostfed key new LABEL' when all members are online; with bonds the founding makes one, see 'frostfed epoch'"})
+		out = append(out, Unready{"key", "no key is active", "without bonds run 'frostfed key new LABEL' when all members are online; with bonds only members have a key, and 'frostfed epoch' shows this node's role"})
 	}
 	return out
 }
