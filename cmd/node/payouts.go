@@ -268,10 +268,14 @@ JSON: PayResponse of the API; with --wait Request.`,
 			}
 			if wait.until != "" && res.List != nil {
 				r, err := a.wait(cmd.Context(), wait, &v1.WaitRequestRequest{Id: res.List.RequestId, ListId: res.List.Id})
-				if err == nil && r.State == v1.RequestState_REQUEST_STATE_SIGNED && r.FeeRate < options.FeeRate*0.99 && !a.json { // rates are rounded
-					fmt.Fprintf(a.err, "frostfed: note: this transaction pays %g sat/vB, not %g. The members pay at most twice their estimate, and raise a fee only by a quarter or more\n", r.FeeRate, options.FeeRate)
-				}
+				a.noteLowerRate(r, options.FeeRate)
 				return err
+			}
+			if options.FeeRate > 0 && res.List != nil {
+				r, err := call(cmd.Context(), a, client.GetRequest, &v1.GetRequestRequest{Id: res.List.RequestId})
+				if err == nil { // else only the note is missing: the list is added
+					defer a.noteLowerRate(r.Request, options.FeeRate)
+				}
 			}
 			return a.show(res, func(w io.Writer) {
 				if res.Plan != nil {
@@ -286,6 +290,14 @@ JSON: PayResponse of the API; with --wait Request.`,
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "show the transaction, and change nothing")
 	wait.add(cmd)
 	return cmd
+}
+
+// noteLowerRate says why a signed payment may pay less than the sat/vB that were asked for. r may be nil.
+func (a *app) noteLowerRate(r *v1.Request, asked float64) {
+	if r.GetState() == v1.RequestState_REQUEST_STATE_SIGNED && r.FeeRate < asked*0.99 && !a.json { // rates are rounded
+		fmt.Fprintf(a.err, "frostfed: note: this transaction pays %g sat/vB, not %g. The members pay at most twice their estimate, and raise a fee only by a quarter or more. "+
+			"'frostfed request %s' shows whether they did\n", r.FeeRate, asked, short(r.Id))
+	}
 }
 
 // maxPSBTFile is a PSBT in base64, its largest form.

@@ -60,7 +60,7 @@ func TestFederation(t *testing.T) {
 		{"generate a key", f.generateKey},
 		{"fund", f.fund},
 		{"refuse a tampered payout", f.refuseTampered},
-		{"pay", func() { f.pay(f.alice, 1) }},
+		{"pay", f.payAndAskForMore},
 		{"strangers", f.strangers},
 		{"erin is killed", f.erin.kill},
 		{"an impostor", f.impostor},
@@ -286,6 +286,18 @@ func (f *federation) refuseTampered() {
 // block pays every miner what is due, with one signature for each coin.
 func (f *federation) pay(by *member, week int) {
 	f.settle(by, f.propose(by, week), week)
+}
+
+// payAndAskForMore pays the first week. In between an operator asks for a raise that is too small, and learns why nothing changes.
+func (f *federation) payAndAskForMore() {
+	request := f.propose(f.alice, 1)
+	var signed v1.Request
+	f.alice.ok(&signed, "request", request, "--wait")
+	out := f.alice.run(f.Context(), "pay", signed.ListId, "--fee-rate", fmt.Sprint(1.1*signed.FeeRate))
+	if out.code != exitOK || !strings.Contains(out.stderr, "only by a quarter or more") {
+		f.Errorf("a tenth more than %g sat/vB: %+v", signed.FeeRate, out)
+	}
+	f.settle(f.alice, request, 1)
 }
 
 // propose gives everybody the list of a week, and returns the request that shows its payment.
