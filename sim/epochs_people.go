@@ -31,6 +31,7 @@ type people struct {
 
 	tempts  bool // the founding is done: liars may begin
 	stormed bool
+	repaid  bool    // see payAgain
 	truant  *truant // once somebody has gone away
 	ended   bool
 }
@@ -228,6 +229,33 @@ func (p *people) fund() {
 	})
 }
 
+// payAgain funds the federation once more if all its income is at past epochs whose keys can no longer sign. That loss is
+// excused; payouts that wait when there is money again are not.
+func (p *people) payAgain() {
+	in, k := p.members(), p.w.knobs
+	if !p.w.calm || p.repaid || len(in) == 0 || k.Fundings == 0 || len(p.addresses) < k.Fundings || p.w.check.stats.Paid >= k.Lists {
+		return
+	}
+	acting, _ := in[0].membership()
+	if slices.ContainsFunc(p.addresses, func(a address) bool { return a.of.Number >= acting.Epoch || !p.unspent(a) }) ||
+		slices.ContainsFunc(p.addresses, func(a address) bool { return !p.e.check.stranded(a.of) }) {
+		return
+	}
+	p.w.trace.add(p.w.now, "all income is stranded: somebody pays again")
+	p.repaid = true
+	p.fund()
+}
+
+// unspent reports whether the chain holds a coin at an address.
+func (p *people) unspent(a address) bool {
+	for _, o := range p.w.chain.coins {
+		if string(o.PkScript) == string(a.script) {
+			return true
+		}
+	}
+	return false
+}
+
 // hostile are the ways in which strangers cheat who want to be members: with a deposit
 // that does not exist, that is spent, or that is somebody else's; or with a good one, to
 // stop the key generation.
@@ -394,6 +422,7 @@ func (p *people) review() {
 	p.payDeposits()
 	p.expel()
 	p.truancy()
+	p.payAgain()
 	if k := w.knobs; k.Storm > 0 && !p.stormed && slices.ContainsFunc(w.members, func(m *member) bool {
 		v, _ := m.membership()
 		return int(v.Stage) >= k.Storm
@@ -456,12 +485,8 @@ func (p *people) missing() string {
 	if k := w.knobs; w.check.stats.Paid < k.Lists && k.Fundings > 0 {
 		return fmt.Sprintf("%d of %d lists are paid", w.check.stats.Paid, k.Lists)
 	}
-	unspent := make(map[string]bool)
-	for _, o := range w.chain.coins {
-		unspent[string(o.PkScript)] = true
-	}
 	for _, a := range p.addresses {
-		if a.of.Number < acting.Epoch && unspent[string(a.script)] && !w.epochs.check.stranded(a.of) {
+		if a.of.Number < acting.Epoch && p.unspent(a) && !w.epochs.check.stranded(a.of) {
 			return fmt.Sprintf("a coin of epoch %d was left behind: %x", a.of.Number, a.script)
 		}
 	}
