@@ -291,12 +291,17 @@ func (f *federation) pay(by *member, week int) {
 // payAndAskForMore pays the first week. In between an operator asks for a raise that is too small, and learns why nothing changes.
 func (f *federation) payAndAskForMore() {
 	request := f.propose(f.alice, 1)
-	var signed v1.Request
-	f.alice.ok(&signed, "request", request, "--wait")
-	out := f.alice.run(f.Context(), "pay", signed.ListId, "--fee-rate", fmt.Sprint(1.1*signed.FeeRate))
-	if out.code != exitOK || !strings.Contains(out.stderr, "only by a quarter or more") {
-		f.Errorf("a tenth more than %g sat/vB: %+v", signed.FeeRate, out)
-	}
+	kit.Eventually(f.T, "pay says why the fee stays", func(ctx context.Context) error { // the members' estimate may rise meanwhile
+		var signed v1.Request
+		if err := f.alice.try(ctx, &signed, "request", request, "--wait"); err != nil {
+			return err
+		}
+		out := f.alice.run(ctx, "pay", signed.ListId, "--fee-rate", fmt.Sprint(1.1*signed.FeeRate))
+		if out.code != exitOK || !strings.Contains(out.stderr, "only by a quarter or more") {
+			return fmt.Errorf("a tenth more than %g sat/vB: %+v", signed.FeeRate, out)
+		}
+		return nil
+	})
 	f.settle(f.alice, request, 1)
 }
 
