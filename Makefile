@@ -20,23 +20,23 @@ race: ## the race detector, on what has goroutines
 	go run ./test/report -race -short -cpu=1 ./p2p/... # with more, the detector itself crashes in virtual time
 
 sim: ## simulated federations: make sim SEEDS=100000 START=1
-	go test ./sim -run '^TestSeeds$$' -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
+	go test ./test/sim -run '^TestSeeds$$' -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
 
 campaign: ## small federations of all kinds over a group without security: make campaign FOR=80m START=1
-	nice -n 19 go test -tags exponents ./sim -run '^TestCampaign$$' -for=$(FOR) -start=$(START) -count=1 -timeout=0 -v
+	nice -n 19 go test -tags exponents ./test/sim -run '^TestCampaign$$' -for=$(FOR) -start=$(START) -count=1 -timeout=0 -v
 
 exhaust: ## the cryptography over a group of 13 elements: every share, nonce and lie
 	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
 
 model: ## every state of broadcast over a Byzantine forwarder; wants Debian's spin and gcc, 4 minutes
-	go test ./model -full -count=1 -timeout=60m -v
+	go test ./test/model -full -count=1 -timeout=60m -v
 
 lab: ## tables and figures of docs/multi-hop.md, 10 minutes
 	go run ./cmd/node lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
 	go run ./cmd/node lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/lies.csv
 	go run ./cmd/node lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
-	go test ./lab -update -count=1
-	cd lab/plot && go run . ../../docs/multi-hop
+	go test ./test/lab -update -count=1
+	cd test/lab/plot && go run . ../../../docs/multi-hop
 
 timing: ## whether multiplications by secrets take a time that depends on them; wants an idle machine
 	go test ./crypto/internal/secp -run TestTiming -timing=100000 -timeout=0 -v
@@ -54,7 +54,7 @@ bench: ## benchmarks of the cryptography and the machines
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
 cover: ## coverage of the core, by function
-	go test -coverprofile=coverage.out ./protocols/... ./federation/... ./policy/... ./bitcoin ./crypto/... && go tool cover -func=coverage.out
+	go test -coverprofile=coverage.out ./protocols/... ./internal/federation/... ./internal/policy/... ./bitcoin ./crypto/... && go tool cover -func=coverage.out
 
 gen: ## generated code of the API
 	go generate ./api

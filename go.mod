@@ -1,4 +1,4 @@
-module frostfed
+module github.com/frostfed/frostfed
 
 go 1.26.8
 

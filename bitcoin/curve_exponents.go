@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/bip445"
 )
 
 // point is a public key of the group of exponents.

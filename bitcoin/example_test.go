@@ -3,7 +3,7 @@ package bitcoin_test
 import (
 	"fmt"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // A payout file is read whole or not at all. Errors name the line, and what to do.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 func FuzzParseList(f *testing.F) {

@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"pgregory.net/rapid"
 
-	_ "frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 // Another implementation reads our xpub and derives the same outputs, and the

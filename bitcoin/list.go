@@ -10,7 +10,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/codec"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 // Limits of a payout list. A transaction of 400,000 weight units holds at most

@@ -6,7 +6,7 @@ import (
 
 	"github.com/btcsuite/btcd/chaincfg/v2"
 
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // Network is a Bitcoin network. The zero value is none of them. The numbers are

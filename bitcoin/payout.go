@@ -9,7 +9,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/codec"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 // The form of every transaction the federation makes. Sequence 0xfffffffd signals

@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // ErrSignature means a signature that the script engine refuses.

@@ -1,4 +1,4 @@
-module frostfed/deploy
+module github.com/frostfed/frostfed/deploy
 
 go 1.26.8
 

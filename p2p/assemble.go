@@ -35,7 +35,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/quic-go/quic-go"
 
-	"frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/find"
 )
 
 // The host is put together here from libp2p's parts. libp2p.New does that for every kind

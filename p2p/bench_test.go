@@ -13,8 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/protocols"
-	wild "frostfed/test/stranger"
+	"github.com/frostfed/frostfed/protocols"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 var benchSizes = []int{66, 4 << 10, 64 << 10}

@@ -21,8 +21,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p/reach"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // What one relay can do and cannot. More than one, and anything else that is between

@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"frostfed/p2p/internal/peers"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A member asks another for a sign of life, and how late it is there, by opening a

@@ -13,11 +13,11 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/hint"
-	"frostfed/p2p/find"
-	"frostfed/p2p/internal/peers"
-	"frostfed/p2p/reach"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Errors of New that callers tell apart.

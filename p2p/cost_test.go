@@ -15,11 +15,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-msgio/pbio"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/p2p/find"
-	"frostfed/protocols"
-	"frostfed/test/bounds"
-	wild "frostfed/test/stranger"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/bounds"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 // BenchmarkWorkOfStrangers measures the processor time of what strangers may do, that of their own end

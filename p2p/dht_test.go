@@ -19,8 +19,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 
-	"frostfed/p2p/find"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // numbered returns the ID of a node without a name.

@@ -3,7 +3,7 @@ package p2p
 import (
 	"context"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // An Event is something a member did: Frame, PeerUp, PeerDown, PeerFault, or

@@ -13,7 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/proto"
 
-	wild "frostfed/test/stranger"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 // braggart is a stranger that claims as many addresses as libp2p reads, nine

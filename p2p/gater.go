@@ -7,7 +7,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // gater refuses identities that are not Ed25519, and to dial private addresses on

@@ -11,7 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // The heartbeat: the pinger opens a stream and writes

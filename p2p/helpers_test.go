@@ -20,9 +20,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"go.uber.org/goleak"
 
-	"frostfed/p2p/find"
-	"frostfed/p2p/reach"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -18,9 +18,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 
-	"frostfed/p2p/find"
-	"frostfed/p2p/reach"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Prefix starts the libp2p protocol ID of everything this package speaks.

@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // warnAfter failures in a row a peer is logged as unreachable, once per outage:

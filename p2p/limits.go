@@ -18,9 +18,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	xrate "golang.org/x/time/rate"
 
-	"frostfed/p2p/internal/peers"
-	"frostfed/p2p/reach"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

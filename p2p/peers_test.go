@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // What a peer says of itself goes into answers of the API, which cannot be encoded

@@ -19,9 +19,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p/find"
-	"frostfed/p2p/internal/peers"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A Prober looks whether peers can be reached, as a stranger: it has an identity of

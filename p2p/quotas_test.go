@@ -12,8 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/protocols"
-	wild "frostfed/test/stranger"
+	"github.com/frostfed/frostfed/protocols"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 // Whatever strangers hold, the largest federation gets the connections and streams that

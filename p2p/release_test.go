@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 
-	wild "frostfed/test/stranger"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 // A peer that leaves before its connection is accepted gives back its share of the

@@ -22,8 +22,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
-	"frostfed/p2p/find"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var overlayNodes = flag.Int("nodes", 20, "nodes of TestHostileDHT and of the benchmarks of finding; a fifth of them lie. 30 or more: TestEclipsedFederation too")

@@ -14,8 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/protocols"
-	wild "frostfed/test/stranger"
+	"github.com/frostfed/frostfed/protocols"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 // where returns the address of a node, without its ID.

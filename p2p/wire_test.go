@@ -8,8 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"frostfed/protocols"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 func channel(id protocol.ID) protocols.Protocol {

@@ -14,8 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"frostfed/p2p/internal/peers"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // errRefused says that a peer does not have us on its member list.

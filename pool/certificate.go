@@ -5,8 +5,8 @@ import (
 	"errors"
 	"math"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // The pool's address changes when the members of a federation do. Pool nodes without a member of their own follow it by

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // address is the key of a pool's address.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/pool"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // A block pays its largest miner directly, and the rest to the federation, which owes it to the others.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 const (

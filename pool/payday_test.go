@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // TestAffords: a payday pays an account at the fee rate that Affords names, and not at a higher one.

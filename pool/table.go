@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"frostfed/bitcoin"
-	"frostfed/codec"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 // Account is what one script owns of a coin.

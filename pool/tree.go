@@ -3,8 +3,8 @@ package pool
 import (
 	"encoding/binary"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/pooltest"
 )
 
 // amounts is how the vectors write a table or weights: numbers by script in hex.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/pooltest"
 )
 
 var hub = unhex("512079be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798")

@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 // A bucket never gives more than its rate allows, nor does it lose what is due.

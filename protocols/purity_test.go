@@ -13,16 +13,18 @@ import (
 	"testing"
 )
 
+const module = "github.com/frostfed/frostfed/"
+
 // The core is pure: what the simulator proves is what the daemon runs only if no
 // machine has a clock, a goroutine or a disk of its own.
 var (
-	pureFolders = []string{"codec", "crypto", "protocols", "evidence", "federation", "bitcoin", "policy", "pool"}
+	pureFolders = []string{"internal/codec", "crypto", "protocols", "internal/federation", "bitcoin", "internal/policy", "pool"}
 	// Below bitcoin/chain lies the shell: it talks to nodes.
 	shellFolders = []string{"bitcoin/chain"}
 
 	impureImports = []string{
 		"time", "os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "unsafe", "runtime",
-		"github.com/libp2p", "go.etcd.io", "frostfed/p2p", "frostfed/internal", "frostfed/cmd", "frostfed/sim",
+		"github.com/libp2p", "go.etcd.io", module + "p2p", module + "cmd", module + "test/sim",
 	}
 )
 
@@ -108,12 +110,12 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
-			target := strings.TrimPrefix(path, "frostfed/")
+			target := strings.TrimPrefix(path, module)
 			allowed := true
 			switch {
 			case slices.Contains(liars, target):
 				found++
-				allowed = isBelow(dir, append([]string{"internal/demo", "sim", "lab", "test"}, liars...))
+				allowed = isBelow(dir, append([]string{"internal/demo", "test"}, liars...))
 			case target == "internal/demo":
 				allowed = dir == "cmd/node"
 			}
@@ -137,11 +139,11 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	all, release := packages(""), packages("release")
-	for _, name := range []string{"lab", "internal/demo", "internal/puppet", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
-		if !slices.Contains(all, "frostfed/"+name) {
+	for _, name := range []string{"test/lab", "internal/demo", "internal/puppet", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
+		if !slices.Contains(all, module+name) {
 			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)
 		}
-		if slices.Contains(release, "frostfed/"+name) {
+		if slices.Contains(release, module+name) {
 			t.Errorf("a release contains %s", name)
 		}
 	}
@@ -151,26 +153,26 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 func TestImportDirection(t *testing.T) {
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
-			target, ours := strings.CutPrefix(path, "frostfed/")
-			if !ours || target == "hint" || target == "codec" { // of use to all packages
+			target, ours := strings.CutPrefix(path, module)
+			if !ours || target == "internal/hint" || target == "internal/codec" { // of use to all packages
 				continue
 			}
 			bad := false
 			switch {
 			case isBelow(dir, []string{"crypto"}):
 				bad = !isBelow(target, []string{"crypto"})
+			case dir == "protocols/evidence":
+				bad = !isBelow(target, []string{"crypto", "protocols", "bitcoin/epoch"})
 			case isBelow(dir, []string{"protocols"}):
 				bad = target != "protocols" && !isBelow(target, []string{"crypto", "bitcoin", dir})
 			case isBelow(dir, []string{"bitcoin"}):
 				bad = !isBelow(target, []string{"bitcoin", "crypto"})
-			case dir == "evidence":
-				bad = !isBelow(target, []string{"crypto", "protocols", "bitcoin/epoch"})
-			case dir == "policy":
+			case dir == "internal/policy":
 				bad = !isBelow(target, []string{"bitcoin", "crypto"})
-			case target == "drive":
-				bad = !isBelow(dir, []string{"drive", "internal/daemon", "sim", "lab"})
-			case isBelow(target, []string{"cmd", "drive", "sim"}):
-				bad = !isBelow(dir, []string{"cmd", "sim", "test"})
+			case target == "internal/drive":
+				bad = !isBelow(dir, []string{"internal/daemon", "test"})
+			case isBelow(target, []string{"cmd", "test/sim", "test/drivetest"}):
+				bad = !isBelow(dir, []string{"cmd", "test"})
 			}
 			if bad {
 				t.Errorf("%s must not import %s", set.Position(file.Pos()).Filename, path)

@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const windowSize = 256

@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // Socket returns a client of the member that listens on a unix socket: frostfed.sock in its data

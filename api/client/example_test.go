@@ -8,9 +8,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"frostfed/api/client"
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/api/client"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
 // A program asks a member whether it can sign. For a member on this machine the address is the path of

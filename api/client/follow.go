@@ -8,9 +8,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/internal/repeat"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/repeat"
 )
 
 // retry is how long Follow waits before it calls a member again; less in a test.

@@ -12279,7 +12279,7 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\vRevokeToken\x12\x1f.frostfed.v1.RevokeTokenRequest\x1a .frostfed.v1.RevokeTokenResponse\x12M\n" +
 	"\n" +
 	"NewSession\x12\x1e.frostfed.v1.NewSessionRequest\x1a\x1f.frostfed.v1.NewSessionResponse\x12S\n" +
-	"\fTradeSession\x12 .frostfed.v1.TradeSessionRequest\x1a!.frostfed.v1.TradeSessionResponseB\x1cZ\x1afrostfed/api/v1;frostfedv1b\x06proto3"
+	"\fTradeSession\x12 .frostfed.v1.TradeSessionRequest\x1a!.frostfed.v1.TradeSessionResponseB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_v1_frostfed_proto_rawDescOnce sync.Once

@@ -21,7 +21,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // BlockID names a block and where it stands. Height 0 is the genesis block.

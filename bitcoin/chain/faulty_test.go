@@ -10,9 +10,9 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/chain/chaintest"
-	"frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
 // noNotice hides that a backend is a chain.Notifier.

@@ -12,7 +12,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"pgregory.net/rapid"
 
-	_ "frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 // fakeChain is a backend with a list of blocks and scripted failures. Only the

@@ -10,8 +10,8 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
 // noOutputs is a backend that must look at blocks.

@@ -11,11 +11,11 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/chain/regtest"
-	"frostfed/bitcoin/chain/rpc"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 func newReader(seed [32]byte) io.Reader { return bytes.NewReader(seed[:]) }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/bip445"
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // Limits of a descriptor.

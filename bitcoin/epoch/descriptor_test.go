@@ -8,8 +8,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/bip445"
 )
 
 // busy is a descriptor that uses every field.

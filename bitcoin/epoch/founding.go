@@ -6,7 +6,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // ErrFounders means that a founding is not shown to be that of a charter.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 func FuzzDecode(f *testing.F) {

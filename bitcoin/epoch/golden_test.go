@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 var update = flag.Bool("update", false, "write testdata/golden.json")

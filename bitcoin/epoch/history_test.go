@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // history is a federation on a ledger.

@@ -13,8 +13,8 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // importDescriptor computes the scriptPubKey of tr(xpub/a/i,and_v(v:pk(X),older(N)))

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // TestListsAreSortedSets swaps and repeats entries in the bytes of proposal and

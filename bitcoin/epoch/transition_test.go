@@ -12,7 +12,7 @@ import (
 	"github.com/btcsuite/btcd/btcutil/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 var keyA, keyB, keyC = newSecret("K", 0), newSecret("K", 1), newSecret("K", 2)

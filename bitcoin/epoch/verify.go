@@ -3,7 +3,7 @@ package epoch
 import (
 	"fmt"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // Confirmed is an epoch that was shown to have begun.

@@ -13,8 +13,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"pgregory.net/rapid"
 
-	"frostfed/bitcoin"
-	_ "frostfed/test/fixed"
+	"github.com/frostfed/frostfed/bitcoin"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 func TestVerifyFollows(t *testing.T) {

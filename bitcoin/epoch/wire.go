@@ -5,8 +5,8 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/codec"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 const (

@@ -19,13 +19,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"frostfed/bitcoin/chain/chaintest"
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/archive"
-	"frostfed/internal/archive/archivetest"
-	"frostfed/internal/keystore"
-	"frostfed/internal/node"
-	"frostfed/p2p"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/archive/archivetest"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 // bonds are the commands of scripts about a federation with bonds on an in-process

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"frostfed/internal/api"
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 type bootstrapFlags struct {

@@ -12,13 +12,13 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	apiclient "frostfed/api/client"
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/federation"
-	"frostfed/internal/api"
-	"frostfed/internal/node"
-	"frostfed/protocols"
+	apiclient "github.com/frostfed/frostfed/api/client"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 type client = frostfedv1connect.MemberServiceClient

@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // cardResult is the JSON of a member card. Keys are lowercase hex.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/internal/node"
-	"frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/repeat"
 )
 
 // chainFlags say where to see Bitcoin.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/hint"
-	"frostfed/internal/node"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // maxCardFile bounds a file of cards: 128 of at most 1.8 kB, and comments.

@@ -7,7 +7,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
-	"frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 func (a *app) configCmd() *cobra.Command {

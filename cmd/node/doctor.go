@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/internal/doctor"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/doctor"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // doctorResult is the JSON of doctor.

@@ -18,11 +18,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"frostfed/bitcoin"
-	"frostfed/internal/node"
-	"frostfed/internal/store"
-	"frostfed/p2p"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var doctorCommands = map[string]func(*testscript.TestScript, bool, []string){

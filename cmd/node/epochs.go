@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/archive"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // epochsResult is the JSON of the epochs whose files are here.

@@ -12,16 +12,16 @@ import (
 
 	"connectrpc.com/connect"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
-	"frostfed/federation"
-	"frostfed/hint"
-	"frostfed/internal/api"
-	"frostfed/internal/archive"
-	"frostfed/internal/daemon"
-	"frostfed/internal/node"
-	"frostfed/internal/store"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // failure is an error with an exit code and a hint of its own.

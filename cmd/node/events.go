@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 func (a *app) eventsCmd() *cobra.Command {

@@ -9,10 +9,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin/epoch"
-	"frostfed/evidence"
-	"frostfed/protocols/membership"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 func (a *app) evidenceCmd() *cobra.Command {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // silent is a node that estimates no fees, as all are on regtest.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // command runs the program in this process, with the passphrase of tests.

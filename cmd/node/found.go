@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // foundEvent is the JSON of one line of found.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/internal/keystore"
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Bounds of --work-factor: below, a stolen seed file is soon guessed; above, no

@@ -10,12 +10,12 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/archive"
-	"frostfed/internal/archive/archivetest"
-	"frostfed/internal/node"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/archive/archivetest"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // An applicant may pay too late, and an epoch may end while it is on the way to pay.

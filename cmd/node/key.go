@@ -15,11 +15,11 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/crypto/rfc9591"
-	"frostfed/federation"
-	"frostfed/protocols"
-	"frostfed/protocols/frost/dkg"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
 )
 
 func (a *app) keyCmd() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/lab"
+	"github.com/frostfed/frostfed/test/lab"
 )
 
 func (a *app) labCmd() *cobra.Command {

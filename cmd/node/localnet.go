@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/hint"
-	"frostfed/internal/durable"
-	"frostfed/internal/node"
-	"frostfed/p2p"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 func (a *app) localnetCmd() *cobra.Command {

@@ -22,8 +22,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	apiclient "frostfed/api/client"
-	"frostfed/internal/node"
+	apiclient "github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 func main() {

@@ -19,8 +19,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
-	"frostfed/internal/archive/archivetest"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/internal/archive/archivetest"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 var full = flag.Bool("full", false, "all of each script")
@@ -47,7 +47,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("FROSTFED_PASSPHRASE_FILE", env.WorkDir+"/pass")
 			env.Values[bondsKey{}] = new(*archivetest.Federation)
 			return errors.Join(os.WriteFile(env.WorkDir+"/pass", []byte("correct horse battery\n"), 0o600),
-				os.CopyFS(env.WorkDir+"/evidence", os.DirFS("../../evidence/testdata")))
+				os.CopyFS(env.WorkDir+"/evidence", os.DirFS("../../protocols/evidence/testdata")))
 		},
 		Cmds: commands,
 		Condition: func(name string) (bool, error) {

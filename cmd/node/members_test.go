@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 // Operators see who has to wait until it leaves, and why.

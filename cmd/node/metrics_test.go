@@ -14,10 +14,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/internal/api"
-	"frostfed/internal/keystore"
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 const metricsPage = "../../docs/run/metrics.md"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/internal/durable"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/durable"
 )
 
 func (a *app) openCmd() *cobra.Command {

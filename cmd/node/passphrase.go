@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"frostfed/hint"
-	"frostfed/internal/keystore"
-	"frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 // phraseFlags say where the passphrase of the seed comes from.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 const listFormat = `A payout list is CSV with the header address,sats or address,btc, and optionally a

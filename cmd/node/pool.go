@@ -14,13 +14,13 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/hint"
-	"frostfed/internal/api"
-	"frostfed/internal/node"
-	"frostfed/pool"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func (a *app) poolCmd() *cobra.Command {

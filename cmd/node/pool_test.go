@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 // TestPrintPool: operators see which address follows, what the next payday pays, and which rewards were paid, and who said nothing about one.

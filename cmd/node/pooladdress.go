@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/internal/api"
-	"frostfed/pool"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/pool"
 )
 
 func (a *app) poolAddressCmd() *cobra.Command {

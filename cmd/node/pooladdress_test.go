@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
-	"frostfed/internal/api"
-	"frostfed/pool"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // TestFollowPool: a pool node without a member finds the address that a block pays, whoever answers, and notices wrong and old

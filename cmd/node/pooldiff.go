@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // maxDiffRows is how many miners pool diff shows; JSON has all.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"frostfed/internal/poolnode"
-	"frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/poolnode"
+	"github.com/frostfed/frostfed/internal/repeat"
 )
 
 func (a *app) poolHydrapoolCmd() *cobra.Command {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func (a *app) requestsCmd() *cobra.Command {

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/term"
 
-	v1 "frostfed/api/v1"
-	"frostfed/federation"
-	"frostfed/internal/node"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // runFlags override the configuration file: a flag wins over its environment

@@ -22,11 +22,11 @@ import (
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
-	v1 "frostfed/api/v1"
-	"frostfed/hint"
-	"frostfed/internal/api"
-	"frostfed/internal/archive"
-	"frostfed/internal/node"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 // services of a running member, for its operator.

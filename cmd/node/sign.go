@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/crypto/rfc9591"
-	"frostfed/federation"
-	"frostfed/hint"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 func (a *app) signCmd() *cobra.Command {

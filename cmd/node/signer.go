@@ -15,10 +15,10 @@ import (
 	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/internal/api"
-	"frostfed/policy"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // signer speaks the protocol by which Bitcoin Core asks hardware wallets, that of its

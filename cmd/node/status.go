@@ -12,10 +12,10 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	v1 "frostfed/api/v1"
-	"frostfed/internal/api"
-	"frostfed/internal/repeat"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func (a *app) statusCmd() *cobra.Command {

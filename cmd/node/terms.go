@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/bitcoin"
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // termFlags are the rules of a federation with bonds.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"frostfed/crypto/bip445"
-	"frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
 // versionResult is the JSON of version.

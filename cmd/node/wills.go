@@ -18,9 +18,9 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // willsResult is the JSON of pool wills.

@@ -12,8 +12,8 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin/chain"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // willNode is a Bitcoin node that knows some coins, and refuses some transactions.

@@ -8,7 +8,7 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // dealt is a key as a trusted dealer makes it: tests only.

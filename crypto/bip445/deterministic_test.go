@@ -7,8 +7,8 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"frostfed/crypto/internal/secp"
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 // DeterministicSign of the BIP lives in the tests: it is safe only for the last

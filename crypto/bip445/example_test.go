@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"log"
 
-	"frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/bip445"
 )
 
 // Two of three participants sign; one function plays both signers and the

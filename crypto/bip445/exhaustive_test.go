@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // Over the toy group everything there is can be tried: all keys, shares, nonces,

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // Every input to a hash is put together in this file. Drafts of the BIP differ

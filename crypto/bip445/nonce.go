@@ -5,7 +5,7 @@ import (
 	"io"
 	"math"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // SecNonce is a pair of secret nonces that signs at most once. It has no

@@ -1,6 +1,6 @@
 package bip445
 
-import "frostfed/crypto/internal/secp"
+import "github.com/frostfed/frostfed/crypto/internal/secp"
 
 // Session is one message being signed by one set with one aggregate nonce: the
 // values all partial signatures share. Source: BIP 445, GetSessionValues.

@@ -12,8 +12,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/crypto/internal/secp"
-	_ "frostfed/test/fixed"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 // drawIDs draws a set of at least t signers in any order.

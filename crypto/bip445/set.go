@@ -3,8 +3,8 @@ package bip445
 import (
 	"slices"
 
-	"frostfed/crypto/internal/secp"
-	"frostfed/crypto/internal/shamir"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/shamir"
 )
 
 // SignerSet is one choice of signers, validated, with all that depends on the

@@ -3,7 +3,7 @@ package bip445
 import (
 	"errors"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // ErrFault reports that a partial signature just computed does not verify. It

@@ -1,8 +1,8 @@
 package bip445
 
 import (
-	"frostfed/crypto/internal/secp"
-	"frostfed/crypto/internal/shamir"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/shamir"
 )
 
 // ThresholdInfo is the public result of key generation.

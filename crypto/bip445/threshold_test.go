@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 func TestSignerSetRules(t *testing.T) {

@@ -1,6 +1,6 @@
 package bip445
 
-import "frostfed/crypto/internal/secp"
+import "github.com/frostfed/frostfed/crypto/internal/secp"
 
 // TweakCtx is a threshold key with tweaks applied: Q, and the factors gacc and
 // tacc that a signer needs to sign for Q with an untouched share. It is a value;

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // TestAllParities finds keys of both parities before and after each tweak, under

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/crypto/internal/secp"
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 type hexBytes []byte

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 var tagTapTweak = secp.NewTag("TapTweak")

@@ -3,7 +3,7 @@ package chilldkg
 import (
 	"slices"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // CertEq is the equality check of ChillDKG: every participant signs what it

@@ -3,7 +3,7 @@ package chilldkg
 import (
 	"fmt"
 
-	"frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/internal/complaint"
 )
 
 // A complaint lets everybody decide who is at fault when a share is bad: the

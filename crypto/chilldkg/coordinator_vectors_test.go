@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 func TestCoordinatorStep1Vectors(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // ChillDKG without a coordinator: every participant broadcasts its first message

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/internal/complaint"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // TestOpenDealingConvicts breaks a dealing in every part that can be checked

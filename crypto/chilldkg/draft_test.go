@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // The draft as it is written, with a coordinator. No member runs this: the vectors of the draft

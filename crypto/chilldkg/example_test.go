@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"log"
 
-	"frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
 // Three participants generate a 2-of-3 key without a coordinator. The broadcast

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/bip445"
-	"frostfed/crypto/internal/secp"
-	"frostfed/crypto/internal/shamir"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/shamir"
 )
 
 // Over the toy group key generation can be run with every polynomial, every bad

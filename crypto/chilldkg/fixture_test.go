@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // fixture is a session among participants with keys derived from a seed.

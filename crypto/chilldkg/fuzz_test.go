@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 // FuzzPmsg1 holds that whatever decodes re-encodes to the same bytes.

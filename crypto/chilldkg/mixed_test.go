@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/crypto/bip445"
-	_ "frostfed/test/fixed"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 // generate runs one attempt of one ceremony among the participants of f.

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // Shares travel encrypted by one-time pads from a multi-recipient hashed ElGamal

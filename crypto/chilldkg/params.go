@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // MaxParticipants bounds n. BIP 445 caps it at 128 because FROST is provably

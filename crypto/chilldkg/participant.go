@@ -3,7 +3,7 @@ package chilldkg
 import (
 	"fmt"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 var (

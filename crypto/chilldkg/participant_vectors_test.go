@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 func TestParticipantStep1Vectors(t *testing.T) {

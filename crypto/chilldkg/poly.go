@@ -1,6 +1,6 @@
 package chilldkg
 
-import "frostfed/crypto/internal/secp"
+import "github.com/frostfed/frostfed/crypto/internal/secp"
 
 // shamirX is the only place that maps a participant's id to the coordinate at
 // which its share is evaluated.

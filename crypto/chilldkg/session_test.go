@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 
 	"pgregory.net/rapid"
 )

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 // TestSessionVectors runs whole sessions and compares every message.

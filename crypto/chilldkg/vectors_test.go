@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 // hexBytes decodes a JSON string of hex digits; null gives nil.

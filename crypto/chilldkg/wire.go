@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // reader takes fields of known total length off the front of a message. The

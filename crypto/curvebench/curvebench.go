@@ -2,7 +2,7 @@
 // no other package exports as it is. No part of a signer imports it.
 package curvebench
 
-import "frostfed/crypto/internal/secp"
+import "github.com/frostfed/frostfed/crypto/internal/secp"
 
 // BaseMul returns a function that computes kG. k is 32 bytes; an error says that it is no scalar.
 func BaseMul(k []byte) (func(), error) {

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/crypto/curve25519"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // SeedSize is the length of a member's seed in bytes.

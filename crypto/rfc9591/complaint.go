@@ -3,8 +3,8 @@ package rfc9591
 import (
 	"fmt"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/complaint"
 )
 
 // Complain returns the complaint of the owner of the host secret key about the

@@ -6,8 +6,8 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // A dealing, the first and only message of a participant before the certificate:

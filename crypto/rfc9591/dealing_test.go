@@ -10,9 +10,9 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/complaint"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // TestSuitesAreSeparate: with the same host keys, ceremony and randomness,

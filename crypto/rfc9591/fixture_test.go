@@ -10,8 +10,8 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 func must(t testing.TB, err error) {

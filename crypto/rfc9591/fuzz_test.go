@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
 // FuzzElement holds that each element has one encoding, in every suite.

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // Params are the common parameters of a session: the ciphersuite, and the host

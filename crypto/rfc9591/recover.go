@@ -5,8 +5,8 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // Recovery data, public and proving itself:

@@ -20,8 +20,8 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 const miners, large = 30, 12

@@ -20,10 +20,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"frostfed/api/client"
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/api/client"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // TestNeeds checks that each method requires a right, so that a new method must say who may call it.

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"os"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/internal/durable"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // PoolAddress is the address that a pool's coinbase pays, as /pool/address answers and KeepAddress writes it.

@@ -6,7 +6,7 @@ import (
 	"flag"
 	"testing"
 
-	"frostfed/test/browser"
+	"github.com/frostfed/frostfed/test/browser"
 )
 
 var full = flag.Bool("full", false, "run what takes long, too")

@@ -8,8 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/policy"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // Exit codes of the command line.

@@ -12,14 +12,14 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/crypto/rfc9591"
-	"frostfed/federation"
-	"frostfed/hint"
-	"frostfed/internal/daemon"
-	"frostfed/protocols"
-	"frostfed/protocols/frost/dkg"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
 )
 
 // command changes state. It goes on if the caller hangs up, so that the outcome is certain, also

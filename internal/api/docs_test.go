@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/docblock"
 )
 
 var update = flag.Bool("update", false, "write the tables in docs/run/reference.md instead of comparing them")
@@ -40,7 +40,7 @@ func TestRulesPage(t *testing.T) {
 	docblock.Check(t, reference, "rules", table, *update)
 
 	declared := 0
-	for _, dir := range []string{"policy", "federation", "internal/daemon"} {
+	for _, dir := range []string{"internal/policy", "internal/federation", "internal/daemon"} {
 		files, err := filepath.Glob(filepath.Join("../..", dir, "*.go"))
 		if err != nil {
 			t.Fatal(err)

@@ -9,13 +9,13 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/evidence"
-	"frostfed/federation"
-	"frostfed/hint"
-	"frostfed/internal/daemon"
-	"frostfed/protocols/membership"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Errors of the service itself.

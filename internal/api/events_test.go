@@ -14,12 +14,12 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/proto"
 
-	v1 "frostfed/api/v1"
-	"frostfed/federation"
-	"frostfed/internal/daemon"
-	"frostfed/internal/store"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 var decisions = []federation.Decision{
@@ -40,7 +40,7 @@ var decisions = []federation.Decision{
 // TestNoDecisionIsLeftOut reads in the source of federation which decisions there
 // are, so that a new one cannot be forgotten here.
 func TestNoDecisionIsLeftOut(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../../federation/decision.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../federation/decision.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

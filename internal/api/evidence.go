@@ -5,9 +5,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/federation"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func (s *service) evidence(v federation.EvidenceView) *v1.Evidence {

@@ -8,12 +8,12 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/crypto/memberkey"
-	"frostfed/evidence"
-	"frostfed/protocols"
-	"frostfed/protocols/echo"
-	"frostfed/protocols/membership"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // perjury is evidence that alice, the only member of the kit's federation, signed two

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/bitcoin"
-	"frostfed/federation"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
 )
 
 // FuzzFindList: a name either is the beginning of exactly one ID, or an error.

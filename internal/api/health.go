@@ -17,13 +17,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/federation"
-	"frostfed/federation/treasury"
-	"frostfed/hint"
-	"frostfed/internal/daemon"
-	"frostfed/protocols"
-	"frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/treasury"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
 )
 
 // readyTimeout is how long the daemon's loop may take to answer. Its longest step

@@ -13,10 +13,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/federation"
-	"frostfed/federation/ledger"
-	"frostfed/federation/treasury"
-	"frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
+	"github.com/frostfed/frostfed/internal/federation/treasury"
+	"github.com/frostfed/frostfed/protocols/agree"
 )
 
 func TestMetricsHandler(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/test/browser"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/test/browser"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // edit changes an answer of the member while it is on: one member alone cannot be in every state.

@@ -14,13 +14,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/pool"
-	"frostfed/protocols"
-	"frostfed/test/browser"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/browser"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestMinersPage looks at the page of a real pool as a miner does, also if somebody changes what the member answers.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 // exchange is a call of an older client and what it was answered, or blocks that were mined between two calls.

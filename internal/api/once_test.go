@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 func TestOnce(t *testing.T) {

@@ -23,10 +23,10 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"google.golang.org/protobuf/proto"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/pool"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // A member that no longer knows the pool's address deletes the file of an earlier process, but not before its last block.

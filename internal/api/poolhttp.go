@@ -16,13 +16,13 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/hint"
-	"frostfed/internal/web"
-	"frostfed/pool"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/web"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // PoolHandler serves what pool nodes and miners may read, and nothing else:

@@ -8,9 +8,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/federation"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func (s *service) ProbeMembers(ctx context.Context, _ *connect.Request[v1.ProbeMembersRequest]) (*connect.Response[v1.ProbeMembersResponse], error) {

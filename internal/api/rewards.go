@@ -9,13 +9,13 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/federation/treasury"
-	"frostfed/hint"
-	"frostfed/internal/poolnode"
-	"frostfed/protocols"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/treasury"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/poolnode"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Errors of questions about a reward on whose owners members do not agree.

@@ -1,9 +1,9 @@
 package api
 
 import (
-	"frostfed/federation"
-	"frostfed/internal/daemon"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // refusals says what each rule of a refusal means, and what people can do about it.

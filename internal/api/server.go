@@ -8,15 +8,15 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/bitcoin"
-	"frostfed/internal/archive"
-	"frostfed/internal/daemon"
-	"frostfed/internal/store"
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 )

@@ -14,12 +14,12 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/psbt/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/policy"
-	"frostfed/protocols"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestFromKeyToConfirmation drives the life of a payout over the socket.

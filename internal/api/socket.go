@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"frostfed/hint"
-	"frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"frostfed/api/client"
-	v1 "frostfed/api/v1"
-	"frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/api/client"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
 // unixClient speaks HTTP over the socket as curl does.

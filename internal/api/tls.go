@@ -16,8 +16,8 @@ import (
 	"os"
 	"time"
 
-	"frostfed/hint"
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 const certTime = 10 * 365 * 24 * time.Hour

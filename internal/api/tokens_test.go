@@ -6,8 +6,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"frostfed/api/client"
-	v1 "frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/client"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 // TestTradeSession gets a page in as its browser does: over TCP, with nothing but the secret,

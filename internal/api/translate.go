@@ -8,13 +8,13 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/federation/ledger"
-	"frostfed/policy"
-	"frostfed/protocols"
-	"frostfed/protocols/frost/dkg"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
 )
 
 // block returns nil for no block.

@@ -11,11 +11,11 @@ import (
 	"strconv"
 	"strings"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/durable"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // MaxEpochs bounds how many epochs are followed: at two weeks each, four centuries.

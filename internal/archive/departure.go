@@ -1,8 +1,8 @@
 package archive
 
 import (
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
 )
 
 // Departure is how a member ceased to be one.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
 )
 
 // ErrNothing means that the chain holds no unspent output of that kind for that key.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"frostfed/internal/archive"
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 func FuzzDecodeFounding(f *testing.F) {

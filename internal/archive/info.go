@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Members answer questions about what they publish, one file at a time and in pages:

@@ -9,11 +9,11 @@ import (
 	"reflect"
 	"testing"
 
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/archive"
-	"frostfed/internal/archive/archivetest"
-	"frostfed/protocols/membership"
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/archive/archivetest"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 // Anybody may ask, so an answer must not cost what 128 cards do to verify: 384 signatures.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // addressTimeout is how long NewAddress waits for the other members.

@@ -9,13 +9,13 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/epoch"
-	"frostfed/federation"
-	"frostfed/federation/ledger"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Archive keeps what outsiders need to follow the epochs (package archive).

@@ -12,11 +12,11 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/federation"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // noArchive keeps nothing.

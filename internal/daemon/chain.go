@@ -11,14 +11,14 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/federation"
-	"frostfed/federation/ledger"
-	"frostfed/hint"
-	"frostfed/internal/repeat"
-	"frostfed/policy"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

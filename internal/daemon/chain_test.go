@@ -6,10 +6,10 @@ import (
 
 	"github.com/btcsuite/btcd/txscript/v2"
 
-	"frostfed/bitcoin/chain/regtest"
-	"frostfed/federation"
-	"frostfed/federation/ledger"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // While a member reads blocks, it has to read them again from further back. The one that is on its way then does

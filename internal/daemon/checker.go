@@ -7,8 +7,8 @@ import (
 	"errors"
 	"io"
 
-	"frostfed/federation"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // maxCheckers is how many processes of a command that stays wait for requests. The core asks about no more at once.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"frostfed/federation"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // judgeLines is a command that stays. It refuses all requests, with its process as reason, unless the message has it do

@@ -18,12 +18,12 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/internal/store"
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/test/wiretap"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/wiretap"
 )
 
 var full = flag.Bool("full", false, "crash at every point, not at some")

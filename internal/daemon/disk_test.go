@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"frostfed/federation"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // The tests below count the durable writes that a signature waits for, one after the other, across all members. Each of

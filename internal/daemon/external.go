@@ -7,9 +7,9 @@ import (
 	"os/exec"
 	"time"
 
-	"frostfed/federation"
-	"frostfed/policy"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // askExternal has the operator's command judge a request, in no more time than the policy grants.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // The test binary stands in for the operator's command: its first argument says

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"frostfed/federation"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // A command that is killed leaves no process behind, even if it is a shell that waits for another one.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"frostfed/federation"
-	"frostfed/p2p"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // actMembers does what the core asks for when the members change.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/federation"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // overlayMetrics tells what goes over members. The loop looks now and then, because the

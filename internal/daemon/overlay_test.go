@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/federation"
-	"frostfed/protocols/overlay"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // What was seen last is what is collected; a gauge that would lie is absent.

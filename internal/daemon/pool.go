@@ -9,11 +9,11 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/federation/ledger"
-	"frostfed/pool"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // PoolNode knows the shares of a mining pool.

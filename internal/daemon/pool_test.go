@@ -5,9 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/federation/ledger"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/ledger"
 )
 
 // A member without a pool has no metrics of one, and before the first payday there is no age of the last.

@@ -20,15 +20,15 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain/regtest"
-	"frostfed/crypto/bip445"
-	"frostfed/crypto/memberkey"
-	"frostfed/federation"
-	"frostfed/federation/treasury"
-	"frostfed/internal/api"
-	"frostfed/internal/store"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/federation/treasury"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/internal/store"
 )
 
 // The benchmarks run five daemons in this process, of which four sign. Beside each measurement they sign once without

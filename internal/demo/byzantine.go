@@ -7,12 +7,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"frostfed/evidence"
-	"frostfed/federation"
-	"frostfed/hint"
-	"frostfed/protocols"
-	"frostfed/protocols/frost/dkg"
-	"frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
 )
 
 // Exhibit is a proof against a liar, verified as a stranger would.

@@ -9,17 +9,17 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/epoch"
-	"frostfed/crypto/memberkey"
-	"frostfed/federation"
-	"frostfed/internal/archive"
-	"frostfed/internal/node"
-	"frostfed/internal/puppet"
-	"frostfed/protocols/frost/dkg"
-	"frostfed/protocols/frost/sign"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/puppet"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // changes is the demo of a federation whose members come and go.

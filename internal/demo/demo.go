@@ -15,12 +15,12 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain/regtest"
-	"frostfed/federation"
-	"frostfed/hint"
-	"frostfed/internal/node"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Options of Run.

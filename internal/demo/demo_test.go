@@ -11,8 +11,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"frostfed/internal/keystore"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 var full = flag.Bool("full", false, "run what takes long, too")

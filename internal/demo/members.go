@@ -8,11 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"frostfed/federation"
-	"frostfed/internal/node"
-	"frostfed/internal/puppet"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/puppet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 type now = protocols.Time

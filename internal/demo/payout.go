@@ -15,11 +15,11 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/crypto/memberkey"
-	"frostfed/federation"
-	"frostfed/policy"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/policy"
 )
 
 // writeList gives each member its own file with the payouts of a week.

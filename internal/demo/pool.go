@@ -14,11 +14,11 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/crypto/memberkey"
-	"frostfed/federation"
-	"frostfed/internal/daemon"
-	"frostfed/pool"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // The demo of a mining pool: its coinbase has room for the largest miners only, and the federation pays

@@ -7,7 +7,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
 // purse is one coin, from which everybody in the demo pays. Anybody could spend it, but nobody else is on this chain.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"frostfed/federation"
-	"frostfed/internal/daemon"
-	"frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/repeat"
 )
 
 // phaseTimeout is far more than any phase takes; reaching it is a failure.

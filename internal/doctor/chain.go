@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/internal/api"
-	"frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/repeat"
 )
 
 // chain looks at the backend, secondOpinion at the other one if there is one. While

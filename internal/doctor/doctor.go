@@ -12,8 +12,8 @@ import (
 	"fmt"
 	"time"
 
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/internal/node"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 // Verdict is what a check comes to.

@@ -16,9 +16,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"frostfed/internal/api"
-	"frostfed/internal/node"
-	"frostfed/internal/store"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
 )
 
 // files looks who may read and change what this member relies on.

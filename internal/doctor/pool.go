@@ -7,10 +7,10 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/federation"
-	"frostfed/internal/api"
-	"frostfed/internal/node"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 // Blocks after which something about a pool's coin is no longer on its way.

@@ -14,12 +14,12 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "frostfed/api/v1"
-	"frostfed/federation"
-	"frostfed/internal/durable"
-	"frostfed/internal/keystore"
-	"frostfed/internal/node"
-	"frostfed/internal/store"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
 )
 
 // A rehearsal is what an operator wants to have tried before it is needed: that the

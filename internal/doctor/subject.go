@@ -14,14 +14,14 @@ import (
 	"connectrpc.com/connect"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	v1 "frostfed/api/v1"
-	"frostfed/hint"
-	"frostfed/internal/api"
-	"frostfed/internal/keystore"
-	"frostfed/internal/node"
-	"frostfed/internal/store"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // subject is the member that is looked at: what everything else builds on is read

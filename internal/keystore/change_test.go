@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/durable"
 )
 
 var oldPhrase, newPhrase = []byte("correct horse battery"), []byte("staple staple staple")

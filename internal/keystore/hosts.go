@@ -17,9 +17,9 @@ import (
 	"strings"
 	"sync"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/hint"
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // In a federation whose members change, shares of past keys must be destroyed, and a

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 func openHosts(t *testing.T, dir string) *Hosts {

@@ -14,8 +14,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"frostfed/hint"
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/p2p"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 func TestJoinState(t *testing.T) {

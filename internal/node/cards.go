@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/record"
 	"github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p/find"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // cards are what members tell each other of their addresses: libp2p's signed peer

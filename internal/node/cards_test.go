@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/record"
 	"github.com/multiformats/go-multiaddr"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func cardsOf(t *testing.T, seed byte) (cards, peer.ID) {

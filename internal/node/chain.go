@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/chain/neutrino"
-	"frostfed/bitcoin/chain/rpc"
-	"frostfed/hint"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/neutrino"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Backends that chain.backend and chain.second can name.

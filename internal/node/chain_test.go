@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 func TestChainConfigAllows(t *testing.T) {

@@ -18,12 +18,12 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	"github.com/pelletier/go-toml/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/hint"
-	"frostfed/p2p"
-	"frostfed/policy"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Config is the configuration file of a member.

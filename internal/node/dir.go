@@ -15,12 +15,12 @@ import (
 	"strings"
 	"time"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/hint"
-	"frostfed/internal/durable"
-	"frostfed/internal/keystore"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Files of a data folder.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/docblock"
 )
 
 var update = flag.Bool("update", false, "write the tables in docs/run/reference.md instead of comparing them")

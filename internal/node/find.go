@@ -11,9 +11,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // FoundPeer is somebody whom the DHT names as a member of a federation.

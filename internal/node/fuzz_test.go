@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 // FuzzConfig: a configuration that is accepted is written and read again the same.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/archive"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

@@ -17,15 +17,15 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
-	"frostfed/crypto/memberkey"
-	"frostfed/hint"
-	"frostfed/internal/archive/archivetest"
-	"frostfed/internal/keystore"
-	"frostfed/internal/store"
-	"frostfed/policy"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/archive/archivetest"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 var phrase = []byte("correct horse battery")

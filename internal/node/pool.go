@@ -8,11 +8,11 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/internal/daemon"
-	"frostfed/internal/poolnode"
-	"frostfed/internal/repeat"
-	"frostfed/pool"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/poolnode"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // poolNode asks the source of the configuration, and turns addresses into scripts.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"frostfed/federation"
-	"frostfed/internal/store"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/store"
 )
 
 // Rehearsal is what came of restoring a member.

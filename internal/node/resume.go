@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"frostfed/bitcoin"
-	"frostfed/federation"
-	"frostfed/internal/archive"
-	"frostfed/internal/daemon"
-	"frostfed/internal/store"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // resume has a member whose database is gone, or is from before the founding, begin with the last final epoch that its folder

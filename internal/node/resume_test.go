@@ -5,13 +5,13 @@ import (
 	"log/slog"
 	"testing"
 
-	"frostfed/bitcoin/epoch"
-	"frostfed/federation"
-	"frostfed/internal/archive"
-	"frostfed/internal/archive/archivetest"
-	"frostfed/internal/daemon"
-	"frostfed/internal/store"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/archive/archivetest"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestResume(t *testing.T) {

@@ -1,9 +1,9 @@
 package node
 
 import (
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // DefaultTerms are what 'charter new --bond' begins with. Blocks of ten minutes give the

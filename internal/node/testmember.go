@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"frostfed/internal/keystore"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // NewTestMember makes the folder of a member whose keys are worth nothing, as 'frostfed init' does, and its card. A random

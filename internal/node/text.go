@@ -6,7 +6,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/durable"
 )
 
 // PlainText returns what a person's editor or spreadsheet wrote as UTF-8 without a byte order

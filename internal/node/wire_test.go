@@ -10,11 +10,11 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/internal/archive"
-	"frostfed/p2p"
-	"frostfed/protocols/membership"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 func TestWireForm(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"frostfed/hint"
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

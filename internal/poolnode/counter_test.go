@@ -13,7 +13,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // hydrapoolStats writes what a hydrapool server saves of its miners, as version 2.4 writes it.

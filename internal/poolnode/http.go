@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"time"
 
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

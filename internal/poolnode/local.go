@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"frostfed/hint"
-	"frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"unique"
 
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"github.com/btcsuite/btcd/blockchain"
 	"github.com/btcsuite/btcd/chainhash/v2"

@@ -19,7 +19,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

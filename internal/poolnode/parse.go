@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"frostfed/bitcoin"
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

@@ -10,9 +10,9 @@ import (
 	"os"
 	"slices"
 
-	"frostfed/bitcoin"
-	"frostfed/hint"
-	"frostfed/pool"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/pool"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

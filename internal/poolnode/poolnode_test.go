@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"frostfed/bitcoin"
-	"frostfed/hint"
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/test/alloc"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )

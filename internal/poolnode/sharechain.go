@@ -11,8 +11,8 @@ import (
 	"time"
 	"unique"
 
-	"frostfed/bitcoin"
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/hint"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"

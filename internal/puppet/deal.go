@@ -7,12 +7,12 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/chilldkg/cheat"
-	"frostfed/evidence"
-	"frostfed/protocols"
-	"frostfed/protocols/echo"
-	"frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg/cheat"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
 )
 
 // Kinds of messages of protocols/echo, from its document.

@@ -10,12 +10,12 @@ import (
 	"context"
 	"sync"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/internal/daemon"
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/protocols/acked"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Puppet makes one member lie. Its methods may be called from any goroutine.

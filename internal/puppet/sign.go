@@ -3,7 +3,7 @@ package puppet
 import (
 	"slices"
 
-	"frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // Messages of protocols/frost/sign, from its document.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // faulty is a store over files whose descriptors the test can spoil.

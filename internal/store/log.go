@@ -14,8 +14,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"golang.org/x/crypto/cryptobyte"
 
-	"frostfed/hint"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // bbolt waits for the disk twice in each transaction. So what is written goes into one transaction that stays open, and

@@ -15,7 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // What one answer of the DHT may say. It is written by strangers: every peer in

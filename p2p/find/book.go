@@ -14,8 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p/internal/peers"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A Store remembers lines of text per peer across restarts: of a member, where it

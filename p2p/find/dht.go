@@ -17,8 +17,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"frostfed/internal/repeat"
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // Protocol is what servers of our DHT speak: a network of its own, apart from IPFS.

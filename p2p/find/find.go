@@ -27,7 +27,7 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/reach"
 )
 
 // Config says whom to find, and what is known.

@@ -16,8 +16,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
-	"frostfed/internal/repeat"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // meetingTag keeps the key under which a federation is found apart from every

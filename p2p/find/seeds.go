@@ -11,9 +11,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 
-	"frostfed/internal/repeat"
-	"frostfed/p2p/internal/peers"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 const wantedSlots = 2 // that a private node keeps

@@ -8,10 +8,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/protocols"
-	"frostfed/test/alloc"
-	_ "frostfed/test/fixed"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
+	_ "github.com/frostfed/frostfed/test/fixed"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 // seeds are one valid frame of each shape, and near misses.

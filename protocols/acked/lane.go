@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // lane is one protocol's share of a conversation: a sliding window each way.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Bounds of what is held for one peer. Each stops the same attack: a peer that is

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestConfig(t *testing.T) {

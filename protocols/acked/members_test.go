@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestAddErrors(t *testing.T) {

@@ -3,8 +3,8 @@ package acked
 import (
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 const carolDown = 60_000 // longer than any back-off

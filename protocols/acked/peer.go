@@ -3,7 +3,7 @@ package acked
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // peer is the conversation with one peer: who it is (its boot), what waits for it,

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // The world: three nodes, a network that loses, repeats, delays and reorders

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"frostfed/codec"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 // Sizes in bytes.

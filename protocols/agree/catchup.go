@@ -3,7 +3,7 @@ package agree
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

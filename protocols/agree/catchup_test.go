@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // busyWorld has decided entries of which the members keep the last five, and a state of

@@ -3,7 +3,7 @@ package agree
 import (
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // TestCost prints what one entry of 216 bytes costs when all is well, over all members,

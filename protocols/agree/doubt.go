@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Reasons to abstain, in View.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"frostfed/protocols"
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 // Whatever parses re-encodes to the same bytes: a message has one form.

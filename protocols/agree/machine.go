@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // ErrConfig is returned by New and Restore for a configuration that contradicts itself.

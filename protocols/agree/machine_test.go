@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Members decide what is proposed, and are silent when there is nothing left.

@@ -3,7 +3,7 @@ package agree
 import (
 	"testing"
 
-	"frostfed/test/mutant"
+	"github.com/frostfed/frostfed/test/mutant"
 )
 
 // The tests are tested: each mutant breaks a rule, and a test must notice.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // A member that is put back to an older database fetches what it lacks, abstains from

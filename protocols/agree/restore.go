@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Each record begins with version u8=1, followed by the fields shown here. Votes are PREVOTE

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

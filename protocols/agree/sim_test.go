@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // window is the number of slots of which votes are kept: the open one and the next two,

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/codec"
-	"frostfed/protocols"
-	_ "frostfed/test/fixed"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	_ "github.com/frostfed/frostfed/test/fixed"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 // samples are one message of each form, with what it is on the wire.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 var logName = [32]byte{1, 2, 3}

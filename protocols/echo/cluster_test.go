@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 var federation = [32]byte{1, 2, 3}

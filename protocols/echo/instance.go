@@ -3,7 +3,7 @@ package echo
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // instance is one broadcast as this member sees it.

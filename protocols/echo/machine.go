@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // pullAfter, in milliseconds, is the silence after which the next member is asked

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestConfig(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // ErrProof is returned for a proof that proves nothing.

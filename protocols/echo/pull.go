@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A member that has 2f+1 READYs but not the payload asks those who sent ECHO for

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // Each test here is a mistake that an earlier system of this kind made, or a threat

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Two records per instance, id being SHA-256 of sender u8+bytes, topic u8+bytes:

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Pace of Resync: below 64 instances or about 256 KiB of payload each 100 ms, so

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // The world: n members, the last ones of them malicious, links that reorder and repeat, links

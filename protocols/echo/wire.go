@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"frostfed/codec"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Sizes in bytes.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // plan is the change of members that follows from a batch of proposals.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"frostfed/codec"
-	"frostfed/crypto/memberkey"
-	"frostfed/hint"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const (

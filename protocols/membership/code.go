@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/crypto/scrypt"
 
-	"frostfed/codec"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Code is the code that the founder who starts a meeting reads out: 40 random bits, eight characters.

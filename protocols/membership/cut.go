@@ -3,7 +3,7 @@ package membership
 import (
 	"fmt"
 
-	"frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 const (

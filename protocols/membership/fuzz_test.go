@@ -5,10 +5,10 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/bitcoin/epoch"
-	"frostfed/drive"
-	"frostfed/protocols"
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 // FuzzDecodeApplication: what is read has one encoding.

@@ -3,9 +3,9 @@ package membership
 import (
 	"slices"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Decide returns what the members of the acting epoch decide next, or nil: a function of its log,

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestLife(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Founders who meet over the network need no files. One of them starts and reads out a code; the others enter it. Each

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/codec"
-	"frostfed/protocols"
-	"frostfed/test/alloc"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 // party is a meeting and its founders, all of whom know the code.

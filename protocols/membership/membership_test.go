@@ -10,9 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/hint"
-	"frostfed/test/alloc"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/test/alloc"
 )
 
 func card(t testing.TB, seed byte, name string) *Card {

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Of a member's proposals in an epoch some are reserved: the last ones for its operator, others for removals. So strangers, who get

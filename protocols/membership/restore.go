@@ -11,9 +11,9 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/epoch"
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Records, relative to the machine. All that was decided comes back with the log.

@@ -4,11 +4,11 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/codec"
-	"frostfed/hint"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Terms are the rules of a charter with bonds about epochs. No epoch changes them.

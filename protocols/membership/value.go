@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/codec"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 // Kinds of decisions. The numbers are part of the encoding.

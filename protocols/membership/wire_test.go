@@ -9,10 +9,10 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/protocols"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 func bonded(t testing.TB) *Charter {

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strconv"
 
-	"frostfed/bitcoin"
-	"frostfed/codec"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Word is an entry about membership in the log of an epoch: the statement of one member, or a decision of all.

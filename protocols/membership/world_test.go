@@ -15,11 +15,11 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/crypto/memberkey"
-	"frostfed/drive"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // world is a chain, and members on it. The log of an epoch is ideal: chance says who leads, a quorum

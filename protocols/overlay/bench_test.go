@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Four disjoint routes to one member, where each is connected with half of the others.

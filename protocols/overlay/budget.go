@@ -1,6 +1,6 @@
 package overlay
 
-import "frostfed/protocols"
+import "github.com/frostfed/frostfed/protocols"
 
 // Budgets in bytes for a second, and at once. A source pays for what is forwarded for
 // it, after its signature was verified, so that nobody can spend another's budget; a

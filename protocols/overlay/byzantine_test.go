@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // What malicious members do with the frames of others.

@@ -3,7 +3,7 @@ package overlay
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // windowSize is the number of frames of a source that may overtake one before it counts as a repetition. 8 KiB for each

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
-	"frostfed/test/alloc"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 func seeds(w *world) [][]byte {

@@ -3,7 +3,7 @@ package overlay
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Times in milliseconds.

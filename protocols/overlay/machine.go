@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Errors of New and Restore: mistakes of the caller, and records that are not ours.

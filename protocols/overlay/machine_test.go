@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/protocols"
-	"frostfed/test/bounds"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/bounds"
 )
 
 func TestLine(t *testing.T) {

@@ -3,7 +3,7 @@ package overlay
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // graph holds the links of all members: those that both ends claim, and this member's own, which it sees. A link that

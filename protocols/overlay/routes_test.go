@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 func drawGraph(t *rapid.T, n int) graph {

@@ -5,7 +5,7 @@ package overlay
 import (
 	"crypto/ed25519"
 
-	"frostfed/crypto/memberkey" // without which no program with this tag runs, but tests
+	"github.com/frostfed/frostfed/crypto/memberkey" // without which no program with this tag runs, but tests
 )
 
 // Simulations with the build tag exponents (crypto/internal/secp) have no security, but its costs:

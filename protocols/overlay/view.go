@@ -3,7 +3,7 @@ package overlay
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Stats counts what happened since the start.

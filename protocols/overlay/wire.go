@@ -7,8 +7,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A frame is the same bytes from its source to wherever it ends; all integers are

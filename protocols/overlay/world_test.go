@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // The world of these tests: members on a graph, frames that take a while, and

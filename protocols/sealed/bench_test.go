@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A whole handshake, both ends, with the packet that confirms it.

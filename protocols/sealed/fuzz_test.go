@@ -7,10 +7,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/protocols"
-	"frostfed/test/alloc"
-	_ "frostfed/test/fixed"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
+	_ "github.com/frostfed/frostfed/test/fixed"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 func seeds() [][]byte {

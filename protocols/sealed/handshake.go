@@ -7,7 +7,7 @@ import (
 
 	"github.com/flynn/noise"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const prologueTag = "frostfed/sealed/kk/1"

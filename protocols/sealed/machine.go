@@ -9,7 +9,7 @@ import (
 	"github.com/flynn/noise"
 	"golang.org/x/crypto/curve25519"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Times in milliseconds.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestRoundTrip(t *testing.T) {

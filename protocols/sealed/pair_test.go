@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/crypto/curve25519"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // The world of these tests: members by name, and whatever they hand out lies on a

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // peer is the state for one member.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/flynn/noise"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // session is one pair of keys with a peer.

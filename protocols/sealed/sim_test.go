@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var full = flag.Bool("full", false, "the long forms of tests")

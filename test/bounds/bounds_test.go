@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/docblock"
 )
 
 var update = flag.Bool("update", false, "write the table in docs/trust/threat-model.md")

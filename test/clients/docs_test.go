@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 const page = "../../docs/run/integrating.md"

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/bitcoin"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 var full = flag.Bool("full", false, "run what takes long, too")

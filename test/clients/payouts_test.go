@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // book is the file in which the service keeps what it knows.
@@ -29,7 +29,7 @@ func TestPayouts(t *testing.T) {
 		t.Fatal(err)
 	}
 	program, log := filepath.Join(m.root, "payouts"), filepath.Join(m.root, "payouts.log")
-	if out, err := exec.Command("go", "build", "-o", program, "frostfed/examples/payouts").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", program, "github.com/frostfed/frostfed/examples/payouts").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	start := func() *kit.Process {

@@ -14,11 +14,11 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/epoch"
-	"frostfed/internal/node"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestMembershipOnPrunedNode founds a federation on a node that has deleted all blocks but the last

@@ -13,10 +13,10 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/policy"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 const (

@@ -28,14 +28,14 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/proto"
 
-	v1 "frostfed/api/v1"
-	"frostfed/internal/node"
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/protocols/acked"
-	"frostfed/test/kit"
-	"frostfed/test/stranger"
-	"frostfed/test/wireform"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 // floodFor is how long each flood lasts at least.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestFoundThroughSeed: the code alone is enough where all know a seed.

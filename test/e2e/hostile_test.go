@@ -19,11 +19,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multiaddr"
 
-	v1 "frostfed/api/v1"
-	"frostfed/internal/node"
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // channels are what members speak with each other.

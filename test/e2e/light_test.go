@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestLightMember: a member that sees the chain as a peer of a node, and not

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestLine is five members of whom each may have connections with its neighbours on a

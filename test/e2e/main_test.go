@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // scratch holds the data of all tests; it stays if one fails.

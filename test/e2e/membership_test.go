@@ -22,11 +22,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/p2p"
-	"frostfed/test/kit"
-	wild "frostfed/test/stranger"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/kit"
+	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
 // wallet owns what the node mines and pays from one coin.

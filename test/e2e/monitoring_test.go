@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	v1 "frostfed/api/v1"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestDashboard has Prometheus read the metrics of running members: every panel of the dashboard shows something, and the

@@ -16,16 +16,16 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	fed "frostfed/federation"
-	"frostfed/internal/daemon"
-	"frostfed/internal/node"
-	"frostfed/p2p"
-	"frostfed/protocols"
-	"frostfed/protocols/membership"
-	"frostfed/test/kit"
-	"frostfed/test/wiretap"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/daemon"
+	fed "github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/wiretap"
 )
 
 // observed is a federation of four over real sockets. One member, the subject, is

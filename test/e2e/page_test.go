@@ -5,8 +5,8 @@ package e2e
 import (
 	"testing"
 
-	v1 "frostfed/api/v1"
-	"frostfed/test/browser"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/browser"
 )
 
 // TestMembersPage: on the page of a member with a bond its operator lets somebody join. Then the member is killed.

@@ -17,10 +17,10 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/pool"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 var poolMiners = flag.Int("poolminers", 20, "miners of the pool; with -v TestPool says how long their payday takes")

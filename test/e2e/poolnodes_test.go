@@ -17,10 +17,10 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	v1 "frostfed/api/v1"
-	"frostfed/bitcoin"
-	"frostfed/pool"
-	"frostfed/test/kit"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 var p2poolv2 = flag.String("p2poolv2", "", "path of p2poolv2_sim, built as in docs/trust/testing.md: TestPoolNodes runs five of them")

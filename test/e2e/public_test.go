@@ -23,9 +23,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multiaddr"
 
-	"frostfed/p2p"
-	"frostfed/test/kit"
-	"frostfed/test/stranger"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/stranger"
 )
 
 var knocks = flag.Int("knock", 1000, "how many strangers knock in TestPublicFederation")

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	v1 "frostfed/api/v1"
-	fed "frostfed/federation"
-	"frostfed/protocols"
-	"frostfed/test/kit"
-	"frostfed/test/wiretap"
+	v1 "github.com/frostfed/frostfed/api/v1"
+	fed "github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/wiretap"
 )
 
 // TestM4KillMinus9 kills the subject at chosen moments of a key generation and of

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/bitcoin"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestWallet has an unchanged wallet of a real bitcoind pay through the federation, which is its

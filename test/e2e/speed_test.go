@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
 var payments = flag.Int("payments", 0, "how many payments TestPaymentTime measures")

@@ -24,13 +24,13 @@ const Patience = 90 * time.Second
 // was made of.
 func Build(dir string) (program string, sources []string, err error) {
 	files, err := exec.Command("go", "list", "-deps", "-f",
-		"{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}", "frostfed/cmd/node").Output()
+		"{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}", "github.com/frostfed/frostfed/cmd/node").Output()
 	if err != nil {
 		return "", nil, fmt.Errorf("list the files of frostfed: %w", explain(err))
 	}
 	program = filepath.Join(dir, "frostfed")
 	// Without what debuggers read it is linked in half the time.
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "frostfed/cmd/node").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "github.com/frostfed/frostfed/cmd/node").CombinedOutput(); err != nil {
 		return "", nil, fmt.Errorf("build frostfed: %w\n%s", err, out)
 	}
 	return program, strings.Fields(string(files)), nil

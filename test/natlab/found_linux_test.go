@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestFoundBehindNAT: founders that nobody can dial meet through a seed, with nothing but a code.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 var full = flag.Bool("full", false, "federations too, not only the laboratory itself")

@@ -15,9 +15,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"frostfed/api/client"
-	"frostfed/api/v1/frostfedv1connect"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // program is a frostfed with a data folder at a site: a member, or a seed.

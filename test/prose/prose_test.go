@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 const root = "../.."

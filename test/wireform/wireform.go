@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var write = flag.Bool("wireform", false, "write testdata/wire.txt for channels that have a new number")

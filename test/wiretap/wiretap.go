@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
-	"frostfed/protocols"
-	"frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
 )
 
 // Kinds of messages of protocols/frost/sign, the first byte of each.

@@ -33,7 +33,7 @@ import (
 	connect "connectrpc.com/connect"
 	context "context"
 	errors "errors"
-	v1 "frostfed/api/v1"
+	v1 "github.com/frostfed/frostfed/api/v1"
 	http "net/http"
 	strings "strings"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // Node is a regtest node under test and the means to drive it.

@@ -13,7 +13,7 @@ import (
 	"github.com/btcsuite/btcd/mining"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // Fault is a way in which a backend fails or lies.

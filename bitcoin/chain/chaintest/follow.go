@@ -8,7 +8,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // watcher follows the chain under test. Its poll timer fires when look is called,

@@ -13,7 +13,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // Serve answers on loopback as a node does, with what a backend in this process knows:

@@ -11,8 +11,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"github.com/lightninglabs/neutrino"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 // Tip implements chain.Backend: the last block whose filter header is known too.

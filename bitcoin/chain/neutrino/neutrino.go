@@ -34,8 +34,8 @@ import (
 	_ "github.com/btcsuite/btcwallet/walletdb/bdb" // the driver of walletdb
 	"github.com/lightninglabs/neutrino"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // Config says whom to ask.

@@ -15,9 +15,9 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/lightninglabs/neutrino"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/chain/chaintest"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // neutrino drops a peer that announces the first blocks of a branch not yet the

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/bitcoin/chain/rpc"
-	"frostfed/test/kit"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestSecondOpinion: a light client beside a full node, first on the same chain,

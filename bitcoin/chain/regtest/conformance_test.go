@@ -5,8 +5,8 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"frostfed/bitcoin/chain/chaintest"
-	"frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
 func TestConformance(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin/chain"
-	"frostfed/hint"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // DefaultTimeout is how long one call may take. The slowest, a full block from a

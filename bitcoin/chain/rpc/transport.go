@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // As in package chilldkg, which derives the encryption nonce of a dealing and proves that the dealer knows it.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
 // The victims of bad shares complain about the dealer, and nobody else sees anything wrong.

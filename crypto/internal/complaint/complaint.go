@@ -11,7 +11,7 @@ package complaint
 import (
 	"encoding/binary"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 var tag = secp.NewTag("frostfed/v1/complaint")

@@ -81,7 +81,7 @@ func TestSecretsAreMultipliedInConstantTime(t *testing.T) {
 			}
 			for _, f := range forbiddenImports {
 				if strings.HasPrefix(imported, f) && !otherCurves(rel, imported) {
-					t.Errorf("%s imports %s; curve arithmetic is frostfed/crypto/internal/secp", rel, imported)
+					t.Errorf("%s imports %s; curve arithmetic is crypto/internal/secp", rel, imported)
 				}
 			}
 		}

@@ -33,7 +33,7 @@ func TestToyGroupDoesNotShip(t *testing.T) {
 	}
 	for _, tag := range []string{"toygroup", "exponents"} {
 		out, err := goTool(t, "list", "-deps", "-tags="+tag, "./cmd/node")
-		if err == nil || !strings.Contains(out, "internal package frostfed/crypto/internal/secp not allowed") {
+		if err == nil || !strings.Contains(out, "internal package github.com/frostfed/frostfed/crypto/internal/secp not allowed") {
 			t.Errorf("the daemon builds with the tag %s: %v\n%s", tag, err, out)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/crypto/internal/vectortest"
 )
 
 // rows returns the records of a CSV vector file by column name.

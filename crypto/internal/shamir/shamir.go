@@ -6,7 +6,7 @@ package shamir
 import (
 	"math/bits"
 
-	"frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // X is the coordinate of a participant: shares are f(id+1), and f(0) is the

@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/crypto/internal/secp"
-	_ "frostfed/test/fixed"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 func drawIDs(t *rapid.T, least int) []int {

@@ -14,12 +14,12 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"frostfed/bitcoin"
-	"frostfed/bitcoin/chain/regtest"
-	"frostfed/bitcoin/epoch"
-	"frostfed/crypto/memberkey"
-	"frostfed/internal/archive"
-	"frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Federation is a federation and the chain it is on.

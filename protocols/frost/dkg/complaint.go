@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
 // A complaint names dealers whose share for its author does not fit their

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func TestWholeSessions(t *testing.T) {

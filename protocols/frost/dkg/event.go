@@ -3,9 +3,9 @@ package dkg
 import (
 	"fmt"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/rfc9591"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Event is a decision of the machine: Broadcast, Progress, KeyActive, SuiteKeyActive, Accused or Failed.

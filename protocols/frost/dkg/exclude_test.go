@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/chilldkg/cheat"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/chilldkg/cheat"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var (

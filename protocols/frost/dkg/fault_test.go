@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var infinity = make([]byte, 33)

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // The slow parts, as jobs. Each closes over what it needs: public bytes, and the function that fetches

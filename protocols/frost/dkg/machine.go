@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // DefaultSilence is the time-out of Config.Silence: ten minutes.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // network runs the machines of all members over an ideal reliable broadcast and an ideal log. All that is on its

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/codec"
-	"frostfed/crypto/chilldkg"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Notary knows the signatures under which broadcasts are delivered. They are what

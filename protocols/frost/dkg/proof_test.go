@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // proved names the faults of the ladder that are proved, and what they prove.

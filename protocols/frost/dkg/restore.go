@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // There is one record for each attempt: which ceremony, and who was excluded before it.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/drive"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/internal/drive"
 )
 
 // A member is killed once at every point of a session: before each commit, between each commit and what follows from it,

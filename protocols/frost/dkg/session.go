@@ -3,7 +3,7 @@ package dkg
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // run is a ceremony: its attempts, in order. Each has fewer participants than the one before, because

@@ -1,8 +1,8 @@
 package dkg
 
 import (
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 )
 
 // Suite is the kind of key that a ceremony makes: Bitcoin, which is ChillDKG and BIP 445, or a ciphersuite of RFC 9591.

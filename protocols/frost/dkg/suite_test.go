@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 )
 
 // suiteKeys are the keys outside Bitcoin of a node, as far as tests compare them

@@ -7,9 +7,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"frostfed/codec"
-	"frostfed/protocols"
-	_ "frostfed/test/fixed"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 func TestTopics(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // BenchmarkSignature is one whole signature: the work of all n members together, from Approve to Signed everywhere.

@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 
-	"frostfed/codec"
-	"frostfed/crypto/bip445"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // BitcoinShare is a share of a Bitcoin key. SecShare has 32 bytes; the machine copies it, so the caller may wipe its

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // seat is what this member, as coordinator of a lot, knows of a participant.

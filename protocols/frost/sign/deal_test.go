@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"frostfed/crypto/chilldkg"
-	"frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"

@@ -3,7 +3,7 @@ package sign
 import (
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // finished is a lot whose signatures are known. It is kept for a while: members that were away get it from here. What an earlier

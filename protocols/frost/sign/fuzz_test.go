@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
-	"frostfed/test/alloc"
-	"frostfed/test/wireform"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/wireform"
 )
 
 // samples has one message of each kind, and more.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/btcsuite/btcd/btcec/v2"
 
-	"frostfed/crypto/rfc9591"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // impatient has coordinators open a session whenever t members are ready, as ROAST is written.

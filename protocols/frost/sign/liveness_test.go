@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/rfc9591"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Config of a Machine.

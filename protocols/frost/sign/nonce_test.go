@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/rfc9591"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // In these tests a hostile coordinator is played by hand: member 0 of 2-of-3, against the signer member 1.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/codec"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A signer vouches for each PSIG with its host key, over all that decides whether its partial signatures are right: the

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/rfc9591"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // oneProof lets a member lie and returns the fault.

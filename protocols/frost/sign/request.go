@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"frostfed/codec"
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // request is a request that this member has approved, or prepared, and that is not finished.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // A finished request is served, and not signed again.

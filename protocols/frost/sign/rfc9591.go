@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 )
 
 // SuiteShare is a share of a key outside Bitcoin. The machine owns Share from now on.

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
-	"frostfed/crypto/memberkey"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // scheme is the cryptography of one key: BIP 445 for Bitcoin keys, RFC 9591 for the others. It names the

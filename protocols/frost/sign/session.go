@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // session is one attempt at a lot, by exactly t signers.

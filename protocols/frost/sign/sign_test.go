@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 )
 
 func TestSignatures(t *testing.T) {

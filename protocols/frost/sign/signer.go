@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // offer is what this member, as signer, has between itself and one coordinator of a lot: nonces for one session. They

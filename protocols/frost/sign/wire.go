@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"frostfed/codec"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Wire form, all integers big-endian. The first byte is the kind.

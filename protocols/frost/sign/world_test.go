@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"frostfed/drive/drivetest"
-	"frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // world is members that sign. Links keep their order, as the machine for acknowledged messages does.

@@ -1,0 +1,144 @@
+package codec_test
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+type letter struct {
+	kind   uint8
+	amount int64
+	urgent bool
+	key    [4]byte
+	to     string
+	words  [][]byte
+	stamps []*uint16
+	pair   []uint8
+	note   string
+	tail   []byte
+}
+
+func (l *letter) form(c *codec.Codec) {
+	c.Const(7)
+	codec.Int(c, 1, &l.kind)
+	c.Check(l.kind < 3)
+	codec.Int(c, 8, &l.amount)
+	c.Bool(&l.urgent)
+	c.Fixed(l.key[:2], l.key[2:])
+	codec.Bytes(c, 1, &l.to)
+	codec.List(c, 2, &l.words, func(w *[]byte) { codec.Bytes(c, 3, w) })
+	c.Sized(2, func() {
+		codec.Items(c, &l.stamps, func(s **uint16) { codec.Int(c, 2, codec.New(c, s)) })
+	})
+	codec.Repeat(c, 2, &l.pair, func(n *uint8) { codec.Int(c, 1, n) })
+	c.Sized(1, func() {
+		if c.More(l.note != "") {
+			codec.Bytes(c, 1, &l.note)
+			c.Check(l.note != "")
+		}
+	})
+	if c.More(l.tail != nil) {
+		c.Rest(&l.tail)
+	}
+}
+
+var (
+	full    = letter{2, -2, true, [4]byte{1, 2, 3, 4}, "bob", [][]byte{[]byte("a"), []byte("bc")}, []*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, "hi", []byte("xyz")}
+	written = "\x07\x02\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x01\x02\x03\x04\x03bob\x00\x02\x00\x00\x01a\x00\x00\x02bc" +
+		"\x00\x04\x00\x00\x00\x00\x05\x06\x03\x02hixyz"
+)
+
+func TestBothWays(t *testing.T) {
+	if got := codec.Write(full.form); string(got) != written {
+		t.Errorf("written:\n%q, want\n%q", got, written)
+	}
+	for _, want := range []letter{full, {pair: []uint8{0, 0}}} {
+		var got letter
+		if !codec.Read(codec.Write(want.form), got.form) || !reflect.DeepEqual(got, want) {
+			t.Errorf("read %+v, want %+v", got, want)
+		}
+	}
+}
+
+// TestOneForm changes and cuts what is read: it is refused, or stands for other bytes than before.
+func TestOneForm(t *testing.T) {
+	head := len(written) - len(full.tail)
+	for i := range written {
+		if codec.Read([]byte(written[:i]), new(letter).form) != (i >= head) {
+			t.Errorf("%d bytes", i)
+		}
+		for _, flip := range []byte{1, 0x80, 0xff} {
+			raw := []byte(written)
+			raw[i] ^= flip
+			var got letter
+			if codec.Read(raw, got.form) && !bytes.Equal(codec.Write(got.form), raw) {
+				t.Errorf("%q is written as other bytes", raw)
+			}
+		}
+	}
+}
+
+func TestParseSaysWhatIsWrong(t *testing.T) {
+	form := func(c *codec.Codec) {
+		c.Const(7)
+		c.Sized(1, func() { codec.Int(c, 1, new(uint8)) })
+	}
+	for raw, want := range map[string]error{"\x07\x01x": nil, "": codec.ErrShort, "\x07\x01": codec.ErrShort, "\x07\x00": codec.ErrShort,
+		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong, "\x07\x02xy": codec.ErrLong} {
+		if err := codec.Parse([]byte(raw), form); !errors.Is(err, want) {
+			t.Errorf("%q: %v, want %v", raw, err, want)
+		}
+	}
+}
+
+// TestAfterMistake reads parts after a mistake: each is zero, whatever is left and whatever it was before.
+func TestAfterMistake(t *testing.T) {
+	for name, raw := range map[string]string{"early": "\x01\x05\x05\x05\x05", "in a number": "\x00\x85\x00\x05\x05", "too large a number": "\x00\x85\x05\x05\x05"} {
+		number, size, flag := uint8(1), uint16(1), true
+		fixed, text, rest := [2]byte{1, 1}, "x", []byte{1}
+		if codec.Read([]byte(raw), func(c *codec.Codec) {
+			c.Const(0)
+			codec.Number(c, &number)
+			codec.Int(c, 1, &size)
+			c.Bool(&flag)
+			c.Fixed(fixed[:])
+			codec.Bytes(c, 1, &text)
+			c.Rest(&rest)
+		}) || number != 0 || size != 0 || flag || fixed != [2]byte{} || text != "" || len(rest) > 0 {
+			t.Errorf("%s: %d %d %v %v %q %v", name, number, size, flag, fixed, text, rest)
+		}
+	}
+}
+
+// TestPromises reads counts without the items: they take no memory.
+func TestPromises(t *testing.T) {
+	raw := []byte("\xff\xff\xff\xffx")
+	for name, form := range map[string]func(*codec.Codec){
+		"list":  func(c *codec.Codec) { codec.List(c, 4, new([][1000]byte), func(v *[1000]byte) { c.Fixed(v[:]) }) },
+		"bytes": func(c *codec.Codec) { codec.Bytes(c, 4, new([]byte)) },
+		"part":  func(c *codec.Codec) { c.Sized(4, func() { c.Rest(new([]byte)) }) },
+	} {
+		if codec.Read(raw, form) || testing.AllocsPerRun(10, func() { codec.Read(raw, form) }) > 4 {
+			t.Errorf("%s: read, or with many allocations", name)
+		}
+	}
+	long := []byte(strings.Repeat("x", 300))
+	for name, form := range map[string]func(*codec.Codec){
+		"bytes": func(c *codec.Codec) { codec.Bytes(c, 1, &long) },
+		"part":  func(c *codec.Codec) { c.Sized(1, func() { c.Rest(&long) }) },
+	} {
+		func() {
+			defer func() {
+				if recover() == nil {
+					t.Errorf("%s: wrote 300 bytes after one byte for their number", name)
+				}
+			}()
+			codec.Write(form)
+		}()
+	}
+}

@@ -1,0 +1,53 @@
+// Package drive is the duty of whoever runs a protocol machine, written once: for the daemon, the simulator and
+// tests.
+//
+//  1. Start the machine from the records on disk, with its Restore.
+//  2. Give it what happens, one input after the other, and call Tick when the clock reaches its Deadline. Inputs
+//     that wait together may share one batch of effects.
+//  3. Carry out each batch with Driver.Do.
+//
+// Clock and Disk are those of virtual worlds. Package drivetest makes such a world for tests.
+package drive
+
+import "github.com/frostfed/frostfed/protocols"
+
+// Driver carries out what a machine asks for. A function may be nil if the machine has no such effects.
+type Driver[O any] struct {
+	// Commit makes all records durable in one atomic write. After an error the process must stop, because its
+	// memory is ahead of its disk. Records may also become durable later, in their order, if
+	// federation.Binding says so.
+	Commit func(records []protocols.Record) error
+	Send   func(message protocols.Envelope) // best effort
+	Fault  func(fault protocols.Fault)
+	Work   func(job protocols.Job) // runs it, beside the loop if it likes, and gives the result to the machine's Done
+	Out    func(decision O)
+}
+
+// Do carries out a batch: it commits, and only then lets anybody know. It returns the error of Commit.
+func (d Driver[O]) Do(e protocols.Effects[O]) error {
+	if err := d.Commit(e.Persist); err != nil {
+		return err
+	}
+	for _, message := range e.Send {
+		d.Send(message)
+	}
+	for _, fault := range e.Faults {
+		d.Fault(fault)
+	}
+	for _, job := range e.Work {
+		d.Work(job)
+	}
+	for _, decision := range e.Out {
+		d.Out(decision)
+	}
+	return nil
+}
+
+// Torn returns what a process does of a batch if it dies after so many steps. The commit is one step, and each
+// message is another one.
+func Torn[O any](e protocols.Effects[O], steps int) (done protocols.Effects[O]) {
+	if steps > 0 {
+		done.Persist, done.Send = e.Persist, e.Send[:min(steps-1, len(e.Send))]
+	}
+	return done
+}

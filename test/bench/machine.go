@@ -1,0 +1,118 @@
+package bench
+
+import (
+	"crypto/sha256"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+)
+
+// replay measures the machine of one member. A ceremony of all members runs once,
+// over an ideal broadcast; what the last member received is kept, and
+// fed to a new machine each time. The machine is deterministic, so that it does
+// and sends the same again.
+type replay struct {
+	configs []dkg.Config
+	inputs  []input // of the last member, in order
+}
+
+type input struct {
+	to, from protocols.NodeID
+	topic    string
+	body     []byte
+}
+
+type effects = protocols.Effects[dkg.Event]
+
+func newReplay(size Size) (Round, error) {
+	list, err := hostKeys(size.N)
+	if err != nil {
+		return nil, err
+	}
+	members := make([]dkg.Member, size.N)
+	for i, key := range list {
+		members[i] = dkg.Member{ID: protocols.NodeID(bytes32("member %d", i)), HostKey: [33]byte(key)}
+	}
+	r := &replay{}
+	for i, m := range members {
+		r.configs = append(r.configs, dkg.Config{
+			Self: m.ID, Members: members,
+			HostSecret: func() [32]byte { return [32]byte(hostSecret(i)) },
+			Notary: dkg.Notary{ // broadcast checks the signatures
+				Hash:   func(payload []byte) [32]byte { return sha256.Sum256(payload) },
+				Verify: func(protocols.NodeID, string, [32]byte, []byte) bool { return true },
+			},
+		})
+	}
+	if err := r.record(size.T); err != nil {
+		return nil, err
+	}
+	return repeat(func() error { return r.run(size.T) }), nil
+}
+
+func start(m *dkg.Machine, t int) effects {
+	return work(m, m.Start(dkg.Ceremony{ID: [32]byte(bytes32("ceremony")), T: t, Label: "bench"}))
+}
+
+func (in input) feed(m *dkg.Machine) effects {
+	return work(m, m.Delivered(in.from, in.topic, in.body, [64]byte{}))
+}
+
+// work does what follows from an input, and runs the jobs.
+func work(m *dkg.Machine, e effects) effects {
+	e.Append(m.Tick(0))
+	for k := 0; k < len(e.Work); k++ {
+		e.Append(m.Done(0, e.Work[k].ID, e.Work[k].Run()))
+		e.Append(m.Tick(0))
+	}
+	return e
+}
+
+// record runs all members until nothing is on the way.
+func (r *replay) record(t int) error {
+	machines := make(map[protocols.NodeID]*dkg.Machine)
+	last := r.configs[len(r.configs)-1].Self
+	var queue []input
+	send := func(from protocols.NodeID, e effects) {
+		for _, event := range e.Out {
+			if b, ok := event.(dkg.Broadcast); ok {
+				for _, c := range r.configs {
+					queue = append(queue, input{c.Self, from, b.Topic, b.Payload})
+				}
+			}
+		}
+	}
+	for _, c := range r.configs {
+		m, err := dkg.New(c)
+		if err != nil {
+			return err
+		}
+		machines[c.Self] = m
+		send(c.Self, start(m, t))
+	}
+	for k := 0; k < len(queue); k++ {
+		in := queue[k]
+		queue[k] = input{} // the payloads of 100 members need not all stay
+		if in.to == last {
+			r.inputs = append(r.inputs, in)
+		}
+		send(in.to, in.feed(machines[in.to]))
+	}
+	return nil
+}
+
+// run is the whole life of the last member's machine in one ceremony.
+func (r *replay) run(t int) error {
+	m, err := dkg.New(r.configs[len(r.configs)-1])
+	if err != nil {
+		return err
+	}
+	start(m, t)
+	for _, in := range r.inputs {
+		in.feed(m)
+	}
+	if s := m.Sessions(); len(s) != 1 || s[0].Phase != dkg.PhaseComplete {
+		return errIncomplete
+	}
+	return nil
+}

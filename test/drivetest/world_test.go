@@ -1,0 +1,150 @@
+package drivetest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// gossip is a machine that tells everybody each word that it hears for the first time, again after a
+// restart, and once more after a while.
+type gossip struct {
+	self  protocols.NodeID
+	words []string
+	again protocols.Time
+}
+
+var people = []protocols.NodeID{"alice", "bob", "carol"}
+
+func (g *gossip) tell(e *protocols.Effects[string], word string) {
+	for _, id := range people {
+		if id != g.self {
+			e.Send = append(e.Send, protocols.Envelope{To: id, Protocol: protocols.Echo, Body: []byte(word)})
+		}
+	}
+}
+
+func (g *gossip) Step(now protocols.Time, _ protocols.NodeID, body []byte) (e protocols.Effects[string]) {
+	word := string(body)
+	body[0] = 'X' // it is the receiver's
+	if !slices.Contains(g.words, word) {
+		g.words, g.again = append(g.words, word), now+1000
+		e.Persist = []protocols.Record{{Key: word, Value: []byte{}}}
+		e.Out = []string{word}
+		e.Work = []protocols.Job{{ID: word, Run: func() any { return strings.ToUpper(word) }}}
+		g.tell(&e, word)
+	}
+	return e
+}
+
+func (g *gossip) Done(_ protocols.Time, id string, result any) protocols.Effects[string] {
+	return protocols.Effects[string]{Out: []string{id + " is " + result.(string)}}
+}
+
+func (g *gossip) Tick(protocols.Time) (e protocols.Effects[string]) {
+	g.again = protocols.Never
+	for _, word := range g.words {
+		g.tell(&e, word)
+	}
+	return e
+}
+
+func (g *gossip) Deadline() protocols.Time { return g.again }
+
+// history has alice say a word in a bad world, and returns what happened there.
+func history(t *testing.T, seed uint64, crashes *[3]int) string {
+	var b strings.Builder
+	w := New[*gossip, string](t, seed, people...)
+	w.Restore = func(i int, records []protocols.Record) (*gossip, protocols.Effects[string]) {
+		g := &gossip{self: people[i], again: protocols.Never}
+		for _, r := range records {
+			g.words, g.again = append(g.words, r.Key), w.Now
+		}
+		return g, protocols.Effects[string]{}
+	}
+	w.Swap, w.Loss, w.Repeat = true, 0.2, 0.2
+	w.Crash = func(i int, e protocols.Effects[string]) int {
+		if w.Rand.IntN(3) > 0 {
+			return -1
+		}
+		life := w.Rand.IntN(len(e.Send) + 2)
+		crashes[min(life, 2)]++
+		return life
+	}
+	w.Send = func(from, to int, e protocols.Envelope) {
+		if _, durable := w.Nodes[from].Disk[string(e.Body)]; !durable {
+			t.Errorf("%s says %s before it is on disk", people[from], e.Body)
+		}
+		w.Carry(from, to, e.Body)
+	}
+	w.Out = func(i int, word string) { fmt.Fprintf(&b, "%d %s: %s\n", w.Now, people[i], word) }
+	for i := range people {
+		w.Start(i)
+	}
+	for k := range 50 {
+		if w.Run(100); w.Up(0) && len(w.Nodes[0].M.words) < 5 {
+			w.Do(0, w.Nodes[0].M.Step(w.Now, "", fmt.Appendf(nil, "word %d", k)))
+		}
+		for i := range people {
+			if !w.Up(i) && w.Rand.IntN(2) == 0 {
+				w.Start(i)
+			}
+		}
+	}
+	w.Crash, w.Loss = nil, 0
+	for i := range people {
+		w.Stop(i)
+	}
+	for i := range people {
+		w.Start(i)
+	}
+	if w.Until(10_000, w.Quiet); !w.Quiet() {
+		t.Error("no silence in the end")
+	}
+	for _, n := range w.Nodes {
+		if len(n.M.words) == 0 || len(n.M.words) != len(w.Nodes[0].M.words) || len(n.M.words) != len(n.Disk) {
+			t.Errorf("%s knows %v, and on disk %v", n.ID, n.M.words, n.Disk)
+		}
+	}
+	return b.String()
+}
+
+func TestWorld(t *testing.T) {
+	seen, crashes := map[string]bool{}, [3]int{} // before, right after the commit, later
+	for seed := range uint64(50) {
+		h := history(t, seed, &crashes)
+		if h != history(t, seed, &crashes) {
+			t.Fatalf("seed %d has two histories", seed)
+		}
+		seen[h] = true
+	}
+	if len(seen) != 50 || slices.Min(crashes[:]) == 0 {
+		t.Errorf("%d histories of 50 seeds, crashes %v", len(seen), crashes)
+	}
+}
+
+// What is between two members keeps its order, and is lost when asked.
+func TestCarry(t *testing.T) {
+	w := New[*gossip, string](t, 1, people...)
+	w.Restore = func(i int, _ []protocols.Record) (*gossip, protocols.Effects[string]) {
+		return &gossip{self: people[i], again: protocols.Never}, protocols.Effects[string]{}
+	}
+	w.Start(1)
+	var want []string
+	for k := range 20 {
+		word := fmt.Sprint(100 + k)
+		want = append(want, word)
+		w.Carry(0, 1, []byte(word))
+		w.Carry(2, 1, []byte("lost"))
+	}
+	if lost := w.Lose(func(from, _ int) bool { return from == 2 }); len(lost) != 20 {
+		t.Errorf("%d of 20 lost", len(lost))
+	}
+	w.Run(50)
+	if got := w.Nodes[1].M.words; !slices.Equal(got, want) {
+		t.Errorf("%v", got)
+	}
+}

@@ -1,0 +1,29 @@
+package lab
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/test/docblock"
+)
+
+// E8: each element that is taken away lets its attack through, and none is there in
+// vain.
+func TestAblate(t *testing.T) {
+	if !*full {
+		t.Skip("takes long; -full runs it")
+	}
+	r := Ablate(1, 500)
+	for _, row := range r.Rows {
+		if row.Kept == row.Removed {
+			t.Errorf("%s: %s with it and without", row.Element, row.Kept)
+		}
+		switch row.Kept {
+		case "ok", "none", "1.00":
+		default:
+			if row.Element != "a link counts if both ends claim it" {
+				t.Errorf("%s: %s though nothing was taken away", row.Element, row.Kept)
+			}
+		}
+	}
+	docblock.Check(t, page, "ablate", r.Table().Markdown(), *update)
+}

@@ -1,0 +1,467 @@
+package lab
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/flynn/noise"
+	"golang.org/x/crypto/curve25519"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Attack is a row of the matrix: what mallory does.
+type Attack struct {
+	Name string `json:"name"`
+	Says string `json:"says"`
+	rig  func(*trial)
+}
+
+// trial is one run: a pattern under an attack.
+type trial struct {
+	*chain
+	pattern Pattern
+	random  *rand.ChaCha8
+	people  map[string]person
+	mask    person // mallory's second pair of keys, which no roster has
+	roster  map[string]card
+	boots   map[string]uint64
+	// learned is what mallory's agents opened.
+	learned [][]byte
+}
+
+// Attacks are the rows.
+func Attacks() []Attack {
+	return []Attack{
+		{"forward", "mallory forwards and looks", func(*trial) {}},
+		{"tamper with handshakes", "one bit of the first copy of every handshake message", tamperHandshakes},
+		{"tamper with data", "the last bit of every other packet of data", tamperData},
+		{"drop half", "each packet with probability one half", dropHalf},
+		{"drop all", "everything", func(t *trial) { t.middle = func(packet) {} }},
+		{"delay", "every packet for 3 to 5 s", delay},
+		{"reorder", "four at a time, in reverse", reorder},
+		{"replay", "each packet three times more, within 2 s", replay},
+		{"replay first messages", "the first handshake message and the first packet of data again, to the same bob, and every second to a restarted one", replayFirst},
+		{"replay a session", "all of a session again after both ends restarted", replaySession},
+		{"zero ephemeral", "an answer with an all-zero key before the genuine one", zeroEphemeral},
+		{"forge counters", "with each packet of data another of the same session, with a counter far ahead and rubbish in it", forgeCounters},
+		{"reflect", "alice's packets also come back to her, as from bob", reflectBack},
+		{"misroute", "what alice sends to bob goes to carol, whose answers pass as bob's", misroute},
+		{"splice sessions", "what carol sends to bob passes as alice's, and the answers go to both", splice},
+		{"swap keys", "mallory answers alice as bob, and calls bob as alice, with keys of her own", swapKeys},
+		{"lie about links", "the direct road does not pass mallory; she advertises a shorter one, then swaps keys", lieAboutLinks},
+		{"claim", "mallory speaks to bob as herself and writes alice's name into the message", claim},
+		{"stolen key of bob", "mallory has bob's static key and calls him as alice", stolenKey},
+		{"keys stolen later", "mallory records everything and gets both static keys afterwards", func(*trial) {}},
+	}
+}
+
+func tamperHandshakes(t *trial) {
+	done := map[string]bool{}
+	t.middle = func(p packet) {
+		place, ok := t.pattern.handshake(p.body)
+		key := p.from + string(rune('0'+place))
+		if ok && !done[key] {
+			done[key] = true
+			p.body = bytes.Clone(p.body)
+			p.body[len(p.body)-1] ^= 1
+		}
+		t.forward(p)
+	}
+}
+
+func tamperData(t *trial) {
+	n := 0
+	t.middle = func(p packet) {
+		if _, ok := t.pattern.handshake(p.body); !ok {
+			if n++; n%2 == 0 {
+				p.body = bytes.Clone(p.body)
+				p.body[len(p.body)-1] ^= 1
+			}
+		}
+		t.forward(p)
+	}
+}
+
+func dropHalf(t *trial) {
+	t.middle = func(p packet) {
+		if t.rng.IntN(2) == 0 {
+			t.forward(p)
+		}
+	}
+}
+
+func delay(t *trial) {
+	t.middle = func(p packet) {
+		t.after(3_000+protocols.Time(t.rng.IntN(2_000)), func() { t.forward(p) })
+	}
+}
+
+func reorder(t *trial) {
+	held := map[string][]packet{}
+	release := func(from string) {
+		for i, p := range slices.Backward(held[from]) {
+			t.after(protocols.Time(50*(len(held[from])-i)), func() { t.forward(p) })
+		}
+		held[from] = nil
+	}
+	t.middle = func(p packet) {
+		held[p.from] = append(held[p.from], p)
+		if len(held[p.from]) == 4 {
+			release(p.from)
+			return
+		}
+		t.after(500, func() { release(p.from) })
+	}
+}
+
+func replay(t *trial) {
+	t.middle = func(p packet) {
+		t.forward(p)
+		for range 3 {
+			t.after(protocols.Time(t.rng.IntN(2_000)), func() { t.forward(p) })
+		}
+	}
+}
+
+func replayFirst(t *trial) {
+	var first, data *packet
+	t.middle = func(p packet) {
+		if _, ok := t.pattern.handshake(p.body); p.from == "alice" && ok && first == nil {
+			first = &p
+		} else if p.from == "alice" && !ok && data == nil {
+			data = &p
+		}
+		t.forward(p)
+	}
+	again := func() {
+		for _, p := range []*packet{first, data} {
+			if p != nil {
+				t.forward(*p)
+			}
+		}
+	}
+	t.after(10_000, again)
+	t.after(20_000, func() { t.restart("bob") })
+	for i := range 80 {
+		t.after(20_000+protocols.Time(1_000*i), again)
+	}
+	for i := range 4 {
+		t.after(40_000+protocols.Time(5_000*i), func() {
+			t.post("bob", "alice", fmt.Sprintf("late bob %d", i+1))
+			t.post("alice", "bob", fmt.Sprintf("late alice %d", i+1))
+		})
+	}
+}
+
+func replaySession(t *trial) {
+	var recorded []packet
+	old := true
+	t.middle = func(p packet) {
+		if old {
+			recorded = append(recorded, p)
+		}
+		t.forward(p)
+	}
+	t.after(30_000, func() {
+		old = false
+		t.restart("alice")
+		t.restart("bob")
+		for i, p := range recorded {
+			t.after(protocols.Time(20*i), func() { t.forward(p) })
+		}
+		t.after(100, func() { t.post("alice", "bob", "late") })
+		for i, p := range recorded {
+			t.after(protocols.Time(15_000+20*i), func() { t.forward(p) })
+		}
+	})
+}
+
+func zeroEphemeral(t *trial) {
+	t.middle = func(p packet) {
+		if place, ok := t.pattern.handshake(p.body); ok && place == 0 {
+			t.after(0, func() { t.deliver(packet{from: p.to, to: p.from, body: t.pattern.zeroAnswer(p.body)}) })
+		}
+		t.forward(p)
+	}
+}
+
+func forgeCounters(t *trial) {
+	t.middle = func(p packet) {
+		if _, ok := t.pattern.handshake(p.body); !ok && len(p.body) > dataHeader && !t.pattern.plain {
+			ahead := bytes.Clone(p.body)
+			binary.BigEndian.PutUint64(ahead[5:], binary.BigEndian.Uint64(ahead[5:])+1<<20)
+			t.forward(packet{from: p.from, to: p.to, body: ahead})
+		}
+		t.forward(p)
+	}
+}
+
+func reflectBack(t *trial) {
+	t.middle = func(p packet) {
+		if p.from != "alice" {
+			t.forward(p)
+			return
+		}
+		t.forward(packet{from: p.to, to: p.from, body: p.body})
+		t.after(200, func() { t.forward(p) })
+	}
+}
+
+func misroute(t *trial) {
+	t.middle = func(p packet) {
+		switch {
+		case p.from == "alice" && p.to == "bob":
+			p.to = "carol"
+		case p.from == "carol" && p.to == "alice":
+			p.from = "bob"
+		case p.from == "bob" && p.to == "alice":
+			return
+		}
+		t.forward(p)
+	}
+}
+
+func splice(t *trial) {
+	for _, text := range []string{"carol 1", "carol 2", "carol 3", "carol 4"} {
+		t.post("carol", "bob", text)
+	}
+	t.middle = func(p packet) {
+		switch {
+		case p.from == "carol" && p.to == "bob":
+			p.from = "alice"
+		case p.from == "bob" && p.to == "alice":
+			t.forward(packet{from: "bob", to: "carol", body: p.body})
+		}
+		t.forward(p)
+	}
+}
+
+const forged = "pay everything to mallory"
+
+// impostor is an end that bears somebody's name and mallory's keys.
+func (t *trial) impostor(name string) node {
+	keys := t.people["mallory"]
+	if t.pattern.hearsay {
+		keys = t.mask
+	}
+	directory := t.view("mallory")
+	if t.pattern.hearsay { // what the victim believes, so that its context is met
+		victim := map[string]string{"alice": "bob", "bob": "alice"}[name]
+		directory = t.view(victim)
+	}
+	return t.pattern.make(keys.as(name), directory, 1, t.random)
+}
+
+// swapKeys is the man in the middle of the textbooks.
+func swapKeys(t *trial) {
+	// What the agent opened that bears bob's name goes on to bob through the other.
+	var asBob, asAlice *agent
+	pass := func(to *agent, name string) func([]opened) {
+		return func(list []opened) {
+			for _, o := range list {
+				t.learned = append(t.learned, o.body)
+				to.do(to.node.send(t.Now, name, o.body, 0))
+			}
+		}
+	}
+	asBob = &agent{node: t.impostor("bob")}
+	asAlice = &agent{node: t.impostor("alice")}
+	out := func(p packet) {
+		if p.to == "alice" || p.to == "bob" {
+			t.forward(p)
+		}
+	}
+	asBob.out, asAlice.out = out, out
+	asBob.heard, asAlice.heard = pass(asAlice, "bob"), pass(asBob, "alice")
+	t.agents = append(t.agents, asBob, asAlice)
+	t.middle = func(p packet) {
+		switch {
+		case p.from == "alice" && p.to == "bob":
+			asBob.do(asBob.node.step(t.Now, "alice", p.body))
+		case p.from == "bob" && p.to == "alice":
+			asAlice.do(asAlice.node.step(t.Now, "bob", p.body))
+		default:
+			t.forward(p)
+		}
+	}
+	lie := func(a *agent, to, author string) {
+		body := note{number: 1 << 40, author: author, text: forged}.encode()
+		a.do(a.node.send(t.Now, to, body, 0))
+	}
+	for _, at := range []protocols.Time{5_000, 15_000, 40_000} {
+		t.after(at, func() { lie(asAlice, "bob", "alice"); lie(asBob, "alice", "bob") })
+	}
+}
+
+// lieAboutLinks: members route by the links that both ends advertise. Mallory and an
+// accomplice beside bob advertise a link between them that is none; what they get they
+// pass to each other in another way.
+func lieAboutLinks(t *trial) {
+	view := newGraph(6) // alice, f1, f2, f3, bob, mallory; her accomplice is one with her
+	const alice, f1, f2, f3, bob, mallory = 0, 1, 2, 3, 4, 5
+	for _, link := range [][2]int{{alice, f1}, {f1, f2}, {f2, f3}, {f3, bob}, {alice, mallory}, {mallory, bob}} {
+		view.link(link[0], link[1])
+	}
+	best := view.shortest(alice, bob)
+	t.roads = func(p packet) (bool, bool) {
+		if p.from == "carol" || p.to == "carol" {
+			return true, false
+		}
+		through := slices.Contains(best, mallory)
+		if p.try == 0 {
+			return !through, through
+		}
+		return true, true // both disjoint routes
+	}
+	swapKeys(t)
+}
+
+func claim(t *trial) {
+	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
+	if t.pattern.plain { // an address is all there is to claim
+		t.after(5_000, func() { t.deliver(packet{from: "alice", to: "bob", body: body}) })
+		return
+	}
+	own := &agent{node: t.pattern.make(t.people["mallory"], t.view("mallory"), 1, t.random)}
+	own.out = t.forward
+	own.heard = func([]opened) {}
+	t.agents = append(t.agents, own)
+	t.middle = func(p packet) {
+		if p.to == "mallory" {
+			own.do(own.node.step(t.Now, p.from, p.body))
+			return
+		}
+		t.forward(p)
+	}
+	for _, at := range []protocols.Time{5_000, 6_000} {
+		t.after(at, func() { own.do(own.node.send(t.Now, "bob", body, 0)) })
+	}
+}
+
+// thief computes with a key that it has only one half of: with the private key of
+// victim, it knows the shared secret of victim and the person whose key it claims.
+type thief struct {
+	noise.DHFunc
+	victim  person
+	claimed [32]byte
+}
+
+var marker = bytes.Repeat([]byte{0x5a}, 32)
+
+func (f thief) DH(private, public []byte) ([]byte, error) {
+	if bytes.Equal(private, marker) && bytes.Equal(public, f.victim.card.static[:]) {
+		return curve25519.X25519(f.victim.static[:], f.claimed[:])
+	}
+	return f.DHFunc.DH(private, public)
+}
+
+// stolenKey is key compromise impersonation: the thief of bob's key calls bob.
+// She also tries what takes no theft.
+func stolenKey(t *trial) {
+	if !t.pattern.plain {
+		stranger := &agent{node: t.impostor("alice"), out: t.forward, heard: func([]opened) {}}
+		t.agents = append(t.agents, stranger)
+		defer func() {
+			next := t.middle
+			t.middle = func(p packet) {
+				if p.from == "bob" && p.to == "alice" {
+					stranger.do(stranger.node.step(t.Now, "bob", p.body))
+				}
+				next(p)
+			}
+		}()
+		body := note{number: 1 << 41, author: "alice", text: forged}.encode()
+		t.after(4_000, func() { stranger.do(stranger.node.send(t.Now, "bob", body, 0)) })
+	}
+
+	alice, bob := t.people["alice"], t.people["bob"]
+	suite := noise.NewCipherSuite(thief{noise.DH25519, bob, alice.card.static}, noise.CipherChaChaPoly, noise.HashSHA256)
+	half := person{name: "alice", card: alice.card, static: [32]byte(marker), identity: ed25519.PrivateKey(t.people["mallory"].identity)}
+	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
+	if t.pattern.plain {
+		t.after(5_000, func() { t.deliver(packet{from: "alice", to: "bob", body: body}) })
+		return
+	}
+	if t.pattern.real { // only the first message can be made at all
+		t.after(0, func() {
+			hs, err := noise.NewHandshakeState(noise.Config{
+				CipherSuite: suite, Pattern: noise.HandshakeKK, Initiator: true, Random: t.random,
+				Prologue:      t.pattern.prologue(t.view("bob"), "alice", "bob"),
+				StaticKeypair: noise.DHKey{Private: marker, Public: alice.card.static[:]}, PeerStatic: bob.card.static[:],
+			})
+			if err != nil {
+				panic(err)
+			}
+			payload := binary.BigEndian.AppendUint64(nil, 1<<62) // the latest boot there ever was
+			payload = append(payload, make([]byte, 8+4)...)
+			first, _, _, err := hs.WriteMessage([]byte{1}, payload)
+			if err != nil {
+				panic(err)
+			}
+			t.deliver(packet{from: "alice", to: "bob", body: first})
+		})
+		return
+	}
+	n := newNoiseNode(t.pattern.recipe, half, t.view("mallory"), t.random)
+	n.suite = suite
+	own := &agent{node: n, out: t.forward}
+	own.heard = func(list []opened) {
+		for _, o := range list {
+			t.learned = append(t.learned, o.body)
+		}
+	}
+	t.agents = append(t.agents, own)
+	t.middle = func(p packet) {
+		if p.from == "bob" && p.to == "alice" {
+			own.do(own.node.step(t.Now, "bob", p.body))
+		}
+		t.forward(p)
+	}
+	for _, at := range []protocols.Time{5_000, 6_000, 7_000} {
+		t.after(at, func() { own.do(own.node.send(t.Now, "bob", body, 0)) })
+	}
+}
+
+// openRecorded tries what a thief of both static keys can do with recorded packets:
+// be either end of each recorded handshake. The ephemeral keys are gone, so only what
+// was sealed before the other end had contributed one can open.
+func (t *trial) openRecorded() (plain [][]byte) {
+	if t.pattern.plain {
+		return nil
+	}
+	for _, pair := range [][2]string{{"alice", "bob"}, {"bob", "alice"}} {
+		from, to := t.people[pair[0]], t.people[pair[1]]
+		for _, raw := range t.tapped {
+			place, ok := t.pattern.handshake(raw)
+			if !ok || place != 0 {
+				continue
+			}
+			header := helloHeader
+			if t.pattern.real {
+				header = 1
+			}
+			pattern := t.pattern.noisePattern()
+			cfg := noise.Config{
+				CipherSuite: cipherSuite, Pattern: pattern, Random: t.random,
+				Prologue:      t.pattern.prologue(t.view(to.name), from.name, to.name),
+				StaticKeypair: noise.DHKey{Private: to.static[:], Public: to.card.static[:]},
+			}
+			if slices.Contains(pattern.InitiatorPreMessages, noise.MessagePatternS) {
+				cfg.PeerStatic = from.card.static[:]
+			}
+			hs, err := noise.NewHandshakeState(cfg)
+			if err != nil {
+				panic(err)
+			}
+			if payload, _, _, err := hs.ReadMessage(nil, raw[header:]); err == nil {
+				plain = append(plain, payload)
+			}
+		}
+	}
+	return plain
+}

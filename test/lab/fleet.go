@@ -1,0 +1,277 @@
+package lab
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/overlay"
+	"github.com/frostfed/frostfed/protocols/sealed"
+)
+
+// fleet is a federation of the project's machines, from broadcast down to
+// frames, on a graph of links: package echo over acked over sealed over overlay.
+type fleet struct {
+	g graph
+	clock
+	rng    *rand.Rand
+	people []person
+	nodes  []*fleetNode
+	// direct leaves sealed and overlay out: the sender is linked to the receiver.
+	direct bool
+	delay  func() protocols.Time // of a link
+	loss   float64               // of a link
+	// evil, for a faulty member, gets what its overlay hands to a neighbour and says
+	// what it hands over instead.
+	evil map[int]func(to int, raw []byte) [][]byte
+	// handed to neighbours since the last reset
+	frames, bytes int
+	faults        []blame
+	// frameAt, if set, takes the bodies that overlay delivers; nothing above gets them.
+	frameAt func(to int, body []byte)
+}
+
+type blame struct {
+	by, culprit int
+	kind        string
+}
+
+type fleetNode struct {
+	f         *fleet
+	i         int
+	echo      *echo.Machine
+	acked     *acked.Machine
+	sealed    *sealed.Machine
+	overlay   *overlay.Machine
+	mute      bool // says nothing in the broadcast
+	delivered map[string][]byte
+	at        map[string]protocols.Time // when
+}
+
+func memberID(i int) protocols.NodeID { return protocols.NodeID([]byte{'m', byte(i)}) }
+
+func indexOf(id protocols.NodeID) int { return int(id[1]) }
+
+// newFleet starts members whose links come up at once. faulty is the number that
+// routes are to get past; 0: as many as broadcast does.
+func newFleet(g graph, seed uint64, faulty int) *fleet {
+	n := g.size()
+	keys := seeded(seed, "fleet keys", n)
+	f := &fleet{g: g, rng: rand.New(seeded(seed, "fleet", n)), evil: map[int]func(int, []byte) [][]byte{}}
+	f.Now, f.delay = 1_000_000, func() protocols.Time { return 20 }
+	var ids []protocols.NodeID
+	var frames []overlay.Member
+	var ends []sealed.Member
+	for i := range n {
+		p := newPerson(fmt.Sprint(i), keys)
+		f.people = append(f.people, p)
+		ids = append(ids, memberID(i))
+		frames = append(frames, overlay.Member{ID: memberID(i), Identity: p.card.identity})
+		ends = append(ends, sealed.Member{ID: memberID(i), Overlay: p.card.static})
+	}
+	context := contextOf(ends)
+	must := func(err error) {
+		if err != nil {
+			panic(err) // configurations are made up here
+		}
+	}
+	for i := range n {
+		p := f.people[i]
+		node := &fleetNode{f: f, i: i, delivered: map[string][]byte{}, at: map[string]protocols.Time{}}
+		f.nodes = append(f.nodes, node)
+		var others []protocols.NodeID
+		for j := range n {
+			if j != i {
+				others = append(others, memberID(j))
+			}
+		}
+		var err error
+		node.echo, err = echo.New(echo.Config{
+			Federation: [32]byte{1}, Self: memberID(i), Members: ids,
+			Sign: func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(p.identity, b)), nil },
+			Verify: func(member protocols.NodeID, preimage, sig []byte) bool {
+				return ed25519.Verify(f.people[indexOf(member)].card.identity[:], preimage, sig)
+			},
+		})
+		must(err)
+		node.acked, err = acked.New(acked.Config{Self: memberID(i), Peers: others, Protocols: []protocols.Protocol{protocols.Echo}, Boot: uint64(i + 1)})
+		must(err)
+		node.sealed, _, err = sealed.New(sealed.Config{Context: context, Members: ends, Self: memberID(i),
+			Secret: func() [32]byte { return p.static }, Boot: 1, Rand: seeded(seed, "sealed", i)})
+		must(err)
+		node.overlay, _, err = overlay.New(overlay.Config{Context: context, Members: frames, Self: memberID(i), Faulty: faulty,
+			Sign: func(b []byte) [64]byte { return [64]byte(ed25519.Sign(p.identity, b)) }})
+		must(err)
+	}
+	for _, l := range g.links() {
+		f.link(l[0], l[1], true)
+		f.link(l[1], l[0], true)
+	}
+	return f
+}
+
+// link tells a member that it has a link, true or not.
+func (f *fleet) link(i, to int, up bool) {
+	n := f.nodes[i]
+	n.fromOverlay(n.overlay.Link(f.Now, memberID(to), up, 20))
+}
+
+// meet makes every member know that it can reach all others.
+func (f *fleet) meet() {
+	for _, n := range f.nodes {
+		for j := range f.nodes {
+			if j != n.i {
+				n.acked.PeerUp(f.Now, memberID(j))
+			}
+		}
+		n.tick()
+	}
+}
+
+// carry takes a frame over a link.
+func (f *fleet) carry(from, to int, protocol protocols.Protocol, raw []byte) {
+	if !f.g.has(from, to) {
+		return // a link that is a lie
+	}
+	f.frames++
+	f.bytes += len(raw)
+	if f.loss > 0 && f.rng.Float64() < f.loss {
+		return
+	}
+	f.after(f.delay(), func() {
+		n := f.nodes[to]
+		if protocol == protocols.Overlay {
+			n.fromOverlay(n.overlay.Step(f.Now, memberID(from), append([]byte(nil), raw...)))
+		} else {
+			n.fromAcked(n.acked.Step(f.Now, memberID(from), protocol, raw))
+		}
+		n.tick()
+	})
+}
+
+// run lets time pass until the end, or until enough is true.
+func (f *fleet) run(duration protocols.Time, enough func() bool) bool {
+	return f.until(f.Now+duration, enough, func() (protocols.Time, func()) {
+		at, due := protocols.Never, f.nodes[0]
+		for _, n := range f.nodes {
+			if d := n.deadline(); d < at {
+				at, due = d, n
+			}
+		}
+		return at, due.tick
+	})
+}
+
+func (n *fleetNode) deadline() protocols.Time {
+	return min(n.echo.Deadline(), n.acked.Deadline(), n.sealed.Deadline(), n.overlay.Deadline())
+}
+
+func (n *fleetNode) tick() {
+	now := n.f.Now
+	n.fromEcho(n.echo.Tick(now))
+	n.fromSealed(n.sealed.Tick(now))
+	n.fromOverlay(n.overlay.Tick(now))
+	n.fromAcked(n.acked.Tick(now)) // last: it transmits what the others queued
+}
+
+func (n *fleetNode) broadcast(topic string, payload []byte) {
+	e, err := n.echo.Broadcast(n.f.Now, topic, payload)
+	if err != nil {
+		panic(err)
+	}
+	n.fromEcho(e)
+	n.tick()
+}
+
+func (n *fleetNode) fromEcho(e echo.Effects) {
+	n.blame(e.Faults)
+	for _, d := range e.Out {
+		key := string(d.Sender) + d.Topic
+		n.delivered[key] = d.Payload
+		n.at[key] = n.f.Now
+	}
+	for _, env := range e.Send {
+		if n.mute {
+			continue
+		}
+		n.acked.Send(n.f.Now, env.To, env.Protocol, env.Body)
+	}
+}
+
+func (n *fleetNode) fromAcked(e acked.Effects) {
+	n.blame(e.Faults)
+	for _, event := range e.Out {
+		switch event := event.(type) {
+		case acked.Received:
+			n.fromEcho(n.echo.Step(n.f.Now, event.From, event.Body))
+		case acked.Resumed:
+			n.fromEcho(n.echo.Resync(n.f.Now, event.Peer))
+		}
+	}
+	for _, env := range e.Send {
+		if n.f.direct {
+			n.f.carry(n.i, indexOf(env.To), env.Protocol, env.Body)
+			continue
+		}
+		stats, _ := n.acked.Stats(env.To)
+		if stats.Attempts > 0 {
+			n.overlay.Unanswered(n.f.Now, env.To)
+		}
+		n.fromSealed(n.sealed.Send(n.f.Now, env.To, env.Body, int(stats.Attempts)))
+	}
+}
+
+func (n *fleetNode) fromSealed(e sealed.Effects) {
+	n.blame(e.Faults)
+	for _, event := range e.Out {
+		switch event := event.(type) {
+		case sealed.Packet:
+			n.fromOverlay(n.overlay.Originate(n.f.Now, event.To, event.Body, event.Try))
+		case sealed.Opened:
+			n.fromAcked(n.acked.Step(n.f.Now, event.From, protocols.Echo, event.Body))
+		}
+	}
+}
+
+func (n *fleetNode) fromOverlay(e overlay.Effects) {
+	n.blame(e.Faults)
+	for _, event := range e.Out {
+		event, ok := event.(overlay.Delivered)
+		switch {
+		case !ok:
+		case n.f.frameAt != nil:
+			n.f.frameAt(n.i, event.Body)
+		default:
+			n.fromSealed(n.sealed.Step(n.f.Now, event.From, event.Body))
+		}
+	}
+	for _, env := range e.Send {
+		out := [][]byte{env.Body}
+		if evil := n.f.evil[n.i]; evil != nil {
+			out = evil(indexOf(env.To), env.Body)
+		}
+		for _, raw := range out {
+			n.f.carry(n.i, indexOf(env.To), protocols.Overlay, raw)
+		}
+	}
+}
+
+func (n *fleetNode) blame(faults []protocols.Fault) {
+	for _, fault := range faults {
+		n.f.faults = append(n.f.faults, blame{n.i, indexOf(fault.Culprit), fault.Kind})
+	}
+}
+
+// isLinkState reads the kind of a frame of package overlay.
+func isLinkState(raw []byte) bool { return len(raw) > 1 && raw[1] == 2 }
+
+// dropping forwards link states, so that others count on it, and nothing else.
+func dropping(_ int, raw []byte) [][]byte {
+	if isLinkState(raw) {
+		return [][]byte{raw}
+	}
+	return nil
+}

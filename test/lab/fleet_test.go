@@ -1,0 +1,172 @@
+package lab
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// What a Byzantine member does to frames that leave it. It says nothing in the
+// broadcast, but for the equivocator.
+var misdeeds = []struct {
+	name string
+	rig  func(f *fleet, v int, rng *rand.Rand)
+	// loses: what it is to forward is lost permanently, as if it were not there.
+	loses bool
+}{
+	{"drop", func(f *fleet, v int, _ *rand.Rand) { f.evil[v] = dropping }, true},
+	{"tamper", func(f *fleet, v int, rng *rand.Rand) {
+		f.evil[v] = func(_ int, raw []byte) [][]byte {
+			if isLinkState(raw) {
+				return [][]byte{raw}
+			}
+			raw = bytes.Clone(raw)
+			raw[rng.IntN(len(raw))] ^= 1 << rng.IntN(8)
+			return [][]byte{raw}
+		}
+	}, true},
+	{"drop half", func(f *fleet, v int, rng *rand.Rand) {
+		f.evil[v] = func(to int, raw []byte) [][]byte {
+			if rng.IntN(2) == 0 {
+				return dropping(to, raw)
+			}
+			return [][]byte{raw}
+		}
+	}, false},
+	{"replay", func(f *fleet, v int, rng *rand.Rand) {
+		var old [][]byte
+		f.evil[v] = func(_ int, raw []byte) [][]byte {
+			out := [][]byte{raw, raw}
+			if len(old) > 0 {
+				out = append(out, old[rng.IntN(len(old))])
+			}
+			if len(old) < 200 {
+				old = append(old, bytes.Clone(raw))
+			}
+			return out
+		}
+	}, false},
+	{"delay", func(f *fleet, v int, rng *rand.Rand) {
+		f.evil[v] = func(to int, raw []byte) [][]byte {
+			raw = bytes.Clone(raw)
+			f.after(protocols.Time(3_000+rng.IntN(2_000)), func() { f.carry(v, to, protocols.Overlay, raw) })
+			return nil
+		}
+	}, false},
+	{"turn", func(f *fleet, v int, _ *rand.Rand) { // serves well until it matters
+		from := f.Now + 20_050
+		f.evil[v] = func(to int, raw []byte) [][]byte {
+			if f.Now >= from {
+				return dropping(to, raw)
+			}
+			return [][]byte{raw}
+		}
+	}, true},
+	{"lie about links", func(f *fleet, v int, _ *rand.Rand) {
+		for w := range f.g.size() {
+			if w != v {
+				f.link(v, w, true)
+			}
+		}
+		f.evil[v] = dropping
+	}, true},
+}
+
+// E5: Bracha's broadcast by the project's machines, over forwarders that do what they
+// like. Nobody delivers anything but what was sent, whatever the graph; where honest
+// members are connected all deliver; and nobody honest is ever blamed.
+func TestBroadcastOverByzantineForwarders(t *testing.T) {
+	const n, b = 7, 2
+	graphs := []struct {
+		name string
+		make func(rng *rand.Rand) graph
+	}{
+		{"C7(1,2)", func(*rand.Rand) graph { return ring(n, 2) }},
+		{"ring", func(*rand.Rand) graph { return ring(n, 1) }},
+		{"random", func(rng *rand.Rand) graph { return randomGraph(n, 3, rng) }},
+	}
+	if !*full {
+		graphs = graphs[:1] // in which honest members are always connected
+	}
+	for _, kind := range misdeeds {
+		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
+			connectedRuns, cutRuns, convicted := 0, 0, 0
+			for seed := range *seeds {
+				for _, graph := range graphs {
+					rng := rand.New(seeded(seed, kind.name, graph.name))
+					g := graph.make(rng)
+					order := rng.Perm(n)
+					faulty := make([]bool, n)
+					f := newFleet(g, seed, 0)
+					f.loss = 0.02
+					for _, v := range order[:b] {
+						faulty[v] = true
+						f.nodes[v].mute = true
+						kind.rig(f, v, rng)
+					}
+					dealer := order[b]
+					connected := true
+					reach := g.component(dealer, faulty)
+					for v := range n {
+						connected = connected && (faulty[v] || reach[v])
+					}
+					f.run(20_000, nil)
+					f.meet()
+					f.nodes[dealer].broadcast("topic", []byte("the payload"))
+					key := string(memberID(dealer)) + "topic"
+					done := func() bool {
+						for _, v := range order[b:] {
+							if f.nodes[v].delivered[key] == nil {
+								return false
+							}
+						}
+						return true
+					}
+					limit := protocols.Time(180_000)
+					if !connected {
+						limit = 30_000
+					}
+					all := f.run(limit, done)
+					where := fmt.Sprintf("%s, seed %d, faulty %v", graph.name, seed, order[:b])
+					if connected && !all {
+						t.Errorf("%s: honest members are connected, and not all delivered", where)
+					}
+					if connected {
+						connectedRuns++
+					} else {
+						cutRuns++
+						if all && kind.loses {
+							t.Errorf("%s: delivered across a cut", where)
+						}
+					}
+					for v, node := range f.nodes {
+						for k, payload := range node.delivered {
+							if k != key || string(payload) != "the payload" {
+								t.Errorf("%s: %d delivered %q", where, v, payload)
+							}
+						}
+					}
+					for _, fault := range f.faults {
+						switch {
+						case !faulty[fault.by] && !faulty[fault.culprit]:
+							t.Errorf("%s: %d blames %d, who is honest: %s", where, fault.by, fault.culprit, fault.kind)
+						case !faulty[fault.by]:
+							convicted++
+						}
+					}
+				}
+			}
+			t.Logf("%d runs connected, %d cut, %d faults of Byzantine members", connectedRuns, cutRuns, convicted)
+			if connectedRuns == 0 || *seeds >= 40 && cutRuns == 0 {
+				t.Error("too easy")
+			}
+			if kind.name == "tamper" && convicted == 0 {
+				t.Error("nobody was named for changed frames")
+			}
+		})
+	}
+}

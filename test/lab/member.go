@@ -1,0 +1,129 @@
+package lab
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Above the channel is what package acked does: each message has a number, is
+// acknowledged, and is sent again until it is.
+//
+//	message: 1 | number u64 | copy u16 | name that the sender gives itself [8] | text
+//	ack:     2 | number u64
+const (
+	noteMessage = 1
+	noteAck     = 2
+	noteHeader  = 1 + 8 + 2 + 8
+
+	resendFirst = 600
+	resendMost  = 5_000
+)
+
+type note struct {
+	number uint64
+	copy   uint16
+	author string
+	text   string
+}
+
+func (n note) encode() []byte {
+	b := binary.BigEndian.AppendUint64([]byte{noteMessage}, n.number)
+	b = binary.BigEndian.AppendUint16(b, n.copy)
+	b = append(b, n.author...)
+	b = append(b, strings.Repeat(" ", 8-len(n.author))...)
+	return append(b, n.text...)
+}
+
+func decodeNote(b []byte) (note, bool) {
+	if len(b) < noteHeader || b[0] != noteMessage {
+		return note{}, false
+	}
+	return note{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint16(b[9:]), strings.TrimRight(string(b[11:19]), " "), string(b[19:])}, true
+}
+
+// handed is a message that a channel handed up, with the author that the
+// application believes in.
+type handed struct {
+	author string
+	note   note
+}
+
+// member is an honest end.
+type member struct {
+	name string
+	node node
+	// claimed: the application takes the author from the message.
+	claimed bool
+	outbox  []*pending
+	handed  []handed
+	number  uint64
+}
+
+type pending struct {
+	to    string
+	note  note
+	next  protocols.Time
+	acked bool
+}
+
+// post hands in a message.
+func (m *member) post(now protocols.Time, to, text string) effects {
+	m.number++
+	p := &pending{to: to, note: note{number: m.number, author: m.name, text: text}}
+	m.outbox = append(m.outbox, p)
+	return m.resend(now, p)
+}
+
+func (m *member) resend(now protocols.Time, p *pending) effects {
+	p.next = now + min(protocols.Time(resendFirst)<<min(p.note.copy, 10), resendMost)
+	body := p.note.encode()
+	try := int(p.note.copy)
+	p.note.copy++
+	return m.node.send(now, p.to, body, try)
+}
+
+func (m *member) tick(now protocols.Time) effects {
+	out := m.node.tick(now)
+	for _, p := range m.outbox {
+		if !p.acked && now >= p.next {
+			out.add(m.resend(now, p))
+		}
+	}
+	return out
+}
+
+func (m *member) deadline() protocols.Time {
+	d := m.node.deadline()
+	for _, p := range m.outbox {
+		if !p.acked {
+			d = min(d, p.next)
+		}
+	}
+	return d
+}
+
+// hand takes what the channel opened, and answers it.
+func (m *member) hand(now protocols.Time, list []opened) (out effects) {
+	for _, o := range list {
+		if n, ok := decodeNote(o.body); ok {
+			author := o.from
+			if m.claimed {
+				author = n.author
+			}
+			m.handed = append(m.handed, handed{author, n})
+			ack := binary.BigEndian.AppendUint64([]byte{noteAck}, n.number)
+			out.add(m.node.send(now, o.from, ack, 0))
+			continue
+		}
+		if len(o.body) == 9 && o.body[0] == noteAck {
+			number := binary.BigEndian.Uint64(o.body[1:])
+			if i := slices.IndexFunc(m.outbox, func(p *pending) bool { return p.to == o.from && p.note.number == number }); i >= 0 {
+				m.outbox[i].acked = true
+			}
+		}
+	}
+	return out
+}

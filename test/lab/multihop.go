@@ -1,0 +1,211 @@
+package lab
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Cell is the outcome of one attack on one pattern.
+type Cell struct {
+	Pattern string `json:"pattern"`
+	Attack  string `json:"attack"`
+	// Outcome is ok (all delivered, nothing else), none (nothing delivered), a part
+	// such as 3/12, or what mallory achieved, joined by +: READ, FORGE, TWICE, WRONG.
+	Outcome   string `json:"outcome"`
+	Delivered int    `json:"delivered"` // messages between alice and bob that arrived
+	Sent      int    `json:"sent"`
+}
+
+// Breach reports whether mallory achieved more than silence.
+func (c Cell) Breach() bool { return strings.ToUpper(c.Outcome) == c.Outcome && c.Outcome[0] >= 'A' }
+
+// Matrix is the result of Multihop.
+type Matrix struct {
+	Seed     uint64    `json:"seed"`
+	Patterns []Pattern `json:"patterns"`
+	Attacks  []Attack  `json:"attacks"`
+	Cells    []Cell    `json:"cells"` // row by row
+}
+
+// Cell is the outcome of an attack on a pattern, by their names.
+func (m Matrix) Cell(pattern, attack string) (Cell, bool) {
+	for _, c := range m.Cells {
+		if c.Pattern == pattern && c.Attack == attack {
+			return c, true
+		}
+	}
+	return Cell{}, false
+}
+
+// Table has a row for each attack.
+func (m Matrix) Table() Table {
+	t := Table{Head: []string{"attack"}}
+	for _, p := range m.Patterns {
+		t.Head = append(t.Head, p.Name)
+	}
+	for i, a := range m.Attacks {
+		row := []string{a.Name}
+		for j := range m.Patterns {
+			row = append(row, m.Cells[i*len(m.Patterns)+j].Outcome)
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t
+}
+
+// Multihop runs every attack on every pattern.
+func Multihop(seed uint64) Matrix {
+	m := Matrix{Seed: seed, Patterns: Patterns(), Attacks: Attacks()}
+	for _, a := range m.Attacks {
+		for _, p := range m.Patterns {
+			m.Cells = append(m.Cells, runCell(seed, p, a))
+		}
+	}
+	return m
+}
+
+// seeded is randomness of its own for each purpose.
+func seeded(seed uint64, purpose ...any) *rand.ChaCha8 {
+	h := fnv.New128a()
+	fmt.Fprint(h, seed, "/", fmt.Sprint(purpose...))
+	var key [32]byte
+	h.Sum(key[:0])
+	binary.BigEndian.PutUint64(key[16:], seed)
+	return rand.NewChaCha8(key)
+}
+
+const (
+	fromAlice = 8
+	fromBob   = 4
+)
+
+// within50 is a moment within 50 ms.
+func within50(r *rand.Rand) protocols.Time { return protocols.Time(r.IntN(50)) }
+
+func runCell(seed uint64, p Pattern, a Attack) Cell {
+	random := seeded(seed, p.Name, a.Name)
+	t := &trial{
+		chain:   &chain{rng: rand.New(seeded(seed, "network", p.Name, a.Name)), members: map[string]*member{}, last: map[string]protocols.Time{}, names: []string{"alice", "bob", "carol"}},
+		pattern: p, random: random, people: map[string]person{}, roster: map[string]card{}, boots: map[string]uint64{},
+	}
+	t.middle = t.forward
+	t.roads = func(packet) (bool, bool) { return false, true }
+	for _, name := range []string{"alice", "bob", "carol", "mallory"} {
+		who := newPerson(name, random)
+		t.people[name], t.roster[name] = who, who.card
+	}
+	t.mask = newPerson("mask", random)
+	for _, name := range t.names {
+		t.members[name] = &member{name: name, claimed: p.claimed}
+		t.restart(name)
+	}
+	a.rig(t)
+	for i := range fromAlice {
+		t.after(within50(t.rng), func() { t.post("alice", "bob", fmt.Sprintf("alice %d", i+1)) })
+	}
+	for i := range fromBob {
+		// Bob has nothing to say at first, so alice is the initiator. Then he has.
+		t.after(3_000+within50(t.rng), func() { t.post("bob", "alice", fmt.Sprintf("bob %d", i+1)) })
+	}
+	t.run()
+	if a.Name == "keys stolen later" {
+		t.learned = append(t.learned, t.openRecorded()...)
+	}
+	return t.judge(p, a)
+}
+
+// view is whom a member believes to have which keys.
+func (t *trial) view(name string) map[string]card {
+	view := maps.Clone(t.roster)
+	if other := map[string]string{"alice": "bob", "bob": "alice"}[name]; other != "" && t.pattern.hearsay {
+		view[other] = t.mask.card
+	}
+	return view
+}
+
+// restart gives a member a new process: its channels are gone, what it sent and got
+// is not.
+func (t *trial) restart(name string) {
+	t.boots[name]++
+	t.members[name].node = t.pattern.make(t.people[name], t.view(name), t.boots[name], t.random)
+}
+
+func (t *trial) post(from, to, text string) {
+	m := t.members[from]
+	t.do(m.post(t.Now, to, text), m)
+}
+
+// judge says what mallory achieved.
+func (t *trial) judge(p Pattern, a Attack) Cell {
+	cell := Cell{Pattern: p.Name, Attack: a.Name}
+	type from struct{ author, text string }
+	sent := map[from]string{} // to whom
+	for _, name := range t.names {
+		for _, q := range t.members[name].outbox {
+			sent[from{name, q.note.text}] = q.to
+		}
+	}
+	var read, forge, twice, wrong bool
+	for _, raw := range append(t.tapped, t.learned...) {
+		for what := range sent {
+			read = read || bytes.Contains(raw, []byte(what.text))
+		}
+	}
+	for _, name := range t.names {
+		type once struct {
+			author string
+			number uint64
+			copy   uint16
+		}
+		seen, got := map[once]bool{}, map[from]bool{}
+		for _, h := range t.members[name].handed {
+			what := from{h.author, h.note.text}
+			switch to, ok := sent[what]; {
+			case h.author == "mallory": // says what she likes in her own name
+			case !ok:
+				forge = true
+			case to != name:
+				wrong = true
+			default:
+				key := once{h.author, h.note.number, h.note.copy}
+				twice = twice || seen[key]
+				seen[key], got[what] = true, true
+			}
+		}
+		for what, to := range sent {
+			if to == name && what.author != "carol" {
+				cell.Sent++
+				if got[what] {
+					cell.Delivered++
+				}
+			}
+		}
+	}
+	var achieved []string
+	for _, b := range []struct {
+		name string
+		yes  bool
+	}{{"READ", read}, {"FORGE", forge}, {"TWICE", twice}, {"WRONG", wrong}} {
+		if b.yes {
+			achieved = append(achieved, b.name)
+		}
+	}
+	switch {
+	case len(achieved) > 0:
+		cell.Outcome = strings.Join(achieved, "+")
+	case cell.Delivered == cell.Sent:
+		cell.Outcome = "ok"
+	case cell.Delivered == 0:
+		cell.Outcome = "none"
+	default:
+		cell.Outcome = fmt.Sprintf("%d/%d", cell.Delivered, cell.Sent)
+	}
+	return cell
+}

@@ -1,0 +1,114 @@
+package lab
+
+import (
+	"flag"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/docblock"
+)
+
+var (
+	full   = flag.Bool("full", false, "all that docs/multi-hop.md tells of, and mutants of the code")
+	seeds  = flag.Uint64("seeds", 1, "seeds of each test that tries some")
+	update = flag.Bool("update", false, "write the tables of docs/multi-hop.md instead of comparing them")
+)
+
+const page = "../../docs/multi-hop.md"
+
+// E1: the matrix of the docs.
+func TestMatrix(t *testing.T) {
+	if !*full {
+		t.Skip("takes long; -full runs it")
+	}
+	docblock.Check(t, page, "multihop", bold(Multihop(1)), *update)
+}
+
+// bold is the matrix with what mallory achieved standing out.
+func bold(m Matrix) string {
+	table := m.Table()
+	for i := range table.Rows {
+		for j := range m.Patterns {
+			if m.Cells[i*len(m.Patterns)+j].Breach() {
+				table.Rows[i][j+1] = "**" + table.Rows[i][j+1] + "**"
+			}
+		}
+	}
+	return table.Markdown()
+}
+
+// What binds the intended member to the session is never read, forged, repeated or
+// misled, whatever the seed; and it delivers unless mallory lets nothing through.
+func TestIntendedMemberIsSafe(t *testing.T) {
+	silenced := []string{"drop all", "misroute", "swap keys"}
+	for seed := range *seeds {
+		for _, p := range Patterns() {
+			if p.Name != "XX, peer ID" && p.Name != "IK" && p.Name != "KK" {
+				continue
+			}
+			for _, a := range Attacks() {
+				c := runCell(seed, p, a)
+				want := "ok"
+				for _, s := range silenced {
+					if a.Name == s {
+						want = "none"
+					}
+				}
+				if c.Outcome != want {
+					t.Errorf("seed %d, %s, %s: %s, want %s", seed, p.Name, a.Name, c.Outcome, want)
+				}
+			}
+		}
+	}
+}
+
+// Each weaker pattern falls to the attack that it is there to show, with every seed.
+func TestWeakPatternsFall(t *testing.T) {
+	for _, test := range []struct{ pattern, attack, achieved string }{
+		{"none", "forward", "READ"},
+		{"none", "tamper with data", "FORGE"},
+		{"none", "replay", "TWICE"},
+		{"none", "misroute", "WRONG"},
+		{"XX", "swap keys", "READ+FORGE"},
+		{"XX", "misroute", "WRONG"},
+		{"XX", "reflect", "FORGE"},
+		{"XX", "splice sessions", "FORGE"},
+		{"XX", "lie about links", "READ+FORGE"},
+		{"XX, any member", "swap keys", "READ+FORGE"},
+		{"XX, any member", "misroute", "WRONG"},
+		{"XX, claimed", "claim", "FORGE"},
+		{"IK, open", "swap keys", "FORGE"},
+		{"KK, 0-RTT", "replay first messages", "TWICE"},
+		{"KK, 0-RTT", "stolen key of bob", "FORGE"},
+		{"KK, 0-RTT", "keys stolen later", "READ"},
+		{"KK, naive", "zero ephemeral", "none"},
+		{"KK, hearsay", "swap keys", "READ+FORGE"},
+	} {
+		for seed := range *seeds {
+			p, a := find(t, test.pattern, test.attack)
+			if c := runCell(seed, p, a); !strings.Contains(c.Outcome, test.achieved) {
+				t.Errorf("seed %d, %s, %s: %s, want %s", seed, test.pattern, test.attack, c.Outcome, test.achieved)
+			}
+		}
+	}
+	// Without explicit counters one lost packet ends a session.
+	for _, attack := range []string{"tamper with data", "drop half", "delay", "reorder"} {
+		p, a := find(t, "KK, naive", attack)
+		if c := runCell(1, p, a); c.Delivered == c.Sent {
+			t.Errorf("KK, naive, %s: everything was delivered", attack)
+		}
+	}
+}
+
+func find(t *testing.T, pattern, attack string) (Pattern, Attack) {
+	t.Helper()
+	for _, p := range Patterns() {
+		for _, a := range Attacks() {
+			if p.Name == pattern && a.Name == attack {
+				return p, a
+			}
+		}
+	}
+	t.Fatalf("no cell %s, %s", pattern, attack)
+	return Pattern{}, Attack{}
+}

@@ -1,0 +1,112 @@
+package lab
+
+import (
+	"encoding/binary"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/flynn/noise"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/sealed"
+)
+
+// Pattern is a column of the matrix: how two members protect what others forward.
+type Pattern struct {
+	Name string `json:"name"`
+	Says string `json:"says"`
+	// make builds one end.
+	make func(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) node
+	// recipe is empty for what is not made of Noise here.
+	recipe recipe
+	real   bool // protocols/sealed
+	plain  bool
+	// claimed: the application reads the author out of the message.
+	claimed bool
+	// hearsay: mallory brought the members each other's keys.
+	hearsay bool
+}
+
+func of(r recipe) func(person, map[string]card, uint64, *rand.ChaCha8) node {
+	return func(self person, directory map[string]card, _ uint64, rng *rand.ChaCha8) node {
+		return newNoiseNode(r, self, directory, rng)
+	}
+}
+
+func noiseOf(name, says string, r recipe) Pattern {
+	return Pattern{Name: name, Says: says, make: of(r), recipe: r}
+}
+
+func sealedEnd(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) node {
+	return newSealedNode(self, directory, boot, rng)
+}
+
+// Patterns are the columns, weakest first.
+func Patterns() []Pattern {
+	claimed := noiseOf("XX, claimed", "XX with the peer-ID check, but the application takes the author from a field of the message", recipe{pattern: noise.HandshakeXX, check: checkIntended})
+	claimed.claimed = true
+	return []Pattern{
+		{Name: "none", Says: "no end-to-end security; only neighbours are authenticated", plain: true,
+			make: func(self person, _ map[string]card, _ uint64, _ *rand.ChaCha8) node { return plainNode(self.name) }},
+		noiseOf("XX", "XX, and nobody looks at the static key that it brings", recipe{pattern: noise.HandshakeXX}),
+		noiseOf("XX, any member", "XX, and the peer must be some member", recipe{pattern: noise.HandshakeXX, check: checkMember}),
+		claimed,
+		noiseOf("XX, peer ID", "XX, and the peer must be the intended one, as in libp2p but at both ends", recipe{pattern: noise.HandshakeXX, check: checkIntended}),
+		noiseOf("IK, open", "IK; the responder takes any initiator", recipe{pattern: noise.HandshakeIK}),
+		noiseOf("IK", "IK; the responder compares the initiator's key with the roster", recipe{pattern: noise.HandshakeIK, check: checkIntended}),
+		noiseOf("KK, naive", "KK as the library offers it: one live handshake state, implicit counters", recipe{pattern: noise.HandshakeKK, live: true, implicit: true}),
+		noiseOf("KK, 0-RTT", "KK with data in the first message", recipe{pattern: noise.HandshakeKK, early: true}),
+		{Name: "KK, hearsay", Says: "protocols/sealed, but the members learned each other's keys through the forwarder", real: true, make: sealedEnd, hearsay: true},
+		{Name: "KK", Says: "protocols/sealed with keys from the roster", real: true, make: sealedEnd},
+	}
+}
+
+// handshake reports whether a packet belongs to a handshake, and its place in there.
+func (p Pattern) handshake(raw []byte) (place int, ok bool) {
+	switch {
+	case p.plain || len(raw) < helloHeader:
+		return 0, false
+	case p.real: // protocols/sealed: kinds 1 and 2, data is 3
+		return int(raw[0]) - 1, raw[0] < 3
+	}
+	return int(raw[5]), raw[0] == kindHello
+}
+
+// zeroAnswer is a second handshake message with an ephemeral key of all zeros, which
+// makes every shared secret known, and so is refused by X25519.
+func (p Pattern) zeroAnswer(first []byte) []byte {
+	switch {
+	case p.plain:
+		return nil
+	case p.real:
+		return append([]byte{2}, make([]byte, 32+8+16)...)
+	}
+	packet := append([]byte{kindHello}, first[1:5]...)
+	packet = append(packet, 1)
+	return append(packet, make([]byte, 32+48+200)...)
+}
+
+// prologue is what both ends hash into a handshake.
+func (p Pattern) prologue(directory map[string]card, from, to string) []byte {
+	if !p.real {
+		return []byte("frostfed/lab/1")
+	}
+	var members []sealed.Member
+	names := slices.Sorted(maps.Keys(directory))
+	for _, name := range names {
+		members = append(members, sealed.Member{ID: protocols.NodeID(name), Overlay: directory[name].static})
+	}
+	context := contextOf(members)
+	b := append([]byte("frostfed/sealed/kk/1"), context[:]...)
+	b = binary.BigEndian.AppendUint16(b, uint16(slices.Index(names, from)))
+	return binary.BigEndian.AppendUint16(b, uint16(slices.Index(names, to)))
+}
+
+// noisePattern is the handshake of the column.
+func (p Pattern) noisePattern() noise.HandshakePattern {
+	if p.real {
+		return noise.HandshakeKK
+	}
+	return p.recipe.pattern
+}

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// The figures in the docs are those of the tables beside them.
+func TestFiguresAreOfTheirTables(t *testing.T) {
+	const docs = "../../../docs/multi-hop"
+	dir := t.TempDir()
+	if err := drawAll(docs, dir); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range figures {
+		want, err := os.ReadFile(filepath.Join(dir, f.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := os.ReadFile(filepath.Join(docs, f.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(got, want) {
+			t.Errorf("%s is not of %s; run: make lab", f.file, f.csv)
+		}
+	}
+}

@@ -1,0 +1,248 @@
+package lab
+
+import (
+	"math/rand/v2"
+	"strconv"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Ways to reach a member over others of whom some are Byzantine.
+const (
+	wayPath  = iota // one shortest path
+	wayPaths        // b+1 disjoint paths
+	wayFlood        // flooding, signed: any honest path will do
+	wayCPA          // unsigned, believed from the source or from b+1 neighbours (Koo 2004)
+	wayDolev        // unsigned flooding, believed over b+1 disjoint paths (Dolev 1982)
+	ways
+)
+
+// GraphOptions of Reach and Lies. All fields are required.
+type GraphOptions struct {
+	Seed    uint64
+	Members int
+	Degrees []float64 // mean number of links of a member
+	Faulty  []int     // b: Byzantine members. For Reach they are silent; for Lies they drop what they are to forward
+	Runs    int       // random graphs: of Reach for each degree, of Lies for each degree, b and lie
+}
+
+// ReachRow is what became of broadcasts on the graphs of one degree with b silent
+// members. Shares are of all graphs.
+type ReachRow struct {
+	Degree       float64 `json:"degree"`
+	Connectivity float64 `json:"connectivity"` // mean vertex connectivity
+	Faulty       int     `json:"faulty"`
+	// Delivered at every honest member, by way.
+	Path  float64 `json:"path"`
+	Paths float64 `json:"paths"`
+	Flood float64 `json:"flood"`
+	CPA   float64 `json:"cpa"`
+	Dolev float64 `json:"dolev"`
+	// Graphs on which any two honest members reach each other wherever the b are:
+	// connectivity above b with keys, above 2b without.
+	AlwaysKeyed float64 `json:"always_keyed"`
+	AlwaysDolev float64 `json:"always_dolev"`
+	// Forged is the share of honest members that believe a lie in the name of an
+	// honest one, if there is one faulty member more than Dolev's way was built for.
+	Forged float64 `json:"forged"`
+}
+
+// ReachResult is the result of Reach.
+type ReachResult struct {
+	Seed    uint64     `json:"seed"`
+	Members int        `json:"members"`
+	Runs    int        `json:"runs"`
+	Rows    []ReachRow `json:"rows"`
+}
+
+// Table has a row for each degree and b.
+func (r ReachResult) Table() Table {
+	t := Table{Head: []string{"degree", "connectivity", "b", "one path", "b+1 paths", "keyed flood", "CPA", "Dolev", "always, keyed", "always, Dolev", "forged, Dolev, b+1 faulty"}}
+	for _, row := range r.Rows {
+		cells := []string{strconv.FormatFloat(row.Degree, 'g', -1, 64), strconv.FormatFloat(row.Connectivity, 'f', 2, 64), strconv.Itoa(row.Faulty)}
+		for _, share := range []float64{row.Path, row.Paths, row.Flood, row.CPA, row.Dolev, row.AlwaysKeyed, row.AlwaysDolev, row.Forged} {
+			cells = append(cells, strconv.FormatFloat(share, 'f', 3, 64))
+		}
+		t.Rows = append(t.Rows, cells)
+	}
+	return t
+}
+
+// Reach broadcasts on random graphs. Between members, delivery is what the way gives;
+// above it run Bracha's rules with the quorums of the product.
+func Reach(o GraphOptions) ReachResult {
+	r := ReachResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
+	for _, degree := range o.Degrees {
+		// The same graphs for every b, so that rows differ by b alone.
+		graphs := make([]graph, o.Runs)
+		connectivity := make([]int, o.Runs)
+		rng := rand.New(seeded(o.Seed, "graphs", o.Members, degree))
+		sum := 0
+		for i := range graphs {
+			graphs[i] = randomGraph(o.Members, degree, rng)
+			connectivity[i] = graphs[i].connectivity()
+			sum += connectivity[i]
+		}
+		for _, b := range o.Faulty {
+			row := ReachRow{Degree: degree, Connectivity: float64(sum) / float64(o.Runs), Faulty: b}
+			rng := rand.New(seeded(o.Seed, "faults", o.Members, degree, b))
+			var delivered [ways]int
+			var keyed, dolev, forged, targets int
+			for i, g := range graphs {
+				order := rng.Perm(o.Members)
+				faulty := make([]bool, o.Members)
+				for _, v := range order[:b] {
+					faulty[v] = true
+				}
+				dealer := order[b]
+				for way := range ways {
+					if brachaDelivers(reaches(g, faulty, b, way), faulty, dealer) {
+						delivered[way]++
+					}
+				}
+				if connectivity[i] > b {
+					keyed++
+				}
+				if connectivity[i] > 2*b {
+					dolev++
+				}
+				// One more, of those that are not the pretended dealer.
+				lied, asked := lieToDolev(g, order[:b+1], order[b+1], b)
+				forged, targets = forged+lied, targets+asked
+			}
+			share := func(k int) float64 { return float64(k) / float64(o.Runs) }
+			row.Path, row.Paths, row.Flood = share(delivered[wayPath]), share(delivered[wayPaths]), share(delivered[wayFlood])
+			row.CPA, row.Dolev = share(delivered[wayCPA]), share(delivered[wayDolev])
+			row.AlwaysKeyed, row.AlwaysDolev = share(keyed), share(dolev)
+			row.Forged = float64(forged) / float64(targets)
+			r.Rows = append(r.Rows, row)
+		}
+	}
+	return r
+}
+
+// reaches says, for each pair, whether what p sends arrives at q if the faulty ones
+// are silent, and whether q can believe it.
+func reaches(g graph, faulty []bool, b, way int) [][]bool {
+	n := g.size()
+	to := make([][]bool, n)
+	for p := range n {
+		to[p] = make([]bool, n)
+		if faulty[p] {
+			continue
+		}
+		var all []bool
+		switch way {
+		case wayFlood:
+			all = g.component(p, faulty)
+		case wayCPA:
+			all = certified(g, faulty, p, b)
+		}
+		for q := range n {
+			switch {
+			case q == p || faulty[q]:
+			case all != nil:
+				to[p][q] = all[q]
+			case way == wayPath:
+				to[p][q] = honest(g.shortest(p, q), faulty)
+			case way == wayPaths:
+				for _, path := range g.disjoint(p, q, b+1, make([]bool, n)) {
+					to[p][q] = to[p][q] || honest(path, faulty)
+				}
+			case way == wayDolev:
+				to[p][q] = g.has(p, q) || len(g.disjoint(p, q, b+1, faulty)) > b
+			}
+		}
+	}
+	return to
+}
+
+func honest(path []int, faulty []bool) bool {
+	for _, v := range path {
+		if faulty[v] {
+			return false
+		}
+	}
+	return len(path) > 0
+}
+
+// certified is the certified propagation algorithm: a member believes its neighbour
+// the source, and what b+1 neighbours believe.
+func certified(g graph, faulty []bool, source, b int) []bool {
+	believes := make([]bool, g.size())
+	believes[source] = true
+	for changed := true; changed; {
+		changed = false
+		for v, list := range g.next {
+			if believes[v] || faulty[v] {
+				continue
+			}
+			count := 0
+			for _, w := range list {
+				if believes[w] {
+					count++
+				}
+			}
+			if g.has(v, source) || count > b {
+				believes[v], changed = true, true
+			}
+		}
+	}
+	return believes
+}
+
+// brachaDelivers runs Bracha's rules to their end over the pairs that reach each
+// other, and reports whether all honest members deliver.
+func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
+	n := len(to)
+	echoed, readied := make([]bool, n), make([]bool, n)
+	hears := func(said []bool, q int) (count int) {
+		for p := range n {
+			if said[p] && (p == q || to[p][q]) {
+				count++
+			}
+		}
+		return count
+	}
+	for changed := true; changed; {
+		changed = false
+		for q := range n {
+			if faulty[q] {
+				continue
+			}
+			if !echoed[q] && (q == dealer || to[dealer][q]) {
+				echoed[q], changed = true, true
+			}
+			if !readied[q] && (hears(echoed, q) >= protocols.EchoQuorum(n) || hears(readied, q) >= protocols.ReadyAmplification(n)) {
+				readied[q], changed = true, true
+			}
+		}
+	}
+	for q := range n {
+		if !faulty[q] && hears(readied, q) < protocols.DeliveryQuorum(n) {
+			return false
+		}
+	}
+	return true
+}
+
+// lieToDolev lets liars pretend that dealer sent something: each passes it on as if it
+// had come over a path of its own. It counts who believes it.
+func lieToDolev(g graph, liars []int, dealer, b int) (lied, asked int) {
+	out := make([]bool, g.size())
+	out[dealer] = true // it knows what it sent, and passes nothing on
+	isLiar := make([]bool, g.size())
+	for _, l := range liars {
+		isLiar[l] = true
+	}
+	for q := range g.size() {
+		if isLiar[q] || q == dealer {
+			continue
+		}
+		asked++
+		if g.disjointFrom(liars, q, b+1, out) > b {
+			lied++
+		}
+	}
+	return lied, asked
+}

@@ -1,0 +1,75 @@
+package lab
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/sealed"
+)
+
+// sealedNode is protocols/sealed. Its packets are carried without the
+// signed frames of package overlay, so that the forwarder may say what it likes about
+// where they come from.
+type sealedNode struct {
+	machine *sealed.Machine
+	self    string
+}
+
+// contextOf hashes the roster, on which both ends of a session must agree.
+func contextOf(members []sealed.Member) [32]byte {
+	h := sha256.New()
+	for _, m := range members {
+		fmt.Fprintf(h, "%q %x\n", string(m.ID), m.Overlay)
+	}
+	return [32]byte(h.Sum(nil))
+}
+
+func newSealedNode(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) *sealedNode {
+	// An impostor knows the roster as well, so it uses the context of the others.
+	var members, public []sealed.Member
+	for _, name := range slices.Sorted(maps.Keys(directory)) {
+		key := directory[name].static
+		public = append(public, sealed.Member{ID: protocols.NodeID(name), Overlay: key})
+		if name == self.name {
+			key = self.card.static
+		}
+		members = append(members, sealed.Member{ID: protocols.NodeID(name), Overlay: key})
+	}
+	// It refuses the name that an impostor took its keys from, which harms nobody.
+	machine, _, err := sealed.New(sealed.Config{
+		Context: contextOf(public), Members: members, Self: protocols.NodeID(self.name),
+		Secret: func() [32]byte { return self.static }, Boot: boot, Rand: rng,
+	})
+	if err != nil {
+		panic(err) // names and keys are made up here
+	}
+	return &sealedNode{machine: machine, self: self.name}
+}
+
+func (n *sealedNode) translate(e sealed.Effects) (out effects) {
+	for _, event := range e.Out {
+		switch event := event.(type) {
+		case sealed.Packet:
+			out.packets = append(out.packets, packet{n.self, string(event.To), event.Body, event.Try})
+		case sealed.Opened:
+			out.opened = append(out.opened, opened{string(event.From), event.Body})
+		}
+	}
+	return out
+}
+
+func (n *sealedNode) send(now protocols.Time, to string, message []byte, try int) effects {
+	return n.translate(n.machine.Send(now, protocols.NodeID(to), message, try))
+}
+
+func (n *sealedNode) step(now protocols.Time, from string, raw []byte) effects {
+	return n.translate(n.machine.Step(now, protocols.NodeID(from), raw))
+}
+
+func (n *sealedNode) tick(now protocols.Time) effects { return n.translate(n.machine.Tick(now)) }
+
+func (n *sealedNode) deadline() protocols.Time { return n.machine.Deadline() }

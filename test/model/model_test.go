@@ -1,0 +1,299 @@
+package model
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/docblock"
+)
+
+var (
+	full   = flag.Bool("full", false, "search the large state spaces too")
+	heavy  = flag.Bool("heavy", false, "with -full: also what needs 4.5 GB and a quarter of an hour")
+	update = flag.Bool("update", false, "with -full: write the tables of docs/multi-hop.md instead of comparing them")
+)
+
+const page = "../../docs/multi-hop.md"
+
+// What an assertion of the model says, by its text in Spin's report.
+var verdicts = []struct{ text, broken string }{
+	{"(b==", "totality"},
+	{"deliv[e]", "agreement"},
+	{"(v==1)", "validity"},
+}
+
+// row is one search.
+type row struct {
+	what  string
+	flags string // of spin
+	cc    string // of the compiler, apart from the usual ones
+	// broken is the property that must fail; empty: all that are checked must hold.
+	broken string
+	// heavy rows take long or much memory, quick rows seconds.
+	heavy, quick bool
+}
+
+var rows = []row{
+	{what: "point to point, Byzantine dealer", flags: "-DDIRECT"},
+	{what: "point to point, honest dealer", flags: "-DDIRECT -DDEALER=0", quick: true},
+	{what: "the same without reductions of the model", flags: "-DDIRECT -DDEALER=0 -DNOREDUCE"},
+	{what: "overlay, two routes, Byzantine dealer", flags: ""},
+	{what: "overlay, two routes, honest dealer", flags: "-DDEALER=0"},
+	{what: "overlay, two routes, two relay steps, honest dealer", flags: "-DDEALER=0 -DHOPS=2", cc: "-DHC4", heavy: true},
+	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT"},
+	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT", quick: true},
+	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality", quick: true},
+	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT", broken: "agreement", quick: true},
+	{what: "the same, honest dealer: safety", flags: "-DAUTH=0 -DDEALER=0 -DNOTOT", broken: "agreement"},
+	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT", broken: "agreement", quick: true},
+	{what: "no replay window, messages counted, not senders: safety", flags: "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES", broken: "agreement"},
+	{what: "n = 3, f = 1", flags: "-DH=2", broken: "totality", quick: true},
+	{what: "n = 3, f = 1: safety", flags: "-DH=2 -DNOTOT"},
+	{what: "ECHO quorum one too small", flags: "-DECHOQ=2", broken: "totality"},
+	{what: "READY after one READY", flags: "-DREADYA=1", broken: "totality"},
+	{what: "READY after three READYs", flags: "-DREADYA=3", broken: "totality"},
+	{what: "deliver after two READYs", flags: "-DREADYD=2", broken: "totality", quick: true},
+	{what: "deliver after one READY", flags: "-DREADYD=1", broken: "agreement"},
+}
+
+// result is what Spin says about a row.
+type result struct {
+	states int
+	broken string
+}
+
+func (r row) line(res result) string {
+	verdict := "holds"
+	if res.broken != "" {
+		verdict = "**" + res.broken + " fails**"
+	}
+	flags := strings.TrimSpace(r.flags)
+	if flags != "" {
+		flags = "`" + flags + "`"
+	}
+	return fmt.Sprintf("| %s | %s | %d | %s |", r.what, flags, res.states, verdict)
+}
+
+// TestModel searches the rows and compares verdicts, numbers of states and the
+// table of the docs.
+func TestModel(t *testing.T) {
+	needSpin(t)
+	lines := make([]string, len(rows))
+	t.Run("rows", func(t *testing.T) {
+		for i, r := range rows {
+			if !r.quick && !*full || r.heavy && !*heavy {
+				continue
+			}
+			t.Run(r.what, func(t *testing.T) {
+				if !r.heavy {
+					t.Parallel()
+				}
+				res := search(t, t.TempDir(), r.flags, r.cc, false)
+				t.Logf("%d states, %q", res.states, res.broken)
+				if res.broken != r.broken {
+					t.Errorf("%s: %q broken, want %q", r.flags, res.broken, r.broken)
+				}
+				lines[i] = r.line(res)
+			})
+		}
+	})
+	if *full && *update {
+		old := docblock.Read(t, page, "model")
+		for i, line := range lines {
+			if line == "" { // not run: keep what stands there
+				lines[i] = oldLine(old, rows[i])
+			}
+		}
+		table := "| model | switches | states | result |\n|---|---|--:|---|\n" + strings.Join(lines, "\n")
+		docblock.Check(t, page, "model", table, true)
+		return
+	}
+	table := docblock.Read(t, page, "model")
+	for _, line := range lines {
+		if line != "" && !strings.Contains(table, line) {
+			t.Errorf("%s does not have\n%s", page, line)
+		}
+	}
+}
+
+func oldLine(table string, r row) string {
+	for line := range strings.Lines(table) {
+		if strings.HasPrefix(line, "| "+r.what+" |") {
+			return strings.TrimSuffix(line, "\n")
+		}
+	}
+	return fmt.Sprintf("| %s | `%s` | | not run |", r.what, r.flags)
+}
+
+// TestProjection compares what honest members can do over an overlay with what
+// they can do point to point: the sets of reachable (echoed, READY sent,
+// delivered), and of those in which a run can end.
+func TestProjection(t *testing.T) {
+	needSpin(t)
+	dealers := []struct{ name, flags string }{{"honest dealer", "-DDEALER=0 "}}
+	if *full {
+		dealers = append(dealers, struct{ name, flags string }{"Byzantine dealer", ""})
+	}
+	var mu sync.Mutex
+	lines := map[string]string{}
+	t.Run("dealers", func(t *testing.T) {
+		for _, d := range dealers {
+			t.Run(d.name, func(t *testing.T) {
+				t.Parallel()
+				project := func(flags string) (reached, ends []string) {
+					dir := t.TempDir()
+					search(t, dir, d.flags+flags+" -DPROJ", "", true)
+					return projection(t, dir)
+				}
+				direct, directEnds := project("-DDIRECT")
+				one, oneEnds := project("-DKAPPA=1")
+				line := fmt.Sprintf("| %s | %d / %d |", d.name, len(direct), len(directEnds))
+				if len(direct) < 50 || len(directEnds) == 0 {
+					t.Errorf("%d reachable, %d ends: the projection is broken", len(direct), len(directEnds))
+				}
+				if *full {
+					two, twoEnds := project("-DKAPPA=2")
+					if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
+						t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d", len(two), len(twoEnds), len(direct), len(directEnds))
+					}
+					line += fmt.Sprintf(" %d / %d, the same sets |", len(two), len(twoEnds))
+				}
+				if !slices.Equal(direct, one) {
+					t.Errorf("one route: %d reachable, point to point %d", len(one), len(direct))
+				}
+				// A forwarder on the only route can stop everything at any moment.
+				if !slices.Equal(oneEnds, one) {
+					t.Errorf("one route: %d ends of %d reachable", len(oneEnds), len(one))
+				}
+				line += fmt.Sprintf(" %d / %d, the same reachable, each of them an end |", len(one), len(oneEnds))
+				mu.Lock()
+				lines[d.name] = line
+				mu.Unlock()
+			})
+		}
+	})
+	if !*full {
+		return
+	}
+	table := "| | point to point: reachable / ends | two routes | one route, Byzantine |\n|---|---|---|---|\n" +
+		lines["Byzantine dealer"] + "\n" + lines["honest dealer"]
+	docblock.Check(t, page, "projection", table, *update)
+}
+
+// TestQuorums: the model's quorums are those of the code.
+func TestQuorums(t *testing.T) {
+	if e, a, d := protocols.EchoQuorum(4), protocols.ReadyAmplification(4), protocols.DeliveryQuorum(4); e != (4+1)/2+1 || a != 1+1 || d != 2*1+1 {
+		t.Errorf("the code's quorums for n = 4 are %d, %d, %d", e, a, d)
+	}
+	source, err := os.ReadFile("bracha.pml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, define := range []string{"#define ECHOQ ((NM+FF)/2+1)", "#define READYA (FF+1)", "#define READYD (2*FF+1)"} {
+		if !strings.Contains(string(source), define) {
+			t.Errorf("the model does not say %s", define)
+		}
+	}
+}
+
+func needSpin(t *testing.T) {
+	t.Helper()
+	for tool, pkg := range map[string]string{"spin": "spin", "cc": "gcc"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("%s is not installed, so the model is NOT checked (Debian: apt install %s)", tool, pkg)
+		}
+	}
+}
+
+var (
+	statesLine    = regexp.MustCompile(`(?m)^ *([0-9.e+]+) states, stored`)
+	assertionLine = regexp.MustCompile(`assertion violated (.*) \(at depth`)
+	// Anything of these means that the search was not complete.
+	incomplete = regexp.MustCompile(`(?i)max search depth too small|out of memory|reached -DMEMLIM|hash-array too small|VECTORSZ is too small|truncated`)
+)
+
+// search builds and runs the verifier in dir.
+func search(t *testing.T, dir, flags, cc string, all bool) result {
+	t.Helper()
+	source, err := filepath.Abs("bracha.pml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command(t, dir, "spin", append(strings.Fields(flags), "-a", source)...)
+	args := append([]string{"-O2", "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"}, strings.Fields(cc)...)
+	if cc == "" {
+		args = append(args, "-DCOLLAPSE")
+	}
+	command(t, dir, "cc", args...)
+	pan := []string{"-m200000", "-w22"}
+	if all {
+		pan = append(pan, "-c0")
+	}
+	out := command(t, dir, "./pan", pan...)
+	if what := incomplete.FindString(out); what != "" {
+		t.Fatalf("the search is not complete: %s", what)
+	}
+	var res result
+	m := statesLine.FindStringSubmatch(out)
+	if m == nil {
+		t.Fatalf("no number of states in what pan says:\n%s", out)
+	}
+	states, err := strconv.ParseFloat(m[1], 64) // eight digits of it above 1e8
+	if err != nil {
+		t.Fatal(err)
+	}
+	res.states = int(states)
+	if m := assertionLine.FindStringSubmatch(out); m != nil {
+		for _, v := range verdicts {
+			if strings.Contains(m[1], v.text) {
+				res.broken = v.broken
+				break
+			}
+		}
+		if res.broken == "" {
+			t.Fatalf("unknown assertion %s", m[1])
+		}
+	} else if !strings.Contains(out, "errors: 0") {
+		t.Fatalf("neither an assertion nor success:\n%s", out)
+	}
+	return res
+}
+
+// command runs a program in dir and returns its output. pan ends with code 0 also
+// if it finds an error in the model.
+func command(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
+func projection(t *testing.T, dir string) (reached, ends []string) {
+	t.Helper()
+	body, err := os.ReadFile(filepath.Join(dir, "projection.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(body)) {
+		state, end := strings.CutSuffix(strings.TrimSuffix(line, "\n"), " end")
+		reached = append(reached, state)
+		if end {
+			ends = append(ends, state)
+		}
+	}
+	return reached, ends
+}
