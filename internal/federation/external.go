@@ -132,13 +132,15 @@ func (c *Core) wishedBy(w *wish) protocols.NodeID {
 	return c.cfg.Self
 }
 
+// describeWish returns the external command's input. The input carries the ID of AskExternal, because a command that
+// keeps running must repeat that ID in its answer. Each version of a payout list or transaction has an ID of its own.
 func (c *Core) describeWish(w *wish) policy.ExternalRequest {
 	p := c.payloads[w.payload]
 	if p.list != nil {
-		return policy.PayoutRequest(w.debt, p.list)
+		return policy.PayoutRequest(w.payload, p.list)
 	}
 	if _, spend := c.judgeTransaction(p.foreign); spend != nil {
-		return policy.TransactionRequest(w.debt, spend)
+		return policy.TransactionRequest(w.payload, spend)
 	}
 	return policy.ExternalRequest{}
 }

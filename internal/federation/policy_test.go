@@ -168,7 +168,7 @@ func TestExternalCommand(t *testing.T) {
 	}
 	want("at once", 1, 1, 1, 1)
 	var request policy.ExternalRequest
-	if err := json.Unmarshal(asked(0)[0].Input, &request); err != nil || request.Request != id.String() || len(request.Outputs) != 3 {
+	if err := json.Unmarshal(asked(0)[0].Input, &request); err != nil || request.Reference != "week 1" || len(request.Outputs) != 3 {
 		t.Errorf("asked %s, %v", asked(0)[0].Input, err)
 	}
 	w.wantState(id, StateWaiting)

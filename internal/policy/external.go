@@ -17,7 +17,7 @@ import (
 // which. All amounts are satoshi.
 type ExternalRequest struct {
 	Version int    `json:"version"`
-	Request string `json:"request"` // id of the signing request, hex
+	Request string `json:"request"` // hex; a command that keeps running repeats it in its answer
 	Kind    string `json:"kind"`    // "payout", "transaction" or "message"
 
 	// Of a payout, with Network, Leaving and Outputs. Coins and fee are not known yet.
