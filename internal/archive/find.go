@@ -84,10 +84,11 @@ func Find(ctx context.Context, backend chain.Backend, epochs []*epoch.Descriptor
 			for _, in := range tx.TxIn {
 				delete(found, in.PreviousOutPoint)
 			}
+			txid := tx.TxHash()
 			for i, out := range tx.TxOut {
 				if c := candidates[string(out.PkScript)]; c != nil {
 					l := *c
-					l.OutPoint = wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}
+					l.OutPoint = wire.OutPoint{Hash: txid, Index: uint32(i)}
 					l.Value, l.Height = bitcoin.Sat(out.Value), bitcoin.Height(id.Height)
 					found[l.OutPoint] = &l
 				}

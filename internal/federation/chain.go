@@ -107,9 +107,11 @@ func (c *Core) BlockConnected(now protocols.Time, height bitcoin.Height, block *
 	}
 	c.comparePaid(&out, height, block)
 	for _, tx := range block.Transactions {
+		txid := tx.TxHash()
 		for _, o := range tx.TxOut {
 			if key, path, ours := c.owner(o); ours {
-				out.Out = append(out.Out, CoinReceived{Key: key, Change: path.Branch == bitcoin.Change, Amount: bitcoin.Sat(o.Value), Height: height, TxID: tx.TxHash()})
+				out.Out = append(out.Out, CoinReceived{Key: key, Change: path.Branch == bitcoin.Change,
+					Amount: bitcoin.Sat(o.Value), Height: height, TxID: txid})
 			}
 		}
 	}

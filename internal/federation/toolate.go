@@ -137,10 +137,11 @@ func (c *Core) lateOutputs(out *Effects, height bitcoin.Height, block *wire.MsgB
 				b.keepLost(out, coin)
 			}
 		}
+		txid := tx.TxHash()
 		for i, o := range tx.TxOut {
 			past, ok := b.past[string(o.PkScript)]
 			if ok && height >= past.from && o.Value > 0 {
-				b.lose(out, LostCoin{wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}, past.number, bitcoin.Sat(o.Value), height})
+				b.lose(out, LostCoin{wire.OutPoint{Hash: txid, Index: uint32(i)}, past.number, bitcoin.Sat(o.Value), height})
 			}
 		}
 	}

@@ -487,8 +487,9 @@ func Will(key bitcoin.Key, coin bitcoin.Coin, owners pool.Table, r pool.Rung) ([
 		return nil, err
 	}
 	out := []Bequest{{first, left}}
+	txid := first.TxID()
 	for i, part := range parts {
-		c := bitcoin.Coin{OutPoint: wire.OutPoint{Hash: first.TxID(), Index: uint32(i)}, Amount: bitcoin.Sat(tx.TxOut[i].Value), Path: PoolPath}
+		c := bitcoin.Coin{OutPoint: wire.OutPoint{Hash: txid, Index: uint32(i)}, Amount: bitcoin.Sat(tx.TxOut[i].Value), Path: PoolPath}
 		p := pool.Will(part.Scale(c.Amount), r.Rate)
 		next, err := payOwners(key, []bitcoin.Coin{c}, p, bitcoin.Sequence, 0)
 		if err != nil {
