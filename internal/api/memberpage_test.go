@@ -1,5 +1,3 @@
-//go:build browser
-
 package api
 
 import (
@@ -13,7 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chromedp/chromedp/kb"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -209,20 +206,20 @@ func TestMembersPage(t *testing.T) {
 	}
 	b.Open(server.URL)
 	b.Says("One decision waits for you.", "week is paid") // what happened before the page was opened
-	b.Press(kb.Tab)
+	b.Press(browser.Tab)
 	focus("Skip to what waits")
-	b.Press(kb.Enter, kb.Tab)
+	b.Press(browser.Enter, browser.Tab)
 	focus("Read the list and consent")
-	b.Press(kb.Enter)
+	b.Press(browser.Enter)
 	focus("Not now")
-	b.Press(kb.Escape)
+	b.Press(browser.Escape)
 	focus("Read the list and consent")
-	b.Press(kb.Enter, kb.Tab)
+	b.Press(browser.Enter, browser.Tab)
 	focus("Consent")
 	if !asked.on.Load() {
 		t.Error("a key consented that should not")
 	}
-	b.Press(kb.Enter)
+	b.Press(browser.Enter)
 	b.Says("Nothing waits for you.")
 	focus("waits")
 	if asked.on.Load() {

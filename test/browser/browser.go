@@ -1,7 +1,5 @@
-//go:build browser
-
-// Package browser drives a real browser through the member's and the miner's page. Only tests with the tag browser use it: the
-// driver takes long to compile.
+// Package browser drives a real browser through the member's and the miner's page. It talks to the program
+// test/tools/browserdriver, which it builds on first use.
 package browser
 
 import (
@@ -9,7 +7,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/url"
+	"io"
+	"net/rpc"
+	"net/rpc/jsonrpc"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,124 +17,94 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/log"
-	"github.com/chromedp/cdproto/network"
-	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/chromedp"
-
 	"github.com/frostfed/frostfed/test/kit"
 )
 
 var shots = flag.String("shots", "", "folder for pictures of the pages")
 
-// Browser is a real one without a window. Its pages may load from one origin only, break no policy, throw no error, and
-// have no finding of axe.
+// Keys for [Browser.Press].
+const (
+	Tab    = "\t"
+	Enter  = "\r"
+	Escape = "\x1b"
+)
+
+// Browser is a headless Chromium. The test fails if a page loads anything from another origin, violates its content
+// security policy, throws an exception, or has an accessibility problem that axe-core finds.
 type Browser struct {
-	t   *testing.T
-	ctx context.Context
-
-	once sync.Once // for what is said once
-
-	mu     sync.Mutex
-	origin string   // of the open page
-	seen   []string // what is wrong
+	t       *testing.T
+	driver  *rpc.Client
+	skipAxe sync.Once // reports only once that axe-core is missing
 }
 
-// New starts a browser, or skips the test where there is none.
+// New starts a browser, which stops when the test ends. It skips the test if no browser is installed.
 func New(t *testing.T) *Browser {
 	t.Helper()
-	var path string
+	var chromium string
 	for _, name := range []string{"chromium-headless-shell", "chromium", "google-chrome"} {
 		if found, err := exec.LookPath(name); err == nil {
-			path = found
+			chromium = found
 			break
 		}
 	}
-	if path == "" {
+	if chromium == "" {
 		t.Skip("needs a browser on PATH: Debian's chromium-headless-shell")
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.UserDataDir(t.TempDir()))
-	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
+	program, err := buildDriver()
+	if err != nil {
+		t.Fatalf("build the driver of the browser: %v", err)
 	}
-	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
-	b := &Browser{t: t}
-	ctx, cancel := chromedp.NewContext(ctx, chromedp.WithListener(b.watch))
-	b.ctx = ctx
+	cmd := exec.Command(program, chromium, t.TempDir())
+	cmd.Stderr = t.Output()
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		t.Fatalf("start the driver of the browser: %v", err)
+	}
+	b := &Browser{t: t, driver: jsonrpc.NewClient(struct {
+		io.Reader
+		io.WriteCloser
+	}{out, in})}
 	t.Cleanup(func() {
-		b.complain("in the end")
-		if err := chromedp.Cancel(ctx); err != nil {
-			t.Error(err)
+		if err := errors.Join(b.driver.Close(), cmd.Wait()); err != nil {
+			t.Errorf("stop the driver of the browser: %v", err)
 		}
-		cancel()
-		stop()
 	})
-	b.Do(chromedp.Navigate("about:blank"))
-	if _, err := chromedp.Call(ctx, network.Enable, network.EnableParams{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := chromedp.Call(ctx, log.Enable, cdp.Empty{}); err != nil {
-		t.Fatal(err)
-	}
+	t.Cleanup(func() { b.reportProblems("at the end of the test") })
 	return b
 }
 
-func (b *Browser) watch(event any) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	var wrong string
-	switch e := event.(type) {
-	case *network.EventRequestWillBeSent:
-		if url := e.Request.URL; !strings.HasPrefix(url, b.origin+"/") && !strings.HasPrefix(url, "about:") && !strings.HasPrefix(url, "blob:") {
-			wrong = "asks " + url
-		}
-	case *runtime.EventExceptionThrown:
-		wrong = e.ExceptionDetails.Text
-		if o := e.ExceptionDetails.Exception; o != nil {
-			wrong += ": " + o.Description
-		}
-	case *log.EventEntryAdded:
-		if e.Entry.Level == log.EntryLevelError && e.Entry.Source != log.EntrySourceNetwork { // an answer like 404 is none of the page's errors
-			wrong = e.Entry.Text
-		}
+// buildDriver returns the path of the driver in Go's build cache.
+var buildDriver = sync.OnceValues(func() (string, error) {
+	gomod, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		return "", err
 	}
-	if wrong != "" {
-		b.seen = append(b.seen, wrong)
-	}
-}
+	cmd := exec.Command("go", "tool", "-n", "browserdriver")
+	cmd.Dir, cmd.Stderr = filepath.Join(filepath.Dir(string(gomod)), "test", "tools"), os.Stderr
+	path, err := cmd.Output()
+	return strings.TrimSpace(string(path)), err
+})
 
-// Do carries out steps of the driver.
-func (b *Browser) Do(steps ...chromedp.Action[chromedp.Void]) {
+// call runs a method of the driver. The result may be nil.
+func (b *Browser) call(method string, argument, result any) {
 	b.t.Helper()
-	if err := chromedp.Do(b.ctx, steps...); err != nil {
-		b.t.Fatal(err)
+	if err := b.driver.Call("Driver."+method, argument, result); err != nil {
+		b.t.Fatalf("browser: %s: %v", method, err)
 	}
 }
 
-// Open loads a page anew, also if only its fragment differs.
+// Open loads a page. It reloads the page even if only the fragment of the URL differs.
 func (b *Browser) Open(page string) {
 	b.t.Helper()
-	u, err := url.Parse(page)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	b.Do(chromedp.Navigate("about:blank"))
-	b.mu.Lock()
-	b.origin = u.Scheme + "://" + u.Host
-	b.mu.Unlock()
-	b.Do(chromedp.Navigate(page))
+	b.call("Open", page, nil)
 }
 
-// Eval returns the value of a script.
-func Eval[T any](b *Browser, script string) T {
+// Eval returns the value of a script, which must not be null. It waits for the value of a promise.
+func Eval[T any](b *Browser, script string) (value T) {
 	b.t.Helper()
-	v, err := chromedp.Run(b.ctx, chromedp.Evaluate[T](script))
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return v
+	b.call("Eval", script, &value)
+	return value
 }
 
 // Text is what a person can read.
@@ -179,7 +149,7 @@ func (b *Browser) Click(text string) {
 func (b *Browser) Press(keys ...string) {
 	b.t.Helper()
 	for _, k := range keys {
-		b.Do(chromedp.KeyEvent(k))
+		b.call("Press", k, nil)
 	}
 }
 
@@ -196,52 +166,43 @@ func (b *Browser) Look(name string) {
 		name, scheme string
 		width        int64
 	}{{"desk", "light", 1280}, {"phone", "dark", 390}} {
-		b.Do(chromedp.EmulateViewport(view.width, 800))
-		colours := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: view.scheme}}}
-		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, colours); err != nil {
-			b.t.Fatal(err)
-		}
+		b.call("Emulate", map[string]any{"Width": view.width, "Scheme": view.scheme}, nil)
 		if Eval[bool](b, `document.documentElement.scrollWidth > innerWidth`) {
 			b.t.Errorf("%s scrolls sideways on a %s", name, view.name)
 		}
 		b.accessible(name + " on a " + view.name)
 		if *shots != "" {
-			picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
-			if err != nil {
-				b.t.Fatal(err)
-			}
+			var picture []byte
+			b.call("Screenshot", struct{}{}, &picture)
 			if err := os.WriteFile(filepath.Join(*shots, name+"-"+view.name+".png"), picture, 0o600); err != nil {
 				b.t.Fatal(err)
 			}
 		}
 	}
-	b.complain(name)
+	b.reportProblems(name)
 }
 
-func (b *Browser) complain(when string) {
+func (b *Browser) reportProblems(when string) {
 	b.t.Helper()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, wrong := range b.seen {
-		b.t.Errorf("%s: %s", when, wrong)
+	var problems []string
+	b.call("Problems", struct{}{}, &problems)
+	for _, problem := range problems {
+		b.t.Errorf("%s: %s", when, problem)
 	}
-	b.seen = nil
 }
 
 func (b *Browser) accessible(where string) {
 	b.t.Helper()
 	script, err := axe()
 	if err != nil {
-		b.once.Do(func() {
+		b.skipAxe.Do(func() {
 			b.t.Run("accessible", func(t *testing.T) { t.Skipf("axe is missing: %v", err) }) // a log of a test that passes is not shown
 		})
 		return
 	}
-	b.Do(chromedp.Evaluate[chromedp.Void](script))
-	found, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](`axe.run().then(r => !r.passes.length ? ['axe has looked at nothing'] : r.violations.map(v => v.id + ': ' + v.nodes.map(n => n.html.slice(0, 160)).join(' ')))`, chromedp.EvalAwaitPromise))
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	Eval[bool](b, script+"\n;true")
+	found := Eval[[]string](b, `axe.run().then(r => !r.passes.length ? ['axe has looked at nothing'] :
+		r.violations.map(v => v.id + ': ' + v.nodes.map(n => n.html.slice(0, 160)).join(' ')))`)
 	for _, f := range found {
 		b.t.Errorf("%s: %s", where, f)
 	}
@@ -261,5 +222,5 @@ var axe = sync.OnceValues(func() (script string, _ error) {
 		return "", fmt.Errorf("npm install axe-core: %w: %s", err, out)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "node_modules/axe-core/axe.min.js"))
-	return string(text) + "\nnull", err
+	return string(text), err
 })

@@ -1,0 +1,65 @@
+// Command browserdriver runs a headless Chromium for package test/browser:
+//
+//	browserdriver CHROMIUM PROFILE-FOLDER
+//
+// It serves the methods of [Driver] by JSON-RPC on standard input and output, and closes the browser when its input
+// ends. It is a separate program so that chromedp stays out of the go.mod of frostfed.
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"net/rpc"
+	"net/rpc/jsonrpc"
+	"os"
+
+	"github.com/chromedp/cdproto/cdp"
+	cdplog "github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+)
+
+func main() {
+	if len(os.Args) != 3 {
+		log.Fatal("usage: browserdriver CHROMIUM PROFILE-FOLDER")
+	}
+	if err := run(os.Args[1], os.Args[2]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(chromium, profile string) (err error) {
+	options := append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.ExecPath(chromium), chromedp.UserDataDir(profile))
+	if os.Geteuid() == 0 {
+		options = append(options, chromedp.NoSandbox) // Chromium refuses to run its sandbox as root
+	}
+	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	defer stop()
+
+	driver := new(Driver)
+	ctx, cancel := chromedp.NewContext(ctx, chromedp.WithListener(driver.watch))
+	defer cancel()
+	defer func() { err = errors.Join(err, chromedp.Cancel(ctx)) }()
+	driver.ctx = ctx
+
+	if err := chromedp.Do(ctx, chromedp.Navigate("about:blank")); err != nil {
+		return err
+	}
+	if _, err := chromedp.Call(ctx, network.Enable, network.EnableParams{}); err != nil {
+		return err
+	}
+	if _, err := chromedp.Call(ctx, cdplog.Enable, cdp.Empty{}); err != nil {
+		return err
+	}
+	if err := rpc.Register(driver); err != nil {
+		return err
+	}
+	jsonrpc.ServeConn(struct {
+		io.ReadCloser
+		io.Writer
+	}{os.Stdin, os.Stdout})
+	return nil
+}
