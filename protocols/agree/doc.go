@@ -12,7 +12,10 @@
 //     the delays are.
 //   - Validity: Q-f honest members found the entry valid before it was decided.
 //   - Progress: while Q honest members reach each other in time, a slot takes at most
-//     f+1 rounds.
+//     f+1 rounds. This does not hold for a member that is behind and catches up from a
+//     malicious one: slow answers can keep it behind.
+//
+// The protocol is our own, and has no formal model or proof.
 //
 // # A slot
 //

@@ -86,7 +86,7 @@ type Older struct {
 }
 
 // Forked reports that two entries were decided for Slot, so more than f members lied. The
-// machine never votes again: people must repair the log.
+// machine never votes again, and nothing repairs the log.
 type Forked struct{ Slot uint64 }
 
 func (Decided) event()   {}
