@@ -74,7 +74,8 @@ func run(args []string, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s, %s, %s/%s, one thread, processor time; %d rounds of %v\n\n", cpu(), runtime.Version(), runtime.GOOS, runtime.GOARCH, *rounds, *slice)
-	fmt.Fprintln(out, "| operation | t/n | µs | allocs | floor µs | ÷ floor | peer | its µs | its allocs | peer ÷ ours | first target |")
+	fmt.Fprintln(out, "| operation | t/n | µs | allocs | floor µs | ÷ floor | "+
+		"peer | its µs | its allocs | peer ÷ ours | target |")
 	fmt.Fprintln(out, "|---|---|--:|--:|--:|--:|---|--:|--:|--:|---|")
 	var worst line
 	for _, group := range grouped(cases) {
