@@ -1,5 +1,5 @@
 #!/bin/sh
-# A running member is left alone: its operator restarts it, one member after the other.
+# A running member is left alone: its operator decides when to restart it.
 set -e
 if command -v systemd-sysusers >/dev/null; then
 	systemd-sysusers frostfed.conf

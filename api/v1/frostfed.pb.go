@@ -2336,8 +2336,8 @@ type NewAddressResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	Path    string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"` // below the key's xpub
-	// Last block in which a payment certainly arrives in time; 0: there is no limit. Later ones
-	// may be lost, since the members of a later epoch have another key.
+	// Last block in which this address may be paid; 0: there is no limit. Later epochs have another
+	// key, and a coin is lost if the members do not move it there before they erase the old key.
 	GoodUntil     uint32 `protobuf:"varint,3,opt,name=good_until,json=goodUntil,proto3" json:"good_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -56,7 +56,7 @@ Results go to standard output, errors and hints to standard error. With ` + "`--
 command prints one object, or one per event. Objects named "of the API" are those of
 ` + "`api/v1/frostfed.proto`" + `, as its server answers them in JSON: names in
 lowerCamelCase, amounts in satoshi, 64-bit numbers as strings, zeros and empty lists
-spelled out. Fields are added, and never renamed or removed.
+spelled out.
 `)
 	root := (&app{env: func(string) string { return "" }}).root()
 	walk(root, func(c *cobra.Command) { describe(&b, c) })

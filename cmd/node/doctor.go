@@ -45,7 +45,8 @@ With --rehearse it tries a restore. The seed opens with the passphrase, and the 
 restored into a temporary folder. This member's shares are computed again, and a partial
 signature with each is verified. The other members answer. --backup names a folder with the
 files of a backup, laid out as in the data folder. This is safe at any time: keys are not
-copied, and no other member is asked to sign.
+copied, and no other member is asked to sign. If the backup has no database, the one in use is
+taken; the rehearsal then does not show that the backup is enough.
 
 JSON: running, checks (name, subject, verdict, seen, action), ok, problems,
 warnings; a verdict is ok, warning, problem or skipped.`,

@@ -100,7 +100,8 @@ var hints = []struct {
 }{
 	{store.ErrLocked, "one daemon runs on a data folder: 'frostfed status' asks it, 'frostfed stop' ends it"},
 	{store.ErrCorrupt, "the database is corrupt, most likely because of a failing disk: replace the disk, and see Restore in docs/run/recover.md"},
-	{federation.ErrRecords, "if frostfed was updated, run the version before again. If the other members already run this one, move the folder state/ away and restore this member without a database: see Restore in docs/run/recover.md"},
+	{federation.ErrRecords, "if frostfed was updated, run the version before again, and do not delete the database: " +
+		"see Upgrade in docs/run/install.md"},
 	{daemon.ErrDisk, "check the disk before you start again: see Disk in docs/run/recover.md"},
 	{node.ErrNoCharter, "'frostfed charter adopt FILE' takes the charter that the members agreed on"},
 	{node.ErrConfig, "'frostfed config default' shows every key with a comment; 'frostfed config check' checks the file"},

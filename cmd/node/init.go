@@ -41,10 +41,14 @@ func (a *app) initCmd() *cobra.Command {
 		Long: `Make the data folder of a new member: a fresh seed, encrypted with a passphrase,
 and a configuration file. Nothing that is already there is changed.
 
-Back up keys/seed.age and the passphrase: every key of the member follows from
-them. With --bonds, for federations in which members lock bonds and come and go, host
+Back up keys/seed.age and the passphrase now, and state/state.db after each key
+generation: restoring a share takes all three.
+
+With --bonds, for federations in which members lock bonds and come and go, host
 keys do not follow from the seed, so that those of past epochs can be destroyed: they
-are in keys/hosts-N. JSON: dir, config, name, network.`,
+are in keys/hosts-N.
+
+JSON: dir, config, name, network.`,
 		Example: `  frostfed init --name alice --network signet
   frostfed init --name alice --network signet --chain-backend neutrino
   frostfed init --name alice --network regtest --dir ./alice --passphrase-file alice.pass \

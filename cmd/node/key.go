@@ -265,8 +265,8 @@ watch it. Their addresses follow each other, so a wallet that imports the descri
 the range that 'frostfed key show' prints finds all of them.
 
 In a federation with bonds an address belongs to an epoch. The command says up to which block
-a payment to it certainly arrives: the members move late coins to the next epoch's key, but
-not forever.
+it may be paid. The members move late coins to the next epoch's key, but only for a limited time
+and only if enough members of the old epoch are there. Otherwise the coins are lost.
 
 ` + keyHelp + `
 

@@ -78,7 +78,10 @@ func (a *app) root() *cobra.Command {
 		Short: "Hold a Bitcoin key together with others, and sign with t of n",
 		Long: `frostfed is one member of a federation that holds Bitcoin keys together: any t of
 its n members sign, fewer learn nothing. Each member runs its own daemon on its
-own data folder and signs only what its own chain view and policy allow.
+own data folder and checks what it signs against its own Bitcoin node.
+
+This version has known critical faults and must not hold real money: see
+docs/trust/known-faults.md.
 
 Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused by policy, 5 halted.`,
 		Example: firstExample + `  frostfed init --name alice --network regtest

@@ -201,8 +201,9 @@ func (a *app) renewCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew",
 		Short: "Propose a new epoch with the same members before its time",
-		Long: `Propose a new epoch with the same members and a new key before its time, for example
-when a share may have leaked. Members vote on it.
+		Long: `Propose a new epoch with the same members and a new key before its time. Members vote
+on it. This does not heal the theft of a member's seed and keys/hosts-N: they also open the
+shares of later epochs.
 
 JSON: an empty object.`,
 		Example: "  frostfed renew",

@@ -272,8 +272,8 @@ know from there with --from: the command then checks that this pool signed, also
 its address changed since. Without a signature, compare the root with that of another member: --root.
 
 --wills names a folder with the last wills of the pool's coins, as 'frostfed pool wills --save' or
-/pool/wills/TXID:INDEX gives them. Then the command also checks that they are signed, and shows what
-they pay to the address if all members disappear.
+/pool/wills/TXID:INDEX gives them. Then the command also shows what they would pay to the address.
+It checks neither that their coins exist nor that it was the pool's key which signed them.
 
 JSON: address, owed, sum, root, signedBy (address of the pool; empty: not signed yet); with --wills:
 willCoins, willSat.`,
@@ -321,7 +321,8 @@ willCoins, willSat.`,
 					fmt.Fprintf(w, "the members signed that, with the key of the pool's address %s\n", signer)
 				}
 				if folder != "" {
-					fmt.Fprintf(w, "the last wills of %d coins are signed, and pay it %s if all members disappear\n", len(m.Coins), amount(int64(willed)))
+					fmt.Fprintf(w, "the last wills of %d coins would pay it %s\n", len(m.Coins), amount(int64(willed)))
+					fmt.Fprintln(w, "not checked: that these coins exist, and that they are the pool's")
 				}
 				switch {
 				case signer != "" && from == "":

@@ -62,7 +62,8 @@ external signer, as it runs HWI for a hardware wallet:
 See "With a Bitcoin Core wallet" in docs/run/integrating.md. Each transaction of the wallet is proposed to
 the members, and each decides by its own policy, as after 'frostfed sign'. The members also
 send what they signed. If too few consent within --timeout, the proposal is withdrawn, and the
-wallet shows why.
+wallet shows why. After an error the payment may still be made: look at 'frostfed requests'
+before you pay again.
 
 The commands enumerate, getdescriptors, displayaddress and signtx are those of HWI.
 

@@ -63,7 +63,7 @@ func (a *app) poolWillsCmd() *cobra.Command {
 	var f willFlags
 	cmd := &cobra.Command{
 		Use:   "wills [FOLDER]",
-		Short: "Save or send the signed transactions that pay all miners if the federation is gone",
+		Short: "Save or send the signed transactions that pay miners if the federation is gone",
 		Long: `Show, save or send the last wills of the pool's coins: signed transactions that pay their
 owners. Bitcoin nodes accept the first one four weeks after the coin, dearer ones later.
 Anybody may keep and send them. A payday makes them worthless.

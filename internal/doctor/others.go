@@ -250,5 +250,5 @@ func (s *subject) versions(others []*other) Check {
 
 func differing(own string, differ []string) Check {
 	return warning("versions", fmt.Sprintf("here %s; elsewhere %s", own, strings.Join(differ, ", ")),
-		"agree on one version and upgrade one member after the other: see Upgrade in docs/run/install.md")
+		"agree on one version; before you change yours, see Upgrade in docs/run/install.md")
 }

@@ -130,7 +130,7 @@ func (r *rehearsal) restore(ctx context.Context) (out []Check) {
 		out = append(out, ok(database, "%d records were restored into a temporary folder", result.Records))
 	} else if !none {
 		out = append(out, warning(database, "the backup has none; the one in use was taken",
-			"after a restore without it, labels of addresses and the spending window are lost: see Backup in docs/run/recover.md"))
+			"back it up: if all members lose it, all coins are lost; see Backup in docs/run/recover.md"))
 	}
 	for _, k := range result.Keys {
 		if k.Err != nil {

@@ -13,7 +13,7 @@ type Config struct {
 	FeeMax           int64       `toml:"fee_max" comment:"Highest fee rate, fee_min to 10000."`
 	MinConfirmations uint32      `toml:"min_confirmations" comment:"Of every coin that is spent, at least 1: the block that holds the coin counts."`
 	MaxWeight        int64       `toml:"max_weight" comment:"Weight units of a signed transaction that was composed elsewhere, at most 400000."`
-	DailyLimit       bitcoin.Sat `toml:"daily_limit" comment:"The most that may leave within 144 blocks, fees included. A payout list counts once, however often its fee is raised. Transactions that other members proposed are refused above half of it. 0: no limit."`
+	DailyLimit       bitcoin.Sat `toml:"daily_limit" comment:"The most that this member approves within 144 blocks: payout lists without their fees, PSBTs with them. Paydays of a pool are not limited. Transactions that other members proposed are refused above half of it. 0: no limit."`
 	PayeeLimit       bitcoin.Sat `toml:"payee_limit" comment:"The most that one row of a payout list may pay, against typing errors. 0: no limit."`
 	AllowList        []string    `toml:"allow_list" comment:"Addresses that transactions composed elsewhere may pay, at most 1000."`
 	External         []string    `toml:"external" comment:"Command and arguments, asked last. Empty: none, and this member signs no messages."`

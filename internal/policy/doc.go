@@ -12,7 +12,7 @@
 //   - Transaction, for a transaction that somebody else composed: its coins are ours and
 //     deep enough, fee, lock time and form are in range, and each output is on the
 //     allow-list or ours.
-//   - Window.Check, the most that may leave in a day of 144 blocks.
+//   - Window.Check, the most that this member approves in a day of 144 blocks.
 //   - ExternalVerdict, the operator's own command. Anything but a proper yes is a no.
 //
 // What is not guaranteed: verdicts of two honest members may differ, since their operators

@@ -30,7 +30,7 @@ export function judge(a) {
   for (const u of status.unready) if (u.check !== 'members' && !(u.check === 'key' && founding)) wrong.push({ bad: true, title: titles[u.check] ?? capital(u.reason), raw: titles[u.check] && u.reason, action: u.action });
   if (away.length) wrong.push({ bad: spare < 0, title: `${names(away.map(m => m.member.name))} ${away.length > 1 ? 'are' : 'is'} away`,
     text: `${capital(word(here))} of ${word(members.length)} ${here === 1 ? 'is' : 'are'} here, and ${word(status.t)} must sign. ${spare < 0 ? `${capital(word(-spare))} must come back.` : spare === 0 ? 'If one more goes, nothing is paid.' : ''}`,
-    action: 'Ask by another channel whether the machine runs. Nothing is lost while it is away.' });
+    action: 'Ask by another channel whether the machine runs.' });
   for (const e of a.evidence) wrong.push({ bad: true, title: `There is proof against ${e.culprit.name}`, text: e.kind.replaceAll('_', ' '), action: "'frostfed evidence' says more" });
   wrong.push(...coinsInTrouble(a, decisions));
 

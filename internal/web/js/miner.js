@@ -133,7 +133,7 @@ function checks() {
     ${s.owed && s.miner ? line(c.owed, 'Your balance is counted', html`It is part of the ${btc(s.miner.sum)} that the pool says it owes.`, 'Your balance is not counted') : ''}
     ${c.signed ? line(c.signed, html`Signed by ${s.pool.t} of ${plural(s.pool.n, 'member')}`, s.miner && s.owed ? 'They count the same balance for you, and for all others.' : 'They count the same balances.', c.signed[0] === false ? 'Not signed by the members' : 'Not signed yet') : ''}
     ${line(c.covered, 'Coins cover all balances', html`${plural(s.pool.accounts, 'miner')} ${s.pool.accounts === 1 ? 'is' : 'are'} owed ${btc(s.pool.balance)}, and ${plural(c.covered[1], 'coin')} ${c.covered[1] === 1 ? 'holds' : 'hold'} exactly that.`, 'Coins do not cover all balances')}
-    ${s.owed && s.miner ? line(c.will, 'Your last will is signed', html`If all members vanish, ${int(s.wills.reduce((n, w) => n + w.sat, 0))} sat are yours from block ${int(Math.max(0, ...s.wills.map(w => w.from)))} on. Anybody can send it. <button class="plain" @click=${saveWills}>Save it</button>`, c.will?.[0] === false ? 'No valid last will' : 'No last will yet') : ''}
+    ${s.owed && s.miner ? line(c.will, 'Your last will is signed', html`If all members vanish, ${int(s.wills.reduce((n, w) => n + w.sat, 0))} sat are yours from block ${int(Math.max(0, ...s.wills.map(w => w.from)))} on. Anybody who saved it can send it. The next payday voids it. <button class="plain" @click=${saveWills}>Save it</button>`, c.will?.[0] === false ? 'No valid last will' : 'No last will yet') : ''}
   </ul>
   <details><summary>What this browser did not check</summary>
     <ul class="notes">
