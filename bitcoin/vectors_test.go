@@ -6,49 +6,26 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
-// loadVectors reads a JSON file of the vectors folder: FROSTFED_VECTORS, else
-// ../shared/vectors beside the module. It reports whether that is the pinned file,
-// for which counts are asserted; other files of the same schema run as well.
-func loadVectors(t *testing.T, name, pin string, into any) (pinned bool) {
-	t.Helper()
-	dir := os.Getenv("FROSTFED_VECTORS")
-	own := dir == ""
-	if own {
-		dir = filepath.Join("..", "..", "shared", "vectors")
-	}
-	data, err := os.ReadFile(filepath.Join(dir, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		t.Skipf("NOT RUN: needs %s; set FROSTFED_VECTORS to the folder of vectors", filepath.Join(dir, name))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	sum := sha256.Sum256(data)
-	got := hex.EncodeToString(sum[:])
-	t.Logf("%s sha256 %s", name, got)
-	if own && got != pin {
-		t.Fatalf("%s is not the file that was pinned: %s", name, pin)
-	}
-	if err := json.Unmarshal(data, into); err != nil {
-		t.Fatal(err)
-	}
-	return own
-}
+// The official files of BIP 328 and BIP 341 ship in no module that this project depends on. Unless FROSTFED_VECTORS
+// holds them, the tests of this file run cases of the same schema that btcd computes: see btcd_test.go.
 
-func checkCount(t *testing.T, pinned bool, what string, got, want int) {
+// loadVectors decodes the official file into v, or else sets v to what btcd computes.
+func loadVectors[V any](t *testing.T, name string, v *V, fromBtcd func(*testing.T) V) {
 	t.Helper()
-	t.Logf("%s: %d cases", what, got)
-	if pinned && got != want {
-		t.Errorf("%s: ran %d cases, the file has %d", what, got, want)
+	data, ok := vectortest.External(t, name)
+	if !ok {
+		t.Logf("vectors: %s: cases of our own, with answers computed by btcd", name)
+		*v = fromBtcd(t)
+	} else if err := json.Unmarshal(data, v); err != nil {
+		t.Fatalf("decode %s: %v", name, err)
 	}
 }
 
@@ -60,16 +37,20 @@ func (h *hexBytes) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
+type bip328Case struct {
+	Aggregate hexBytes `json:"aggregate_pubkey"`
+	Xpub      string   `json:"xpub"`
+}
+
+// bip328ChainCode is the chain code that BIP 328 fixes for MuSig2. In this package the chain code is a parameter.
+var bip328ChainCode = sha256.Sum256([]byte("MuSig2MuSig2MuSig2"))
+
 func TestVectorsBIP328(t *testing.T) {
-	var cases []struct {
-		Aggregate hexBytes `json:"aggregate_pubkey"`
-		Xpub      string   `json:"xpub"`
-	}
-	pinned := loadVectors(t, "bip328/vectors.json", "7fe171951ef938336f62eba787cd74487b94eede70b4af61771bd5687e44fb0f", &cases)
-	// BIP 328 fixes the chain code, which names MuSig2; here it is a parameter.
-	chainCode, _ := hex.DecodeString("868087ca02a6f974c4598924c36b57762d32cb45717167e300622c7167e38965")
+	const file = "bip328/vectors.json"
+	var cases []bip328Case
+	loadVectors(t, file, &cases, bip328FromBtcd)
 	for i, c := range cases {
-		key, err := NewKey(Mainnet, [33]byte(c.Aggregate), [32]byte(chainCode))
+		key, err := NewKey(Mainnet, [33]byte(c.Aggregate), bip328ChainCode)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,52 +58,52 @@ func TestVectorsBIP328(t *testing.T) {
 			t.Errorf("case %d: %s, want %s", i, got, c.Xpub)
 		}
 	}
-	checkCount(t, pinned, "BIP 328 xpubs", len(cases), 2)
+	vectortest.Count(t, file, len(cases), btcdCases)
 }
+
+const bip341File = "bip341/wallet-test-vectors.json"
 
 type bip341 struct {
-	ScriptPubKey []struct {
-		Given struct {
-			InternalPubkey hexBytes
-		}
-		Intermediary struct {
-			MerkleRoot, Tweak, TweakedPubkey hexBytes
-		}
-		Expected struct {
-			ScriptPubKey            hexBytes
-			Bip350Address           string
-			ScriptPathControlBlocks []hexBytes
-		}
-	}
-	KeyPathSpending []struct {
-		Given struct {
-			RawUnsignedTx hexBytes
-			UtxosSpent    []struct {
-				ScriptPubKey hexBytes
-				AmountSats   int64
-			}
-		}
-		InputSpending []struct {
-			Given struct {
-				TxinIndex  int
-				MerkleRoot hexBytes
-				HashType   txscript.SigHashType
-			}
-			Intermediary struct {
-				InternalPubkey, Tweak, SigHash hexBytes
-			}
-		}
-		Auxiliary struct {
-			FullySignedTx hexBytes
-		}
+	ScriptPubKey    []bip341Output
+	KeyPathSpending []bip341Spend
+}
+
+type bip341Output struct {
+	Given        struct{ InternalPubkey hexBytes }
+	Intermediary struct{ MerkleRoot, Tweak, TweakedPubkey hexBytes }
+	Expected     struct {
+		ScriptPubKey            hexBytes
+		Bip350Address           string
+		ScriptPathControlBlocks []hexBytes
 	}
 }
 
-const bip341Pin = "9dcda317bcacb9ac0f398436929d6d6bf43279269503287f950858ec3b131ed1"
+type bip341Spend struct {
+	Given struct {
+		RawUnsignedTx hexBytes
+		UtxosSpent    []bip341UTXO
+	}
+	InputSpending []bip341Input
+	Auxiliary     struct{ FullySignedTx hexBytes }
+}
+
+type bip341UTXO struct {
+	ScriptPubKey hexBytes
+	AmountSats   int64
+}
+
+type bip341Input struct {
+	Given struct {
+		TxinIndex  int
+		MerkleRoot hexBytes
+		HashType   txscript.SigHashType
+	}
+	Intermediary struct{ InternalPubkey, Tweak, SigHash hexBytes }
+}
 
 func TestVectorsBIP341Outputs(t *testing.T) {
 	var v bip341
-	pinned := loadVectors(t, "bip341/wallet-test-vectors.json", bip341Pin, &v)
+	loadVectors(t, bip341File, &v, bip341FromBtcd)
 	blocks := 0
 	for i, c := range v.ScriptPubKey {
 		out, tweak, err := taproot([32]byte(c.Given.InternalPubkey), c.Intermediary.MerkleRoot)
@@ -150,13 +131,15 @@ func TestVectorsBIP341Outputs(t *testing.T) {
 			blocks++
 		}
 	}
-	checkCount(t, pinned, "BIP 341 outputs", len(v.ScriptPubKey), 5)
-	checkCount(t, pinned, "BIP 341 control blocks", blocks, 6)
+	if blocks == 0 {
+		t.Error("no control block was checked")
+	}
+	vectortest.Count(t, bip341File, len(v.ScriptPubKey), btcdCases)
 }
 
 func TestVectorsBIP341KeyPath(t *testing.T) {
 	var v bip341
-	pinned := loadVectors(t, "bip341/wallet-test-vectors.json", bip341Pin, &v)
+	loadVectors(t, bip341File, &v, bip341FromBtcd)
 	ran, defaults := 0, 0
 	for _, c := range v.KeyPathSpending {
 		tx := new(wire.MsgTx)
@@ -199,12 +182,15 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 		if err := Verify(signed, prevouts); err != nil {
 			t.Errorf("the signed transaction: %v", err)
 		}
-		signed.TxIn[4].Witness[0][0] ^= 1
+		broken := c.InputSpending[len(c.InputSpending)-1].Given.TxinIndex
+		signed.TxIn[broken].Witness[0][0] ^= 1
 		var bad *SignatureError
-		if err := Verify(signed, prevouts); !errors.As(err, &bad) || bad.Input != 4 {
-			t.Errorf("with a broken signature on input 4: %v", err)
+		if err := Verify(signed, prevouts); !errors.As(err, &bad) || bad.Input != broken {
+			t.Errorf("with a broken signature on input %d: %v", broken, err)
 		}
 	}
-	checkCount(t, pinned, "BIP 341 key-path inputs", ran, 5)
-	checkCount(t, pinned, "BIP 341 inputs with SIGHASH_DEFAULT", defaults, 1)
+	if defaults == 0 {
+		t.Error("no input with SIGHASH_DEFAULT was checked")
+	}
+	vectortest.Count(t, bip341File, ran, btcdCases)
 }

@@ -72,7 +72,7 @@ func imports(file *ast.File) []string {
 func TestCoreIsPure(t *testing.T) {
 	checked := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
-		if !isBelow(dir, pureFolders) || isBelow(dir, shellFolders) || strings.HasSuffix(dir, "vectortest") {
+		if !isBelow(dir, pureFolders) || isBelow(dir, shellFolders) {
 			return
 		}
 		checked++

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 // DeterministicSign of the BIP lives in the tests: it is safe only for the last
@@ -36,7 +36,7 @@ func deterministicSign(v vector) (pubnonce [66]byte, psig [32]byte, err error) {
 	if key, err = key.ApplyAll(raw(v.Tweaks), v.IsXonly); err != nil {
 		return pubnonce, psig, err
 	}
-	signer, err := NewSigner(*v.SignerID, v.SecShare)
+	signer, err := v.signer()
 	if err != nil {
 		return pubnonce, psig, err
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 type hexBytes []byte
@@ -67,9 +67,8 @@ func (want vectorError) check(t *testing.T, name string, err error) {
 // vector has the fields of all files; each test uses its own.
 type vector struct {
 	Comment                                                      string
-	ID                                                           int  `json:"tc_id"`
-	SignerID                                                     *int `json:"signer_id"`
-	T, N                                                         int
+	ID                                                           int      `json:"tc_id"`
+	SignerID                                                     *int     `json:"signer_id"`
 	ThreshPK                                                     hexBytes `json:"thresh_pk"`
 	IDs                                                          []int
 	PubShares, PubNonces, Tweaks, PSigs                          []hexBytes
@@ -84,6 +83,12 @@ type vector struct {
 	SignerIndex                                                  int      `json:"signer_index"`
 	Expected                                                     expected
 	Error                                                        vectorError
+
+	OwnT *int `json:"t"`
+	OwnN *int `json:"n"`
+	T, N int  `json:"-"` // the case's own, or else the group's
+
+	poolIndices
 }
 
 // expected is one hex string or a list of them.
@@ -110,6 +115,8 @@ type group struct {
 	SignError  []vector `json:"sign_error_tests"`
 	VerifyFail []vector `json:"verify_fail_tests"`
 	VerifyErr  []vector `json:"verify_error_tests"`
+
+	pools
 }
 
 // each runs f for the cases with the group's parameters filled in where a case
@@ -117,11 +124,31 @@ type group struct {
 func (g group) each(t *testing.T, cases []vector, f func(t *testing.T, name string, v vector)) int {
 	for _, v := range cases {
 		if v.ThreshPK == nil {
-			v.T, v.N, v.ThreshPK = g.T, g.N, g.ThreshPK
+			v.ThreshPK = g.ThreshPK
 		}
-		f(t, fmt.Sprintf("%s #%d (%s)", g.ID, v.ID, v.Comment), v)
+		v.T, v.N = orDefault(v.OwnT, g.T), orDefault(v.OwnN, g.N)
+		name := fmt.Sprintf("%s #%d (%s)", g.ID, v.ID, v.Comment)
+		if err := g.resolve(&v); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		f(t, name, v)
 	}
 	return len(cases)
+}
+
+func orDefault(own *int, ofGroup int) int {
+	if own != nil {
+		return *own
+	}
+	return ofGroup
+}
+
+func (v vector) tweakedKey() (TweakCtx, error) {
+	key, err := NewTweakCtx(v.ThreshPK)
+	if err != nil {
+		return key, err
+	}
+	return key.ApplyAll(raw(v.Tweaks), v.IsXonly)
 }
 
 // session builds the session of a case; every step can be the one that fails.
@@ -130,11 +157,8 @@ func (v vector) session(aggnonce func() (AggNonce, error)) (Session, error) {
 	if err != nil {
 		return Session{}, err
 	}
-	key, err := NewTweakCtx(v.ThreshPK)
+	key, err := v.tweakedKey()
 	if err != nil {
-		return Session{}, err
-	}
-	if key, err = key.ApplyAll(raw(v.Tweaks), v.IsXonly); err != nil {
 		return Session{}, err
 	}
 	agg, err := aggnonce()
@@ -146,13 +170,20 @@ func (v vector) session(aggnonce func() (AggNonce, error)) (Session, error) {
 
 func (v vector) parsedAggNonce() (AggNonce, error) { return ParseAggNonce(v.AggNonce) }
 
+func (v vector) signer() (*Signer, error) {
+	if v.SignerID == nil {
+		return nil, errors.New("the case has no signer_id: these are vectors of an older draft")
+	}
+	return NewSigner(*v.SignerID, v.SecShare)
+}
+
 // sign runs a signer from bytes.
 func (v vector) sign() ([]byte, error) {
 	s, err := v.session(v.parsedAggNonce)
 	if err != nil {
 		return nil, err
 	}
-	signer, err := NewSigner(*v.SignerID, v.SecShare)
+	signer, err := v.signer()
 	if err != nil {
 		return nil, err
 	}
@@ -317,15 +348,12 @@ func TestTweakVectors(t *testing.T) {
 			if !bytes.Equal(psig, v.Expected[0]) {
 				t.Errorf("%s: got %x, want %x", name, psig, v.Expected[0])
 			}
-			key, err := NewTweakCtx(v.ThreshPK)
+			key, err := v.tweakedKey()
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("%s: %v", name, err)
 			}
-			key, err = key.ApplyAll(raw(v.Tweaks), v.IsXonly)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if plain := key.PlainPK(); !bytes.Equal(plain[:], v.TweakedPK) {
+			// The field tweaked_pk is optional.
+			if plain := key.PlainPK(); v.TweakedPK != nil && !bytes.Equal(plain[:], v.TweakedPK) {
 				t.Errorf("%s: tweaked key is %x, want %x", name, plain, v.TweakedPK)
 			}
 		})
@@ -369,8 +397,16 @@ func TestSigAggVectors(t *testing.T) {
 			if !bytes.Equal(sig, v.Expected[0]) {
 				t.Errorf("%s: got %x, want %x", name, sig, v.Expected[0])
 			}
-			if !secp.BIP340.Verify(v.XonlyPK, v.Msg, sig) {
-				t.Errorf("%s: signature is invalid under the key of the vector", name)
+			key, err := v.tweakedKey()
+			if err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			xonly := key.XonlyPK()
+			if v.XonlyPK != nil && !bytes.Equal(xonly[:], v.XonlyPK) { // the field xonly_pk is optional
+				t.Errorf("%s: tweaked key is %x, want %x", name, xonly, v.XonlyPK)
+			}
+			if !secp.BIP340.Verify(xonly[:], v.Msg, sig) {
+				t.Errorf("%s: signature is invalid under the tweaked key", name)
 			}
 		})
 		ran += g.each(t, g.Error, func(t *testing.T, name string, v vector) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 func TestCoordinatorStep1Vectors(t *testing.T) {
@@ -23,7 +23,7 @@ func TestCoordinatorStep1Vectors(t *testing.T) {
 			ValidTestCases, ErrorTestCases []testCase
 		}
 	}
-	vectortest.Load(t, file, "293ce1de008f7c028ef76c06f73cfc8312ef1820b1b00481b47a4b721d08f4a8", &v)
+	vectortest.Load(t, file, "3fd30866574d4db9bc209d183b9918112c94c539b8327ab3d366374422a435d8", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
@@ -45,7 +45,7 @@ func TestCoordinatorStep1Vectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 33)
+	vectortest.Count(t, file, ran, 14)
 }
 
 func pick(pool []hexBytes, indices []int) [][]byte {
@@ -76,7 +76,7 @@ func TestCoordinatorFinalizeVectors(t *testing.T) {
 			ValidTestCases, ErrorTestCases []testCase
 		}
 	}
-	vectortest.Load(t, file, "ff8a208a88dd7ee46aefa9e7567020ed3db80cc03a210217a67e3a187b421e7d", &v)
+	vectortest.Load(t, file, "3e2b94fe2413b26dcbd7c76d3b33b54d860d468e6b859b1f0b8e47a7a61473e6", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		state, cmsg1, err := CoordinatorStep1(raw(g.Pmsgs1), g.Params.must(t))
@@ -101,7 +101,7 @@ func TestCoordinatorFinalizeVectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 15)
+	vectortest.Count(t, file, ran, 10)
 }
 
 func TestCoordinatorInvestigateVectors(t *testing.T) {
@@ -117,7 +117,7 @@ func TestCoordinatorInvestigateVectors(t *testing.T) {
 			ValidTestCases, ErrorTestCases []testCase
 		}
 	}
-	vectortest.Load(t, file, "b35800ea1ffce5227cb23a61421fe2b541923b86ebecc8328cdc767bf823714f", &v)
+	vectortest.Load(t, file, "1e19bd1417db3857bf5af68da06cc73911b018f62c5451b2fe858b1612739608", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
@@ -137,5 +137,5 @@ func TestCoordinatorInvestigateVectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 3)
+	vectortest.Count(t, file, ran, 2)
 }

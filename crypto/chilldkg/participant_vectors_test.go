@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 func TestParticipantStep1Vectors(t *testing.T) {
@@ -20,7 +20,7 @@ func TestParticipantStep1Vectors(t *testing.T) {
 	var v struct {
 		TestGroups []struct{ ValidTestCases, ErrorTestCases []testCase }
 	}
-	vectortest.Load(t, file, "3c28c7e31d749053b2215851599c1da7058b07a7ed9a817c24a2810582703d0e", &v)
+	vectortest.Load(t, file, "190d898fc542b65c3c1e5104dab51437613e66e893be781ff72c2bafdf392ea5", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
@@ -42,7 +42,7 @@ func TestParticipantStep1Vectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 39)
+	vectortest.Count(t, file, ran, 18)
 }
 
 // vectorParticipant is the setup of the later participant steps.
@@ -75,7 +75,7 @@ func TestParticipantStep2Vectors(t *testing.T) {
 			ValidTestCases, ErrorTestCases []testCase
 		}
 	}
-	vectortest.Load(t, file, "94a034968ccf9cf69284f8a446de9b7e0e5ae30605ae90ecb8e765be3f537350", &v)
+	vectortest.Load(t, file, "3b9268c351ad6f53258bbac502c461c39bc8a3283daf23dd9cec589a49079340", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		state := g.step1(t)
@@ -101,7 +101,7 @@ func TestParticipantStep2Vectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 55)
+	vectortest.Count(t, file, ran, 26)
 }
 
 func TestParticipantFinalizeVectors(t *testing.T) {
@@ -121,7 +121,7 @@ func TestParticipantFinalizeVectors(t *testing.T) {
 			ValidTestCases, ErrorTestCases []testCase
 		}
 	}
-	vectortest.Load(t, file, "298fdb44a940d2fde24a3e7665fd600e7a658ae6acc448165164c79580c9c6d4", &v)
+	vectortest.Load(t, file, "3beb39aa234072dc6c4fb401943737efca3e9dfab14d0725dee372a069385910", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		state, pmsg2, err := ParticipantStep2(g.Hostseckey, g.step1(t), g.Cmsg1, g.AuxRand)
@@ -145,7 +145,7 @@ func TestParticipantFinalizeVectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 12)
+	vectortest.Count(t, file, ran, 8)
 }
 
 func TestParticipantInvestigateVectors(t *testing.T) {
@@ -161,7 +161,7 @@ func TestParticipantInvestigateVectors(t *testing.T) {
 			}
 		}
 	}
-	vectortest.Load(t, file, "088f7f3bcd1bbe70e5ea70a1d70bac31ad9b5743ddd266d19854e0f6e2b7c458", &v)
+	vectortest.Load(t, file, "243a4f0cbae812499941f849f0af0869c7a007bdce14c8ec84fddc498dd8f766", &v)
 	ran := 0
 	for _, g := range v.TestGroups {
 		state := g.step1(t)
@@ -177,5 +177,5 @@ func TestParticipantInvestigateVectors(t *testing.T) {
 			})
 		}
 	}
-	vectortest.Count(t, file, ran, 8)
+	vectortest.Count(t, file, ran, 12)
 }

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 // TestSessionVectors runs whole sessions and compares every message.

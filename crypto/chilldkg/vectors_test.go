@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 // hexBytes decodes a JSON string of hex digits; null gives nil.
@@ -177,7 +177,7 @@ func TestHostPubkeyGenVectors(t *testing.T) {
 		ExpectedHostpubkey hexBytes
 	}
 	var v struct{ ValidTestCases, ErrorTestCases []testCase }
-	vectortest.Load(t, file, "47a172ebf42af9e72a3f30092043091eaa9b7915354aa064fd842db9b5d7281e", &v)
+	vectortest.Load(t, file, "444f883f7e1bf9c2d3e364731a784ded6a2fd4fb027515726fdbc83424be34a8", &v)
 	ran := 0
 	for _, c := range join(v.ValidTestCases, v.ErrorTestCases) {
 		ran++
@@ -193,7 +193,7 @@ func TestHostPubkeyGenVectors(t *testing.T) {
 			equal(t, "host public key", got[:], c.ExpectedHostpubkey)
 		})
 	}
-	vectortest.Count(t, file, ran, 3)
+	vectortest.Count(t, file, ran, 4)
 }
 
 func TestParamsHashVectors(t *testing.T) {
@@ -204,7 +204,7 @@ func TestParamsHashVectors(t *testing.T) {
 		ExpectedParamsHash hexBytes
 	}
 	var v struct{ ValidTestCases, ErrorTestCases []testCase }
-	vectortest.Load(t, file, "2c35e3355042f5c48e7665cc493eddab209efbdd9bbb314858fdff1f9dbe87ba", &v)
+	vectortest.Load(t, file, "b289b4be0e2e45633c24c4be35fb1c872d7daecea554af4847edf627113ef3d8", &v)
 	ran := 0
 	for _, c := range join(v.ValidTestCases, v.ErrorTestCases) {
 		ran++
@@ -221,7 +221,7 @@ func TestParamsHashVectors(t *testing.T) {
 			equal(t, "params hash", hash[:], c.ExpectedParamsHash)
 		})
 	}
-	vectortest.Count(t, file, ran, 4)
+	vectortest.Count(t, file, ran, 5)
 }
 
 func TestRecoverVectors(t *testing.T) {
@@ -235,7 +235,7 @@ func TestRecoverVectors(t *testing.T) {
 		}
 	}
 	var v struct{ ValidTestCases, ErrorTestCases []testCase }
-	vectortest.Load(t, file, "3d3f22ee0cf4e39370e303849f5c54ff318e4de21ca3f8ae865619a55b1160f6", &v)
+	vectortest.Load(t, file, "e0dd13639aca86acc7df205e3ed55401838684869992c67823f1c3f40feed98e", &v)
 	ran := 0
 	for _, c := range join(v.ValidTestCases, v.ErrorTestCases) {
 		ran++
@@ -254,5 +254,5 @@ func TestRecoverVectors(t *testing.T) {
 			}
 		})
 	}
-	vectortest.Count(t, file, ran, 8)
+	vectortest.Count(t, file, ran, 11)
 }

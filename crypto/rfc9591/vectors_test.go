@@ -8,12 +8,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/bytemare/ecc"
+
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 type hexBytes []byte
@@ -65,11 +65,7 @@ type vector struct {
 // key from shares, nonces, commitments, signature shares, signature. They ship in
 // the library's module; nothing of them is copied here.
 func TestRFC9591Vectors(t *testing.T) {
-	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/bytemare/frost").Output()
-	dir := filepath.Join(strings.TrimSpace(string(out)), "tests", "vectors")
-	if err != nil || len(out) == 0 {
-		t.Skipf("SKIPPED: the vectors of RFC 9591 are in the module github.com/bytemare/frost, which is not in the module cache: %v", err)
-	}
+	dir := filepath.Join(vectortest.PackageDir(t, "github.com/bytemare/frost"), "tests", "vectors")
 	const perSuite = 2*5 + 3 + 3 // per signer: 2 nonces, 2 commitments, 1 share; public shares; key, signature, verification
 	cases := 0
 	for suite, name := range map[Suite]string{
@@ -84,7 +80,7 @@ func TestRFC9591Vectors(t *testing.T) {
 			cases += v.run(t, suite)
 		})
 	}
-	t.Logf("%d values compared", cases)
+	t.Logf("vectors: RFC 9591: %d values compared with %s", cases, dir)
 	if want := perSuite * len(Suites()); cases != want {
 		t.Errorf("%d values compared, want %d", cases, want)
 	}

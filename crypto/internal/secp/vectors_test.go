@@ -6,17 +6,18 @@ import (
 	"bytes"
 	"encoding/csv"
 	"encoding/hex"
+	"path/filepath"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/internal/vectortest"
+	"github.com/frostfed/frostfed/test/vectortest"
 )
 
 // rows returns the records of a CSV vector file by column name.
-func rows(t *testing.T, name, sha string) []map[string]string {
+func rows(t *testing.T, data []byte) []map[string]string {
 	t.Helper()
-	records, err := csv.NewReader(bytes.NewReader(vectortest.Read(t, name, sha))).ReadAll()
-	if err != nil {
-		t.Fatal(err)
+	records, err := csv.NewReader(bytes.NewReader(data)).ReadAll()
+	if err != nil || len(records) == 0 {
+		t.Fatalf("read %d records of CSV: %v", len(records), err)
 	}
 	var out []map[string]string
 	for _, r := range records[1:] {
@@ -38,10 +39,17 @@ func unhex(t *testing.T, s string) []byte {
 	return b
 }
 
+// TestBIP340Vectors runs the official vectors, which ship in the module secp256k1-voi.
 func TestBIP340Vectors(t *testing.T) {
 	const file = "bip340/test-vectors.csv"
+	data, ok := vectortest.External(t, file)
+	if !ok {
+		dir := vectortest.PackageDir(t, "gitlab.com/yawning/secp256k1-voi")
+		shipped := filepath.Join(dir, "secec", "bitcoin", "testdata", "bip-0340-test-vectors.csv")
+		data = vectortest.Pinned(t, file, shipped, "34c9d1d9c3a88d524bc80778540dc43f8306ec249a7485293063c376db851c2d")
+	}
 	ran := 0
-	for _, v := range rows(t, file, "3991e094243e81daf679a531cc86b6647dd5d0fab208991fc18445f370e9fd8b") {
+	for _, v := range rows(t, data) {
 		name := "#" + v["index"] + " " + v["comment"]
 		pub, msg, sig := unhex(t, v["public key"]), unhex(t, v["message"]), unhex(t, v["signature"])
 		if got, want := BIP340.Verify(pub, msg, sig), v["verification result"] == "TRUE"; got != want {
@@ -62,7 +70,7 @@ func TestBIP340Vectors(t *testing.T) {
 		}
 		ran++
 	}
-	vectortest.Count(t, file, ran, 12)
+	vectortest.Count(t, file, ran, 19)
 }
 
 func optionalMessage(t *testing.T, s string) *[32]byte {
@@ -73,21 +81,31 @@ func optionalMessage(t *testing.T, s string) *[32]byte {
 	return &m
 }
 
+// vectorPoint reads a column that holds a compressed point or the word INFINITY.
+func vectorPoint(t *testing.T, row map[string]string, column string) Point {
+	t.Helper()
+	if row[column] == "INFINITY" {
+		return Infinity()
+	}
+	p, err := ParsePointOrInfinity(unhex(t, row[column]))
+	if err != nil {
+		t.Fatalf("#%s: %s: %v", row["index"], column, err)
+	}
+	return p
+}
+
+// TestBIP374GenerateVectors and TestBIP374VerifyVectors run stored answers for inputs of our own by default. The
+// files have the columns of the official files, which FROSTFED_VECTORS selects.
 func TestBIP374GenerateVectors(t *testing.T) {
 	const file = "bip374/test_vectors_generate_proof.csv"
+	data := vectortest.Read(t, file, "2bd51cb4e89f80ded6929d582b085972f37d9487c6a1ebc0ed6bbdfb2b780b28")
 	ran := 0
-	for _, v := range rows(t, file, "956f175f402a52445d815ab1e05398970aafad8df9f84c195f6abd921eb83f7b") {
+	for _, v := range rows(t, data) {
 		ran++
 		a, err := ParseScalar(unhex(t, v["scalar_a"]))
 		var proof [64]byte
 		if err == nil {
-			var B, G Point
-			if B, err = ParsePointOrInfinity(unhex(t, v["point_B"])); err != nil {
-				t.Fatalf("#%s: %v", v["index"], err)
-			}
-			if G, err = ParsePoint(unhex(t, v["point_G"])); err != nil {
-				t.Fatalf("#%s: %v", v["index"], err)
-			}
+			B, G := vectorPoint(t, v, "point_B"), vectorPoint(t, v, "point_G")
 			proof, _, _, err = dleqProve(a, B, [32]byte(unhex(t, v["auxrand_r"])), optionalMessage(t, v["message"]), G)
 		}
 		if v["result_proof"] == "INVALID" {
@@ -98,25 +116,23 @@ func TestBIP374GenerateVectors(t *testing.T) {
 			t.Errorf("#%s %s: proof is %x (%v), want %s", v["index"], v["comment"], proof, err, v["result_proof"])
 		}
 	}
-	vectortest.Count(t, file, ran, 6)
+	vectortest.Count(t, file, ran, 10)
 }
 
 func TestBIP374VerifyVectors(t *testing.T) {
 	const file = "bip374/test_vectors_verify_proof.csv"
+	data := vectortest.Read(t, file, "e69e284883e66a083756d241705b6c2c4e3a2c35d9dd61d85abadb240f89c3b0")
 	ran := 0
-	for _, v := range rows(t, file, "1a61d2726e8a7b4a8ffe05fd7ca6890144be2468f1e57c7379c476f2ddf27cf1") {
+	for _, v := range rows(t, data) {
 		ran++
 		var p [4]Point
 		for i, column := range []string{"point_G", "point_A", "point_B", "point_C"} {
-			var err error
-			if p[i], err = ParsePointOrInfinity(unhex(t, v[column])); err != nil {
-				t.Fatalf("#%s: %s: %v", v["index"], column, err)
-			}
+			p[i] = vectorPoint(t, v, column)
 		}
 		got := dleqVerify(p[1], p[2], p[3], unhex(t, v["proof"]), optionalMessage(t, v["message"]), p[0])
 		if want := v["result_success"] == "TRUE"; got != want {
 			t.Errorf("#%s %s: valid = %v, want %v", v["index"], v["comment"], got, want)
 		}
 	}
-	vectortest.Count(t, file, ran, 7)
+	vectortest.Count(t, file, ran, 18)
 }

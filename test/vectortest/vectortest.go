@@ -1,0 +1,116 @@
+// Package vectortest finds the files of test vectors, and reports which files and how many cases a test ran.
+//
+// A test names a file as "set/file", such as "bip445/tweak_vectors.json". By default the file is read from the
+// testdata folder of the package under test, or from a module that the project depends on. Its SHA-256 and the number
+// of cases are then asserted, so that neither a changed file nor a skipped loop goes unnoticed.
+//
+// The environment variable FROSTFED_VECTORS names another folder, such as a clone of bitcoin/bips. Every set in that
+// folder replaces the default, and its hashes and counts are printed instead of asserted. No function of this package
+// skips a test. See docs/trust/vectors.md.
+package vectortest
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Read returns the named file from FROSTFED_VECTORS if its set is there. Otherwise it returns the file of the same
+// base name in testdata, whose SHA-256 must be pin, in hex.
+func Read(t testing.TB, name, pin string) []byte {
+	t.Helper()
+	if data, ok := External(t, name); ok {
+		return data
+	}
+	return Pinned(t, name, filepath.Join("testdata", path.Base(name)), pin)
+}
+
+// Load decodes into v the JSON file that Read returns. Fields that v does not have are ignored.
+func Load(t testing.TB, name, pin string, v any) {
+	t.Helper()
+	if err := json.Unmarshal(Read(t, name, pin), v); err != nil {
+		t.Fatalf("vectors: decode %s: %v", name, err)
+	}
+}
+
+// External returns the named file from FROSTFED_VECTORS. It returns false if the variable is empty or its folder does
+// not hold the file's set; the caller must then use vectors of its own.
+func External(t testing.TB, name string) (data []byte, ok bool) {
+	t.Helper()
+	file := mustLocate(t, name)
+	if file == "" {
+		if dir := os.Getenv(variable); dir != "" {
+			t.Logf("vectors: %s: not in %s, using the default", name, dir)
+		}
+		return nil, false
+	}
+	data, _ = readFile(t, name, file)
+	return data, true
+}
+
+// Pinned returns the content of a file whose SHA-256 must be pin, in hex. The name appears in messages only.
+func Pinned(t testing.TB, name, file, pin string) []byte {
+	t.Helper()
+	data, sum := readFile(t, name, file)
+	if sum != pin {
+		t.Fatalf("vectors: SHA-256 of %s is %s, want %s", file, sum, pin)
+	}
+	return data
+}
+
+func readFile(t testing.TB, name, file string) (data []byte, sum string) {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatalf("vectors: %v", err)
+	}
+	hash := sha256.Sum256(data)
+	sum = hex.EncodeToString(hash[:])
+	t.Logf("vectors: %s: read %s, SHA-256 %s", name, file, sum)
+	return data, sum
+}
+
+// PackageDir returns the folder of a package that the test imports, directly or not. The package is in the module
+// cache because the test was built from it, and go.sum vouches for the files beside it.
+func PackageDir(t testing.TB, importPath string) string {
+	t.Helper()
+	var stderr bytes.Buffer
+	list := exec.Command("go", "list", "-find", "-f", "{{.Dir}}", importPath)
+	list.Stderr = &stderr
+	out, err := list.Output()
+	dir := strings.TrimSpace(string(out))
+	if err != nil || dir == "" {
+		t.Fatalf("vectors: go list does not find %s, whose module holds the vectors: %v\n%s", importPath, err, &stderr)
+	}
+	return dir
+}
+
+// Count prints how many cases of the named file ran. It fails the test if none ran, or if the default vectors were
+// used and the number is not want.
+func Count(t testing.TB, name string, ran, want int) {
+	t.Helper()
+	t.Logf("vectors: %s: %d cases", name, ran)
+	switch external := mustLocate(t, name) != ""; {
+	case ran == 0:
+		t.Errorf("vectors: %s: no case ran", name)
+	case ran != want && !external:
+		t.Errorf("vectors: %s: ran %d cases, want %d", name, ran, want)
+	}
+}
+
+func mustLocate(t testing.TB, name string) string {
+	t.Helper()
+	dir := os.Getenv(variable)
+	file, err := locate(dir, name)
+	if err != nil {
+		t.Fatalf("vectors: %s=%s: %v", variable, dir, err)
+	}
+	return file
+}
