@@ -1,7 +1,10 @@
-# The rules of the code, for golangci-lint v2. CI needs nothing but Go: it runs
-# gofmt, vet and staticcheck, and tests check purity and import direction again.
-# A nolint names its rule and the reason.
+# The configuration of golangci-lint, which `make check` runs through .ci/lint.
+# A nolint comment names its linter and gives a reason.
 version: "2"
+
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 
 linters:
   default: none
@@ -21,16 +24,17 @@ linters:
   settings:
     depguard:
       rules:
-        # Same state, same input, same output: the core takes time and randomness
-        # as arguments and has no goroutine.
+        # The core is deterministic: it takes time and randomness as arguments, and has no goroutines.
         pure:
           files:
-            - "**/protocols/**/*.go"
-            - "**/protocols/*.go"
-            - "**/federation/*.go"
-            - "**/policy/*.go"
-            - "**/bitcoin/*.go"
-            - "**/crypto/**/*.go"
+            - "${base-path}/crypto/**"
+            - "${base-path}/protocols/**"
+            - "${base-path}/pool/**"
+            - "${base-path}/bitcoin/**"
+            - "${base-path}/internal/federation/**"
+            - "${base-path}/internal/policy/**"
+            - "${base-path}/internal/codec/**"
+            - "!${base-path}/bitcoin/chain/**"
             - "!$test"
           deny:
             - { pkg: time, desc: time comes as protocols.Time }
@@ -38,58 +42,101 @@ linters:
             - { pkg: crypto/rand, desc: randomness comes as an io.Reader }
             - { pkg: os, desc: the core does no I/O }
             - { pkg: net, desc: the core does no I/O }
-            - { pkg: log, desc: the core returns decisions }
-            - { pkg: sync, desc: the core is driven by one goroutine }
-            - { pkg: context, desc: the core never waits }
-            - { pkg: github.com/libp2p, desc: the core knows no network }
-            - { pkg: go.etcd.io/bbolt, desc: the core knows no database }
-            - { pkg: frostfed/p2p, desc: the shell imports the core }
-            - { pkg: frostfed/internal, desc: the shell imports the core }
-            - { pkg: frostfed/bitcoin/chain, desc: blocks come as input }
-        # crypto -> protocols -> federation -> shell -> cmd.
+            - { pkg: log, desc: the core does no I/O }
+            - { pkg: github.com/libp2p, desc: the core does no I/O }
+            - { pkg: go.etcd.io/bbolt, desc: the core does no I/O }
+            - { pkg: sync, desc: one goroutine drives the core }
+            - { pkg: context, desc: one goroutine drives the core }
+            - { pkg: github.com/frostfed/frostfed/p2p, desc: the shell imports the core }
+            - { pkg: github.com/frostfed/frostfed/api, desc: the shell imports the core }
+            - { pkg: github.com/frostfed/frostfed/bitcoin/chain, desc: the shell imports the core }
+        # Imports go one way: cmd -> internal -> protocols, pool -> bitcoin -> crypto. Each rule below lists the
+        # packages of this module that a layer may import.
         crypto:
-          files: ["**/crypto/**/*.go"]
+          files:
+            - "${base-path}/crypto/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/crypto
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
           deny:
-            - { pkg: frostfed/protocols, desc: crypto is the lowest layer }
-            - { pkg: frostfed/federation, desc: crypto is the lowest layer }
-            - { pkg: frostfed/policy, desc: crypto is the lowest layer }
-            - { pkg: frostfed/bitcoin, desc: crypto is the lowest layer }
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
         bitcoin:
-          files: ["**/bitcoin/**/*.go", "**/bitcoin/*.go", "**/policy/*.go"]
+          files:
+            - "${base-path}/bitcoin/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/bitcoin
+            - github.com/frostfed/frostfed/crypto
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
           deny:
-            - { pkg: frostfed/protocols, desc: bitcoin knows no federation }
-            - { pkg: frostfed/federation, desc: bitcoin knows no federation }
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
+        pool:
+          files:
+            - "${base-path}/pool/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/pool
+            - github.com/frostfed/frostfed/bitcoin
+            - github.com/frostfed/frostfed/crypto
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
+          deny:
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
+        policy:
+          files:
+            - "${base-path}/internal/policy/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/bitcoin
+            - github.com/frostfed/frostfed/crypto
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
+          deny:
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
+        # TestImportDirection also keeps the protocols from importing each other.
         protocols:
-          files: ["**/protocols/**/*.go"]
+          files:
+            - "${base-path}/protocols/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/protocols
+            - github.com/frostfed/frostfed/bitcoin
+            - github.com/frostfed/frostfed/crypto
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
           deny:
-            - { pkg: frostfed/federation, desc: machines meet in the federation and do not know it }
-            - { pkg: frostfed/bitcoin, desc: machines sign bytes }
-            - { pkg: frostfed/policy, desc: machines are told what is approved }
-        # Siblings meet as bytes.
-        acked:
-          files: ["**/protocols/acked/*.go"]
-          deny:
-            - { pkg: frostfed/protocols/echo, desc: siblings meet as bytes in the federation }
-            - { pkg: frostfed/protocols/frost, desc: siblings meet as bytes in the federation }
-            - { pkg: frostfed/protocols/membership, desc: siblings meet as bytes in the federation }
-        echo:
-          files: ["**/protocols/echo/*.go"]
-          deny:
-            - { pkg: frostfed/protocols/acked, desc: siblings meet as bytes in the federation }
-            - { pkg: frostfed/protocols/frost, desc: siblings meet as bytes in the federation }
-            - { pkg: frostfed/protocols/membership, desc: siblings meet as bytes in the federation }
-        frost:
-          files: ["**/protocols/frost/**/*.go"]
-          deny:
-            - { pkg: frostfed/protocols/acked, desc: siblings meet as bytes in the federation }
-            - { pkg: frostfed/protocols/echo, desc: siblings meet as bytes in the federation }
-            - { pkg: frostfed/protocols/membership, desc: siblings meet as bytes in the federation }
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
         p2p:
-          files: ["**/p2p/*.go", "**/p2p/**/*.go"]
+          files:
+            - "${base-path}/p2p/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/p2p
+            - github.com/frostfed/frostfed/protocols$
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
           deny:
-            - { pkg: frostfed/federation, desc: the network carries bytes }
-            - { pkg: frostfed/bitcoin, desc: the network carries bytes }
-            - { pkg: frostfed/internal, desc: the network carries bytes }
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
+        api:
+          files:
+            - "${base-path}/api/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/frostfed/frostfed/api
+            - github.com/frostfed/frostfed/internal/codec
+            - github.com/frostfed/frostfed/internal/hint
+          deny:
+            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
     errcheck:
       exclude-functions:
         - fmt.Fprintf
@@ -106,6 +153,9 @@ linters:
         - { pattern: ^time\.Sleep$, msg: wait for an event or a deadline }
         - { pattern: ^time\.Now$, msg: the core takes time as an argument }
         - { pattern: ^rand\., pkg: ^math/rand, msg: randomness is crypto/rand or an io.Reader }
+    lll: # .ci/lint enables it for new and changed lines only
+      line-length: 120
+      tab-width: 4
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -115,7 +165,7 @@ linters:
     presets: [std-error-handling] # Close and the like
     rules:
       # The shell owns the clock; the core cannot import time at all (pure, above).
-      - path: ^(p2p|internal|cmd|bitcoin/chain|test|sim)/
+      - path: ^(p2p|internal|cmd|bitcoin/chain|test|examples|deploy)/
         linters: [forbidigo]
         text: time\.Now
       - path: _test\.go
@@ -123,6 +173,12 @@ linters:
         text: (time\.Now|rand\.)
       - path: _test\.go
         linters: [errcheck]
+      # The old core is frozen and will be deleted.
+      - path: ^internal/federation/
+        linters: [lll]
+      # A struct tag cannot be wrapped.
+      - source: '`[a-z]+:".*"`$'
+        linters: [lll]
 
 formatters:
   enable: [gofmt]

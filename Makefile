@@ -9,8 +9,9 @@ FOR   ?= 80m
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
 
-check: ## formatting, vet, lint
-	test -z "$$(git ls-files '*.go' | xargs gofmt -l | tee /dev/stderr)" && go vet ./... && go tool staticcheck ./...
+check: ## golangci-lint on every module: formatting, vet, staticcheck, imports, 120 columns
+	.ci/lint
+	go vet -tags=release ./cmd/node
 
 test: ## all tests, with the counts of vectors and the reasons of skips
 	go run ./test/report
