@@ -10,6 +10,13 @@
 //
 // Without packages it tests ./... . A flag's value must be joined to it (-run=X)
 // to be told from a package. The exit code is that of go test.
+//
+// CI runs go test several times with different flags, so a test that one run skips may pass in another run. If the
+// environment variable FROSTFED_TEST_JOURNAL names a file, each run appends its outcomes to that file. Afterwards
+//
+//	go run ./test/report skips JOURNAL LIST
+//
+// fails if a test was skipped and never passed, unless the file LIST excuses the test with a reason.
 package main
 
 import (
@@ -31,6 +38,12 @@ func main() {
 }
 
 func run(args []string, out io.Writer) (code int, err error) {
+	if len(args) == 3 && args[0] == "skips" {
+		if err := checkSkipFiles(args[1], args[2], out); err != nil {
+			return 1, err
+		}
+		return 0, nil
+	}
 	cmd := exec.Command("go", goTest(args)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
@@ -44,6 +57,9 @@ func run(args []string, out io.Writer) (code int, err error) {
 	readErr := r.read(events)
 	err = cmd.Wait()
 	r.summary()
+	if journal := os.Getenv("FROSTFED_TEST_JOURNAL"); journal != "" {
+		readErr = errors.Join(readErr, appendOutcomes(journal, r.outcomes))
+	}
 	var exit *exec.ExitError
 	switch {
 	case readErr != nil:

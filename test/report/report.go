@@ -31,6 +31,7 @@ type report struct {
 	reasons                 map[string]int      // why tests were skipped
 	untested                []string            // packages without tests
 	failures                []failure           // of all packages
+	outcomes                []outcome           // of the tests that passed or were skipped
 	passed, failed, skipped int
 }
 
@@ -103,6 +104,11 @@ func (r *report) take(e event) {
 	}
 	switch {
 	case e.Test != "":
+		if t := p.tests[e.Test]; t != nil && e.Action == "skip" {
+			r.outcomes = append(r.outcomes, outcome{Test: testName(e), Skipped: skipReason(t.output)})
+		} else if e.Action == "pass" {
+			r.outcomes = append(r.outcomes, outcome{Test: testName(e)})
+		}
 		p.take(e, r.reasons)
 	case e.Action == "output":
 		p.output = append(p.output, e.Output)
