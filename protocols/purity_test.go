@@ -19,8 +19,8 @@ const module = "github.com/frostfed/frostfed/"
 // machine has a clock, a goroutine or a disk of its own.
 var (
 	pureFolders = []string{"internal/codec", "crypto", "protocols", "internal/federation", "bitcoin", "internal/policy", "pool"}
-	// Below bitcoin/chain lies the shell: it talks to nodes.
-	shellFolders = []string{"bitcoin/chain"}
+	// Below bitcoin/chain lies the shell: it talks to nodes. Package memcheck is a test that talks to Valgrind.
+	shellFolders = []string{"bitcoin/chain", "crypto/internal/memcheck"}
 
 	impureImports = []string{
 		"time", "os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "unsafe", "runtime",

@@ -227,7 +227,7 @@ func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*
 		if err != nil {
 			xonly := key.XonlyPK()
 			b := nonceCoef(set.encoded, &agg.enc, &xonly, msg)
-			p := agg.r[0].Add(secp.SecretMul(b, agg.r[1]))
+			p := agg.r[0].Add(secp.MulVartime(b, agg.r[1]))
 			if p.IsInfinity() {
 				p = secp.Generator()
 			}
@@ -245,7 +245,7 @@ func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*
 			x.psigs = append(x.psigs, psig)
 		}
 		// R = O is replaced by G, for which no honest nonces can answer.
-		if agg.r[0].Add(secp.SecretMul(x.s.b, agg.r[1])).IsInfinity() {
+		if agg.r[0].Add(secp.MulVartime(x.s.b, agg.r[1])).IsInfinity() {
 			if _, err := x.s.PartialSigAgg(x.psigs); set.shares != nil && !errors.Is(err, ErrInvalidSignature) {
 				t.Fatalf("signature without a nonce: %v", err)
 			}

@@ -195,8 +195,8 @@ func newSecNonce(k1, k2 secp.Scalar) *SecNonce {
 		return nil
 	}
 	s := &secretNonce{k: [2]secp.Scalar{k1, k2}}
-	secp.SecretBaseMuls(s.pub.r[:], s.k[:])
 	for i := range s.k {
+		s.pub.r[i] = secp.SecretBaseMul(s.k[i])
 		enc := s.pub.r[i].Bytes()
 		copy(s.pub.enc[33*i:], enc[:])
 	}

@@ -68,7 +68,8 @@ func (g *Signer) Sign(s *Session, nonce *SecNonce) ([PartialSigSize]byte, error)
 	}
 	// s = ε(k1 + b·k2) + e·λ·g·gacc·d
 	c := s.coefficient(i)
-	z := k1.Add(s.b.Mul(k2)).NegIf(s.oddR).Add(c.Mul(*g.share))
+	z := secp.Declassify(k1.Add(s.b.Mul(k2)).NegIf(s.oddR).Add(c.Mul(*g.share)))
+	// This is the check that the coordinator makes. It uses the public share and the public nonce, and no secret.
 	if !s.verify(z, c, g.pubshare.point, pub) {
 		return none, ErrFault
 	}

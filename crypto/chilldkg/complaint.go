@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // A complaint lets everybody decide who is at fault when a share is bad: the
@@ -36,12 +37,12 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 		return nil, malformed("participant %d accuses %d", id, accused)
 	}
 	d := r.dealings[accused]
-	b, shared, err := complaint.Make(h, d.session, id, accused, d.nonce, [32]byte(auxRand))
+	if d.shareValid(id, params.ecdhPad(secp.ECDH(h, d.nonce), d.msg.nonce, id)) {
+		return nil, ErrShareValid
+	}
+	b, err := complaint.Make(h, d.session, id, accused, d.nonce, [32]byte(auxRand))
 	if err != nil {
 		return nil, fmt.Errorf("prove complaint: %w", err)
-	}
-	if d.shareValid(id, params.ecdhPad(shared, d.msg.nonce, id)) {
-		return nil, ErrShareValid
 	}
 	return b, nil
 }
@@ -74,11 +75,11 @@ func (p *SessionParams) Judge(session SessionID, sender int, b, dealing []byte) 
 	if fault != nil || d.verifyNonce() != nil {
 		return accused, nil
 	}
-	shared, ok := complaint.Open(session, b, p.points[complainant], d.nonce)
+	key, ok := complaint.Open(session, b, p.points[complainant], d.nonce)
 	if !ok {
 		return complainant, nil
 	}
-	if d.shareValid(complainant, p.ecdhPad(shared, d.msg.nonce, complainant)) {
+	if d.shareValid(complainant, p.ecdhPad(key, d.msg.nonce, complainant)) {
 		return complainant, nil
 	}
 	return accused, nil

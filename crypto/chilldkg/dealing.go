@@ -274,5 +274,5 @@ func (r *Round1) badShares(id int, pads []secp.Scalar) (dealers []int) {
 func (d *Dealing) shareValid(id int, pad secp.Scalar) bool {
 	share := d.msg.shares[id].Sub(pad)
 	defer share.Wipe()
-	return secp.SecretBaseMul(share).Equal(evalPublic(d.msg.coms, id))
+	return secp.SecretMatches(share, evalPublic(d.msg.coms, id))
 }

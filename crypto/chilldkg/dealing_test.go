@@ -104,7 +104,7 @@ func TestSteeredPublicShare(t *testing.T) {
 	must(t, err)
 	h, err := parseHostSeckey(f.keys[1])
 	must(t, err)
-	received := opened.msg.shares[1].Sub(f.params.ecdhPad(secp.SecretMul(h, opened.nonce), opened.msg.nonce, 1))
+	received := opened.msg.shares[1].Sub(f.params.ecdhPad(secp.ECDH(h, opened.nonce), opened.msg.nonce, 1))
 
 	m := f.mallory(1)
 	x := opened.msg.coms[0].Add(secp.SecretBaseMul(m.coeffs[0])).X()
@@ -140,7 +140,7 @@ func TestSteeredVictim(t *testing.T) {
 		x := sum[0].X()
 		sum[0] = sum[0].Add(secp.SecretBaseMul(secp.ReduceScalar(tagTapTweak.Hash(x[:]))))
 		y := evalPublic(sum, victim) // C_1 counts (victim+1) times in it
-		coms[1] = coms[1].Sub(secp.SecretMul(secp.ScalarFromUint(victim+1).InverseVartime(), y))
+		coms[1] = coms[1].Sub(secp.MulVartime(secp.ScalarFromUint(victim+1).InverseVartime(), y))
 	}
 	dealings[mallory] = m.deal(t)
 	round, err := Combine(f.open(t, dealings))
@@ -249,7 +249,7 @@ func TestFalseComplaint(t *testing.T) {
 	h, err := parseHostSeckey(f.keys[1])
 	must(t, err)
 	forge := func(key secp.Scalar, base secp.Point, session SessionID) []byte {
-		b, _, err := complaint.Make(key, session, 1, 0, base, [32]byte{})
+		b, err := complaint.Make(key, session, 1, 0, base, [32]byte{})
 		must(t, err)
 		return b
 	}

@@ -1,6 +1,7 @@
 package chilldkg
 
 import (
+	"crypto/subtle"
 	"fmt"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
@@ -37,7 +38,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	if len(random) != 32 {
 		return nil, malformed("randomness has %d bytes, want 32", len(random))
 	}
-	if [32]byte(random) == [32]byte{} {
+	if secp.Declassify(subtle.ConstantTimeCompare(random, make([]byte, 32))) == 1 {
 		return nil, ErrRandomness
 	}
 	key := h.Bytes()
@@ -67,10 +68,10 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 		}
 	}
 	coms := make([]secp.Point, len(coeffs))
-	secp.SecretBaseMuls(coms, coeffs)
 	d.pmsg1 = make([]byte, 0, params.pmsg1Size())
-	for _, com := range coms {
-		enc := com.BytesOrInfinity()
+	for k := range coms {
+		coms[k] = secp.SecretBaseMul(coeffs[k])
+		enc := coms[k].BytesOrInfinity()
 		d.pmsg1 = append(d.pmsg1, enc[:]...)
 	}
 	proof, err := pop.SignAs(coms[0], coeffs[0], b4(id), tagPopAux.Hash(d.seed[:]))
@@ -81,17 +82,15 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	d.nonce = secp.SecretBaseMul(d.secnonce)
 	nonce := d.nonce.Bytes()
 	d.pmsg1 = append(d.pmsg1, nonce[:]...)
-	shared := shareWith(params.points, id, d.secnonce)
-	defer clear(shared)
 	for j := range params.pubkeys {
 		var pad secp.Scalar
 		if j == id {
 			pad = params.selfPad(h, nonce, id)
 		} else {
-			pad = params.ecdhPad(shared[j], nonce, j)
+			pad = params.ecdhPad(secp.ECDH(d.secnonce, params.points[j]), nonce, j)
 		}
 		share := evalSecret(coeffs, j)
-		c := share.Add(pad).Bytes()
+		c := secp.Declassify(share.Add(pad)).Bytes()
 		share.Wipe()
 		pad.Wipe()
 		d.pmsg1 = append(d.pmsg1, c[:]...)
@@ -106,7 +105,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 func (a *aggregate) certify(k *publicKeys, id int, h secp.Scalar, auxRand [32]byte) (sig [64]byte, pads []secp.Scalar, err error) {
 	share, pads := a.decrypt(id, h)
 	defer share.Wipe()
-	if !secp.SecretBaseMul(share).Equal(k.untweaked(id)) {
+	if !secp.SecretMatches(share, k.untweaked(id)) {
 		return sig, pads, nil
 	}
 	wipe(pads)

@@ -41,7 +41,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	wipe(pads)
 	// The owner of the key has checked this before it signed, unless its key was
 	// used by somebody else.
-	if !secp.SecretBaseMul(share.Add(keys.tweak)).Equal(keys.points[id]) {
+	if !secp.SecretMatches(share.Add(keys.tweak), keys.points[id]) {
 		return nil, nil, fmt.Errorf("%w: it does not contain the share of participant %d", ErrRecoveryData, id)
 	}
 	return a.output(keys, &share), params, nil

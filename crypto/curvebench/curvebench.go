@@ -10,15 +10,15 @@ func BaseMul(k []byte) (func(), error) {
 	return func() { secp.SecretBaseMul(s) }, err
 }
 
-// Mul returns a function that computes kP. k is 32 bytes and point 33; an error says that one of
-// them does not decode.
+// Mul returns a function that computes the Diffie-Hellman key of kP. k is 32 bytes and point 33; an error says that
+// one of them does not decode.
 func Mul(k, point []byte) (func(), error) {
 	s, err := secp.ParseScalarNonZero(k)
 	if err != nil {
 		return nil, err
 	}
 	p, err := secp.ParsePoint(point)
-	return func() { secp.SecretMul(s, p) }, err
+	return func() { secp.ECDH(s, p) }, err
 }
 
 // VerifyBatch returns a function that verifies so many signatures together, each of another key, and

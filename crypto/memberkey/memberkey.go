@@ -208,4 +208,6 @@ func hostKey(b []byte) (HostKey, bool) {
 	return HostKey{secret: s, point: p, public: p.Bytes()}, true
 }
 
-func allZero(b []byte) bool { return subtle.ConstantTimeCompare(b, make([]byte, len(b))) == 1 }
+func allZero(b []byte) bool {
+	return secp.Declassify(subtle.ConstantTimeCompare(b, make([]byte, len(b)))) == 1
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
 // Complain returns the complaint of the owner of the host secret key about the
@@ -25,12 +26,12 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 		return nil, malformed("participant %d accuses %d", id, accused)
 	}
 	d := r.dealings[accused]
-	b, shared, err := complaint.Make(h, d.session, id, accused, d.point, [32]byte(auxRand))
+	if d.shareValid(id, p.pad(secp.ECDH(h, d.point), d.session, d.nonce, id)) {
+		return nil, chilldkg.ErrShareValid
+	}
+	b, err := complaint.Make(h, d.session, id, accused, d.point, [32]byte(auxRand))
 	if err != nil {
 		return nil, fmt.Errorf("prove complaint: %w", err)
-	}
-	if d.shareValid(id, p.pad(shared, d.session, d.nonce, id)) {
-		return nil, chilldkg.ErrShareValid
 	}
 	return b, nil
 }
@@ -51,8 +52,8 @@ func (p *Params) Judge(session chilldkg.SessionID, sender int, b, dealing []byte
 	if fault != nil || !d.knowsNonce() {
 		return accused, nil
 	}
-	shared, ok := complaint.Open(session, b, p.points[complainant], d.point)
-	if !ok || d.shareValid(complainant, p.pad(shared, session, d.nonce, complainant)) {
+	key, ok := complaint.Open(session, b, p.points[complainant], d.point)
+	if !ok || d.shareValid(complainant, p.pad(key, session, d.nonce, complainant)) {
 		return complainant, nil
 	}
 	return accused, nil

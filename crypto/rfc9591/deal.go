@@ -79,20 +79,21 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 		b = append(b, p.suite.group().Base().Multiply(coeffs[k]).Encode()...)
 	}
 	b = append(b, p.prove(coeffs[0], session, id, seed[:])...)
-	nonce := secp.SecretBaseMul(secnonce).Bytes()
+	pubnonce := secp.SecretBaseMul(secnonce)
+	nonce := pubnonce.Bytes()
 	b = append(b, nonce[:]...)
 	for j := range p.points {
 		var pad *ecc.Scalar
 		if j == id {
 			pad = p.selfPad(h, session, nonce, id)
 		} else {
-			pad = p.pad(secp.SecretMul(secnonce, p.points[j]), session, nonce, j)
+			pad = p.pad(secp.ECDH(secnonce, p.points[j]), session, nonce, j)
 		}
 		share := evalSecret(coeffs, j)
 		b = append(b, pad.Add(share).Encode()...)
 		wipe([]*ecc.Scalar{share, pad})
 	}
-	proof, err := noncePoK.Sign(secnonce, noncePoKMessage(session, id, b), tagNonceAux.Hash(seed[:]))
+	proof, err := noncePoK.SignAs(pubnonce, secnonce, noncePoKMessage(session, id, b), tagNonceAux.Hash(seed[:]))
 	if err != nil {
 		return nil, fmt.Errorf("prove knowledge of nonce: %w", err)
 	}
@@ -131,11 +132,9 @@ func (p *Params) possesses(com *ecc.Element, session chilldkg.SessionID, id int,
 }
 
 // pad returns what encrypts the share for recipient, from the Diffie-Hellman
-// point shared = nu*H_recipient = h_recipient*N. It is uniform over the suite's
+// key of nu*H_recipient = h_recipient*N. It is uniform over the suite's
 // scalars, whatever their number.
-func (p *Params) pad(shared secp.Point, session chilldkg.SessionID, nonce [33]byte, recipient int) *ecc.Scalar {
-	enc := shared.Bytes()
-	key := sha256.Sum256(enc[:])
+func (p *Params) pad(key [32]byte, session chilldkg.SessionID, nonce [33]byte, recipient int) *ecc.Scalar {
 	defer clear(key[:])
 	host := p.hosts.HostPubkey(recipient)
 	return p.suite.hash("pad", key[:], session[:], nonce[:], host[:], b4(recipient))

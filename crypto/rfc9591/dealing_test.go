@@ -192,7 +192,7 @@ func TestFalseComplaint(t *testing.T) {
 		"of another nonce":   {h, secp.Generator(), f.session},
 		"of another session": {h, round.dealings[0].point, chilldkg.SessionID{}},
 	} {
-		b, _, err := complaint.Make(c.key, c.session, 1, 0, c.nonce, [32]byte{})
+		b, err := complaint.Make(c.key, c.session, 1, 0, c.nonce, [32]byte{})
 		must(t, err)
 		if guilty, err := f.params.Judge(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
 			t.Errorf("%s: guilty is %d, %v", name, guilty, err)
@@ -267,7 +267,7 @@ func TestUselessOwnShare(t *testing.T) {
 	for id, key := range f.keys {
 		sig, err := round.Certify(key, dealings[id], bytes32("aux"))
 		if id == 2 {
-			sig, err = signCert(mustScalar(t, key), 2, round.EqInput(), [32]byte{})
+			sig, err = round.aggregate.params.signCert(mustScalar(t, key), 2, round.EqInput(), [32]byte{})
 		}
 		must(t, err)
 		data = append(data, sig[:]...)

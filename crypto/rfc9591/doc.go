@@ -42,10 +42,10 @@
 //   - A proof that the key generation is secure with FROST as in RFC 9591. It is
 //     SimplPedPop (CRYPTO 2023) as ChillDKG has it, with unanimous certificate, but
 //     ChillDKG's proofs are for its own curve and signing.
-//   - Constant time. Scalars and multiplications by secrets are those of
-//     filippo.io/edwards25519, gtank/ristretto255, filippo.io/nistec and
-//     bytemare/secp256k1, which claim it; the last has no independent test here.
-//     Nobody has audited the whole.
+//   - Constant time. Shares, polynomials and signing nonces use filippo.io/edwards25519, gtank/ristretto255,
+//     filippo.io/nistec and bytemare/secp256k1, which claim it. This project's Valgrind test does not cover them.
+//     Only host keys and the encryption of shares use secp256k1-voi, also in the suite Secp256k1. Nobody has
+//     audited the whole.
 //   - That secrets are gone from memory after Wipe. What this package holds is
 //     overwritten; the library copies shares and intermediate scalars, and leaves
 //     the copies to the garbage collector. Ed25519 nonces are overwritten as the

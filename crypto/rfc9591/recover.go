@@ -71,7 +71,7 @@ func (a *aggregate) decrypt(id int, h secp.Scalar) (share *ecc.Scalar, pads []*e
 		if j == id {
 			pads = append(pads, a.params.selfPad(h, a.session, nonce, id))
 		} else {
-			pads = append(pads, a.params.pad(secp.SecretMul(h, a.points[j]), a.session, nonce, id))
+			pads = append(pads, a.params.pad(secp.ECDH(h, a.points[j]), a.session, nonce, id))
 		}
 		share.Subtract(pads[j])
 	}
@@ -213,8 +213,8 @@ func signedBytes(tag secp.Tag, id int, data []byte) []byte {
 	return h[:]
 }
 
-func signCert(h secp.Scalar, id int, eqInput []byte, auxRand [32]byte) ([64]byte, error) {
-	return secp.BIP340.Sign(h, signedBytes(tagCert, id, eqInput), auxRand)
+func (p *Params) signCert(h secp.Scalar, id int, eqInput []byte, auxRand [32]byte) ([64]byte, error) {
+	return secp.BIP340.SignAs(p.points[id], h, signedBytes(tagCert, id, eqInput), auxRand)
 }
 
 // VerifyCertSig checks a participant's certificate signature on what the session

@@ -190,7 +190,7 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 		}
 		return sig, bad
 	}
-	return signCert(h, id, r.EqInput(), [32]byte(auxRand))
+	return p.signCert(h, id, r.EqInput(), [32]byte(auxRand))
 }
 
 // shareValid reports whether the dealer's share for id, decrypted by pad, is the

@@ -17,7 +17,7 @@ import (
 const (
 	OpPublicKey = "public-key"    // kG with encodings, k secret
 	OpBaseMul   = "base-mul"      // kG alone
-	OpMul       = "mul"           // kP alone
+	OpMul       = "mul"           // kP, encoded and hashed: ECDH
 	OpSchnorr   = "bip340-sign"   // self-verification included
 	OpVerify    = "bip340-verify" // key decoded
 	OpBatch     = "bip340-batch"  // 100 signatures together; libsecp256k1 verifies them one by one

@@ -32,17 +32,17 @@ func parties(complainant, accused int) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(accused))
 }
 
-// Make returns the complaint of the owner of h about the dealer of nonce, and S,
-// with which the caller makes sure that it is justified before it is sent.
-func Make(h secp.Scalar, session [32]byte, complainant, accused int, nonce secp.Point, aux [32]byte) ([]byte, secp.Point, error) {
+// Make returns the complaint of the owner of h about the dealer of nonce. It handles S as a public value, so the
+// caller must first make sure, with secp.ECDH, that the complaint is justified.
+func Make(h secp.Scalar, session [32]byte, complainant, accused int, nonce secp.Point, aux [32]byte) ([]byte, error) {
 	msg := message(session, complainant, accused)
 	proof, _, shared, err := secp.DLEQProve(h, nonce, aux, &msg)
 	if err != nil {
-		return nil, secp.Point{}, err
+		return nil, err
 	}
 	enc := shared.BytesOrInfinity()
 	b := append(parties(complainant, accused), enc[:]...)
-	return append(b, proof[:]...), shared, nil
+	return append(b, proof[:]...), nil
 }
 
 // Parties decodes who of n complains about whom; false for a complaint of the
@@ -59,14 +59,14 @@ func Parties(n int, complaint []byte) (complainant, accused int, ok bool) {
 	return int(j), int(i), true
 }
 
-// Open returns S of a complaint with valid Parties if its proof holds for the
-// complainant's host key and the accused's nonce. If not, it convicts its author.
-func Open(session [32]byte, complaint []byte, host, nonce secp.Point) (shared secp.Point, ok bool) {
+// Open returns the Diffie-Hellman key that a complaint with valid Parties reveals, if its proof holds for the
+// complainant's host key and the accused's nonce. If not, the complaint convicts its author.
+func Open(session [32]byte, complaint []byte, host, nonce secp.Point) (key [32]byte, ok bool) {
 	shared, err := secp.ParsePoint(complaint[head : head+33])
 	if err != nil {
-		return secp.Point{}, false
+		return key, false
 	}
 	j, i := binary.BigEndian.Uint32(complaint), binary.BigEndian.Uint32(complaint[4:])
 	msg := message(session, int(j), int(i))
-	return shared, secp.DLEQVerify(host, nonce, shared, complaint[head+33:], &msg)
+	return secp.RevealedECDH(shared), secp.DLEQVerify(host, nonce, shared, complaint[head+33:], &msg)
 }

@@ -75,11 +75,11 @@ func BenchmarkSecretBaseMul(b *testing.B) {
 	})
 }
 
-func BenchmarkSecretMul(b *testing.B) {
+func BenchmarkECDH(b *testing.B) {
 	b.Run("impl=secp", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			SecretMul(benchScalar, benchPoint)
+			ECDH(benchScalar, benchPoint)
 		}
 	})
 	b.Run("impl=btcec", func(b *testing.B) {

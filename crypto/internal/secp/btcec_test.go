@@ -49,7 +49,7 @@ func same(p Point, q *btcec.JacobianPoint) bool {
 // compare checks all arithmetic on two scalars and the points they give.
 func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 	ba, bb := btcecScalar(a), btcecScalar(b)
-	p, q := SecretBaseMul(a), SecretMul(b, SecretBaseMul(a))
+	p, q := SecretBaseMul(a), secretMul(b, SecretBaseMul(a))
 	bp, bq := btcecPoint(p), btcecPoint(q)
 	var r btcec.JacobianPoint
 	if btcec.ScalarBaseMultNonConst(ba, &r); !same(p, &r) {
@@ -67,6 +67,7 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 	if btcec.AddNonConst(&aG, &bQ, &r); !same(DoubleMulVartime(a, b, q), &r) {
 		t.Fatal("aG+bQ differs")
 	}
+	comparePublic(t, a, b, p)
 	var sum, product, neg btcec.ModNScalar
 	sum.Add2(ba, bb)
 	product.Mul2(ba, bb)
@@ -80,6 +81,39 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 	var inverse btcec.ModNScalar
 	if inverse.InverseValNonConst(ba); a.InverseVartime().Bytes() != inverse.Bytes() {
 		t.Fatal("scalar inverse differs")
+	}
+}
+
+// comparePublic checks the remaining operations on public points. p is aG. Each operation gives a known multiple of
+// G, which btcec computes.
+func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
+	check := func(name string, got Point, log Scalar) {
+		var want btcec.JacobianPoint
+		if btcec.ScalarBaseMultNonConst(btcecScalar(log), &want); !same(got, &want) {
+			t.Fatal(name, "differs from btcec for the scalars", a.Bytes(), b.Bytes())
+		}
+	}
+	ab, q := a.Mul(b), BaseMulVartime(b)
+	check("BaseMulVartime", q, b)
+	check("Table.MulVartime", NewTable(p).MulVartime(b), ab)
+	check("TripleMulVartime", TripleMulVartime(a, b, p, a, q), a.Add(ab).Add(ab))
+	small := b.Bytes()[31]
+	check("MulSmallVartime", MulSmallVartime(uint32(small), p), a.Mul(ScalarFromUint(uint64(small))))
+
+	// The terms are b^(i+1)·(p+iq). Straus's method adds few of them, Pippenger's method adds many.
+	const many = 40
+	ks, ps, logs := []Scalar{b}, []Point{p}, []Scalar{a}
+	sum := ab
+	for i := 1; i < many; i++ {
+		ks, ps, logs = append(ks, ks[i-1].Mul(b)), append(ps, ps[i-1].Add(q)), append(logs, logs[i-1].Add(b))
+		sum = sum.Add(ks[i].Mul(logs[i]))
+		if i == 2 || i == many-1 {
+			check("MultiMulVartime", MultiMulVartime(ks, ps), sum)
+		}
+	}
+	Normalize(ps[:3])
+	for i := range 3 {
+		check("Normalize", ps[i], logs[i])
 	}
 }
 

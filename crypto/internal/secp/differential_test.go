@@ -167,7 +167,7 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 			ps = append(ps, p)
 			sum = sum.Add(ks[i].Mul(logs[i]))
 		}
-		want := libraryMul(sum, generator)
+		want := SecretBaseMul(sum)
 		fail := func(name string) {
 			t.Fatalf("%s: scalars %x, points %x G", name, encoded(ks), encoded(logs))
 		}
@@ -181,8 +181,8 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 		if btcec.ScalarBaseMultNonConst(btcecScalar(sum), &btcecs); !same(want, &btcecs) {
 			fail("btcec")
 		}
-		one := libraryMul(ks[0], ps[0])
-		if !MulVartime(ks[0], ps[0]).Equal(one) || !NewTable(ps[0]).MulVartime(ks[0]).Equal(one) || !SecretMul(ks[0], ps[0]).Equal(one) {
+		one := secretMul(ks[0], ps[0])
+		if !MulVartime(ks[0], ps[0]).Equal(one) || !NewTable(ps[0]).MulVartime(ks[0]).Equal(one) {
 			fail("the first product")
 		}
 		if !DoubleMulVartime(base, ks[0], ps[0]).Equal(SecretBaseMul(base.Add(ks[0].Mul(logs[0])))) {

@@ -15,6 +15,8 @@ var (
 // revealing it, bound to an optional message of 32 bytes; aux is fresh
 // randomness. It returns the 64-byte proof, A and C. Source: BIP 374,
 // GenerateProof.
+//
+// C is handled as a public value. Call DLEQProve only after deciding to reveal C.
 func DLEQProve(a Scalar, B Point, aux [32]byte, m *[32]byte) (proof [64]byte, A, C Point, err error) {
 	return dleqProve(a, B, aux, m, generator)
 }
@@ -31,7 +33,7 @@ func dleqProve(a Scalar, B Point, aux [32]byte, m *[32]byte, G Point) (proof [64
 	if a.IsZero() || B.IsInfinity() {
 		return proof, A, C, ErrDLEQ
 	}
-	A, C = SecretMul(a, G), SecretMul(a, B)
+	A, C = secretMul(a, G), secretMul(a, B)
 	masked := a.Bytes()
 	defer clear(masked[:])
 	mask := dleqAux.Hash(aux[:])
@@ -44,8 +46,8 @@ func dleqProve(a Scalar, B Point, aux [32]byte, m *[32]byte, G Point) (proof [64
 	if k.IsZero() {
 		return proof, Point{}, Point{}, ErrDLEQ
 	}
-	e := dleqHash(A, B, C, G, SecretMul(k, G), SecretMul(k, B), m)
-	s := k.Add(ReduceScalar(e).Mul(a)).Bytes()
+	e := dleqHash(A, B, C, G, secretMul(k, G), secretMul(k, B), m)
+	s := Declassify(k.Add(ReduceScalar(e).Mul(a))).Bytes()
 	copy(proof[:32], e[:])
 	copy(proof[32:], s[:])
 	if !dleqVerify(A, B, C, proof[:], m, G) {

@@ -26,7 +26,7 @@ func TestDLEQProofs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !A.Equal(SecretBaseMul(a)) || !C.Equal(SecretMul(a, B)) || !DLEQVerify(A, B, C, proof[:], m) {
+		if !A.Equal(SecretBaseMul(a)) || !C.Equal(secretMul(a, B)) || !DLEQVerify(A, B, C, proof[:], m) {
 			t.Fatal("own proof is refused")
 		}
 		other := [32]byte{2}

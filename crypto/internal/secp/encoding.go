@@ -1,6 +1,7 @@
 package secp
 
 import (
+	"crypto/sha256"
 	"errors"
 	"slices"
 )
@@ -79,4 +80,10 @@ func (p Point) BytesOrInfinity() [33]byte {
 func (p Point) X() [32]byte {
 	b := p.Bytes()
 	return [32]byte(b[1:])
+}
+
+// RevealedECDH returns the key that ECDH gives, from a Diffie-Hellman point that has been published. It panics for O.
+func RevealedECDH(shared Point) [32]byte {
+	enc := shared.Bytes()
+	return sha256.Sum256(enc[:])
 }

@@ -54,7 +54,7 @@ func TestMultiplicationsExhaustively(t *testing.T) {
 	lambda := minusLambda.Neg()
 	step := cases(40, 1)
 	one := words(1<<64-1, 1<<64-1)
-	tables := []*Table{newTable(points[1], secretWidth), newTable(points[1], 8)}
+	tables := []*Table{newTable(points[1], 5), newTable(points[1], 8)}
 	for i := 0; i < smallOrder; i += step {
 		for j := range smallOrder {
 			k := ScalarFromUint(uint64(i)).Add(lambda.Mul(ScalarFromUint(uint64(j))))
@@ -64,12 +64,6 @@ func TestMultiplicationsExhaustively(t *testing.T) {
 				want := points[log*p%smallOrder]
 				if !MulVartime(k, points[p]).Equal(want) {
 					t.Fatalf("%x times %dG", k.Bytes(), p)
-				}
-				if !SecretMul(k, points[p]).Equal(want) {
-					t.Fatalf("secret %x times %dG", k.Bytes(), p)
-				}
-				if !tables[0].mulSecret(k).Equal(points[log]) {
-					t.Fatalf("secret %x times G, from a table", k.Bytes())
 				}
 				for _, table := range tables {
 					if !table.MulVartime(k).Equal(points[log]) {

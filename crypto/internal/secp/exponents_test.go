@@ -21,8 +21,9 @@ func TestExponents(t *testing.T) {
 	for range 1000 {
 		a, b := scalar(), scalar()
 		p, q := SecretBaseMul(a), SecretBaseMul(b)
-		if !p.Add(q).Equal(SecretBaseMul(a.Add(b))) || !SecretMul(b, p).Equal(SecretMul(a, q)) || !p.Sub(p).IsInfinity() ||
-			!MultiMulVartime([]Scalar{a, b}, []Point{q, p}).Equal(SecretMul(b.Add(b), p)) {
+		if !p.Add(q).Equal(SecretBaseMul(a.Add(b))) || !secretMul(b, p).Equal(secretMul(a, q)) ||
+			!p.Sub(p).IsInfinity() ||
+			!MultiMulVartime([]Scalar{a, b}, []Point{q, p}).Equal(secretMul(b.Add(b), p)) {
 			t.Fatal("not a group")
 		}
 		enc, neg, secret := p.Bytes(), p.Neg().Bytes(), a.Bytes()

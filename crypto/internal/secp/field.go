@@ -9,9 +9,8 @@ import (
 
 // fe is an element of the field of the curve, the integers modulo
 // p = 2^256 - fold, in four words, the least significant first. Every value below
-// 2^256 stands for its remainder; only that of reduced is unique. No function of
-// this file branches on values, except those that say so. On amd64 products are those of
-// field_amd64.s, which are the same words.
+// 2^256 stands for its remainder; only that of reduced is unique. It holds public
+// values only. On amd64 products are those of field_amd64.s, which are the same words.
 type fe [4]uint64
 
 // fold is what 2^256 is modulo p: carries beyond the fourth word are multiplied
@@ -236,27 +235,6 @@ func (a *fe) reduced() fe {
 	t3, c := bits.Add64(a[3], 0, c)
 	m := -c // all ones if a is p or more
 	return fe{a[0]&^m | t0&m, a[1]&^m | t1&m, a[2]&^m | t2&m, a[3]&^m | t3&m}
-}
-
-// zero returns all ones if a is 0, else 0.
-func (a *fe) zero() uint64 {
-	v := a.reduced()
-	ones := v[0] | v[1] | v[2] | v[3]
-	return (ones|-ones)>>63 - 1
-}
-
-// orOne returns a, or 1 if a is 0.
-func (a fe) orOne() fe {
-	a.choose(&feOne, a.zero())
-	return a
-}
-
-// choose sets r to a if mask is all ones, and leaves it as it is if mask is 0.
-func (r *fe) choose(a *fe, mask uint64) {
-	r[0] ^= (r[0] ^ a[0]) & mask
-	r[1] ^= (r[1] ^ a[1]) & mask
-	r[2] ^= (r[2] ^ a[2]) & mask
-	r[3] ^= (r[3] ^ a[3]) & mask
 }
 
 func (a *fe) isZero() bool  { return a.reduced() == fe{} }

@@ -206,7 +206,8 @@ func TestSmallCoordinates(t *testing.T) {
 		if q.Bytes() != p.Bytes() || q.Y() != p.Y() || !q.Equal(p) || !q.Sub(p).IsInfinity() || !q.Neg().Add(p).IsInfinity() {
 			t.Errorf("%s is another point when p is added", point)
 		}
-		if want := SecretMul(k, p); !SecretMul(k, q).Equal(want) || !MulVartime(k, q).Equal(want) || !NewTable(q).MulVartime(k).Equal(want) {
+		want := secretMul(k, p)
+		if !secretMul(k, q).Equal(want) || !MulVartime(k, q).Equal(want) || !NewTable(q).MulVartime(k).Equal(want) {
 			t.Errorf("%s has other multiples when p is added", point)
 		}
 	}

@@ -43,40 +43,32 @@ func (p Point) IsInfinity() bool { return p.log.IsZero() }
 func (p Point) Equal(q Point) bool { return p.log.Equal(q.log) }
 
 // SecretBaseMul returns kG.
-func SecretBaseMul(k Scalar) Point { return SecretMul(k, generator) }
+func SecretBaseMul(k Scalar) Point { return secretMul(k, generator) }
 
-// SecretMul returns kP.
-func SecretMul(k Scalar, p Point) Point { return Point{k.Mul(p.log)} }
+// secretMul returns kP.
+func secretMul(k Scalar, p Point) Point { return Point{k.Mul(p.log)} }
 
-// SecretBaseMuls sets dst[i] to ks[i]·G.
-func SecretBaseMuls(dst []Point, ks []Scalar) {
-	for i, k := range ks {
-		dst[i] = SecretBaseMul(k)
-	}
-}
+// SecretMatches reports whether kG is p.
+func SecretMatches(k Scalar, p Point) bool { return SecretBaseMul(k).Equal(p) }
 
-// SecretMuls sets dst[i] to k·ps[i]. dst may be ps.
-func SecretMuls(dst []Point, k Scalar, ps []Point) {
-	for i, p := range ps {
-		dst[i] = SecretMul(k, p)
-	}
-}
+// ECDH returns the hash of kP. It panics if k is 0 or P is O.
+func ECDH(k Scalar, p Point) [32]byte { return RevealedECDH(secretMul(k, p)) }
 
 // BaseMulVartime returns kG.
 func BaseMulVartime(k Scalar) Point { return SecretBaseMul(k) }
 
 // MulVartime returns kP.
-func MulVartime(k Scalar, p Point) Point { return SecretMul(k, p) }
+func MulVartime(k Scalar, p Point) Point { return secretMul(k, p) }
 
 // MulSmallVartime returns kP.
-func MulSmallVartime(k uint32, p Point) Point { return SecretMul(ScalarFromUint(uint64(k)), p) }
+func MulSmallVartime(k uint32, p Point) Point { return secretMul(ScalarFromUint(uint64(k)), p) }
 
 // DoubleMulVartime returns aG + bP.
-func DoubleMulVartime(a, b Scalar, p Point) Point { return SecretBaseMul(a).Add(SecretMul(b, p)) }
+func DoubleMulVartime(a, b Scalar, p Point) Point { return SecretBaseMul(a).Add(secretMul(b, p)) }
 
 // TripleMulVartime returns aG + bP + cQ.
 func TripleMulVartime(a, b Scalar, p Point, c Scalar, q Point) Point {
-	return SecretBaseMul(a).Add(SecretMul(b, p)).Add(SecretMul(c, q))
+	return SecretBaseMul(a).Add(secretMul(b, p)).Add(secretMul(c, q))
 }
 
 // Table is a point.
@@ -86,7 +78,7 @@ type Table struct{ p Point }
 func NewTable(p Point) *Table { return &Table{p} }
 
 // MulVartime returns kP.
-func (t *Table) MulVartime(k Scalar) Point { return SecretMul(k, t.p) }
+func (t *Table) MulVartime(k Scalar) Point { return secretMul(k, t.p) }
 
 // MultiMulVartime returns the sum of ks[i]*ps[i]; O for none. It panics if the
 // lengths differ.
@@ -96,7 +88,7 @@ func MultiMulVartime(ks []Scalar, ps []Point) Point {
 	}
 	var sum Point
 	for i, k := range ks {
-		sum = sum.Add(SecretMul(k, ps[i]))
+		sum = sum.Add(secretMul(k, ps[i]))
 	}
 	return sum
 }

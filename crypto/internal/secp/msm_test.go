@@ -21,7 +21,7 @@ func TestMultiMulMatchesSum(t *testing.T) {
 		for len(ks) < n {
 			k, p := drawScalar(t, "k"), drawPoint(t, "p")
 			ks, ps = append(ks, k), append(ps, p)
-			want = want.Add(SecretMul(k, p))
+			want = want.Add(secretMul(k, p))
 			switch rapid.IntRange(0, 3).Draw(t, "next") {
 			case 1:
 				k = k.Neg()
@@ -31,7 +31,7 @@ func TestMultiMulMatchesSum(t *testing.T) {
 				continue
 			}
 			ks, ps = append(ks, k), append(ps, p)
-			want = want.Add(SecretMul(k, p))
+			want = want.Add(secretMul(k, p))
 		}
 		if !MultiMulVartime(ks, ps).Equal(want) {
 			t.Fatalf("sum of %d terms differs", len(ks))
@@ -47,11 +47,11 @@ func TestLongSum(t *testing.T) {
 	ks, ps := make([]Scalar, 2*maxPippenger+3), make([]Point, 2*maxPippenger+3)
 	k, p, sum := benchScalar, benchPoint, Scalar{}
 	for i := range ks {
-		ks[i], ps[i] = k, SecretMul(k, p)
+		ks[i], ps[i] = k, secretMul(k, p)
 		sum = sum.Add(k.Mul(k))
 		k = k.Mul(benchScalar)
 	}
-	if !MultiMulVartime(ks, ps).Equal(SecretMul(sum, p)) {
+	if !MultiMulVartime(ks, ps).Equal(secretMul(sum, p)) {
 		t.Error("the sum differs")
 	}
 }
@@ -102,7 +102,7 @@ func TestSplit(t *testing.T) {
 // TestEndomorphism: multiplying x by beta is multiplying the point by lambda.
 func TestEndomorphism(t *testing.T) {
 	p := SecretBaseMul(benchScalar)
-	want := SecretMul(minusLambda.Neg(), p)
+	want := secretMul(minusLambda.Neg(), p)
 	if p.x.mul(&p.x, &beta); !p.Equal(want) {
 		t.Error("beta does not belong to lambda")
 	}
@@ -115,12 +115,12 @@ func TestTable(t *testing.T) {
 	for _, width := range []int{1, 5, 8} {
 		table := newTable(p, width)
 		for _, k := range hardScalars() {
-			if !table.MulVartime(k).Equal(SecretMul(k, p)) {
+			if !table.MulVartime(k).Equal(secretMul(k, p)) {
 				t.Fatalf("width %d: %x times a point differs", width, k.Bytes())
 			}
 		}
 		rapid.Check(t, func(t *rapid.T) {
-			if k := drawScalar(t, "k"); !table.MulVartime(k).Equal(SecretMul(k, p)) {
+			if k := drawScalar(t, "k"); !table.MulVartime(k).Equal(secretMul(k, p)) {
 				t.Fatalf("width %d: a multiple differs", width)
 			}
 		})

@@ -2,13 +2,10 @@
 
 package secp
 
-// Point is a point of secp256k1. The zero value is the point at infinity.
+// Point is a public point of secp256k1. The zero value is the point at infinity. Its methods run in variable time, so
+// a secret point must never be stored in it: see ECDH and SecretMatches.
 //
-// It holds x = X/Z² and y = Y/Z³, and Z = 0 for O: additions need no division. The
-// formulas branch on their inputs, which is safe because no secret point is ever
-// added to another or compared with one: multiplications by secrets have a formula of
-// their own (see secret.go). They return points with Z = 1, whose encoding takes the
-// same time for all.
+// It holds x = X/Z² and y = Y/Z³, and Z = 0 for O: additions need no division.
 type Point struct {
 	_       [0]func() // one point has many forms, so == does not compile
 	x, y, z fe
@@ -213,28 +210,28 @@ func (p Point) Equal(q Point) bool {
 	return a.is(&b)
 }
 
-// Normalize brings points to the form in which their encoding needs no division, with one
-// division for all. It runs in constant time, because the Z of a multiple depends on the factor, which
-// can be a secret.
+// Normalize brings points to the form in which their encoding needs no division, with one division for all.
 func Normalize(ps []Point) {
 	var few [8]fe
-	before := few[:0] // products of all Z before
-	defer func() { clear(before) }()
+	before := few[:0] // for each point, the product of the Z of all points before it
 	z := feOne
 	for i := range ps {
 		before = append(before, z)
-		factor := ps[i].z.orOne()
-		z.mul(&z, &factor)
+		if !ps[i].IsInfinity() {
+			z.mul(&z, &ps[i].z)
+		}
 	}
 	z.invert(&z)
 	for i := len(ps) - 1; i >= 0; i-- {
 		p := &ps[i]
+		if p.IsInfinity() {
+			continue
+		}
 		before[i].mul(&before[i], &z)
-		factor := p.z.orOne()
-		z.mul(&z, &factor)
+		z.mul(&z, &p.z)
 		a := affine{p.x, p.y}
 		a.scale(&before[i])
-		*p = Point{x: a.x, y: a.y, z: fe{1 &^ p.z.zero()}}
+		*p = Point{x: a.x, y: a.y, z: feOne}
 	}
 }
 

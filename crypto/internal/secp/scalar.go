@@ -18,8 +18,8 @@ const ScalarSize = 32
 // verifying one by one: the batch needs a square root for every R.
 const batchMin = 3
 
-// Scalar is an integer modulo the order of the curve. The zero value is 0. It
-// has no String method: scalars are mostly secrets.
+// Scalar is an integer modulo the order of the curve. The zero value is 0. Its arithmetic is that of secp256k1-voi
+// and runs in constant time. It has no String method: scalars are mostly secrets.
 type Scalar struct{ v voi.Scalar }
 
 // ParseScalar decodes exactly 32 bytes, big-endian, below the order; 0 is
@@ -30,7 +30,7 @@ func ParseScalar(b []byte) (Scalar, error) {
 	if len(b) != ScalarSize {
 		return s, ErrScalar
 	}
-	if _, err := s.v.SetCanonicalBytes((*[ScalarSize]byte)(b)); err != nil {
+	if _, overflow := s.v.SetBytes((*[ScalarSize]byte)(b)); Declassify(overflow) == 1 {
 		return Scalar{}, ErrScalar
 	}
 	return s, nil
@@ -102,8 +102,8 @@ func (s Scalar) InverseVartime() Scalar {
 	return s
 }
 
-// IsZero reports s == 0 in constant time.
-func (s Scalar) IsZero() bool { return s.v.IsZero() == 1 }
+// IsZero reports s == 0 in constant time. The result is public: it tells whether s is a valid key or nonce.
+func (s Scalar) IsZero() bool { return Declassify(s.v.IsZero()) == 1 }
 
 // Equal reports s == o in constant time.
 func (s Scalar) Equal(o Scalar) bool { return s.v.Equal(&o.v) == 1 }

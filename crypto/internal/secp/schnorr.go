@@ -55,7 +55,7 @@ func (s Schnorr) SignAs(pubkey Point, seckey Scalar, msg []byte, aux [32]byte) (
 	k = k.NegIf(r[0] == oddY)
 	e := ReduceScalar(s.challenge.Hash(r[1:], pub[1:], msg))
 	copy(sig[:32], r[1:])
-	z := k.Add(e.Mul(d)).Bytes()
+	z := Declassify(k.Add(e.Mul(d))).Bytes()
 	copy(sig[32:], z[:])
 	if !s.VerifyPoint(pubkey, msg, sig[:]) {
 		return [64]byte{}, ErrSign

@@ -24,8 +24,9 @@ func drawPoint(t *rapid.T, name string) Point { return SecretBaseMul(drawScalar(
 func TestMultiplicationsAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b, p := drawScalar(t, "a"), drawScalar(t, "b"), drawPoint(t, "p")
-		aG, bP := SecretBaseMul(a), SecretMul(b, p)
-		if !aG.Equal(SecretMul(a, Generator())) || !aG.Equal(BaseMulVartime(a)) || !aG.Equal(MulVartime(a, Generator())) {
+		aG, bP := SecretBaseMul(a), secretMul(b, p)
+		if !aG.Equal(secretMul(a, Generator())) || !aG.Equal(BaseMulVartime(a)) ||
+			!aG.Equal(MulVartime(a, Generator())) {
 			t.Fatal("aG differs between the paths")
 		}
 		if !bP.Equal(MulVartime(b, p)) {
@@ -54,7 +55,9 @@ func TestZeroValuesAreNeutral(t *testing.T) {
 		"G+O":         g.Add(o).Equal(g) && o.Add(g).Equal(g),
 		"G-G":         g.Sub(g).IsInfinity(),
 		"-O":          o.Neg().IsInfinity(),
-		"kO":          SecretMul(ScalarFromUint(7), o).IsInfinity() && MulVartime(ScalarFromUint(7), o).IsInfinity() && MulSmallVartime(7, o).IsInfinity(),
+		"kO":          secretMul(ScalarFromUint(7), o).IsInfinity(),
+		"public kO":   MulVartime(ScalarFromUint(7), o).IsInfinity(),
+		"small kO":    MulSmallVartime(7, o).IsInfinity(),
 		"0G":          SecretBaseMul(Scalar{}).IsInfinity(),
 		"empty sum":   MultiMulVartime(nil, nil).IsInfinity(),
 		"encoding":    o.BytesOrInfinity() == [33]byte{},

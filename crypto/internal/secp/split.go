@@ -27,7 +27,7 @@ var (
 // half is a number of 128 bits with a sign: negative is all ones or 0.
 type half struct{ lo, hi, negative uint64 }
 
-// split returns k1 and k2 with k = k1 + k2·λ, in constant time.
+// split returns k1 and k2 with k = k1 + k2·λ, for a public k.
 func split(k Scalar) [2]half {
 	b := k.Bytes()
 	var w [4]uint64

@@ -28,6 +28,10 @@ func TestTiming(t *testing.T) {
 		t.Skip("measures time: go test ./crypto/internal/secp -run TestTiming -timing=100000 -v")
 	}
 	p := SecretBaseMul(benchScalar)
+	ecdh := func(k Scalar) Point {
+		ECDH(k, p)
+		return p
+	}
 	one, sparse := ScalarFromUint(1), ReduceScalar([32]byte{16: 1})
 	for _, c := range []struct {
 		name     string
@@ -38,11 +42,9 @@ func TestTiming(t *testing.T) {
 		{"SecretBaseMul, 1", SecretBaseMul, one, false},
 		{"SecretBaseMul, -1", SecretBaseMul, one.Neg(), false},
 		{"SecretBaseMul, one bit", SecretBaseMul, sparse, false},
-		{"SecretBaseMul, 0", SecretBaseMul, Scalar{}, false},
-		{"SecretMul, 1", func(k Scalar) Point { return SecretMul(k, p) }, one, false},
-		{"SecretMul, -1", func(k Scalar) Point { return SecretMul(k, p) }, one.Neg(), false},
-		{"SecretMul, one bit", func(k Scalar) Point { return SecretMul(k, p) }, sparse, false},
-		{"SecretMul, 0", func(k Scalar) Point { return SecretMul(k, p) }, Scalar{}, false},
+		{"ECDH, 1", ecdh, one, false},
+		{"ECDH, -1", ecdh, one.Neg(), false},
+		{"ECDH, one bit", ecdh, sparse, false},
 		{"MulVartime, 1", func(k Scalar) Point { return MulVartime(k, p) }, one, true},
 		{"MultiMulVartime, one bit", func(k Scalar) Point { return MultiMulVartime([]Scalar{k, one}, []Point{p, p}) }, sparse, true},
 	} {

@@ -1,0 +1,11 @@
+//go:build memcheck
+
+package secp
+
+import "github.com/frostfed/frostfed/crypto/internal/memcheck"
+
+// Declassify returns v, which Valgrind no longer treats as a secret.
+func Declassify[T any](v T) T {
+	memcheck.MarkPublic(&v)
+	return v
+}

@@ -1,7 +1,0 @@
-//go:build (!amd64 || purego) && !toygroup && !exponents
-
-package secp
-
-func pick(q *affine, multiples *[secretTable]affine, number uint64) {
-	pickPortable(q, multiples, number)
-}
