@@ -1,0 +1,117 @@
+package p2p
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+)
+
+// A multiaddr can name many protocols for which a Host has no transport. The checks in this file refuse such an
+// address when it is configured; otherwise it would only show as a peer that never answers. Their argument quic is
+// Config.QUIC.
+
+// knownProtocols are the protocols that a Host can use in an address.
+var knownProtocols = []int{
+	ma.P_IP4, ma.P_IP6, ma.P_IP6ZONE, ma.P_DNS, ma.P_DNS4, ma.P_DNS6, ma.P_DNSADDR,
+	ma.P_TCP, ma.P_UDP, ma.P_QUIC_V1, ma.P_P2P, ma.P_CIRCUIT,
+}
+
+const addressForms = "write /ip4/192.0.2.1/tcp/9470, or the same with /ip6/ADDRESS or /dns4/NAME"
+
+// CheckListen returns an error if a Host cannot listen on the multiaddr text.
+func CheckListen(text string, quic bool) error {
+	return checkAddress(text, quic, func(a ma.Multiaddr) error {
+		if _, err := manet.ToIP(a); err != nil || !isEndpoint(a) {
+			return hint.New("is not an IP address with a port", "write /ip4/0.0.0.0/tcp/9470 or /ip6/::/tcp/9470")
+		}
+		return nil
+	})
+}
+
+// CheckAnnounce returns an error if other hosts cannot dial the multiaddr text.
+func CheckAnnounce(text string, quic bool) error { return checkAddress(text, quic, checkDial) }
+
+// CheckSeed returns an error if a Host cannot use the multiaddr text as a seed.
+func CheckSeed(text string, quic bool) error {
+	return checkAddress(text, quic, func(a ma.Multiaddr) error {
+		if isDNSAddr(a) {
+			return nil
+		}
+		_, id := peer.SplitAddr(a)
+		if id == "" {
+			return hint.New("must end in /p2p/ and the peer ID, or be /dnsaddr/NAME",
+				"'frostfed status' of that node prints it")
+		}
+		if !peers.IsEd25519(id) {
+			return hint.New("names a peer whose key is not Ed25519", "use a seed whose peer ID begins with 12D3KooW")
+		}
+		return checkDial(a)
+	})
+}
+
+// checkAddress parses text, refuses protocols without a transport, and then applies check.
+func checkAddress(text string, quic bool, check func(ma.Multiaddr) error) error {
+	a, err := ma.NewMultiaddr(text)
+	if err != nil {
+		return hint.Add(fmt.Errorf("%q is not a multiaddr", text), addressForms)
+	}
+	for _, c := range a {
+		if !slices.Contains(knownProtocols, c.Code()) {
+			err := fmt.Errorf("%q uses /%s, for which this program has no transport", text, c.Protocol().Name)
+			return hint.Add(err, "only TCP and QUIC work: "+addressForms)
+		}
+		if c.Code() == ma.P_QUIC_V1 && !quic {
+			return hint.Add(fmt.Errorf("%q needs quic = true", text), "turn QUIC on, or use a TCP address")
+		}
+	}
+	if err := check(a); err != nil {
+		return fmt.Errorf("%q %w", text, err)
+	}
+	return nil
+}
+
+// checkDial accepts an endpoint or a DNS name, alone or as the address of a relay, with an optional peer ID.
+func checkDial(a ma.Multiaddr) error {
+	a, _ = peer.SplitAddr(a)
+	if relay, last := ma.SplitLast(a); last != nil && last.Code() == ma.P_CIRCUIT {
+		var id peer.ID
+		if a, id = peer.SplitAddr(relay); id == "" {
+			return hint.New("lacks the peer ID of the relay", "put /p2p/ID before /p2p-circuit")
+		}
+	}
+	if isDNSAddr(a) {
+		return nil
+	}
+	if !isEndpoint(a) {
+		return hint.New("is not a host with a port", addressForms)
+	}
+	portZero := slices.ContainsFunc(a, func(c ma.Component) bool {
+		return (c.Code() == ma.P_TCP || c.Code() == ma.P_UDP) && c.Value() == "0"
+	})
+	if portZero || manet.IsIPUnspecified(a) {
+		return hint.New("is a wildcard, which nobody can dial", addressForms)
+	}
+	return nil
+}
+
+func isDNSAddr(a ma.Multiaddr) bool { return len(a) == 1 && a[0].Code() == ma.P_DNSADDR }
+
+// isEndpoint reports whether a is exactly a host followed by /tcp/PORT or by /udp/PORT/quic-v1.
+func isEndpoint(a ma.Multiaddr) bool {
+	var codes []int
+	for _, c := range a {
+		codes = append(codes, c.Code())
+	}
+	if len(codes) > 1 && codes[0] == ma.P_IP6ZONE && codes[1] == ma.P_IP6 {
+		codes = codes[1:]
+	}
+	hosts := []int{ma.P_IP4, ma.P_IP6, ma.P_DNS, ma.P_DNS4, ma.P_DNS6}
+	return len(codes) > 1 && slices.Contains(hosts, codes[0]) &&
+		(slices.Equal(codes[1:], []int{ma.P_TCP}) || slices.Equal(codes[1:], []int{ma.P_UDP, ma.P_QUIC_V1}))
+}
