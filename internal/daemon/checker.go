@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/internal/process"
 )
 
 // maxCheckers is how many processes of a command that stays wait for requests. The core asks about no more at once.
@@ -73,7 +74,8 @@ func (d *Daemon) idle(c *checker) {
 // startChecker starts a process, which ends with the daemon at the latest.
 func (d *Daemon) startChecker() (*checker, error) {
 	ctx, end := context.WithCancel(d.ctx)
-	cmd := externalCommand(ctx, d.cfg.Core.Policy.External)
+	command := d.cfg.Core.Policy.External
+	cmd := process.Command(ctx, command[0], command[1:]...)
 	in, err1 := cmd.StdinPipe()
 	out, err2 := cmd.StdoutPipe()
 	if err := errors.Join(err1, err2); err != nil {

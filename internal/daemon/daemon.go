@@ -365,7 +365,10 @@ func (d *Daemon) fromNetwork(b *batch, ev p2p.Event) {
 	case p2p.PeerFault:
 		b.effects.Faults = append(b.effects.Faults, ev.Fault)
 	case p2p.IdentityInUse:
-		d.cfg.Log.Warn("a member reports that another running process uses this member's identity", "peer", peer.ID(ev.Witness).String())
+		if _, known := d.witnesses[ev.Witness]; !known { // a faulty member can repeat the report at will
+			d.cfg.Log.Warn("a member reports that another running process uses this member's identity",
+				"peer", peer.ID(ev.Witness).String())
+		}
 		d.witnesses[ev.Witness] = struct{}{}
 		if d.cloned() {
 			d.cfg.Log.Error("stopping", "err", ErrCloned)

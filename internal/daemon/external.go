@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/policy"
+	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -33,18 +34,9 @@ func (d *Daemon) askExternal(ask federation.AskExternal) {
 	}})
 }
 
-// externalCommand gets an empty environment, so that nothing of the daemon's leaks into it.
-func externalCommand(ctx context.Context, command []string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Env = []string{}
-	cmd.WaitDelay = time.Second // a grandchild may hold the pipe open
-	killAll(cmd)
-	return cmd
-}
-
 // runExternal starts the command for one request, which it reads from its standard input.
 func runExternal(ctx context.Context, command []string, stdin []byte) policy.Verdict {
-	cmd := externalCommand(ctx, command)
+	cmd := process.Command(ctx, command[0], command[1:]...)
 	cmd.Stdin = bytes.NewReader(stdin)
 	var stdout limitedBuffer
 	cmd.Stdout = &stdout

@@ -13,6 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/process"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )
@@ -33,9 +34,7 @@ type command struct {
 func (c command) Window(ctx context.Context, block chainhash.Hash) (Window, error) {
 	limited, cancel := context.WithTimeout(ctx, c.limit)
 	defer cancel()
-	cmd := exec.CommandContext(limited, c.path, block.String())
-	cmd.Env = []string{}        // nothing of the daemon's leaks into it
-	cmd.WaitDelay = time.Second // a grandchild may hold the pipe open
+	cmd := process.Command(limited, c.path, block.String())
 	stdout, stderr := &head{max: maxAnswer}, &tail{}
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	err := cmd.Run()

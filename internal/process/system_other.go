@@ -1,0 +1,16 @@
+//go:build !unix
+
+package process
+
+import (
+	"context"
+	"os/exec"
+)
+
+// killGroup changes nothing: only the command itself is killed.
+func killGroup(*exec.Cmd) {}
+
+// ReapOrphans does nothing on this system.
+func ReapOrphans(context.Context) {}
+
+func openFileLimit() (limit uint64, ok bool) { return 0, false }
