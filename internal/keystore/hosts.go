@@ -174,9 +174,24 @@ func (h *Hosts) sweep() error {
 	if err != nil {
 		return err
 	}
-	left, err := filepath.Glob(filepath.Join(h.dir, durable.Unfinished))
+	unfinished, err := filepath.Glob(filepath.Join(h.dir, durable.Unfinished))
 	if err != nil {
 		return err
+	}
+	current, err := os.Stat(h.path(first))
+	if err != nil {
+		return fmt.Errorf("erase host key: %w", err)
+	}
+	var left []string
+	for _, path := range unfinished {
+		// A crash can leave a temporary name as a hard link to the current host keys or to the seed file, which is
+		// larger. Overwriting such a file would destroy the keys, so only the name is removed.
+		info, err := os.Stat(path)
+		if err == nil && info.Size() > 0 && info.Size() <= int64(hostsSize) && !os.SameFile(info, current) {
+			left = append(left, path)
+		} else if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("remove unfinished key file: %w", err)
+		}
 	}
 	for _, n := range numbers {
 		if n < first {

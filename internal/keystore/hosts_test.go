@@ -131,6 +131,21 @@ func TestHostsCrash(t *testing.T) {
 			t.Errorf("first %d, files %s", h.First(), names(t, dir))
 		}
 	})
+	t.Run("while a new file has both its names", func(t *testing.T) {
+		dir, _, third := begin(t)
+		for i, name := range []string{"hosts-0", FileName} {
+			if err := os.Link(filepath.Join(dir, name), filepath.Join(dir, fmt.Sprint(".new-", i))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		openHosts(t, dir) // the first start cleans up, and the second one shows what is left
+		if got := names(t, dir); public(t, openHosts(t, dir), 3) != third || got != "hosts-0 seed.age" {
+			t.Errorf("after two starts the folder has %s, want hosts-0 with the same keys and seed.age", got)
+		}
+		if err := Check(dir); err != nil {
+			t.Errorf("after two starts Check = %v, want an intact seed", err)
+		}
+	})
 	for name, content := range map[string]func(old []byte) []byte{
 		"before the old file is overwritten": func(old []byte) []byte { return old },
 		"before it is removed":               func(old []byte) []byte { return make([]byte, len(old)) },
