@@ -1,0 +1,48 @@
+package filemode
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestOwnGroupsAreTrustedAndOtherUsersAreNot(t *testing.T) {
+	const stranger = 54321
+	own := os.Getegid()
+	for _, c := range []struct {
+		mode             fs.FileMode
+		gid              int
+		private, writers error
+		exposed          bool
+	}{
+		{0o600, own, nil, nil, false},
+		{0o660, own, nil, nil, false}, // after Kubernetes applied fsGroup
+		{0o440, own, nil, nil, false},
+		{0o444, own, nil, nil, true}, // a Docker secret
+		{0o644, own, ErrReaders, nil, true},
+		{0o602, own, ErrReaders, ErrWriters, false},
+		{0o600, stranger, nil, nil, false},
+		{0o640, stranger, ErrReaders, nil, true},
+		{0o660, stranger, ErrReaders, ErrWriters, true},
+	} {
+		if c.gid == stranger && os.Geteuid() != 0 {
+			t.Logf("mode %04o with a foreign group is not tried: only root can give files away", c.mode)
+			continue
+		}
+		file, link := filepath.Join(t.TempDir(), "file"), filepath.Join(t.TempDir(), "link")
+		err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chown(file, -1, c.gid), os.Chmod(file, c.mode),
+			os.Symlink(file, link))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range []string{file, link} {
+			private, writers, exposed := CheckPrivate(path), CheckWriters(path), Exposed(path)
+			if !errors.Is(private, c.private) || !errors.Is(writers, c.writers) || exposed != c.exposed {
+				t.Errorf("%s with mode %04o and group %d: CheckPrivate, CheckWriters, Exposed = %v, %v, %v; "+
+					"want %v, %v, %v", path, c.mode, c.gid, private, writers, exposed, c.private, c.writers, c.exposed)
+			}
+		}
+	}
+}
