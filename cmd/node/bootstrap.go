@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"path/filepath"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -12,7 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -43,7 +47,11 @@ JSON: peer, seeds.`,
 		Example: `  frostfed bootstrap
   frostfed bootstrap --announce /dns4/seed.example.org/tcp/9470 --charter pool.toml
   frostfed bootstrap --listen /ip4/0.0.0.0/tcp/443 --metrics 127.0.0.1:9471`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.runBootstrap(cmd.Context(), flags) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.asDaemon(cmd.Context(), flags.logFormat, func(ctx context.Context, d daemonEnv) error {
+				return a.runBootstrap(ctx, d, flags)
+			})
+		},
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&flags.listen, "listen", nil, "multiaddr to listen on (repeatable; default all of this machine, port 9470)")
@@ -58,37 +66,41 @@ JSON: peer, seeds.`,
 	return cmd
 }
 
-func (a *app) runBootstrap(ctx context.Context, flags bootstrapFlags) error {
+func (a *app) runBootstrap(ctx context.Context, d daemonEnv, flags bootstrapFlags) error {
 	dir, err := a.dir()
-	if err != nil {
-		return err
-	}
 	// The checks of a member's configuration are those that are wanted here.
 	cfg := node.DefaultConfig("bootstrap", "regtest")
 	cfg.Announce, cfg.QUIC = flags.announce, flags.quic
-	if err := a.override(&cfg, flags.runFlags); err != nil {
-		return usage(err, "")
-	}
-	log, err := a.logger(flags.logFormat, cfg.Level())
-	if err != nil {
-		return err
-	}
+	a.override(&cfg, flags.runFlags)
+	cfg.API = node.APIConfig{} // a seed has none, whatever the environment says
+	invalid := hint.Wrap(cfg.Validate(), func(err error) error {
+		return hint.Add(err, "%s", cmp.Or(hint.Of(err), "run 'frostfed bootstrap --help'"))
+	})
+	problems := []error{err, invalid, cfg.CheckPorts(false)}
 	var charters []*membership.Charter
 	for _, path := range flags.charters {
 		charter, err := a.charter([]string{path})
-		if err != nil {
-			return err
-		}
-		charters = append(charters, charter)
+		charters, problems = append(charters, charter), append(problems, err)
 	}
+	if err := hint.Join(problems...); err != nil {
+		return cannotStart(err)
+	}
+	log := d.log
+	d.level.Set(cfg.Level())
+	a.logProblems(log, slog.LevelWarn, "starting in spite of a problem", hint.Join(process.LowLimits()...))
+	process.LimitMemory(ctx, log)
+
 	b, err := node.StartBootstrap(ctx, node.BootstrapOptions{Dir: filepath.Join(string(dir), "bootstrap"), Listen: cfg.Listen, Announce: cfg.Announce,
 		Seeds: cfg.Seeds, QUIC: cfg.QUIC, NoRelay: flags.noRelay, For: charters, Log: log, Version: buildVersion().Version})
 	if err != nil {
-		return err
+		return cannotStart(err)
 	}
-	if err := a.showSeed(b); err != nil {
-		return errors.Join(err, b.Close())
-	}
+	log.Info("the seed node runs", "peer", peer.ID(b.Host.ID()).String(), "listen", b.Host.Addrs())
+	go func() { // standard output may be blocked or closed
+		if err := a.showSeed(b); err != nil {
+			log.Warn("could not print the addresses", "err", err)
+		}
+	}()
 	group, ctx := errgroup.WithContext(ctx)
 	if cfg.Metrics != "" {
 		ready := func(context.Context) []api.Unready { return []api.Unready{} } // it is while it runs
@@ -98,10 +110,10 @@ func (a *app) runBootstrap(ctx context.Context, flags bootstrapFlags) error {
 		}
 		group.Go(func() error { return serveMetrics(ctx, l, b.Registry, ready) })
 	}
-	a.notify(log, "READY=1")
-	<-ctx.Done()
-	a.notify(log, "STOPPING=1")
-	log.Info("stopping")
+	d.systemd.Notify("READY=1")
+	go d.systemd.Watchdog(ctx, func(context.Context) error { return nil })
+	go d.onHangup(ctx, func() { log.Info("SIGHUP changes nothing: a seed node has no configuration file") })
+	d.announceStop(ctx)
 	return errors.Join(group.Wait(), b.Close())
 }
 

@@ -3,10 +3,12 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 )
 
@@ -53,34 +55,54 @@ func (a *app) configShowCmd() *cobra.Command {
 }
 
 func (a *app) configCheckCmd() *cobra.Command {
-	return &cobra.Command{
+	var flags runFlags
+	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Check the configuration file, and that it fits the charter",
-		Long: `Check every key and value of the configuration file, and that the network is that
-of the charter if there is one. The Bitcoin node is not asked; 'frostfed status'
-of a running member tells of it.
+		Short: "Check that 'frostfed run' would start",
+		Long: `Make the checks of 'frostfed run', with the same flags and environment variables, and
+list all problems: configuration, charter, seed, database, file modes, certificates,
+ports and limits. Run it as the user of the daemon. It changes nothing.
 
-JSON: file, ok.`,
+The passphrase is checked if a file or a descriptor has it; that takes 256 MiB of memory.
+While the daemon runs, its database and ports that are in use are not checked. The
+Bitcoin node and other members are not contacted; 'frostfed doctor' does that.
+
+JSON: file, ok, unchecked.`,
 		Example: "  frostfed config check && systemctl restart frostfed",
-		RunE: func(*cobra.Command, []string) error {
-			dir, cfg, err := a.loadConfig()
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := a.dir()
 			if err != nil {
 				return err
 			}
-			if charter, err := dir.Charter(); err == nil && charter.Network != cfg.Network {
-				return hinted(fmt.Errorf("%w: %s: network is %q, the charter is for %q", node.ErrConfig, dir.ConfigPath(), cfg.Network, charter.Network),
-					"set network = %q", charter.Network)
+			p, err := a.preflight(cmd.Context(), dir, flags, false)
+			a.printProblems("warning", hint.Join(p.Warnings...))
+			unchecked := []string{}
+			if p.Keys == nil {
+				unchecked = append(unchecked, "passphrase")
 			}
-			if _, err := cfg.ChainSources(""); err != nil {
+			if p.Running {
+				unchecked = append(unchecked, "database", "ports in use")
+			} else {
+				err = hint.Join(err, dir.CheckState(p))
+			}
+			if err != nil {
 				return err
 			}
 			result := struct {
-				File string `json:"file"`
-				OK   bool   `json:"ok"`
-			}{dir.ConfigPath(), true}
-			return a.show(result, func(w io.Writer) { fmt.Fprintf(w, "%s is in order\n", dir.ConfigPath()) })
+				File      string   `json:"file"`
+				OK        bool     `json:"ok"`
+				Unchecked []string `json:"unchecked"`
+			}{dir.ConfigPath(), true, unchecked}
+			return a.show(result, func(w io.Writer) {
+				fmt.Fprintf(w, "%s is in order\n", dir.ConfigPath())
+				if len(unchecked) > 0 {
+					fmt.Fprintln(w, "not checked:", strings.Join(unchecked, ", "))
+				}
+			})
 		},
 	}
+	flags.add(cmd)
+	return cmd
 }
 
 func (a *app) configDefaultCmd() *cobra.Command {

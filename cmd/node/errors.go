@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -47,20 +48,53 @@ func hinted(err error, hint string, args ...any) error {
 	return &failure{api.ExitError, err, fmt.Sprintf(hint, args...)}
 }
 
-// report prints an error and its hint, and returns the exit code.
+// withCode is one or more problems, joined by hint.Join, with the exit code for all of them.
+type withCode struct {
+	error
+	code int
+}
+
+func (w withCode) Unwrap() error { return w.error }
+
+// logged is an error that a daemon has already written to its log.
+type logged struct{ error }
+
+func (l logged) Unwrap() error { return l.error }
+
+// problemsOf returns the independent problems in err.
+func problemsOf(err error) []error {
+	if coded := new(withCode); errors.As(err, coded) {
+		err = coded.error
+	}
+	return hint.Split(err)
+}
+
+// report prints each problem in err with its hint, and returns the exit code.
 func (a *app) report(err error) int {
 	if err == nil {
 		return api.ExitOK
 	}
-	code, text, hint := a.explain(err)
-	if hint == "" && code == api.ExitUsage {
-		hint = fmt.Sprintf("run '%s --help'", a.command)
+	if !errors.As(err, new(logged)) {
+		a.printProblems("error", err)
 	}
-	fmt.Fprintf(a.err, "frostfed: error: %s\n", clean(text))
-	if hint != "" {
-		fmt.Fprintf(a.err, "frostfed: hint: %s\n", clean(hint))
+	if coded := new(withCode); errors.As(err, coded) {
+		return coded.code
 	}
+	code, _, _ := a.explain(err)
 	return code
+}
+
+func (a *app) printProblems(label string, err error) {
+	for _, problem := range problemsOf(err) {
+		code, text, hint := a.explain(problem)
+		if hint == "" && code == api.ExitUsage {
+			hint = fmt.Sprintf("run '%s --help'", a.command)
+		}
+		fmt.Fprintf(a.err, "frostfed: %s: %s\n", label, clean(text))
+		if hint != "" {
+			fmt.Fprintf(a.err, "frostfed: hint: %s\n", clean(hint))
+		}
+	}
 }
 
 // explain finds the exit code of an error, its text and its hint.
@@ -81,6 +115,10 @@ func (a *app) explain(err error) (code int, text, next string) {
 		code = api.ExitNotReady
 	case errors.Is(err, daemon.ErrCloned), errors.Is(err, daemon.ErrDisk), errors.Is(err, store.ErrCorrupt), errors.Is(err, federation.ErrRecords):
 		code = api.ExitHalted
+	case errors.Is(err, node.ErrStateGone):
+		code = api.ExitHalted
+	case errors.Is(err, store.ErrOwner), errors.Is(err, store.ErrSchema):
+		code = api.ExitConfig
 	default:
 		code = api.ExitError
 	}
@@ -99,6 +137,9 @@ var hints = []struct {
 	hint string
 }{
 	{store.ErrLocked, "one daemon runs on a data folder: 'frostfed status' asks it, 'frostfed stop' ends it"},
+	{store.ErrOwner, "put back the charter, the seed or the database that belongs in this folder"},
+	{store.ErrSchema, "run the newer version again"},
+	{process.ErrStopTimeout, "check the disk; the next start continues from what was written"},
 	{store.ErrCorrupt, "the database is corrupt, most likely because of a failing disk: replace the disk, and see Restore in docs/run/recover.md"},
 	{federation.ErrRecords, "if frostfed was updated, run the version before again, and do not delete the database: " +
 		"see Upgrade in docs/run/install.md"},

@@ -77,8 +77,10 @@ func (a *app) find(ctx context.Context, id membership.FederationID, seeds []stri
 	if _, own, err := a.loadConfig(); err == nil {
 		cfg.Seeds = own.Seeds
 	}
-	if err := a.override(&cfg, runFlags{seeds: seeds}); err != nil {
-		return err
+	cfg.QUIC = quic
+	a.override(&cfg, runFlags{seeds: seeds})
+	if err := cfg.Validate(); err != nil {
+		return node.InvalidConfig(err)
 	}
 	if len(cfg.Seeds) == 0 {
 		return usage(errors.New("no seed to begin with"), "give --seed, e.g. the address that 'frostfed bootstrap' prints")

@@ -148,8 +148,13 @@ func TestFindRefuses(t *testing.T) {
 		{"bootstrap", "--listen", "/ip4/127.0.0.1/udp/9470/quic-v1"},
 		{"bootstrap", "--metrics", "localhost:1"},
 	} {
-		if code, stderr := command(t, t.Context(), io.Discard, args...); code != 2 && code != 1 || !strings.Contains(stderr, "hint: ") {
-			t.Errorf("%v: exit code %d, %s", args, code, stderr)
+		code, stderr := command(t, t.Context(), io.Discard, args...)
+		refused := (code == 1 || code == 2) && strings.Contains(stderr, "hint: ")
+		if args[0] == "bootstrap" {
+			refused = code == 6 && loggedWithHint.MatchString(stderr)
+		}
+		if !refused {
+			t.Errorf("%v: exit code %d and %s, want a refusal with a hint", args, code, stderr)
 		}
 	}
 	dead := "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWGzxzKZYveHXtpG6AsrUJBcWxHBFS2HsEoGTxrMLvKXtf"

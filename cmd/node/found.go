@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -91,14 +92,12 @@ JSON, one object per event: event (code, compare, founded), code, check, charter
 }
 
 func (a *app) found(cmd *cobra.Command, f *foundFlags, starts bool) error {
-	dir, cfg, err := a.loadConfig()
+	dir, err := a.dir()
 	if err != nil {
 		return err
 	}
-	if err := a.override(&cfg, runFlags{seeds: f.seeds}); err != nil {
-		return err
-	}
-	if err := dir.CheckWriters(); err != nil {
+	cfg, err := dir.Config(func(cfg *node.Config) { a.override(cfg, runFlags{seeds: f.seeds}) })
+	if err := hint.Join(err, dir.CheckWriters()); err != nil {
 		return err
 	}
 	if old, err := dir.Charter(); !errors.Is(err, node.ErrNoCharter) {

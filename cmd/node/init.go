@@ -138,7 +138,7 @@ func bitcoinNode(c node.ChainConfig) string {
 // it makes one for keys that are thrown away.
 func checkMember(cfg node.Config) error {
 	if err := cfg.Validate(); err != nil {
-		return fmt.Errorf("%w: %w", node.ErrConfig, err)
+		return node.InvalidConfig(err)
 	}
 	seed := make([]byte, memberkey.SeedSize)
 	rand.Read(seed) // never fails: the runtime ends the process instead

@@ -83,7 +83,8 @@ own data folder and checks what it signs against its own Bitcoin node.
 This version has known critical faults and must not hold real money: see
 docs/trust/known-faults.md.
 
-Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused by policy, 5 halted.`,
+Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused by policy, 5 halted,
+6 the daemon cannot start as configured.`,
 		Example: firstExample + `  frostfed init --name alice --network regtest
   frostfed found --name pool --members 5    # prints a code; the others run 'frostfed found' and enter it
   frostfed run`,

@@ -62,6 +62,9 @@ func TestScripts(t *testing.T) {
 	})
 }
 
+// loggedWithHint matches the last error of a daemon, which is a line of its log.
+var loggedWithHint = regexp.MustCompile(`"msg":"exiting","err":.*"hint":"[^"]`)
+
 // fails CODE COMMAND... wants this very exit code, nothing on standard output, and
 // an error with a hint on standard error.
 func fails(ts *testscript.TestScript, neg bool, args []string) {
@@ -80,7 +83,8 @@ func fails(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("an error left output: %q", out)
 	}
 	text := ts.ReadFile("stderr")
-	if !strings.Contains(text, "frostfed: error: ") || !strings.Contains(text, "\nfrostfed: hint: ") {
+	printed := strings.Contains(text, "frostfed: error: ") && strings.Contains(text, "\nfrostfed: hint: ")
+	if !printed && !loggedWithHint.MatchString(text) {
 		ts.Fatalf("no error with a hint: %q", text)
 	}
 }

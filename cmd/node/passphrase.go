@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/node"
@@ -96,7 +97,7 @@ func (a *app) passphrase(ctx context.Context, p phraseFlags, fresh bool) ([]byte
 	if p.fd >= 0 {
 		f := os.NewFile(uintptr(p.fd), "passphrase")
 		defer f.Close()
-		phrase, err := keystore.ReadPassphrase(f)
+		phrase, err := await(ctx, func() ([]byte, error) { return keystore.ReadPassphrase(f) })
 		if errors.Is(err, syscall.EBADF) {
 			return nil, usage(fmt.Errorf("descriptor %d is not open", p.fd), "open it in the shell, e.g. --passphrase-fd 3 3<FILE")
 		}
@@ -106,7 +107,7 @@ func (a *app) passphrase(ctx context.Context, p phraseFlags, fresh bool) ([]byte
 		p.file = a.env("FROSTFED_PASSPHRASE_FILE")
 	}
 	if p.file != "" {
-		return readPhraseFile(p.file)
+		return await(ctx, func() ([]byte, error) { return readPhraseFile(p.file) }) // it may be a pipe
 	}
 	return a.askPassphrase(ctx, fresh)
 }
@@ -120,20 +121,14 @@ func readPhraseFile(path string) ([]byte, error) {
 	return keystore.ReadPassphrase(f)
 }
 
-// openSecret opens a file unless everybody can read it.
+// openSecret opens a file unless other users have access to it, by the rule of filemode.CheckPrivate.
 func openSecret(what, path string) (*os.File, error) {
+	if err := filemode.CheckPrivate(path); err != nil {
+		return nil, fmt.Errorf("read %s: %w", what, err)
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", what, err)
-	}
-	info, err := f.Stat()
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("read %s: %w", what, err), f.Close())
-	}
-	// Groups may read it: that is how service managers hand out credentials.
-	if info.Mode().IsRegular() && info.Mode().Perm()&0o007 != 0 {
-		f.Close()
-		return nil, hinted(fmt.Errorf("everybody can read the %s file %s (mode %04o)", what, path, info.Mode().Perm()), "chmod 600 %s", path)
 	}
 	return f, nil
 }

@@ -35,18 +35,16 @@ members reach the address: the first question about a block fixes the answer.`,
 			if err := counter.Count(time.Now()); err != nil { // a wrong folder shows at once
 				return err
 			}
-			log, err := a.logger("", slog.LevelInfo)
-			if err != nil {
-				return err
-			}
-			l, err := listenOpen("the work of hydrapool's miners", listen, poolConns, log)
-			if err != nil {
-				return hinted(err, "give another address with --listen")
-			}
-			group, ctx := errgroup.WithContext(cmd.Context())
-			group.Go(func() error { followHydrapool(ctx, counter, log); return nil })
-			group.Go(func() error { return serveOpen(ctx, l, counter) })
-			return group.Wait()
+			return a.asDaemon(cmd.Context(), "", func(ctx context.Context, d daemonEnv) error {
+				l, err := listenOpen("the work of hydrapool's miners", listen, poolConns, d.log)
+				if err != nil {
+					return hinted(err, "give another address with --listen")
+				}
+				group, ctx := errgroup.WithContext(ctx)
+				group.Go(func() error { followHydrapool(ctx, counter, d.log); return nil })
+				group.Go(func() error { return serveOpen(ctx, l, counter) })
+				return group.Wait()
+			})
 		},
 	}
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:9481", "IP address and port for members")

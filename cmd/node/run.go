@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
@@ -16,7 +18,10 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -37,7 +42,9 @@ func (a *app) runCmd() *cobra.Command {
 		Short: "Run the daemon of this member",
 		Long: `Run the daemon of this member in the foreground until it is interrupted or
 terminated. It logs to standard error, serves the API on frostfed.sock in the data
-folder, and notifies systemd when it is ready (Type=notify).
+folder, and notifies systemd when it is ready (Type=notify). SIGHUP does what
+'frostfed reload' does. SIGTERM stops it within 20 seconds. If it cannot start as
+configured it lists all problems and exits with code 6.
 
 After a restore from a backup start it once with --restored.
 
@@ -47,8 +54,22 @@ FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS, FROSTFED_LOG_LEVEL.`,
 		Example: `  frostfed run
   frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
   frostfed run --log-level debug --metrics 127.0.0.1:9471`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.runDaemon(cmd.Context(), flags) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.asDaemon(cmd.Context(), flags.logFormat, func(ctx context.Context, d daemonEnv) error {
+				return a.runMember(ctx, d, flags)
+			})
+		},
 	}
+	flags.add(cmd)
+	f := cmd.Flags()
+	f.StringVar(&flags.logFormat, "log-format", "", "text or json (default text on a terminal, else json)")
+	f.BoolVar(&flags.restored, "restored", false,
+		"the database was put back from a backup, or lost: vote only after catching up")
+	return cmd
+}
+
+// add adds the flags that 'run' and 'config check' share.
+func (flags *runFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringArrayVar(&flags.listen, "listen", nil, "multiaddr to listen on (repeatable)")
 	f.StringArrayVar(&flags.seeds, "seed", nil, "multiaddr, ending in /p2p/ID, of any member (repeatable)")
@@ -56,14 +77,11 @@ FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS, FROSTFED_LOG_LEVEL.`,
 	f.StringVar(&flags.apiListen, "api-listen", "", "IP address and port of the API for callers with a token, e.g. 127.0.0.1:9472")
 	f.StringVar(&flags.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz, e.g. 127.0.0.1:9471")
 	f.StringVar(&flags.logLevel, "log-level", "", "debug, info, warn or error")
-	f.StringVar(&flags.logFormat, "log-format", "", "text or json (default text on a terminal, else json)")
-	f.BoolVar(&flags.restored, "restored", false, "the database was put back from a backup, or lost: vote only after catching up")
 	flags.phrase.add(cmd)
-	return cmd
 }
 
 // override applies flags and environment to what the file says.
-func (a *app) override(cfg *node.Config, flags runFlags) error {
+func (a *app) override(cfg *node.Config, flags runFlags) {
 	one := func(to *string, flag, env string) {
 		if flag == "" {
 			flag = a.env(env)
@@ -87,27 +105,24 @@ func (a *app) override(cfg *node.Config, flags runFlags) error {
 	one(&cfg.API.Page, "", "FROSTFED_API_PAGE")
 	one(&cfg.Metrics, flags.metrics, "FROSTFED_METRICS")
 	one(&cfg.LogLevel, flags.logLevel, "FROSTFED_LOG_LEVEL")
-	if err := cfg.Validate(); err != nil {
-		return fmt.Errorf("%w: with flags and environment applied: %w", node.ErrConfig, err)
-	}
-	return nil
 }
 
-func (a *app) logger(format string, level slog.Leveler) (*slog.Logger, error) {
-	opts := &slog.HandlerOptions{Level: level}
-	if format == "" {
-		format = "json"
-		if isTerminal(a.err) {
-			format = "text"
+// preflight checks all that 'run' needs, see node.Dir.Preflight. It opens the keys if a file or a descriptor has the
+// passphrase. Otherwise it asks at the terminal if ask is true and nothing else is wrong.
+func (a *app) preflight(ctx context.Context, dir node.Dir, flags runFlags, ask bool) (node.Preflight, error) {
+	file := cmp.Or(flags.phrase.file, a.env("FROSTFED_PASSPHRASE_FILE"))
+	override := func(cfg *node.Config) { a.override(cfg, flags) }
+	p, err := dir.Preflight(override, func(failed bool) (*node.Keys, error) {
+		if file == "" && flags.phrase.fd < 0 && (failed || !ask) {
+			return nil, nil
 		}
+		return a.keys(ctx, dir, flags.phrase)
+	})
+	if p.Keys != nil && filemode.Exposed(file) {
+		p.Warnings = append(p.Warnings, hint.Add(fmt.Errorf("other users can read the passphrase file %s", file),
+			"that is fine in a container with one user; elsewhere run: chmod go= %s", file))
 	}
-	switch format {
-	case "text":
-		return slog.New(slog.NewTextHandler(a.err, opts)), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(a.err, opts)), nil
-	}
-	return nil, usage(fmt.Errorf("--log-format %q is unknown", format), "use text or json")
+	return p, err
 }
 
 func isTerminal(w io.Writer) bool { return columns(w) > 0 }
@@ -125,58 +140,53 @@ func columns(w io.Writer) int {
 	return width
 }
 
-// runDaemon checks everything that can be checked before it asks for the
-// passphrase, and then runs until ctx ends or something breaks.
-func (a *app) runDaemon(ctx context.Context, flags runFlags) error {
-	dir, cfg, err := a.loadConfig()
+// runMember runs a member until ctx ends or something breaks.
+func (a *app) runMember(ctx context.Context, d daemonEnv, flags runFlags) error {
+	dir, err := a.dir()
 	if err != nil {
-		return err
+		return cannotStart(err)
 	}
-	if err := a.override(&cfg, flags); err != nil {
-		return err
-	}
-	if err := dir.CheckWriters(cfg.Programs()...); err != nil {
-		return err
-	}
-	level := new(slog.LevelVar)
-	level.Set(cfg.Level())
-	log, err := a.logger(flags.logFormat, level)
+	p, err := a.preflight(ctx, dir, flags, true)
 	if err != nil {
-		return err
+		return cannotStart(err)
 	}
-	charter, err := dir.Charter()
-	if err != nil {
-		return err
-	}
-	keys, err := a.keys(ctx, dir, flags.phrase)
-	if err != nil {
-		return err
-	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
+	cfg, log := p.Config, d.log
+	d.level.Set(cfg.Level())
+	a.logProblems(log, slog.LevelWarn, "starting in spite of a problem", hint.Join(p.Warnings...))
+	process.LimitMemory(ctx, log)
+
 	group, ctx := errgroup.WithContext(ctx)
-	n, err := node.Start(ctx, node.Options{Dir: dir, Config: cfg, Charter: charter, Keys: keys, Log: log, Version: buildVersion().Version, Restored: flags.restored})
+	n, err := node.Start(ctx, node.Options{
+		Dir: dir, Config: cfg, Charter: p.Charter, Keys: p.Keys,
+		Log: log, Version: buildVersion().Version, Restored: flags.restored,
+	})
 	if err != nil {
 		return err
 	}
-	log.Info("the member runs", "name", cfg.Name, "federation", charter.Name, "id", charter.ID().String(), "network", charter.Network,
-		"peer", peer.ID(n.Host.ID()).String(), "listen", n.Host.Addrs(), "socket", dir.Socket())
-	err = serve(ctx, group, services{node: n, dir: dir, api: cfg.API, metrics: cfg.Metrics, pool: cfg.Pool.Listen, address: cfg.Pool.AddressFile, log: log, stop: stop,
-		reload: a.reloader(dir, cfg, flags, n, level, log)})
 	group.Go(n.Daemon.Wait)
-	if err == nil {
-		a.notify(log, "READY=1")
-	} else {
+	group.Go(dir.WatchState(ctx))
+	log.Info("the member runs", "name", cfg.Name, "federation", p.Charter.Name, "id", p.Charter.ID().String(),
+		"network", p.Charter.Network, "peer", peer.ID(n.Host.ID()).String(), "listen", n.Host.Addrs(),
+		"socket", dir.Socket())
+	reload := a.reloader(dir, cfg, flags, n, d.level, log)
+	err = serve(ctx, group, services{
+		node: n, dir: dir, api: cfg.API, metrics: cfg.Metrics, pool: cfg.Pool.Listen, address: cfg.Pool.AddressFile,
+		log: log, stop: func() { d.stop(nil) }, reload: reload,
+	})
+	if err != nil {
 		group.Go(func() error { return err })
+	} else {
+		d.systemd.Notify("READY=1")
+		go d.systemd.Watchdog(ctx, func(ctx context.Context) error {
+			return n.Daemon.View(ctx, func(protocols.Time, *federation.Core) {})
+		})
+		go d.onHangup(ctx, func() {
+			_, _, err := reload(ctx)
+			a.logProblems(log, slog.LevelError, "could not reload; the configuration is unchanged", err)
+		})
 	}
-	<-ctx.Done()
-	a.notify(log, "STOPPING=1")
-	log.Info("stopping")
-	err = group.Wait()
-	if closed := n.Close(); err == nil {
-		err = closed
-	}
-	return err
+	d.announceStop(ctx)
+	return cmp.Or(group.Wait(), n.Close())
 }
 
 // reloader returns a function that applies the configuration file to a running member, and says which keys are in
@@ -186,14 +196,8 @@ func (a *app) reloader(dir node.Dir, running node.Config, flags runFlags, n *nod
 	return func(ctx context.Context) (applied, restart []string, err error) {
 		one.Lock()
 		defer one.Unlock()
-		if err := dir.CheckWriters(); err != nil {
-			return nil, nil, err
-		}
-		next, err := node.LoadConfig(string(dir))
-		if err != nil {
-			return nil, nil, err
-		}
-		if err := a.override(&next, flags); err != nil {
+		next, err := dir.Config(func(cfg *node.Config) { a.override(cfg, flags) })
+		if err := hint.Join(dir.CheckWriters(), err); err != nil {
 			return nil, nil, err
 		}
 		if next.Network != running.Network {
@@ -210,7 +214,10 @@ func (a *app) reloader(dir node.Dir, running node.Config, flags runFlags, n *nod
 		}
 		running = now
 		level.Set(now.Level())
-		log.Info("configuration reloaded", "applied", applied, "restart", restart)
+		// Past the log level, because the sender of a SIGHUP gets no other answer.
+		said := slog.NewRecord(time.Now(), slog.LevelInfo, "configuration reloaded", 0)
+		said.Add("applied", applied, "restart", restart)
+		_ = log.Handler().Handle(ctx, said) // the log never fails
 		return applied, restart, nil
 	}
 }
@@ -221,7 +228,7 @@ func (a *app) reloadCmd() *cobra.Command {
 		Short: "Apply a changed configuration without a restart",
 		Long: `Have the running daemon read its configuration file again. It applies log_level and
 [policy], except for the external command, and says which other changes wait for a
-restart. A file with an error changes nothing.
+restart. A file with an error changes nothing. SIGHUP does the same, and logs the result.
 
 Payouts that the old policy refused are judged again. Consent already given stands.
 

@@ -80,7 +80,7 @@ func serve(ctx context.Context, group *errgroup.Group, s services) error {
 		if err != nil {
 			return hint.Add(err, "check read_socket under [api] in config.toml")
 		}
-		group.Go(func() error { return api.Serve(ctx, l, service.Reader()) })
+		group.Go(func() error { return keepSocket(ctx, l, 0o660, service.Reader(), s.log) })
 	}
 	if s.api.Listen != "" {
 		l, config, err := listenAPI("listen", s.api.Listen, s.dir, s.api, s.log)
@@ -110,7 +110,7 @@ func serve(ctx context.Context, group *errgroup.Group, s services) error {
 	if err != nil {
 		return err
 	}
-	group.Go(func() error { return api.Serve(ctx, l, service.Operator()) })
+	group.Go(func() error { return keepSocket(ctx, l, 0o600, service.Operator(), s.log) })
 	return nil
 }
 
@@ -209,23 +209,6 @@ func serveOpen(ctx context.Context, l net.Listener, handler http.Handler) error 
 		return fmt.Errorf("serve %s: %w", l.Addr(), err)
 	}
 	return nil
-}
-
-// notify tells systemd of a change of state, if it started this process with
-// Type=notify: one datagram to the socket that it names, see sd_notify(3).
-func (a *app) notify(log *slog.Logger, state string) {
-	socket := a.env("NOTIFY_SOCKET")
-	if socket == "" {
-		return
-	}
-	conn, err := net.Dial("unixgram", socket)
-	if err == nil {
-		_, err = conn.Write([]byte(state))
-		err = errors.Join(err, conn.Close())
-	}
-	if err != nil {
-		log.Warn("systemd was not told", "state", state, "error", err)
-	}
 }
 
 // joinAnswers are what members said to the application of this node, by member.

@@ -20,6 +20,7 @@ const (
 	ExitNotReady = 3
 	ExitRefused  = 4
 	ExitHalted   = 5 // the daemon stopped for safety: a person must act before it starts again
+	ExitConfig   = 6 // the daemon cannot start until a person corrects its configuration or its files
 )
 
 // ExitCode is the exit code for what a call returned.

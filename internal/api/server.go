@@ -91,6 +91,12 @@ func New(d Deps) (*API, error) {
 	return &API{s, mux, connect.NewErrorWriter(options)}, nil
 }
 
+// CheckTokens returns the error that New would return for the file of tokens at path.
+func CheckTokens(path string) error {
+	_, err := openTokens(path)
+	return err
+}
+
 // member names a peer as people know it.
 func (s *service) member(id protocols.NodeID) *v1.Member {
 	m := &v1.Member{PeerId: peer.ID(id).String()}

@@ -157,17 +157,26 @@ func (d Dir) Create(c *membership.Charter) error {
 	if err := os.MkdirAll(string(d), 0o755); err != nil {
 		return fmt.Errorf("make archive: %w", err)
 	}
+	if has, err := d.HasCharter(c); has || err != nil {
+		return err
+	}
+	return d.write(charterFile, c.Bytes())
+}
+
+// HasCharter reports whether the folder holds an intact copy of c. It returns ErrArchive if it holds the charter of
+// another federation.
+func (d Dir) HasCharter(c *membership.Charter) (bool, error) {
 	old, err := d.read(charterFile, membership.MaxCharter)
 	if err == nil {
 		_, err = membership.DecodeCharter(old)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, membership.ErrCharter): // none, or a damaged one
-		return d.write(charterFile, c.Bytes())
+		return false, nil
 	case err == nil && string(old) != string(c.Bytes()):
-		return fmt.Errorf("%w: %s is of another federation", ErrArchive, d)
+		return false, fmt.Errorf("%w: %s is of another federation", ErrArchive, d)
 	}
-	return err
+	return err == nil, err
 }
 
 // PutFounding keeps the founders' signatures.

@@ -17,6 +17,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/store"
 )
@@ -30,30 +32,30 @@ func (s *subject) files(context.Context) []Check {
 	}
 	dir := string(s.Dir)
 	info, err := os.Stat(dir)
-	switch {
-	case err != nil:
+	if err != nil {
 		return []Check{explained(name, err, "give the data folder with --dir, or make one with 'frostfed init'").about(dir)}
-	case info.Mode().Perm()&0o022 != 0:
-		add(Problem, dir, fmt.Sprintf("others can change the data folder (mode %04o)", info.Mode().Perm()), "chmod 700 "+dir)
-	case info.Mode().Perm()&0o077 != 0:
-		add(Warning, dir, fmt.Sprintf("others can look into the data folder (mode %04o)", info.Mode().Perm()), "chmod 700 "+dir)
 	}
-	if uid, ok := node.Owner(info); ok && uid != os.Geteuid() {
-		add(Warning, dir, fmt.Sprintf("it belongs to user %d, and this is user %d", uid, os.Geteuid()), "run this as the user who runs the daemon")
+	if uid, _, ok := filemode.Owner(info); ok && uid != 0 && uid != os.Geteuid() {
+		seen := fmt.Sprintf("it belongs to user %d, and this is user %d", uid, os.Geteuid())
+		return []Check{warning(name, seen, "run this as the user who runs the daemon").about(dir)}
 	}
-	// A user that can write these chooses the policy, or the members.
-	decisive := []string{s.Dir.ConfigPath(), s.Dir.CharterPath()}
+	var programs []string
 	if s.cfg != nil {
-		decisive = append(decisive, s.cfg.Programs()...)
-	}
-	for _, path := range decisive {
-		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o022 != 0 {
-			add(Problem, path, fmt.Sprintf("others can change it (mode %04o)", info.Mode().Perm()), "chmod go-w "+path)
-		}
+		programs = s.cfg.Programs()
 	}
 	database := filepath.Join(s.Dir.StatePath(), store.File)
-	if info, err := os.Lstat(database); err == nil && (!info.Mode().IsRegular() || info.Mode().Perm()&0o077 != 0) {
-		add(Problem, database, fmt.Sprintf("the daemon refuses to open it with mode %v", info.Mode()), "chmod 600 "+database)
+	for _, err := range hint.Split(hint.Join(s.Dir.CheckWriters(programs...), filemode.CheckPrivate(database))) {
+		out = append(out, explained(name, err, "run this as the user who runs the daemon"))
+	}
+	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+		add(Warning, dir, fmt.Sprintf("others can look into the data folder (mode %04o)", mode), "chmod 700 "+dir)
+	}
+	// The daemon trusts its own groups, but cannot know who else is in them.
+	for _, path := range append([]string{s.Dir.ConfigPath(), s.Dir.CharterPath()}, programs...) {
+		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o022 == 0o020 {
+			add(Warning, path, fmt.Sprintf("its group can change it (mode %04o)", info.Mode().Perm()),
+				"unless this member is alone in that group, as in a container: chmod g-w "+path)
+		}
 	}
 	if err := api.CheckSocketPath(s.Dir.Socket()); err != nil {
 		add(Problem, s.Dir.Socket(), text(err), "move the data folder to a place with a shorter path")

@@ -74,7 +74,7 @@ type rehearsal struct {
 // restore does what a restore would, in a temporary folder.
 func (r *rehearsal) restore(ctx context.Context) (out []Check) {
 	const seed, files, database = "backup seed", "backup files", "backup database"
-	keys, err := r.from.PeekKeys(r.phrase)
+	keys, err := r.from.OpenKeys(r.phrase)
 	if errors.Is(err, keystore.ErrMissing) {
 		return append(out, problem(seed, text(err), "name the folder that holds keys/seed.age; without a copy of it this member cannot be restored"))
 	}

@@ -86,19 +86,9 @@ func RemoveHosts(dir string) error {
 	return destroy(filepath.Join(dir, hostsPrefix+"0"))
 }
 
-// OpenHosts opens the ratchet in dir and ends an erasure that was interrupted. It
+// OpenHosts opens the ratchet in dir and changes nothing, so it is safe on a backup and beside a running member. It
 // returns ErrMissing if there is none.
 func OpenHosts(dir string, seed []byte) (*Hosts, error) {
-	h, err := PeekHosts(dir, seed)
-	if err != nil {
-		return nil, err
-	}
-	return h, h.sweep()
-}
-
-// PeekHosts opens the ratchet in dir and changes nothing: for a look at a backup, or
-// beside a running member.
-func PeekHosts(dir string, seed []byte) (*Hosts, error) {
 	if err := checkMode(dir, true); err != nil {
 		return nil, err
 	}
@@ -162,6 +152,14 @@ func (h *Hosts) Erase(number uint32) error {
 		return fmt.Errorf("erase host key: %w", err)
 	}
 	*h.ratchet = *next // over the old state, which is no longer held anywhere
+	return h.sweep()
+}
+
+// Sweep completes an erasure that was interrupted. Only the process that holds the lock of the data folder may
+// call it, because it would destroy a file that another process is writing.
+func (h *Hosts) Sweep() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	return h.sweep()
 }
 
@@ -255,7 +253,7 @@ func (h *Hosts) read(number uint32) (*memberkey.Ratchet, error) {
 	if err := checkMode(path, false); err != nil {
 		return nil, err
 	}
-	if info, err := os.Lstat(path); err != nil || info.Size() != int64(hostsSize) {
+	if info, err := os.Stat(path); err != nil || info.Size() != int64(hostsSize) {
 		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
 	}
 	body, err := os.ReadFile(path)

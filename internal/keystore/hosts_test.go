@@ -15,6 +15,9 @@ import (
 func openHosts(t *testing.T, dir string) *Hosts {
 	t.Helper()
 	h, err := OpenHosts(dir, seed)
+	if err == nil {
+		err = h.Sweep()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,9 +13,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 
 	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/process"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
@@ -39,7 +42,7 @@ var (
 	ErrExists     = errors.New("a seed is already there")
 	ErrMissing    = errors.New("no seed in this folder")
 	ErrPassphrase = errors.New("the passphrase does not open the seed")
-	ErrMode       = errors.New("others can read the key folder")
+	ErrMode       = filemode.ErrReaders
 	ErrDamaged    = errors.New("the seed file is damaged")
 )
 
@@ -81,7 +84,11 @@ func ChangePassphrase(dir string, old, passphrase []byte, workFactor int) error 
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, FileName)
+	// Replacing a link would leave its target readable with the old passphrase.
+	path, err := filepath.EvalSymlinks(filepath.Join(dir, FileName))
+	if err != nil {
+		return fmt.Errorf("find seed file: %w", err)
+	}
 	// The only copy of the seed is about to go, so the new file has to open first.
 	again, err := unseal(bytes.NewReader(sealed), path, passphrase)
 	defer clear(again)
@@ -126,6 +133,10 @@ func seal(seed, passphrase []byte, workFactor int) ([]byte, error) {
 		return nil, fmt.Errorf("create seed file: %w", err)
 	}
 	recipient.SetWorkFactor(workFactor)
+	if err := process.CheckMemory("encrypting the seed", scryptMemory(uint8(workFactor))); err != nil {
+		return nil, err
+	}
+	defer debug.FreeOSMemory() // a decryption may follow, with a buffer of its own
 
 	var out bytes.Buffer
 	text := armor.NewWriter(&out)
@@ -144,31 +155,48 @@ func seal(seed, passphrase []byte, workFactor int) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Check looks at the seed file without the passphrase: it is there, private, and
-// whole as far as its form tells.
+// Check returns the errors of Open that do not depend on the passphrase: the seed file must exist, be private and
+// parse, and this process must have the memory to decrypt it.
 func Check(dir string) error {
 	f, err := openFile(dir)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+	_, err = readSealed(f, f.Name())
+	return err
+}
+
+// readSealed reads the text of the seed file at path and returns the age file in it, if there is enough memory to
+// decrypt that.
+func readSealed(f io.Reader, path string) ([]byte, error) {
 	body, err := io.ReadAll(armor.NewReader(io.LimitReader(f, maxFile)))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
+	}
+	head, err := age.ExtractHeader(bytes.NewReader(body))
+	var salt string
+	var workFactor uint8
 	if err == nil {
-		_, err = age.ExtractHeader(bytes.NewReader(body))
+		_, err = fmt.Sscanf(string(head), "age-encryption.org/v1\n-> scrypt %s %d\n", &salt, &workFactor)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s", ErrDamaged, f.Name())
+		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
 	}
-	return nil
+	return body, process.CheckMemory("decrypting "+path, scryptMemory(workFactor))
 }
+
+// scryptMemory returns the bytes that scrypt allocates with the parameters of age: 256 MiB for WorkDefault.
+func scryptMemory(workFactor uint8) uint64 { return 1024 << workFactor }
 
 // openFile opens the seed file if nobody else can read it.
 func openFile(dir string) (*os.File, error) {
-	if err := checkMode(dir, true); err != nil {
-		return nil, err
-	}
 	path := filepath.Join(dir, FileName)
-	if err := checkMode(path, false); err != nil {
+	err := checkMode(dir, true)
+	if err == nil || errors.Is(err, ErrMode) {
+		err = hint.Join(err, checkMode(path, false))
+	}
+	if err != nil {
 		return nil, err
 	}
 	f, err := os.Open(path)
@@ -190,11 +218,16 @@ func Open(dir string, passphrase []byte) ([]byte, error) {
 
 // unseal decrypts the text of the file at path.
 func unseal(f io.Reader, path string, passphrase []byte) ([]byte, error) {
+	body, err := readSealed(f, path)
+	if err != nil {
+		return nil, err
+	}
+	defer debug.FreeOSMemory() // or the buffer of scrypt sets the size of the heap for minutes
 	identity, err := age.NewScryptIdentity(string(passphrase))
 	if err != nil {
 		return nil, ErrPassphrase
 	}
-	r, err := age.Decrypt(armor.NewReader(io.LimitReader(f, maxFile)), identity)
+	r, err := age.Decrypt(bytes.NewReader(body), identity)
 	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
 		return nil, ErrPassphrase
 	}
@@ -242,24 +275,20 @@ func ReadPassphrase(r io.Reader) ([]byte, error) {
 	return line, nil
 }
 
-// checkMode refuses what others can read, and links that lead elsewhere.
+// checkMode refuses a file or folder that is missing, of the wrong kind, or open to other users.
 func checkMode(path string, dir bool) error {
-	info, err := os.Lstat(path)
+	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s", ErrMissing, path)
 	}
 	if err != nil {
 		return fmt.Errorf("open key folder: %w", err)
 	}
-	want, kind := fs.FileMode(0o600), "file"
-	if dir {
-		want, kind = 0o700, "folder"
+	if dir && !info.IsDir() {
+		return fmt.Errorf("%w: %s is not a folder", ErrDamaged, path)
 	}
-	if info.IsDir() != dir || (!dir && !info.Mode().IsRegular()) {
-		return fmt.Errorf("%w: %s is not a plain %s", ErrMode, path, kind)
+	if !dir && !info.Mode().IsRegular() {
+		return fmt.Errorf("%w: %s is not a plain file", ErrDamaged, path)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
-		return hint.Add(fmt.Errorf("%w: %s has mode %04o", ErrMode, path, info.Mode().Perm()), "run: chmod %o %s", want, path)
-	}
-	return nil
+	return filemode.CheckPrivate(path)
 }

@@ -61,14 +61,14 @@ func TestRefusals(t *testing.T) {
 		want  error
 	}{
 		{"missing", func(dir string) error { return os.Remove(filepath.Join(dir, FileName)) }, ErrMissing},
-		{"open file", func(dir string) error { return os.Chmod(filepath.Join(dir, FileName), 0o640) }, ErrMode},
-		{"open folder", func(dir string) error { return os.Chmod(dir, 0o750) }, ErrMode},
-		{"link", func(dir string) error {
+		{"open file", func(dir string) error { return os.Chmod(filepath.Join(dir, FileName), 0o644) }, ErrMode},
+		{"open folder", func(dir string) error { return os.Chmod(dir, 0o755) }, ErrMode},
+		{"link to an open file", func(dir string) error {
 			path := filepath.Join(dir, FileName)
 			if err := os.Rename(path, path+".away"); err != nil {
 				return err
 			}
-			return os.Symlink(path+".away", path)
+			return errors.Join(os.Chmod(path+".away", 0o644), os.Symlink(path+".away", path))
 		}, ErrMode},
 		{"truncated", func(dir string) error { return os.Truncate(filepath.Join(dir, FileName), 100) }, ErrDamaged},
 		{"empty", func(dir string) error { return os.Truncate(filepath.Join(dir, FileName), 0) }, ErrDamaged},

@@ -288,16 +288,17 @@ var admits = []string{admitPeople, admitAll}
 
 // check names the key that is wrong and what would be right.
 func (c BondConfig) check(network bitcoin.Network) error {
+	var problems []error
 	if c.Refund != "" {
 		if _, err := bitcoin.ParseAddress(network, c.Refund); err != nil {
-			return fmt.Errorf("bond.refund: %w", err)
+			problems = append(problems, fmt.Errorf("bond.refund: %w", err))
 		}
 	}
 	if c.ValueSat < 0 || c.ValueSat > int64(bitcoin.MaxMoney) {
-		return fmt.Errorf("bond.value_sat: %d is no amount", c.ValueSat)
+		problems = append(problems, fmt.Errorf("bond.value_sat: %d is no amount", c.ValueSat))
 	}
 	if !slices.Contains(admits, c.Admit) {
-		return hint.Add(fmt.Errorf("bond.admit: %q is unknown", c.Admit), "use people or all")
+		problems = append(problems, hint.Add(fmt.Errorf("bond.admit: %q is unknown", c.Admit), "use people or all"))
 	}
-	return nil
+	return hint.Join(problems...)
 }

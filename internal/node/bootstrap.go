@@ -19,6 +19,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/logging"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -71,7 +72,7 @@ func StartBootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrap, error)
 	cfg := p2p.Config{
 		Identity: identity, Agent: "frostfed-bootstrap/" + o.Version, Listen: o.Listen, Announce: o.Announce, Seeds: o.Seeds,
 		Capacity: bootstrapCapacity, AddrBook: addrBook{db}, Reachability: p2p.ReachPublic, QUIC: o.QUIC, NoRelay: o.NoRelay,
-		Logger: o.Log, Registerer: b.Registry, AllowLoopback: slices.ContainsFunc(o.Listen, loopback),
+		Logger: logging.Limit(o.Log), Registerer: b.Registry, AllowLoopback: slices.ContainsFunc(o.Listen, loopback),
 	}
 	for _, charter := range o.For {
 		for _, card := range charter.Cards {

@@ -2,12 +2,10 @@ package node
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,15 +13,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/multiformats/go-multiaddr"
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/policy"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Config is the configuration file of a member.
@@ -64,18 +58,21 @@ type APIConfig struct {
 }
 
 func (c APIConfig) check() error {
+	var problems []error
 	if filepath.Clean(c.ReadSocket) == socketFile {
-		return hint.New(fmt.Sprintf("api.read_socket: %s has all rights", socketFile), "choose another name, e.g. "+readSocketFile)
+		err := fmt.Errorf("api.read_socket: %s has all rights", socketFile)
+		problems = append(problems, hint.Add(err, "choose another name, e.g. %s", readSocketFile))
 	}
 	for _, host := range c.Hosts {
 		if host == "" || strings.ContainsAny(host, ":/ *") {
-			return fmt.Errorf("api.hosts: %q is not a host name, e.g. pool.example.org", host)
+			problems = append(problems, fmt.Errorf("api.hosts: %q is not a host name, e.g. pool.example.org", host))
 		}
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		return hint.New("api.cert_file and api.key_file belong together", "give both or none")
+		problems = append(problems, hint.New("api.cert_file and api.key_file belong together", "give both or none"))
 	}
-	return cmp.Or(checkAddress("api.listen", c.Listen, "9472"), checkAddress("api.page", c.Page, "9473"))
+	problems = append(problems, checkAddress("api.listen", c.Listen, "9472"), checkAddress("api.page", c.Page, "9473"))
+	return hint.Join(problems...)
 }
 
 // KeysConfig says what this member does when a key generation is held up. Lies are
@@ -153,26 +150,56 @@ var defaultURL = map[string]string{
 	"signet": "http://127.0.0.1:38332", "regtest": "http://127.0.0.1:18443",
 }
 
-// LoadConfig reads dir/config.toml strictly.
-func LoadConfig(dir string) (Config, error) {
-	path := filepath.Join(dir, configFile)
+// InvalidConfig marks each problem in err as an ErrConfig.
+func InvalidConfig(err error) error {
+	return hint.Wrap(err, func(err error) error { return fmt.Errorf("%w: %w", ErrConfig, err) })
+}
+
+// LoadConfig reads dir/config.toml strictly. It reports all problems, joined by hint.Join.
+func LoadConfig(dir string) (Config, error) { return Dir(dir).Config(func(*Config) {}) }
+
+// Config is LoadConfig with flags and environment variables, which override applies before the values are checked.
+func (d Dir) Config(override func(*Config)) (Config, error) {
+	cfg, _, err := d.readConfig(override)
+	if err != nil {
+		return Config{}, err
+	}
+	return cfg, nil
+}
+
+// readConfig also returns a configuration with problems, for further checks, if the file could be decoded.
+func (d Dir) readConfig(override func(*Config)) (cfg Config, decoded bool, err error) {
+	path := d.ConfigPath()
 	text, err := readText(path, maxConfigFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Config{}, hint.Add(fmt.Errorf("%w: %s is missing", ErrConfig, path), "make a data folder with 'frostfed init --dir %s'", dir)
+		err := fmt.Errorf("%w: %s is missing", ErrConfig, path)
+		return Config{}, false, hint.Add(err, "make a data folder with 'frostfed init --dir %s'", d)
 	}
 	if err != nil {
-		return Config{}, fmt.Errorf("read configuration: %w", err)
+		return Config{}, false, fmt.Errorf("read configuration: %w", err)
 	}
 	var chosen struct{ Network string }
 	_ = toml.Unmarshal(text, &chosen) // some defaults follow from it; what is wrong shows below
-	cfg := DefaultConfig("", chosen.Network)
-	if err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&cfg); err != nil {
-		return Config{}, fmt.Errorf("%w: %s: %w", ErrConfig, path, explainTOML(err))
+	cfg = DefaultConfig("", chosen.Network)
+	err = toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&cfg)
+	inFile := func(err error) error { return fmt.Errorf("%w: %s: %w", ErrConfig, path, err) }
+	problems := []error{hint.Wrap(explainTOML(err), inFile)}
+	if unknownKeys := new(toml.StrictMissingError); err != nil && !errors.As(err, &unknownKeys) {
+		return Config{}, false, problems[0]
 	}
-	if err := cfg.Validate(); err != nil {
-		return Config{}, fmt.Errorf("%w: %s: %w", ErrConfig, path, err)
+	ofFile := make(map[string]bool)
+	for _, problem := range hint.Split(cfg.Validate()) {
+		ofFile[problem.Error()] = true
 	}
-	return cfg, nil
+	override(&cfg)
+	for _, problem := range hint.Split(cfg.Validate()) {
+		if ofFile[problem.Error()] {
+			problems = append(problems, inFile(problem))
+		} else {
+			problems = append(problems, fmt.Errorf("%w: with flags and environment applied: %w", ErrConfig, problem))
+		}
+	}
+	return cfg, true, hint.Join(problems...)
 }
 
 // Text returns the file form, with comments.
@@ -253,99 +280,16 @@ func (c Config) keys() (map[string]any, error) {
 	return out, nil
 }
 
-// Validate names the key that is wrong and what would be right.
-func (c Config) Validate() error {
-	if err := membership.CheckName(c.Name); err != nil {
-		return fmt.Errorf("name: %w", err)
-	}
-	if !slices.Contains(membership.Networks, c.Network) {
-		return hint.Add(fmt.Errorf("network: %q is unknown", c.Network), "use one of %s", strings.Join(membership.Networks, ", "))
-	}
-	network, err := bitcoin.ParseNetwork(c.Network)
-	if err != nil {
-		return fmt.Errorf("network: %w", err)
-	}
-	if len(c.Listen) == 0 {
-		return errors.New("listen: at least one multiaddr is needed, e.g. /ip4/0.0.0.0/tcp/9470")
-	}
-	for _, list := range []struct {
-		key   string
-		addrs []string
-		p2p   bool
-	}{{"listen", c.Listen, false}, {"announce", c.Announce, false}, {"seeds", c.Seeds, true}} {
-		for _, a := range list.addrs {
-			m, err := multiaddr.NewMultiaddr(a)
-			if err != nil {
-				return fmt.Errorf("%s: %q is not a multiaddr, e.g. /ip4/192.0.2.1/tcp/9470", list.key, a)
-			}
-			name := len(m) == 1 && m[0].Code() == multiaddr.P_DNSADDR
-			if _, err := m.ValueForProtocol(multiaddr.P_P2P); list.p2p && err != nil && !name {
-				return hint.Add(fmt.Errorf("%s: %q must end in /p2p/ and the peer ID, or be /dnsaddr/NAME", list.key, a), "'frostfed status' of that node prints it")
-			}
-		}
-	}
-	switch p2p.Reachability(c.Reachability) {
-	case p2p.ReachAuto, p2p.ReachPublic, p2p.ReachPrivate:
-	default:
-		return hint.Add(fmt.Errorf("reachability: %q is unknown", c.Reachability), "use auto, public or private")
-	}
-	for _, a := range c.Listen {
-		if strings.Contains(a, "/quic-v1") && !c.QUIC {
-			return fmt.Errorf("listen: %q needs quic = true", a)
-		}
-	}
-	if err := checkAddress("metrics", c.Metrics, "9471"); err != nil {
-		return err
-	}
-	if err := c.API.check(); err != nil {
-		return err
-	}
-	if _, err := logLevel(c.LogLevel); err != nil {
-		return err
-	}
-	if err := c.Chain.check(c.Network); err != nil {
-		return err
-	}
-	for key, path := range map[string]string{"chain.cookie_file": c.Chain.CookieFile, "chain.password_file": c.Chain.PasswordFile,
-		"chain.cert_file": c.Chain.CertFile, "api.cert_file": c.API.CertFile, "api.key_file": c.API.KeyFile, "pool.command": c.Pool.Command,
-		"pool.folder": c.Pool.Folder, "pool.address_file": c.Pool.AddressFile} {
-		if strings.HasPrefix(path, "~") {
-			return hint.New(fmt.Sprintf("%s: only a shell knows what ~ is, in %q", key, path), "write the whole path")
-		}
-	}
-	if c.Keys.MinSpare < 0 || c.Keys.MinSpare > protocols.MaxMembers {
-		return fmt.Errorf("keys.min_spare: %d is not within 0 and %d", c.Keys.MinSpare, protocols.MaxMembers)
-	}
-	if c.Keys.SilenceMinutes < 1 || c.Keys.SilenceMinutes > 10_000 {
-		return fmt.Errorf("keys.silence_minutes: %d is not within 1 and 10000", c.Keys.SilenceMinutes)
-	}
-	if err := c.Bond.check(network); err != nil {
-		return err
-	}
-	if err := checkAddress("pool.listen", c.Pool.Listen, "9480"); err != nil {
-		return err
-	}
-	if m := c.Pool.Multiplier; m != 0 && !(m >= 1 && m < 1<<63) { // also NaN; 0 is 1
-		return hint.New(fmt.Sprintf("pool.difficulty_multiplier: %v is not a number from 1 on", m), "copy it from the configuration of the pool node")
-	}
-	return c.Policy.Validate(network)
-}
-
-// checkAddress refuses what is neither empty nor an IP address and port.
-func checkAddress(key, address, port string) error {
-	host, _, err := net.SplitHostPort(address)
-	if address != "" && (err != nil || net.ParseIP(host) == nil) {
-		return fmt.Errorf("%s: %q is not an IP address and port, e.g. 127.0.0.1:%s", key, address, port)
-	}
-	return nil
-}
-
-// explainTOML says line and key, which the library keeps out of Error().
+// explainTOML adds the line and the key, which the library keeps out of Error(). Unknown keys are one problem each.
 func explainTOML(err error) error {
 	var strict *toml.StrictMissingError
 	if errors.As(err, &strict) && len(strict.Errors) > 0 {
-		row, _ := strict.Errors[0].Position()
-		return fmt.Errorf("line %d: unknown key %q", row, strings.Join(strict.Errors[0].Key(), "."))
+		var problems []error
+		for _, unknown := range strict.Errors {
+			row, _ := unknown.Position()
+			problems = append(problems, fmt.Errorf("line %d: unknown key %q", row, strings.Join(unknown.Key(), ".")))
+		}
+		return hint.Join(problems...)
 	}
 	var decode *toml.DecodeError
 	if errors.As(err, &decode) {

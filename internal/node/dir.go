@@ -17,6 +17,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/protocols"
@@ -48,7 +49,7 @@ var (
 	ErrInitialized = errors.New("this folder holds a member already")
 	ErrNoCharter   = errors.New("the federation has no charter yet")
 	ErrCharterUsed = errors.New("this member already belongs to a federation")
-	ErrWriters     = errors.New("other users can change what this member does")
+	ErrWriters     = filemode.ErrWriters
 )
 
 // Dir is the data folder of a member.
@@ -99,7 +100,7 @@ func (d Dir) neutrino() string { return filepath.Join(string(d), neutrinoDir) }
 // destroyed; without, the only one follows from the seed.
 func Init(dir Dir, cfg Config, passphrase []byte, workFactor int, bonds bool) error {
 	if err := cfg.Validate(); err != nil {
-		return fmt.Errorf("%w: %w", ErrConfig, err)
+		return InvalidConfig(err)
 	}
 	if keystore.Exists(dir.keys()) || keystore.HasHosts(dir.keys()) {
 		return hint.Add(fmt.Errorf("%w: %s", ErrInitialized, dir), "its seed is never overwritten: choose another folder")
@@ -142,7 +143,7 @@ func Init(dir Dir, cfg Config, passphrase []byte, workFactor int, bonds bool) er
 }
 
 func (d Dir) initCard(cfg Config, seed []byte) error {
-	keys, err := d.deriveKeys(seed, keystore.OpenHosts)
+	keys, err := d.deriveKeys(seed)
 	if err != nil {
 		return err
 	}
@@ -159,32 +160,18 @@ func (d Dir) ChangePassphrase(old, passphrase []byte) error {
 	return keystore.ChangePassphrase(d.keys(), old, passphrase, keystore.WorkDefault)
 }
 
-// CheckWriters returns an ErrWriters if others than root can change the folder, the configuration, the
-// charter, or a program that the configuration names, or replace that. They could choose the commands that
-// this member runs, and the members that it trusts. What is missing is not its business.
+// CheckWriters returns an ErrWriters for each of the folder, the configuration, the charter and the programs that
+// untrusted users can change (see package filemode). Such users could choose the commands that this member runs, and
+// the members that it trusts.
 func (d Dir) CheckWriters(programs ...string) error {
-	for _, path := range append([]string{string(d), d.ConfigPath(), d.CharterPath()}, programs...) {
-		info, err := os.Stat(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("look who can change %s: %w", path, err)
-		}
-		if info.Mode().Perm()&0o022 != 0 {
-			return hint.Add(fmt.Errorf("%w: %s has mode %04o", ErrWriters, path, info.Mode().Perm()), "run: chmod go-w %s", path)
-		}
-		if uid, ok := Owner(info); ok && uid != 0 && uid != os.Geteuid() {
-			return hint.Add(fmt.Errorf("%w: %s belongs to user %d, and this is user %d", ErrWriters, path, uid, os.Geteuid()), "run: chown %d %s", os.Geteuid(), path)
-		}
+	var problems []error
+	for _, path := range []string{string(d), d.ConfigPath(), d.CharterPath()} {
+		problems = append(problems, filemode.CheckWriters(path))
 	}
-	for _, path := range programs { // whoever can write to its folder can put another one in its place; groups are trusted there, as Debian has one for /usr/local
-		folder := filepath.Dir(path)
-		if info, err := os.Stat(folder); err == nil && info.Mode()&fs.ModeSticky == 0 && info.Mode().Perm()&0o002 != 0 {
-			return hint.Add(fmt.Errorf("%w: they can replace %s, since %s has mode %04o", ErrWriters, path, folder, info.Mode().Perm()), "run: chmod o-w %s", folder)
-		}
+	for _, path := range programs {
+		problems = append(problems, filemode.CheckProgram(path))
 	}
-	return nil
+	return hint.Join(problems...)
 }
 
 // Keys are the keys of a member. Where Hosts is not nil, host keys come from it, and
@@ -226,18 +213,9 @@ func (k *Keys) eraseHostKey(number uint32, public [33]byte) error {
 	return k.Hosts.Erase(number) // also ends what an earlier try did not
 }
 
-// OpenKeys decrypts the seed and derives the member's keys.
+// OpenKeys decrypts the seed and derives the member's keys. It changes nothing, so it is safe on a backup and beside
+// a running member.
 func (d Dir) OpenKeys(passphrase []byte) (*Keys, error) {
-	return d.openKeys(passphrase, keystore.OpenHosts)
-}
-
-// PeekKeys is OpenKeys that changes nothing, for a look at a backup, or beside a
-// running member.
-func (d Dir) PeekKeys(passphrase []byte) (*Keys, error) {
-	return d.openKeys(passphrase, keystore.PeekHosts)
-}
-
-func (d Dir) openKeys(passphrase []byte, openHosts func(dir string, seed []byte) (*keystore.Hosts, error)) (*Keys, error) {
 	seed, err := keystore.Open(d.keys(), passphrase)
 	if errors.Is(err, keystore.ErrMissing) {
 		return nil, hint.Add(err, "make a member with 'frostfed init --dir %s'", d)
@@ -246,15 +224,15 @@ func (d Dir) openKeys(passphrase []byte, openHosts func(dir string, seed []byte)
 		return nil, err
 	}
 	defer clear(seed)
-	return d.deriveKeys(seed, openHosts)
+	return d.deriveKeys(seed)
 }
 
-func (d Dir) deriveKeys(seed []byte, openHosts func(dir string, seed []byte) (*keystore.Hosts, error)) (*Keys, error) {
+func (d Dir) deriveKeys(seed []byte) (*Keys, error) {
 	derived, err := memberkey.Derive(seed, 0)
 	if err != nil || !keystore.HasHosts(d.keys()) {
 		return &Keys{Keys: derived}, err
 	}
-	hosts, err := openHosts(d.keys(), seed)
+	hosts, err := keystore.OpenHosts(d.keys(), seed)
 	if err != nil {
 		return nil, err
 	}
@@ -328,7 +306,11 @@ func (d Dir) Charter() (*membership.Charter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read charter: %w", err)
 	}
-	return membership.ParseCharter(text)
+	charter, err := membership.ParseCharter(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", d.CharterPath(), err)
+	}
+	return charter, nil
 }
 
 // Adopt makes this member a member of the charter's federation, permanently.

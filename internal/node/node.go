@@ -26,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/logging"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -75,8 +76,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Config.Network != o.Charter.Network {
-		return nil, hint.Add(fmt.Errorf("%w: network is %q but the charter is for %q", ErrConfig, o.Config.Network, o.Charter.Network), "mend %s", o.Dir.ConfigPath())
+	if err := o.Dir.checkFit(o.Config, o.Charter); err != nil {
+		return nil, err
 	}
 	network, err := bitcoin.ParseNetwork(o.Charter.Network)
 	if err != nil {
@@ -107,6 +108,11 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 }
 
 func (n *Node) start(ctx context.Context, o Options, self protocols.NodeID, openers []ChainSource, join *JoinState) error {
+	if o.Keys.Hosts != nil {
+		if err := o.Keys.Hosts.Sweep(); err != nil {
+			return err
+		}
+	}
 	backend := o.Chain
 	if backend == nil {
 		var err error
@@ -122,7 +128,8 @@ func (n *Node) start(ctx context.Context, o Options, self protocols.NodeID, open
 		Identity: identity, Agent: api.Agent(o.Version, o.Pool != nil || o.Config.Pool.Source != "none"), Listen: o.Config.Listen, Announce: o.Config.Announce, Seeds: o.Config.Seeds,
 		Federation: o.Charter.ID(), Cards: cards{identity}, AllowPrivate: o.Config.LAN,
 		Reachability: p2p.Reachability(o.Config.Reachability), QUIC: o.Config.QUIC, PortMapping: o.Config.PortMapping, NoRelay: !o.Config.Relay,
-		MemberAddrs: make(map[peer.ID][]string), AddrBook: addrBook{n.store}, Logger: o.Log, Registerer: n.Registry,
+		MemberAddrs: make(map[peer.ID][]string), AddrBook: addrBook{n.store},
+		Logger: logging.Limit(o.Log), Registerer: n.Registry,
 	}
 	if o.Seeds != nil {
 		cfg.Seeds = o.Seeds
@@ -279,6 +286,7 @@ func overlayOf(o Options) *federation.Overlay {
 // charter, and named by its peer ID.
 func neighbours(charter *membership.Charter, names []string) ([]peer.ID, error) {
 	var ids []peer.ID
+	var problems []error
 	for _, name := range names {
 		i := slices.IndexFunc(charter.Cards, func(c *membership.Card) bool { return c.Name == name })
 		if id, err := peer.Decode(name); i < 0 && err == nil {
@@ -286,11 +294,13 @@ func neighbours(charter *membership.Charter, names []string) ([]peer.ID, error) 
 			continue
 		}
 		if i < 0 {
-			return nil, hint.Add(fmt.Errorf("%w: neighbours: no member is called %q", ErrConfig, name), "'frostfed charter show' lists them")
+			err := fmt.Errorf("%w: neighbours: no member is called %q", ErrConfig, name)
+			problems = append(problems, hint.Add(err, "'frostfed charter show' lists them"))
+			continue
 		}
 		ids = append(ids, peer.ID(charter.Cards[i].NodeID()))
 	}
-	return ids, nil
+	return ids, hint.Join(problems...)
 }
 
 // Close stops the member: the daemon, then the network, the chain backends, the

@@ -338,7 +338,7 @@ func TestOthersCanWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, more := range []fs.FileMode{0o020, 0o002} {
+		for _, more := range []fs.FileMode{0o002, 0o022} {
 			if err := os.Chmod(path, info.Mode()|more); err != nil {
 				t.Fatal(err)
 			}

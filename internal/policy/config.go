@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
 // Config is what the operator wants. Keys and comments are those of the configuration file.
@@ -53,33 +54,32 @@ type ConfigError struct {
 
 func (e *ConfigError) Error() string { return fmt.Sprintf("policy.%s: %s", e.Key, e.Reason) }
 
-// Validate returns a *ConfigError for the first unusable value.
+// Validate returns a *ConfigError for each unusable value, joined by hint.Join.
 func (c Config) Validate(network bitcoin.Network) error {
-	highest := int64(bitcoin.MaxFeeRate / bitcoin.PerVByte(1))
-	switch {
-	case !(c.LeastRate() >= bitcoin.LowestFeeRate && c.FeeMin <= float64(highest)): // also NaN
-		return &ConfigError{"fee_min", fmt.Sprintf("%g sat/vB is not within 0.1 and %d", c.FeeMin, highest)}
-	case float64(c.FeeMax) < c.FeeMin || c.FeeMax > highest:
-		return &ConfigError{"fee_max", fmt.Sprintf("%d sat/vB is not within fee_min (%g) and %d", c.FeeMax, c.FeeMin, highest)}
-	case c.MinConfirmations < 1:
-		return &ConfigError{"min_confirmations", "must be at least 1: an unconfirmed coin may never exist"}
-	case c.MaxWeight < 1 || c.MaxWeight > int64(bitcoin.MaxStandardWeight):
-		return &ConfigError{"max_weight", fmt.Sprintf("%d is not within 1 and %d", c.MaxWeight, bitcoin.MaxStandardWeight)}
-	case c.DailyLimit < 0 || c.DailyLimit > bitcoin.MaxMoney:
-		return &ConfigError{"daily_limit", fmt.Sprintf("%d is not a number of satoshi (0 is no limit)", int64(c.DailyLimit))}
-	case c.PayeeLimit < 0 || c.PayeeLimit > bitcoin.MaxMoney:
-		return &ConfigError{"payee_limit", fmt.Sprintf("%d is not a number of satoshi (0 is no limit)", int64(c.PayeeLimit))}
-	case c.ExternalTimeout < 1 || c.ExternalTimeout > maxExternalTimeout:
-		return &ConfigError{"external_timeout", fmt.Sprintf("%d is not within 1 and %d seconds", c.ExternalTimeout, maxExternalTimeout)}
-	case len(c.External) > 0 && c.External[0] == "":
-		return &ConfigError{"external", "the command is empty"}
-	case len(c.AllowList) > maxAllowList:
-		return &ConfigError{"allow_list", fmt.Sprintf("%d addresses, at most %d", len(c.AllowList), maxAllowList)}
-	}
-	for _, a := range c.AllowList {
-		if _, err := bitcoin.ParseAddress(network, a); err != nil {
-			return &ConfigError{"allow_list", fmt.Sprintf("%q: %v", a, err)}
+	var problems []error
+	require := func(ok bool, key, format string, args ...any) {
+		if !ok {
+			problems = append(problems, &ConfigError{key, fmt.Sprintf(format, args...)})
 		}
 	}
-	return nil
+	const notAmount = "%d is not a number of satoshi (0 is no limit)"
+	highest := int64(bitcoin.MaxFeeRate / bitcoin.PerVByte(1))
+	minOK := c.LeastRate() >= bitcoin.LowestFeeRate && c.FeeMin <= float64(highest) // false for NaN
+	require(minOK, "fee_min", "%g sat/vB is not within 0.1 and %d", c.FeeMin, highest)
+	require((!minOK || float64(c.FeeMax) >= c.FeeMin) && c.FeeMax <= highest,
+		"fee_max", "%d sat/vB is not within fee_min (%g) and %d", c.FeeMax, c.FeeMin, highest)
+	require(c.MinConfirmations >= 1, "min_confirmations", "must be at least 1: an unconfirmed coin may never exist")
+	require(c.MaxWeight >= 1 && c.MaxWeight <= int64(bitcoin.MaxStandardWeight),
+		"max_weight", "%d is not within 1 and %d", c.MaxWeight, bitcoin.MaxStandardWeight)
+	require(c.DailyLimit >= 0 && c.DailyLimit <= bitcoin.MaxMoney, "daily_limit", notAmount, int64(c.DailyLimit))
+	require(c.PayeeLimit >= 0 && c.PayeeLimit <= bitcoin.MaxMoney, "payee_limit", notAmount, int64(c.PayeeLimit))
+	require(c.ExternalTimeout >= 1 && c.ExternalTimeout <= maxExternalTimeout,
+		"external_timeout", "%d is not within 1 and %d seconds", c.ExternalTimeout, maxExternalTimeout)
+	require(len(c.External) == 0 || c.External[0] != "", "external", "the command is empty")
+	require(len(c.AllowList) <= maxAllowList, "allow_list", "%d addresses, at most %d", len(c.AllowList), maxAllowList)
+	for _, a := range c.AllowList[:min(len(c.AllowList), maxAllowList)] {
+		_, err := bitcoin.ParseAddress(network, a)
+		require(err == nil, "allow_list", "%q: %v", a, err)
+	}
+	return hint.Join(problems...)
 }

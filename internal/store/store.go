@@ -26,7 +26,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/frostfed/frostfed/internal/durable"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -85,9 +85,7 @@ func openWith(dir string, owner []byte, openFile func(string, int, fs.FileMode) 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open database: %w", err)
 	}
-	if info, err := os.Lstat(path); err == nil && (!info.Mode().IsRegular() || info.Mode().Perm()&0o077 != 0) {
-		return nil, hint.Add(fmt.Errorf("open database: %s has mode %v", path, info.Mode()), "run: chmod 600 %s", path)
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := filemode.CheckPrivate(path); err != nil {
 		return nil, fmt.Errorf("open database: %w", err)
 	}
 	var db *bolt.DB

@@ -302,7 +302,7 @@ func (c *club) refuseChild(leaver *member, transition *wire.MsgTx) {
 	if err != nil {
 		c.Fatal(err)
 	}
-	keys, err := node.Dir(leaver.dir).PeekKeys([]byte(strings.TrimSpace(string(phrase))))
+	keys, err := node.Dir(leaver.dir).OpenKeys([]byte(strings.TrimSpace(string(phrase))))
 	if err != nil {
 		c.Fatal(err)
 	}

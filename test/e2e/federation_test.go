@@ -117,12 +117,12 @@ func (f *federation) found() {
 func (f *federation) refuseStart() {
 	f.alice.fails(exitNotReady, "status") // it does not run
 	f.alice.fails(exitNotReady, "pay", f.payoutFile(f.alice, 1), "--key", label)
-	f.alice.fails(exitError, "run", "--passphrase-file", f.bob.phrase)
+	f.alice.fails(exitConfig, "run", "--passphrase-file", f.bob.phrase)
 	readable := f.alice.file("readable.pass", "the passphrase of alice\n")
 	if err := os.Chmod(readable, 0o644); err != nil {
 		f.Fatal(err)
 	}
-	f.alice.fails(exitError, "run", "--passphrase-file", readable)
+	f.alice.fails(exitConfig, "run", "--passphrase-file", readable)
 }
 
 // start runs all members, before there is a Bitcoin node.
@@ -379,7 +379,7 @@ func (f *federation) killProposer() {
 // returns starts a killed member and waits until it knows the payout that it
 // missed, and everybody is connected.
 func (f *federation) returns(m *member, missed int) {
-	m.fails(exitError, "run", "--passphrase-file", f.alice.phrase)
+	m.fails(exitConfig, "run", "--passphrase-file", f.alice.phrase)
 	m.start()
 	f.connected()
 	var payout string

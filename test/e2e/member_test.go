@@ -27,6 +27,7 @@ const (
 	exitNotReady = 3
 	exitRefused  = 4
 	exitHalted   = 5
+	exitConfig   = 6
 )
 
 // member is a member of the federation: its data folder, and its process.
@@ -102,7 +103,8 @@ func (m *member) try(ctx context.Context, into any, args ...string) error {
 func (m *member) fails(code int, args ...string) string {
 	m.t.Helper()
 	out := m.run(m.t.Context(), args...)
-	if out.code != code || out.stdout != "" || !strings.Contains(out.stderr, "frostfed: error: ") {
+	said := strings.Contains(out.stderr, "frostfed: error: ") || strings.Contains(out.stderr, `"msg":"exiting"`)
+	if out.code != code || out.stdout != "" || !said {
 		m.t.Errorf("frostfed %s: exit code %d, want %d\nstdout: %s\nstderr: %s", strings.Join(args, " "), out.code, code, out.stdout, out.stderr)
 	}
 	return out.stderr

@@ -205,7 +205,7 @@ func TestM6ClonedDataFolder(t *testing.T) {
 	}
 	for _, m := range []*member{frozen, clone} {
 		said := m.halts()
-		for _, want := range []string{"another running process uses this member's identity", "frostfed: hint: find the copy of the data folder and remove it"} {
+		for _, want := range []string{"another running process uses this member's identity", `"hint":"find the copy`} {
 			if !strings.Contains(said, want) {
 				t.Errorf("%s does not say %q:\n%s", m.name, want, said)
 			}
@@ -275,7 +275,8 @@ func TestM19FullDisk(t *testing.T) {
 		}
 		made = append(made, name)
 	}
-	if said := m.halts(); !strings.Contains(said, "a write to the disk failed") || !strings.Contains(said, "frostfed: hint: check the disk") {
+	said := m.halts()
+	if !strings.Contains(said, "a write to the disk failed") || !strings.Contains(said, `"hint":"check the disk`) {
 		t.Errorf("it says:\n%s", said)
 	}
 	m.start()
