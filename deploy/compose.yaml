@@ -9,6 +9,7 @@ x-member: &member
   pull_policy: never
   depends_on:
     founding: {condition: service_completed_successfully}
+  stop_grace_period: 30s
   volumes:
     - members:/var/lib/frostfed
     - bitcoin:/bitcoin:ro
