@@ -2,6 +2,9 @@
 # A nolint comment names its linter and gives a reason.
 version: "2"
 
+run:
+  build-tags: [memcheck]
+
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0
@@ -122,6 +125,7 @@ linters:
           allow:
             - github.com/frostfed/frostfed/p2p
             - github.com/frostfed/frostfed/protocols$
+            - github.com/frostfed/frostfed/internal/repeat
             - github.com/frostfed/frostfed/internal/codec
             - github.com/frostfed/frostfed/internal/hint
           deny:
@@ -133,6 +137,7 @@ linters:
           list-mode: lax
           allow:
             - github.com/frostfed/frostfed/api
+            - github.com/frostfed/frostfed/internal/repeat
             - github.com/frostfed/frostfed/internal/codec
             - github.com/frostfed/frostfed/internal/hint
           deny:
@@ -144,38 +149,47 @@ linters:
         - fmt.Fprint
         - (*bytes.Buffer).Write
         - (*strings.Builder).WriteString
-        - crypto/rand.Read # never fails
+        # These never fail.
+        - crypto/rand.Read
+        - (*math/rand/v2.ChaCha8).Read
+        # Like Close, these end a stream or connection, and the caller can do nothing about an error.
+        - (github.com/libp2p/go-libp2p/core/network.MuxedStream).Reset
+        - (github.com/libp2p/go-libp2p/core/network.MuxedStream).ResetWithError
+        - (github.com/libp2p/go-libp2p/core/network.Stream).ResetWithError
+        - (github.com/libp2p/go-libp2p/core/network.Dialer).ClosePeer
+        - (*net.TCPConn).SetLinger
     exhaustive:
       default-signifies-exhaustive: true
+      ignore-enum-types: ^(reflect|connectrpc\.com|google\.golang\.org|github\.com/btcsuite)
+      ignore-enum-members: \.kinds$ # the number of kinds
     forbidigo:
       analyze-types: true
       forbid:
         - { pattern: ^time\.Sleep$, msg: wait for an event or a deadline }
-        - { pattern: ^time\.Now$, msg: the core takes time as an argument }
-        - { pattern: ^rand\., pkg: ^math/rand, msg: randomness is crypto/rand or an io.Reader }
     lll: # .ci/lint enables it for new and changed lines only
       line-length: 120
       tab-width: 4
     nolintlint:
       require-explanation: true
       require-specific: true
+    staticcheck:
+      # The checks of the staticcheck command. The QF checks are refactorings for editors, not findings.
+      checks: [all, -QF*, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
+    usetesting:
+      os-mkdir-temp: false # t.TempDir is too long for the path of a Unix socket
 
   exclusions:
     generated: strict
     presets: [std-error-handling] # Close and the like
     rules:
-      # The shell owns the clock; the core cannot import time at all (pure, above).
-      - path: ^(p2p|internal|cmd|bitcoin/chain|test|examples|deploy)/
-        linters: [forbidigo]
-        text: time\.Now
+      # Tests ignore errors on purpose, compare errors by identity, and switch on the few cases that they set up.
       - path: _test\.go
-        linters: [forbidigo]
-        text: (time\.Now|rand\.)
-      - path: _test\.go
-        linters: [errcheck]
-      # The old core is frozen and will be deleted.
+        linters: [errcheck, errorlint]
+      - path: (_test\.go$|^test/|/chaintest/)
+        linters: [exhaustive]
+      # The old core is frozen and will be deleted, so its style stays as it is.
       - path: ^internal/federation/
-        linters: [lll]
+        linters: [lll, errorlint, unconvert]
       # A struct tag cannot be wrapped.
       - source: '`[a-z]+:".*"`$'
         linters: [lll]
