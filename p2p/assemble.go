@@ -106,6 +106,12 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
 	a.last = append(a.last, limits.Close)
+	if cfg.Lobby {
+		if err := limits.openLobby(); err != nil {
+			return nil, fmt.Errorf("set resource limits: %w", err)
+		}
+		h.lobby = limits.lobby
+	}
 
 	opts := &basichost.HostOpts{
 		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1",
@@ -216,6 +222,9 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 	up, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, limits, gate)
 	if err != nil {
 		return nil, nil, fmt.Errorf("set up connections: %w", err)
+	}
+	if q, ok := limits.(*quotas); ok && q.lobby != nil {
+		up = lobbyUpgrader{up, q.lobby}
 	}
 	add := newTCP
 	if cfg.transport != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -59,6 +60,13 @@ type Config struct {
 
 	Federation [32]byte   // ID under which to be found; zero: not to be found
 	Cards      find.Cards // signed addresses of members; nil: none are exchanged
+
+	// Findable announces this node in the DHT under the fingerprint of its peer ID, for Host.Locate. It replaces
+	// Federation.
+	Findable bool
+	// Lobby is for a node whose peers are unknown until they have proved themselves: see Host.Admit. Strangers
+	// cannot use up what such a peer needs. The node does not serve the DHT and does not listen on QUIC addresses.
+	Lobby bool
 
 	Reachability Reachability
 	QUIC         bool      // allow /quic-v1 addresses: TLS 1.3 in place of Noise, except through relays
@@ -122,6 +130,12 @@ func parseAddrs(cfg Config) (addresses, error) {
 	var err error
 	if out.listen, err = peers.Parse("listen", cfg.Listen); err != nil {
 		return out, err
+	}
+	if cfg.Lobby { // QUIC handshakes cannot be closed from outside, so they cannot give up a place
+		out.listen = slices.DeleteFunc(out.listen, func(a ma.Multiaddr) bool {
+			_, err := a.ValueForProtocol(ma.P_QUIC_V1)
+			return err == nil
+		})
 	}
 	if out.announce, err = peers.Parse("announce", cfg.Announce); err != nil {
 		return out, err

@@ -31,10 +31,10 @@ func (g gater) admits(id peer.ID) bool {
 func (g gater) InterceptPeerDial(id peer.ID) bool                             { return peers.IsEd25519(id) && g.admits(id) }
 func (gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
 
-// InterceptAccept bounds what a relay can bring.
+// InterceptAccept bounds what a relay can bring. A lobby does that itself.
 func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 	relay, circuit := peers.RelayOf(from.RemoteMultiaddr())
-	if !circuit || g.h == nil || g.h.ways.Admits(relay) {
+	if !circuit || g.h == nil || g.h.lobby != nil || g.h.ways.Admits(relay) {
 		return true
 	}
 	g.h.metrics.limited.WithLabelValues("circuits").Inc()

@@ -35,6 +35,9 @@ type Host struct {
 	ways      *reach.Ways
 	strangers strangers
 	gate      gater
+	lobby     *lobby // nil without Config.Lobby
+
+	probeConfig Config // of the probers that LocateAt makes
 
 	self      peer.ID
 	mode      Reachability
@@ -86,6 +89,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		clock:     cfg.clock,
 		strangers: newStrangers(),
 	}
+	h.probeConfig = Config{Agent: cfg.Agent, transport: cfg.transport}
 	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.AllowPrivate}
 	if cfg.Neighbours != nil {
 		h.gate.only = make(map[peer.ID]struct{}, len(cfg.Neighbours))
@@ -135,7 +139,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Members: h.memberIDs, IsMember: func(id peer.ID) bool { return h.link(id) != nil }, Guests: cfg.RelayFor,
 		Known: addrs.known, Seeds: cfg.Seeds, Resolver: cmp.Or(cfg.resolver, madns.DefaultResolver), Store: cfg.AddrBook,
 		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.AllowPrivate,
-		Cards: cfg.Cards, Tell: h.tell,
+		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, Tell: h.tell,
 		Found: func(id peer.ID) {
 			if l := h.link(id); l != nil {
 				l.wakeKeeper() // it may be waiting to dial it

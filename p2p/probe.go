@@ -140,7 +140,16 @@ func probeError(err error) error {
 	}
 	if len(dial.DialErrors) > 0 {
 		first := dial.DialErrors[0]
-		return fmt.Errorf("dial %s: %s", first.Address, peers.Reason(first.Cause))
+		return fmt.Errorf("dial %s: %w", first.Address, shortError{first.Cause})
+	}
+	if errors.Is(dial.Cause, swarm.ErrNoGoodAddresses) {
+		return fmt.Errorf("%w: the name does not resolve, or the address cannot be dialed", ErrAddress)
 	}
 	return errors.New(peers.Reason(dial.Cause))
 }
+
+// shortError shows an error, in whose text a peer may have had a hand, as one short line.
+type shortError struct{ error }
+
+func (e shortError) Error() string { return peers.Reason(e.error) }
+func (e shortError) Unwrap() error { return e.error }

@@ -35,6 +35,7 @@ type quotas struct {
 	isHome   func(ma.Multiaddr) bool // whether a member was, or said to be, at this address
 
 	bytes *rate.Limiter // that strangers send
+	lobby *lobby        // if not nil, it limits inbound connections in place of the two quotas for handshakes
 }
 
 func (q *quotas) of(id peer.ID) network.ResourceManager {
@@ -50,6 +51,9 @@ func (q *quotas) OpenConnection(dir network.Direction, usefd bool, remote ma.Mul
 		streams: rate.NewLimiter(strangerStreamRate, strangerStreamBurst), bytes: rate.NewLimiter(memberBytes, memberBytes)}
 	if dir == network.DirOutbound {
 		return c, nil // when we dial, the peer is named at once
+	}
+	if c.visitor = q.lobby != nil; c.visitor {
+		return c, nil
 	}
 	from := q.strangers
 	if q.isHome(remote) {
@@ -96,6 +100,9 @@ type connScope struct {
 	streams *rate.Limiter // that a stranger opens
 	bytes   *rate.Limiter // that a member sends
 
+	visitor  bool // it came in through the lobby
+	received int  // bytes, while it is in the lobby; only the reader of the socket uses it
+
 	mu          sync.Mutex // a connection may end while its peer is identified
 	named, done bool
 }
@@ -103,7 +110,10 @@ type connScope struct {
 // SetPeer moves the connection to the quota of its peer.
 func (c *connScope) SetPeer(id peer.ID) error {
 	remote := c.remote
-	if c.q.isMember(id) {
+	if c.visitor {
+		c.q.lobby.identify(c, id)
+	}
+	if c.q.isMember(id) || c.q.lobby != nil {
 		remote = nil // members may share an address, also with strangers: the limits per peer are enough
 	}
 	scope, err := c.q.of(id).OpenConnection(c.dir, c.usefd, remote)
@@ -137,6 +147,9 @@ func (c *connScope) PeerScope() network.PeerScope {
 
 // Done gives back what the connection uses. A second call does nothing.
 func (c *connScope) Done() {
+	if c.visitor {
+		c.q.lobby.leave(c)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.done = true
@@ -197,9 +210,17 @@ func (s socket) Close() error {
 // Read waits after it has read, so that what comes next stays where it is.
 func (s socket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(len(b), strangersBytes)])
-	limit := s.peer.conn.bytes
-	if q := s.peer.conn.q; !q.isMember(s.peer.Peer()) {
-		limit = q.bytes
+	c := s.peer.conn
+	limit := c.bytes
+	switch {
+	case c.q.isMember(s.peer.Peer()):
+	case c.visitor:
+		if c.received += max(n, readCost); c.received > lobbyBytes {
+			return 0, errLobbyBytes
+		}
+		return n, err
+	default:
+		limit = c.q.bytes
 	}
 	_ = limit.WaitN(context.Background(), max(n, readCost)) // fails only for more than the burst, a second's worth
 	return n, err

@@ -79,7 +79,11 @@ func (h *Host) AnswerStrangers(p protocols.Protocol, answer Answer) {
 		h.host.RemoveStreamHandler(wireID(p))
 		return
 	}
-	h.host.SetStreamHandler(wireID(p), h.strangers.rate.Limit(func(s network.Stream) { h.answer(h.running, p, s, answer) }))
+	handle := func(s network.Stream) { h.answer(h.running, p, s, answer) }
+	if h.lobby == nil { // a lobby limits each connection by itself
+		handle = h.strangers.rate.Limit(handle)
+	}
+	h.host.SetStreamHandler(wireID(p), handle)
 }
 
 func newStrangers() strangers {
@@ -121,7 +125,7 @@ func (h *Host) answer(ctx context.Context, p protocols.Protocol, s network.Strea
 	}
 	defer h.wg.Done()
 	from := s.Conn().RemotePeer()
-	if h.link(from) == nil { // members may share an address
+	if h.link(from) == nil && h.lobby == nil { // members may share an address
 		if !h.strangers.enter(p, s.Conn()) {
 			s.ResetWithError(network.StreamRateLimited)
 			return

@@ -37,7 +37,10 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 	local := hints{local: f.cfg.Local}
 	limiter := &rate.Limiter{SubnetRateLimiter: peers.Rate(rate.Limit{RPS: RequestRate, Burst: requestBurst})}
 	mode := dht.ModeAuto // serve it once we are public
-	if f.cfg.Server {
+	switch {
+	case f.cfg.Client:
+		mode = dht.ModeClient
+	case f.cfg.Server:
 		mode = dht.ModeServer
 	}
 	node := boundedHost{Host: f.host, limit: f.cfg.Timing.Query}
@@ -158,7 +161,7 @@ func (f *Finder) atMeetingPoint(ctx context.Context, id peer.ID) []ma.Multiaddr 
 	}
 	if time.Since(f.at) > f.cfg.Timing.Meeting {
 		f.met, f.at = make(map[peer.ID][]ma.Multiaddr), time.Now()
-		for _, r := range f.meet(ctx, f.cfg.Federation) {
+		for _, r := range f.meet(ctx, meetingPoint(f.cfg.Federation)) {
 			if f.cfg.IsMember(r.id) {
 				f.met[r.id] = r.best()
 			}

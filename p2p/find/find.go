@@ -9,6 +9,7 @@
 //   - dht.go: looks up a member
 //   - answers.go, requests.go: bounds for what strangers say in it, and ask
 //   - meeting.go: where the members of a federation are found by its ID
+//   - fingerprint.go: where one peer is found by the fingerprint of its ID
 //   - records.go: what this node remembers there for others
 package find
 
@@ -28,6 +29,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Config says whom to find, and what is known.
@@ -47,6 +49,8 @@ type Config struct {
 
 	Federation [32]byte // under which to be found; zero: not to be found
 	Server     bool     // serve the DHT from the start, and not only once others can dial this node
+	Findable   bool     // be found under the fingerprint of Self, in place of Federation
+	Client     bool     // never serve the DHT; overrides Server
 	Local      bool     // addresses that mean something else elsewhere are good
 
 	Cards Cards                                // nil: none are exchanged
@@ -168,8 +172,11 @@ func (f *Finder) Enter(ctx context.Context) error {
 	for _, s := range f.seeds {
 		f.cfg.Go(func() { f.keep(ctx, s) })
 	}
-	if f.cfg.Federation != [32]byte{} {
-		return f.advertise(ctx)
+	switch {
+	case f.cfg.Findable:
+		return f.advertise(ctx, fingerprintKey(protocols.NodeID(f.cfg.Self).Fingerprint()))
+	case f.cfg.Federation != [32]byte{}:
+		return f.advertise(ctx, meetingPoint(f.cfg.Federation))
 	}
 	return nil
 }

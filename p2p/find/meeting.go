@@ -61,7 +61,7 @@ const maxHints = 256
 func (f *Finder) Federation(ctx context.Context, id [32]byte) []Hint {
 	var found []*rumor
 	_ = repeat.Until(ctx, f.cfg.Timing.Searches, func() (bool, error) { // perhaps no seed is connected yet
-		found = f.meet(ctx, id)
+		found = f.meet(ctx, meetingPoint(id))
 		return len(found) > 0, nil
 	})
 	return protocols.Map(found[:min(len(found), maxHints)], func(r *rumor) Hint {
@@ -90,10 +90,10 @@ func (r *rumor) best() (out []ma.Multiaddr) {
 	return out
 }
 
-// meet asks for the word that was left at the meeting point of a federation, until the
+// meet asks for the word that was left under a key of the DHT, until the
 // search is complete or the first answer is so old that those still to come are not
 // worth waiting for. Members that most servers name come first.
-func (f *Finder) meet(ctx context.Context, id [32]byte) []*rumor {
+func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
@@ -120,7 +120,6 @@ func (f *Finder) meet(ctx context.Context, id [32]byte) []*rumor {
 			}
 		}
 	}
-	key := meetingPoint(id)
 	if own, err := f.records.GetProviders(ctx, key.Hash()); err == nil {
 		hear(f.cfg.Self, own)
 	}
@@ -140,10 +139,12 @@ func (f *Finder) meet(ctx context.Context, id [32]byte) []*rumor {
 	})
 }
 
-// acquaintances calls ask for some servers that we know, a few at a time.
+// acquaintances calls ask for the connected seeds and some other servers that we know, a few at a time.
 func (f *Finder) acquaintances(ask func(peer.ID)) {
 	known := f.dht.RoutingTable().ListPeers()
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
+	seeds := f.connectedSeeds() // strangers can fill the routing table
+	known = append(seeds, slices.DeleteFunc(known, func(id peer.ID) bool { return slices.Contains(seeds, id) })...)
 	slots := make(chan struct{}, 2*maxLookups)
 	var wg sync.WaitGroup
 	for _, id := range known[:min(len(known), maxAcquaintances)] {
@@ -156,9 +157,8 @@ func (f *Finder) acquaintances(ask func(peer.ID)) {
 	wg.Wait()
 }
 
-// leaveWord tells the DHT that we belong to the federation.
-func (f *Finder) leaveWord(ctx context.Context) error {
-	key := meetingPoint(f.cfg.Federation)
+// leaveWord announces this node under a key of the DHT.
+func (f *Finder) leaveWord(ctx context.Context, key cid.Cid) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		self := peer.AddrInfo{ID: f.cfg.Self, Addrs: f.dht.FilteredAddrs()}
@@ -168,11 +168,11 @@ func (f *Finder) leaveWord(ctx context.Context) error {
 	return f.dht.Provide(ctx, key, true)
 }
 
-// advertise tells the DHT that we belong to the federation, at once and again
+// advertise announces this node under a key of the DHT, at once and again
 // whenever our addresses change or advertisePeriod is over. libp2p's own loop
 // would wait for minutes after a start without neighbours, and for hours with the
 // addresses of the first moment.
-func (f *Finder) advertise(ctx context.Context) error {
+func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 	changed, err := f.host.EventBus().Subscribe(new(event.EvtLocalAddressesUpdated))
 	if err != nil {
 		return err
@@ -183,7 +183,7 @@ func (f *Finder) advertise(ctx context.Context) error {
 			wait := f.ways.Delay(failures)
 			if f.dht.RoutingTable().Size() > 0 {
 				tell, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
-				err := f.leaveWord(tell)
+				err := f.leaveWord(tell, key)
 				cancel()
 				if err == nil {
 					// At first few servers are known, soon more.

@@ -69,6 +69,9 @@ func (p *records) network(id peer.ID) netip.Prefix {
 }
 
 func (p *records) add(key string, one provider) {
+	if !mayProvide(key, one.info.ID) {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.expire(key, one.at)

@@ -170,6 +170,11 @@ func (f *Finder) SeedNodes() (out []peer.ID) {
 	return out
 }
 
+// connectedSeeds returns the nodes of seeds to which there is a connection.
+func (f *Finder) connectedSeeds() []peer.ID {
+	return slices.DeleteFunc(f.SeedNodes(), func(id peer.ID) bool { return !f.ways.Connected(id) })
+}
+
 // connected returns a node of the seed to which there is a connection, or "".
 func (f *Finder) connected(s *seed) peer.ID {
 	for _, i := range s.current() {

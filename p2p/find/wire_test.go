@@ -38,4 +38,7 @@ func TestWireForm(t *testing.T) {
 	t.Run("meeting", func(t *testing.T) { // where members are found
 		wireform.Hold(t, [][]byte{meetingPoint([32]byte{1}).Bytes()}, meetingTag)
 	})
+	t.Run("fingerprint", func(t *testing.T) { // where the host of a founding is found
+		wireform.Hold(t, [][]byte{fingerprintKey([8]byte{1}).Bytes()}, fingerprintTag)
+	})
 }

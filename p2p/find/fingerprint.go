@@ -1,0 +1,69 @@
+package find
+
+import (
+	"context"
+	"iter"
+	"strings"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	"github.com/multiformats/go-multihash"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Anybody can announce itself under the key of a federation. The key of a fingerprint is different: it contains the
+// fingerprint, so that a server can check that a record comes from the one peer that the key stands for. Strangers who
+// learn the key can neither push the record out nor hide it among records of their own.
+const fingerprintTag = "frostfed/fingerprint/1"
+
+// fingerprintPrefix is what precedes the fingerprint in such a key: the header of an identity multihash, and the tag.
+var fingerprintPrefix = string([]byte{
+	multihash.IDENTITY, byte(len(fingerprintTag) + len(protocols.Fingerprint{})),
+}) + fingerprintTag
+
+// fingerprintKey is the key in the DHT under which the peer with a fingerprint announces itself:
+// CIDv1(raw, identity(fingerprintTag || fingerprint)).
+func fingerprintKey(fp protocols.Fingerprint) cid.Cid {
+	return cid.NewCidV1(cid.Raw, multihash.Multihash(fingerprintPrefix+string(fp[:])))
+}
+
+// mayProvide reports whether a peer may announce itself under a key, which is a multihash.
+func mayProvide(key string, id peer.ID) bool {
+	want, reserved := strings.CutPrefix(key, fingerprintPrefix)
+	if !reserved {
+		return true
+	}
+	got := protocols.NodeID(id).Fingerprint()
+	return want == string(got[:])
+}
+
+// Locate searches once for the peer that has a fingerprint and is Config.Findable. It yields what each seed says,
+// and then what most servers of the DHT say. Seeds come first because anybody can run servers, which may answer first,
+// and with false addresses. Every hint has the fingerprint; its addresses are unverified.
+func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[Hint] {
+	key := fingerprintKey(fp)
+	return func(yield func(Hint) bool) {
+		// offer yields a record of one or more servers if it is valid, and reports whether to go on.
+		offer := func(id peer.ID, addrs []ma.Multiaddr, servers int) bool {
+			if len(addrs) == 0 || protocols.NodeID(id).Fingerprint() != fp {
+				return true
+			}
+			return yield(Hint{protocols.NodeID(id), protocols.Map(addrs, ma.Multiaddr.String), servers})
+		}
+		for _, seed := range f.connectedSeeds() {
+			named, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())
+			if err == nil && len(named) > 0 && !offer(named[0].ID, named[0].Addrs, 1) { // a correct server has one
+				return
+			}
+		}
+		search, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
+		defer cancel()
+		for _, r := range f.meet(search, key) {
+			if !offer(r.id, r.best(), r.servers) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,194 @@
+package p2p
+
+import (
+	"errors"
+	"io"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
+	"github.com/libp2p/go-libp2p/x/rate"
+	manet "github.com/multiformats/go-multiaddr/net"
+	xrate "golang.org/x/time/rate"
+
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A member gives all non-member peers one quota, and refuses them when it is used up. That cannot work while a
+// federation is founded: the host does not know the founders until they have connected and shown the code, so any
+// quota that they share with strangers would let strangers keep them out.
+//
+// Such a host has a lobby instead (Config.Lobby). Every inbound connection gets a place in the lobby, with streams and
+// bytes of its own. When the lobby is full, the oldest connection of the network that holds the most places is closed.
+// A founder needs its place for a few round trips; then Host.Admit moves it to the quota of members.
+const (
+	lobbyPlaces  = 256
+	lobbyStreams = 6         // open at once, for each peer and direction
+	lobbyBytes   = 128 << 10 // that a connection may send in all; the whole lobby can make us hold 32 MiB
+
+	// maxAdmitted bounds what a party that knows the code can make us remember.
+	maxAdmitted = 1024
+)
+
+// Each address (IPv4, or IPv6 /56) may open connections at lobbyOwnRate, whatever other addresses do. Connections
+// above that rate share lobbySpareRate.
+var (
+	lobbyOwnRate   = rate.Limit{RPS: 2, Burst: 32}
+	lobbySpareRate = rate.Limit{RPS: 128, Burst: 2 * lobbyPlaces}
+)
+
+var errLobbyBytes = errors.New("a peer in the lobby sent too many bytes")
+
+// A lobby holds the inbound connections of a host that does not know its peers yet.
+type lobby struct {
+	own   *rate.Limiter
+	spare *xrate.Limiter
+
+	mu       sync.Mutex
+	visitors []visitor // oldest first; those of admitted peers take no place
+	admitted map[peer.ID]bool
+}
+
+// A visitor is an inbound connection.
+type visitor struct {
+	scope   *connScope
+	conn    io.Closer
+	network netip.Prefix // IPv4 /24 or IPv6 /48; of the relay, for a circuit
+	relay   peer.ID      // empty for a direct connection
+	peer    peer.ID      // empty until the handshake is complete
+}
+
+// openLobby replaces the quota of strangers by a lobby. It is called before the host listens.
+func (q *quotas) openLobby() error {
+	// Only each peer has limits. The places of the lobby bound the sum.
+	limits := rcmgr.PartialLimitConfig{PeerDefault: peerLimits(4, lobbyStreams, 2*lobbyStreams*window)}
+	each, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.Build(rcmgr.InfiniteLimits)),
+		rcmgr.WithMetricsDisabled(), rcmgr.WithConnRateLimiters(new(rate.Limiter)))
+	if err != nil {
+		return err
+	}
+	shared := q.strangers.peers
+	q.strangers.peers = each
+	q.lobby = &lobby{
+		own:      &rate.Limiter{SubnetRateLimiter: peers.Rate(lobbyOwnRate)},
+		spare:    xrate.NewLimiter(xrate.Limit(lobbySpareRate.RPS), lobbySpareRate.Burst),
+		admitted: make(map[peer.ID]bool),
+	}
+	return shared.Close()
+}
+
+// Admit gives a peer the quota of a member, which strangers cannot use up, for as long as the host runs. The peer does
+// not become a member. Admit does nothing on a host without Config.Lobby, or once 1,024 peers are admitted.
+func (h *Host) Admit(id protocols.NodeID) {
+	if h.lobby != nil && h.lobby.admit(peer.ID(id)) {
+		h.host.ConnManager().Protect(peer.ID(id), memberTag)
+	}
+}
+
+func (l *lobby) admit(id peer.ID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.admitted) < maxAdmitted {
+		l.admitted[id] = true
+	}
+	return l.admitted[id]
+}
+
+// enter gives a new connection a place, and returns the connection that the caller must close in return, or nil. That
+// is the new connection itself if its address connects too often.
+func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
+	from := conn.RemoteMultiaddr()
+	if !l.own.Allow(peers.Customer(from).Addr()) && !l.spare.Allow() {
+		return conn
+	}
+	relay, _ := peers.RelayOf(from)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := l.victim(relay); i >= 0 {
+		evicted = l.visitors[i].conn
+		l.visitors = slices.Delete(l.visitors, i, i+1)
+	}
+	v := visitor{scope: scope, conn: conn, network: peers.Subnet(from, 24, 48), relay: relay}
+	l.visitors = append(l.visitors, v)
+	return evicted
+}
+
+// victim returns the index of the visitor that must make room for a connection through relay, or -1.
+func (l *lobby) victim(relay peer.ID) int {
+	places := make(map[netip.Prefix]int)
+	taken, most, circuits := 0, 0, 0
+	for _, v := range l.visitors {
+		if relay != "" && v.relay == relay {
+			circuits++
+		}
+		if !l.admitted[v.peer] {
+			taken++
+			places[v.network]++
+			most = max(most, places[v.network])
+		}
+	}
+	oldest := func(match func(visitor) bool) int {
+		return slices.IndexFunc(l.visitors, func(v visitor) bool { return !l.admitted[v.peer] && match(v) })
+	}
+	// A relay carries few circuits to one peer. If the newcomer took the last circuit, free one for the next.
+	if circuits+1 >= reach.StrangerCircuits {
+		if i := oldest(func(v visitor) bool { return v.relay == relay }); i >= 0 {
+			return i
+		}
+	}
+	if taken < lobbyPlaces {
+		return -1
+	}
+	return oldest(func(v visitor) bool { return places[v.network] == most })
+}
+
+// identify notes the peer of a connection.
+func (l *lobby) identify(scope *connScope, id peer.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.IndexFunc(l.visitors, func(v visitor) bool { return v.scope == scope }); i >= 0 {
+		l.visitors[i].peer = id
+	}
+}
+
+// leave frees the place of a connection that has ended.
+func (l *lobby) leave(scope *connScope) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.visitors = slices.DeleteFunc(l.visitors, func(v visitor) bool { return v.scope == scope })
+}
+
+// lobbyUpgrader passes inbound connections through the lobby before their handshake. Listeners are the only place
+// where libp2p shows both the socket and the resource scope of such a connection.
+type lobbyUpgrader struct {
+	transport.Upgrader
+	lobby *lobby
+}
+
+// UpgradeGatedMaListener implements transport.Upgrader.
+func (u lobbyUpgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
+	return u.Upgrader.UpgradeGatedMaListener(t, lobbyListener{l, u.lobby})
+}
+
+type lobbyListener struct {
+	transport.GatedMaListener
+	lobby *lobby
+}
+
+// Accept implements transport.GatedMaListener. It may return a closed connection, whose handshake then fails.
+func (l lobbyListener) Accept() (manet.Conn, network.ConnManagementScope, error) {
+	conn, scope, err := l.GatedMaListener.Accept()
+	if err != nil {
+		return nil, nil, err
+	}
+	if evicted := l.lobby.enter(conn, scope.(*connScope)); evicted != nil {
+		_ = evicted.Close() // whoever reads the connection reports its end
+	}
+	return conn, scope, nil
+}

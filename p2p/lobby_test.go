@@ -1,0 +1,376 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+
+	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	"github.com/libp2p/go-msgio/pbio"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
+	wild "github.com/frostfed/frostfed/test/stranger"
+)
+
+const password = "the code"
+
+// founderConfig is the configuration of a node with a lobby at 127.200.i.1, with the timing of production.
+func founderConfig(t *testing.T, i int, seeds ...string) Config {
+	cfg := config(t, fmt.Sprint("founder-", i), nil, seeds...)
+	moveTo(t, &cfg, netip.AddrFrom4([4]byte{127, 200, byte(i), 1}))
+	cfg.Lobby, cfg.Capacity, cfg.timing = true, 32, defaultTiming
+	return cfg
+}
+
+// moveTo has a node listen at an address, and dial from it also when it probes.
+func moveTo(t *testing.T, cfg *Config, at netip.Addr) {
+	cfg.Listen = []string{fmt.Sprintf("/ip4/%s/tcp/0", at)}
+	cfg.transport = func(u transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
+		return &virtualTCP{net: internetOf(t), upgrader: u, limits: limits, from: at}, nil
+	}
+}
+
+// hostMeeting starts a node that answers and admits the peers that know the password.
+func hostMeeting(t *testing.T, cfg Config) *node {
+	cfg.Findable = true
+	n := start(t, cfg)
+	n.AnswerStrangers(FoundProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
+		if string(question) != password {
+			return nil
+		}
+		n.Admit(from)
+		return []byte("welcome")
+	})
+	return n
+}
+
+// enter is one attempt of a founder to reach a meeting at its address and to show the password.
+func enter(t *testing.T, founder, meeting *node) error {
+	id, err := founder.LocateAt(t.Context(), meeting.ID().Fingerprint(), where(t, meeting)[0])
+	if err != nil {
+		return err
+	}
+	_, err = founder.Ask(t.Context(), id, nil, FoundProtocol, []byte(password))
+	return err
+}
+
+// A crowd is strangers that repeat an attack until the test ends.
+type crowd struct {
+	t   *testing.T
+	ctx context.Context
+	wg  sync.WaitGroup
+}
+
+func newCrowd(t *testing.T) *crowd {
+	c := &crowd{t: t, ctx: t.Context()}
+	t.Cleanup(c.wg.Wait)
+	return c
+}
+
+// add starts count strangers, spread over so many networks. Each repeats its attack 100 ms after it has ended.
+func (c *crowd) add(count, networks int, attack func(virtualDialer)) {
+	for i := range count {
+		dialer := from(c.t, netip.AddrFrom4([4]byte{127, 9, byte(i % networks), 1}))
+		c.wg.Go(func() {
+			for repeat.Pause(c.ctx, 100*time.Millisecond) {
+				attack(dialer)
+			}
+		})
+	}
+}
+
+// halfOpen connects and never begins the handshake.
+func (c *crowd) halfOpen(to peer.AddrInfo) func(virtualDialer) {
+	return func(d virtualDialer) {
+		_, address, _ := manet.DialArgs(to.Addrs[0])
+		if conn, err := d.DialContext(c.ctx, "tcp", address); err == nil {
+			defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
+			_, _ = io.Copy(io.Discard, conn)
+			_ = conn.Close()
+		}
+	}
+}
+
+// connected completes the handshake with a new identity, calls act, and stays for as long as it may.
+func (c *crowd) connected(to peer.AddrInfo, act func(*wild.Conn)) func(virtualDialer) {
+	return func(d virtualDialer) {
+		conn, err := wild.Dial(c.ctx, to, wild.Options{Dialer: d})
+		if err != nil {
+			return
+		}
+		act(conn)
+		select {
+		case <-conn.Gone():
+		case <-c.ctx.Done():
+		}
+		_ = conn.Close()
+	}
+}
+
+// askWrongly asks questions without the password, four a second.
+func (c *crowd) askWrongly(conn *wild.Conn) {
+	for {
+		s, err := conn.Open(c.ctx, wireID(FoundProtocol))
+		if err != nil || writeBody(s, []byte("a guess")) != nil || !repeat.Pause(c.ctx, 250*time.Millisecond) {
+			return
+		}
+		_ = s.Reset()
+	}
+}
+
+// holdStreams opens streams for questions and asks nothing.
+func (c *crowd) holdStreams(conn *wild.Conn) {
+	for range lobbyStreams {
+		_, _ = conn.Open(c.ctx, wireID(FoundProtocol))
+	}
+}
+
+// Strangers take every place, and come back as soon as they are thrown out. Every founder gets in at its first attempt
+// and keeps its connection.
+func TestStrangersCannotKeepFoundersOut(t *testing.T) {
+	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
+		"handshakes from one address": func(c *crowd, to peer.AddrInfo) {
+			c.add(300, 1, c.halfOpen(to))
+		},
+		"handshakes from 200 networks": func(c *crowd, to peer.AddrInfo) {
+			c.add(300, 200, c.halfOpen(to))
+		},
+		"connections with silent streams": func(c *crowd, to peer.AddrInfo) {
+			c.add(lobbyPlaces, 40, c.connected(to, c.holdStreams))
+		},
+		"wrong questions": func(c *crowd, to peer.AddrInfo) {
+			c.add(60, 60, c.connected(to, c.askWrongly))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtually(t, func(t *testing.T) {
+				meeting := hostMeeting(t, founderConfig(t, 0))
+				attack(newCrowd(t), info(t, meeting))
+				time.Sleep(time.Second) // virtual time
+				var wg sync.WaitGroup
+				for i := 1; i <= 8; i++ {
+					founder := start(t, founderConfig(t, i))
+					wg.Go(func() {
+						err := enter(t, founder, meeting)
+						if time.Sleep(time.Second); err == nil {
+							_, err = founder.Ask(t.Context(), meeting.ID(), nil, FoundProtocol, []byte(password))
+						}
+						if err != nil {
+							t.Errorf("founder %d enters a crowded meeting: %v, want no error", i, err)
+						}
+					})
+				}
+				wg.Wait()
+			})
+		})
+	}
+}
+
+// Founders in one office hold more places than any network of the strangers, so they are evicted first. Those that
+// stay are admitted and free their places, and the next attempts succeed.
+func TestFoundersAtOneAddressGetInByTryingAgain(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		meeting := hostMeeting(t, founderConfig(t, 0))
+		c := newCrowd(t)
+		c.add(300, 200, c.halfOpen(info(t, meeting)))
+		time.Sleep(time.Second) // virtual time
+		var wg sync.WaitGroup
+		for i := 1; i <= 8; i++ {
+			cfg := founderConfig(t, i)
+			moveTo(t, &cfg, netip.MustParseAddr("127.200.1.1"))
+			founder := start(t, cfg)
+			wg.Go(func() {
+				var err error
+				for range 20 {
+					if err = enter(t, founder, meeting); err == nil {
+						return
+					}
+					time.Sleep(500 * time.Millisecond)
+				}
+				t.Errorf("founder %d after 20 attempts: %v, want no error", i, err)
+			})
+		}
+		wg.Wait()
+	})
+}
+
+// The strangers share the founder's address, so that only its admission protects the founder.
+func TestAdmittedFounderIsNotEvicted(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		meeting := hostMeeting(t, founderConfig(t, 0))
+		cfg := founderConfig(t, 1)
+		moveTo(t, &cfg, netip.MustParseAddr("127.9.0.1"))
+		founder := start(t, cfg)
+		_, err := founder.Ask(t.Context(), meeting.ID(), where(t, meeting), FoundProtocol, []byte(password))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newCrowd(t)
+		c.add(2*lobbyPlaces, 1, c.halfOpen(info(t, meeting)))
+		time.Sleep(2 * time.Second) // virtual time
+		if !founder.ways.Connected(meeting.self) {
+			t.Error("strangers overfilled the lobby, and the admitted founder lost its connection; want it kept")
+		}
+		meeting.lobby.mu.Lock()
+		defer meeting.lobby.mu.Unlock()
+		if got := len(meeting.lobby.visitors); got != lobbyPlaces+1 {
+			t.Errorf("the meeting has %d inbound connections, want %d strangers and the founder", got, lobbyPlaces)
+		}
+	})
+}
+
+func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		meeting := hostMeeting(t, founderConfig(t, 0))
+		dialer := from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))
+		conn, err := wild.Dial(t.Context(), info(t, meeting), wild.Options{Dialer: dialer})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = conn.Close() }()
+		s, err := conn.OpenSilent(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = s.Write(make([]byte, lobbyBytes))
+		select {
+		case <-conn.Gone():
+		case <-time.After(time.Second):
+			t.Errorf("a stranger sent %d bytes and is still connected, want the connection closed", lobbyBytes)
+		}
+	})
+}
+
+func TestPeerWithAnotherFingerprintIsNotTakenForTheHost(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		impostor, founder := hostMeeting(t, founderConfig(t, 0)), start(t, founderConfig(t, 1))
+		_, err := founder.LocateAt(t.Context(), protocols.Fingerprint{1}, where(t, impostor)[0])
+		if !errors.Is(err, ErrFingerprint) {
+			t.Errorf("LocateAt with the address of another peer: %v, want ErrFingerprint", err)
+		}
+	})
+}
+
+// fingerprintKey is the key in the DHT under which a peer with Config.Findable announces itself.
+func fingerprintKey(id protocols.NodeID) []byte {
+	fp := id.Fingerprint()
+	return append([]byte("\x00\x1efrostfed/fingerprint/1"), fp[:]...)
+}
+
+// Strangers know the key of the meeting. They announce themselves under it from more networks than a server keeps
+// records for, and run most servers of the DHT, which name the host at addresses where nothing answers.
+func TestStrangersCannotHideTheMeetingInTheDHT(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		internetOf(t).hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
+		seedConfig := config(t, "seed", nil)
+		seedConfig.Capacity, seedConfig.timing = protocols.MaxMembers, defaultTiming
+		seed := start(t, seedConfig)
+		meeting := hostMeeting(t, founderConfig(t, 0, seed.Addrs()[0]))
+		time.Sleep(3 * time.Second) // virtual time, in which the meeting announces itself
+
+		var nowhere []ma.Multiaddr
+		for i := range 8 {
+			nowhere = append(nowhere, ma.StringCast(fmt.Sprintf("/ip4/127.66.0.%d/tcp/1", i+1)))
+		}
+		for i := range 260 {
+			identity, id := key(t, fmt.Sprint("squatter-", i))
+			dialer := from(t, netip.AddrFrom4([4]byte{127, byte(10 + i>>8), byte(i), 1}))
+			conn, err := wild.Dial(t.Context(), info(t, seed), wild.Options{Identity: identity, Dialer: dialer})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := conn.Open(t.Context(), find.Protocol)
+			if err != nil {
+				t.Fatal(err)
+			}
+			claim := kadpb.NewMessage(kadpb.Message_ADD_PROVIDER, fingerprintKey(meeting.ID()), 0)
+			claim.ProviderPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: id, Addrs: nowhere}})
+			if err := pbio.NewDelimitedWriter(s).WriteMsg(claim); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(50 * time.Millisecond)
+			_ = conn.Close()
+		}
+
+		founder := start(t, founderConfig(t, 1, seed.Addrs()[0]))
+		for i := range 8 {
+			liar := stranger(t, fmt.Sprint("liar-", i))
+			liar.SetStreamHandler(find.Protocol, func(s network.Stream) {
+				var m kadpb.Message
+				if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) == nil {
+					m.CloserPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: seed.self, Addrs: where(t, seed)}})
+					m.ProviderPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: meeting.self, Addrs: nowhere}})
+					_ = pbio.NewDelimitedWriter(s).WriteMsg(&m)
+				}
+				_ = s.Close()
+			})
+			if err := liar.Connect(t.Context(), info(t, founder)); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the liar is a server for the founder", func() bool { return founder.find.Serves(liar.ID()) })
+		}
+		begin := time.Now()
+		id, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint())
+		if took := time.Since(begin); err != nil || id != meeting.ID() || took > time.Second {
+			t.Errorf("Locate = %s, %v after %v; want %s within a second", peer.ID(id), err, took, meeting.self)
+		}
+	})
+}
+
+// Founders that enter the DHT at different seeds find the meeting too.
+func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		one := start(t, config(t, "one", nil))
+		meeting := hostMeeting(t, founderConfig(t, 0, one.Addrs()[0]))
+		time.Sleep(3 * time.Second) // virtual time; the second seed comes too late to get the record
+		two := start(t, config(t, "two", nil, one.Addrs()[0]))
+		founder := start(t, founderConfig(t, 1, two.Addrs()[0]))
+		time.Sleep(time.Second)
+		if id, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint()); err != nil || id != meeting.ID() {
+			t.Errorf("Locate = %s, %v; want %s", peer.ID(id), err, meeting.self)
+		}
+		if _, _, err := founder.Locate(t.Context(), protocols.Fingerprint{1}); !errors.Is(err, ErrNotAnnounced) {
+			t.Errorf("Locate of an unknown fingerprint: %v, want ErrNotAnnounced", err)
+		}
+	})
+}
+
+// The host of the meeting can be reached only through a relay, and strangers try to hold all circuits to it.
+func TestStrangersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		seedConfig := config(t, "seed", nil)
+		seedConfig.Capacity, seedConfig.timing = protocols.MaxMembers, defaultTiming
+		seed := start(t, seedConfig)
+		meeting := hostMeeting(t, founderConfig(t, 0, seed.Addrs()[0]))
+		if _, err := client.Reserve(t.Context(), meeting.host, info(t, seed)); err != nil {
+			t.Fatal(err)
+		}
+		circuit := []ma.Multiaddr{ma.StringCast(seed.Addrs()[0] + "/p2p-circuit")}
+		for i := range reach.StrangerCircuits + 4 {
+			cfg := founderConfig(t, 100+i)
+			cfg.Reachability = ReachPrivate
+			// Whether the relay refuses this stranger does not matter.
+			_ = start(t, cfg).ways.Dial(t.Context(), peer.AddrInfo{ID: meeting.self, Addrs: circuit})
+		}
+		for i := 1; i <= 4; i++ {
+			founder := start(t, founderConfig(t, i))
+			if _, err := founder.Ask(t.Context(), meeting.ID(), circuit, FoundProtocol, []byte(password)); err != nil {
+				t.Errorf("founder %d asks through the relay: %v, want no error", i, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,68 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Errors of Host.Locate and Host.LocateAt.
+var (
+	ErrNotAnnounced = errors.New("neither a seed nor the DHT knows the peer")
+	ErrFingerprint  = errors.New("another peer answers at this address")
+)
+
+// Locate searches the DHT once for the peer that has a fingerprint and Config.Findable, admits it (see Admit), and
+// connects to it. It returns the peer and the addresses that led to it. No peer with another fingerprint is dialed
+// on the word of a record. The error is ErrNotAnnounced, or that of the first dial.
+func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.NodeID, []ma.Multiaddr, error) {
+	var first error
+	for hint := range h.find.Locate(ctx, fp) {
+		addrs, err := peers.Parse("record", hint.Addrs)
+		if err == nil {
+			err = h.connectAdmitted(ctx, hint.ID, addrs)
+		}
+		if err == nil {
+			return hint.ID, addrs, nil
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	if first == nil {
+		first = ErrNotAnnounced
+	}
+	return "", nil, first
+}
+
+// LocateAt is Locate for a peer whose address is known. The error is ErrFingerprint, or that of a dial.
+func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.Multiaddr) (protocols.NodeID, error) {
+	// libp2p dials only peers whose ID it is given, but it names the peer that answers in place of the expected one.
+	prober, err := newProber(h.probeConfig)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = prober.Close() }() // it holds no connection
+	_, err = prober.Dial(ctx, h.ID(), []string{addr.String()})
+	var other *WrongPeerError
+	switch {
+	case errors.As(err, &other) && other.Got.Fingerprint() == fp:
+		return other.Got, h.connectAdmitted(ctx, other.Got, []ma.Multiaddr{addr})
+	case other != nil || err == nil:
+		return "", fmt.Errorf("%w: %s", ErrFingerprint, addr)
+	}
+	return "", err
+}
+
+// connectAdmitted admits a peer and dials it at addrs only.
+func (h *Host) connectAdmitted(ctx context.Context, id protocols.NodeID, addrs []ma.Multiaddr) error {
+	h.Admit(id)
+	h.host.Peerstore().ClearAddrs(peer.ID(id)) // else libp2p also waits for addresses that lying servers named
+	return h.ways.Dial(ctx, peer.AddrInfo{ID: peer.ID(id), Addrs: addrs})
+}
