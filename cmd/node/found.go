@@ -41,7 +41,7 @@ func (a *app) foundCmd() *cobra.Command {
 	var f foundFlags
 	cmd := &cobra.Command{
 		Use:   "found",
-		Short: "Found a federation with others, who enter a short code",
+		Short: "Found a federation with others, who enter a code",
 		Long: `Found a federation over the network. One member starts with --name and --members, and
 reads out the code that it prints. All others run 'frostfed found' and enter the code.
 
@@ -50,10 +50,11 @@ by voice, or in a chat that you trust, and answer yes. Only then each member wri
 charter, and 'frostfed run' starts it. If one answers no, or stops before, nothing is
 written.
 
-The code comes with an address, as in K7QM-4WXT@192.0.2.1. You can replace the address by
-any name or address of that machine, and leave it out if you have a seed in common. Up to
-32 members can found a federation this way. With files there can be 128: see 'frostfed
-card' and 'frostfed charter'.
+The code has 24 characters. It is secret, and typing errors in it are noticed. It comes
+with an address, as in RM3G-RGCF-15X3-16Z9-9SSQ-MHKE@192.0.2.1. You can replace the
+address by any name or address of that machine, and leave it out if you have a seed in
+common. Up to 32 members can found a federation this way. With files there can be 128:
+see 'frostfed card' and 'frostfed charter'.
 
 With --bond it is a federation with bonds, whose members may change. Then all members need
 'frostfed init --bonds'.
@@ -64,7 +65,7 @@ everybody who knows the code is trusted.
 JSON, one object per event: event (code, compare, founded), code, check, charter.`,
 		Example: `  frostfed found --name pool --members 5   # starts, and prints a code
   frostfed found                           # the others: asks for the code
-  echo K7QM-4WXT@192.0.2.1 | frostfed found --yes --json --passphrase-file bob.pass`,
+  frostfed found --yes --json --passphrase-file bob.pass < code.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			starts := f.name != "" || f.members != 0
 			if starts && (f.name == "" || f.members == 0) {

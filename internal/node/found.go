@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -34,7 +36,8 @@ const (
 	askWait  = 30 * time.Second       // without an answer until it gives up
 
 	findMeeting = time.Minute
-	farewell    = 2 * time.Second // for the last word
+	findAgain   = 500 * time.Millisecond // between two attempts to reach the meeting
+	farewell    = 2 * time.Second        // for the last word
 )
 
 // Errors of foundings.
@@ -127,14 +130,20 @@ func (o Founder) Begin(ctx context.Context, plan membership.Plan, invite func(In
 	if err != nil {
 		return nil, err
 	}
-	var code membership.Code
-	rand.Read(code[:]) // never fails: the runtime ends the process instead
-	secret, self := code.Secret(), o.Keys.ID()
-	meeting, err := membership.NewMeeting(self, plan, secret)
+	// The meeting has an identity of its own, so that the public part of the code is new and random each time.
+	public, identity, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, fmt.Errorf("make an identity for the meeting: %w", err)
+	}
+	host, self := membership.NodeIDOf([32]byte(public)), o.Keys.ID()
+	code := membership.Code{Host: host.Fingerprint()}
+	rand.Read(code.Password[:]) // never fails: the runtime ends the process instead
+	secret := code.Secret()
+	meeting, err := membership.NewMeeting(host, self, plan, secret)
 	if err != nil {
 		return nil, err
 	}
-	h, err := o.listen(ctx, secret.Point, "")
+	h, err := o.listen(ctx, identity, true, "")
 	if err != nil {
 		return nil, err
 	}
@@ -148,6 +157,7 @@ func (o Founder) Begin(ctx context.Context, plan membership.Plan, invite func(In
 		out := meeting.Answer(protocols.Time(time.Since(begin).Milliseconds()), from, question)
 		if out != nil && from != self {
 			others.Store(true)
+			h.Admit(from) // it knows the code
 		}
 		return out
 	}
@@ -159,7 +169,7 @@ func (o Founder) Begin(ctx context.Context, plan membership.Plan, invite func(In
 	if err := invite(to); err != nil {
 		return nil, err
 	}
-	founder := membership.NewFounder(self, self, secret, randomAux)
+	founder := membership.NewFounder(self, host, secret, randomAux)
 	ask := func(_ context.Context, question []byte) ([]byte, error) { return answer(self, question), nil }
 	if err := o.takePart(ctx, founder, ask); err != nil {
 		if others.Load() { // they ask why
@@ -179,7 +189,7 @@ func (o Founder) Begin(ctx context.Context, plan membership.Plan, invite func(In
 // Enter finds the meeting of an invitation, and takes part in it until this member has the charter.
 func (o Founder) Enter(ctx context.Context, to Invitation) error {
 	secret := to.Code.Secret()
-	h, err := o.listen(ctx, [32]byte{}, to.Address)
+	h, err := o.listen(ctx, o.Keys.Identity, false, to.Address)
 	if err != nil {
 		return err
 	}
@@ -273,98 +283,91 @@ func (o Founder) next(ctx context.Context, f *membership.Founder) error {
 	return nil
 }
 
-// find returns a founder that has its first answer.
-func (o Founder) find(ctx context.Context, h *p2p.Host, to Invitation, secret membership.Secret) (*membership.Founder, asker, error) {
-	ctx, cancel := context.WithTimeout(ctx, findMeeting)
+// find returns a founder that has its first answer. It tries again for findMeeting, because the host of the meeting
+// closes connections that have not shown the code when strangers crowd it.
+func (o Founder) find(
+	ctx context.Context, h *p2p.Host, to Invitation, secret membership.Secret,
+) (*membership.Founder, asker, error) {
+	if to.Address == "" && len(o.Config.Seeds) == 0 {
+		err := fmt.Errorf("%w: the code comes without an address, and this member has no seeds", ErrNoMeeting)
+		return nil, nil, hint.Add(err, "enter CODE@HOST with the address of the founder that started, or give --seed")
+	}
+	search, cancel := context.WithTimeout(ctx, findMeeting)
 	defer cancel()
-	if to.Address != "" {
-		id, addr, err := o.whoIsAt(ctx, to)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: %w", ErrNoMeeting, err)
-		}
-		return o.try(ctx, h, id, []multiaddr.Multiaddr{addr}, secret)
-	}
-	if len(o.Config.Seeds) == 0 {
-		return nil, nil, hint.Add(fmt.Errorf("%w: the code comes without an address, and this member has no seeds", ErrNoMeeting),
-			"enter CODE@HOST with the address of the founder that started, or give --seed")
-	}
-	type result struct {
-		founder *membership.Founder
-		ask     asker
-		err     error
-	}
-	err := fmt.Errorf("%w: nobody is at the meeting point of this code", ErrNoMeeting)
+	var last error // of the last attempt that the timeout did not cut short
 	for {
-		hints := h.FindFederation(ctx, secret.Point)
-		results := make(chan result, len(hints))
-		for _, named := range hints { // anybody can have itself named
-			go func() {
-				var r result
-				r.founder, r.ask, r.err = o.try(ctx, h, named.ID, parseAddrs(named.Addrs), secret)
-				results <- r
-			}()
+		f, ask, err := o.try(search, h, to, secret)
+		if err == nil || errors.Is(err, membership.ErrMeeting) {
+			return f, ask, err
 		}
-		for range hints {
-			r := <-results
-			if r.err == nil || errors.Is(r.err, membership.ErrMeeting) {
-				return r.founder, r.ask, r.err
-			}
-			err = r.err
+		if last == nil || search.Err() == nil {
+			last = err
 		}
-		if !repeat.Pause(ctx, askLater) {
-			if unreached := noSeed(h); unreached != nil {
-				err = hint.Add(unreached, "try other seeds, or enter CODE@HOST with the address of the founder that started")
-			}
-			return nil, nil, err
+		if to.Address != "" && isWrongAddress(err) || !repeat.Pause(search, findAgain) {
+			break
 		}
 	}
+	if ctx.Err() != nil {
+		return nil, nil, ctx.Err()
+	}
+	if unreached := noSeed(h); to.Address == "" && unreached != nil {
+		return nil, nil, hint.Add(unreached,
+			"try other seeds, or enter CODE@HOST with the address of the founder that started")
+	}
+	// Only the text: a dial that timed out is not the timeout of the founding.
+	return nil, nil, fmt.Errorf("%w: %s", ErrNoMeeting, last.Error())
 }
 
-// try looks whether the meeting is at a node.
-func (o Founder) try(ctx context.Context, h *p2p.Host, id protocols.NodeID, addrs []multiaddr.Multiaddr, secret membership.Secret) (*membership.Founder, asker, error) {
+// isWrongAddress reports whether an error shows that the meeting is not at the address that was dialed.
+func isWrongAddress(err error) bool {
+	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// try connects to the host of the meeting and asks the first question. Only a peer with the fingerprint of the code is
+// asked, so nobody else gets a message against which to test guesses of the password.
+func (o Founder) try(
+	ctx context.Context, h *p2p.Host, to Invitation, secret membership.Secret,
+) (*membership.Founder, asker, error) {
+	id, addrs, err := locate(ctx, h, to)
+	if err != nil {
+		return nil, nil, err
+	}
 	f := membership.NewFounder(o.Keys.ID(), id, secret, randomAux)
 	ask := func(ctx context.Context, question []byte) ([]byte, error) {
 		return h.Ask(ctx, id, addrs, p2p.FoundProtocol, question)
 	}
 	answer, err := ask(ctx, f.Question())
-	if err == nil {
-		err = f.Take(answer)
+	if errors.Is(err, p2p.ErrNoAnswer) {
+		return nil, nil, errors.New("the founder that started does not accept the code")
 	}
-	if errors.Is(err, p2p.ErrNoAnswer) || errors.Is(err, membership.ErrAnswer) {
-		err = fmt.Errorf("%w: the member that answers has another code", ErrNoMeeting)
-	} else if err != nil && !errors.Is(err, membership.ErrMeeting) {
-		err = fmt.Errorf("%w: %w", ErrNoMeeting, err)
+	if err != nil {
+		return nil, nil, err
 	}
-	return f, ask, err
+	return f, ask, f.Take(answer)
 }
 
-// whoIsAt returns the node at an address, which libp2p tells only those who expected another one.
-func (o Founder) whoIsAt(ctx context.Context, to Invitation) (protocols.NodeID, multiaddr.Multiaddr, error) {
+// locate connects to the host of the meeting, at the address of the invitation or through the seeds.
+func locate(ctx context.Context, h *p2p.Host, to Invitation) (protocols.NodeID, []multiaddr.Multiaddr, error) {
+	if to.Address == "" {
+		return h.Locate(ctx, to.Code.Host)
+	}
 	addr, err := to.multiaddr()
 	if err != nil {
-		return "", nil, err
+		return "", nil, fmt.Errorf("%w: %w", p2p.ErrAddress, err)
 	}
-	prober, err := p2p.NewProber("frostfed/"+o.Version, false)
-	if err != nil {
-		return "", nil, err
-	}
-	defer prober.Close()
-	nobody := membership.NodeIDOf(randomAux())
-	_, err = prober.Dial(ctx, nobody, []string{addr.String()})
-	var other *p2p.WrongPeerError
-	if errors.As(err, &other) {
-		return other.Got, addr, nil
-	}
-	return "", nil, cmp.Or(err, errors.New("nobody is there")) // unreachable without an error
+	id, err := h.LocateAt(ctx, to.Code.Host, addr)
+	return id, []multiaddr.Multiaddr{addr}, err
 }
 
-// listen starts the member's node: to be found at a meeting point, or to dial somebody.
-func (o Founder) listen(ctx context.Context, meeting [32]byte, to string) (*p2p.Host, error) {
-	identity, err := crypto.UnmarshalEd25519PrivateKey(o.Keys.Identity)
+// listen starts a node with an Ed25519 key: one that hosts a meeting, or one that dials the host, perhaps at the
+// address to.
+func (o Founder) listen(ctx context.Context, key []byte, hosts bool, to string) (*p2p.Host, error) {
+	identity, err := crypto.UnmarshalEd25519PrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("load identity: %w", err)
 	}
-	cfg := p2p.Config{Identity: identity, Agent: "frostfed/" + o.Version, Announce: o.Config.Announce, Seeds: o.Config.Seeds, Federation: meeting,
+	cfg := p2p.Config{Identity: identity, Agent: "frostfed/" + o.Version, Announce: o.Config.Announce,
+		Seeds: o.Config.Seeds, Lobby: true, Findable: hosts,
 		Capacity: membership.MaxFounders, AllowPrivate: o.Config.LAN, Reachability: p2p.Reachability(o.Config.Reachability),
 		QUIC: o.Config.QUIC, PortMapping: o.Config.PortMapping, NoRelay: true}
 	for _, a := range slices.Concat(o.Config.Listen, o.Config.Seeds) {

@@ -1,11 +1,15 @@
 package membership
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base32"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
+	"unicode"
 
 	"golang.org/x/crypto/scrypt"
 
@@ -14,54 +18,84 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Code is the code that the founder who starts a meeting reads out: 40 random bits, eight characters.
-type Code [5]byte
+// A Code is what the founder who starts a meeting reads out. Its text is 24 characters of Crockford's base32, in groups
+// of four, and encodes Host, Password and a checksum of 16 bits.
+type Code struct {
+	// Host is the public part: the fingerprint of the peer that hosts the meeting. That peer has a new random
+	// identity for each meeting. Host finds the meeting, authenticates its host, and is the salt for Password.
+	Host protocols.Fingerprint
+	// Password is the secret part: 40 random bits.
+	Password [5]byte
+}
 
 // ErrCode means a text that is not a code.
-var ErrCode = errors.New("not a code of eight letters and digits, such as K7QM-4WXT")
-
-// Crockford's alphabet has no letter that sounds or looks like a digit.
-var codeText = base32.NewEncoding("0123456789ABCDEFGHJKMNPQRSTVWXYZ").WithPadding(base32.NoPadding)
-
-func (c Code) String() string {
-	text := codeText.EncodeToString(c[:])
-	return text[:4] + "-" + text[4:]
-}
-
-// ParseCode reads a code as people write it. The error is ErrCode.
-func ParseCode(text string) (Code, error) {
-	text = strings.NewReplacer("-", "", " ", "", "O", "0", "I", "1", "L", "1").Replace(strings.ToUpper(text))
-	raw, err := codeText.DecodeString(text)
-	if err != nil || len(raw) != len(Code{}) || len(text) != 8 {
-		return Code{}, ErrCode
-	}
-	return Code(raw), nil
-}
+var ErrCode = errors.New("not a founding code")
 
 const (
-	codeTag  = "frostfed/v1/found/code"
-	pointTag = "frostfed/v1/found/point"
-	keyTag   = "frostfed/v1/found/key"
+	// Crockford's alphabet has no letter that sounds or looks like a digit.
+	codeAlphabet = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+	codeLength   = 24 // characters
+	codeGroup    = 4
 
-	// The cost of one guess: 64 MiB of memory, and about 0.2 s. Anyone who sees the meeting point in the DHT, or is asked as
-	// if it were the meeting, can check guesses at home: half of 2^40 would take 3,500 years of a processor, and the
-	// code is worth something for an hour.
+	codeTag = "frostfed/v1/found/code"
+	sumTag  = "frostfed/v1/found/checksum"
+
+	// codeWork is scrypt's N. One guess of a password costs 64 MiB of memory and about 0.2 s, so that half of all
+	// passwords take 3,500 years of a processor. The salt makes that work useless for any other meeting.
 	codeWork = 1 << 16
 )
 
-// Secret holds the values derived from a code.
-type Secret struct {
-	Point [32]byte // where the meeting is found in the DHT; not secret
-	key   [32]byte // authenticates questions and answers
+var codeText = base32.NewEncoding(codeAlphabet).WithPadding(base32.NoPadding)
+
+// bytes returns Host, Password and the checksum.
+func (c Code) bytes() []byte {
+	sum := memberkey.Hash(sumTag, c.Host[:], c.Password[:])
+	return slices.Concat(c.Host[:], c.Password[:], sum[:2])
 }
 
-// Secret computes it, slowly.
+// String returns the text of the code, which contains the secret part.
+func (c Code) String() string {
+	groups := slices.Collect(slices.Chunk([]byte(codeText.EncodeToString(c.bytes())), codeGroup))
+	return string(bytes.Join(groups, []byte("-")))
+}
+
+// ParseCode reads a code as people write it: in either case, with any dashes and spaces, with O for 0, and with I or L
+// for 1. Errors are of class ErrCode. They do not repeat the text, because most of it may be right.
+func ParseCode(text string) (Code, error) {
+	var chars []rune
+	for _, r := range strings.NewReplacer("O", "0", "I", "1", "L", "1").Replace(strings.ToUpper(text)) {
+		switch {
+		case unicode.IsSpace(r) || unicode.Is(unicode.Dash, r): // chat programs replace hyphens by other dashes
+		case !strings.ContainsRune(codeAlphabet, r):
+			group := len(chars)/codeGroup + 1
+			return Code{}, fmt.Errorf("%w: group %d has %q, which occurs in no code", ErrCode, group, r)
+		default:
+			chars = append(chars, r)
+		}
+	}
+	raw, err := codeText.DecodeString(string(chars))
+	if err != nil || len(chars) != codeLength {
+		return Code{}, fmt.Errorf("%w: it has %d letters and digits, and a code has %d, in groups of %d",
+			ErrCode, len(chars), codeLength, codeGroup)
+	}
+	var c Code
+	copy(c.Password[:], raw[copy(c.Host[:], raw):])
+	if !bytes.Equal(raw, c.bytes()) {
+		return Code{}, fmt.Errorf("%w: its checksum is wrong, so a character is mistyped or out of order", ErrCode)
+	}
+	return c, nil
+}
+
+// Secret is the key that is derived from a code. It authenticates questions and answers.
+type Secret struct{ key [32]byte }
+
+// Secret derives the key with scrypt, which takes about 0.2 s.
 func (c Code) Secret() Secret {
-	stretched, err := scrypt.Key(c[:], []byte(codeTag), codeWork, 8, 1, 32)
+	key, err := scrypt.Key(c.Password[:], append([]byte(codeTag), c.Host[:]...), codeWork, 8, 1, 32)
 	if err != nil {
 		panic("membership: " + err.Error()) // unreachable: the parameters are valid
 	}
-	return Secret{Point: memberkey.Hash(pointTag, stretched), key: memberkey.Hash(keyTag, stretched)}
+	return Secret{key: [32]byte(key)}
 }
 
 const (

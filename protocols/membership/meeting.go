@@ -109,12 +109,13 @@ type About struct {
 // Meeting collects the cards. It is run by the founder that started it, and asked by all. It trusts nobody, and needs
 // no trust: each Founder checks what it gets.
 type Meeting struct {
-	self   protocols.NodeID
-	secret Secret
-	plan   Plan
-	seats  []*seat // by arrival, and by index once there is a charter
-	rounds int     // how often the list broke
-	over   refusal // why it ended for all; zero: it did not
+	self    protocols.NodeID // the peer that hosts the meeting
+	starter protocols.NodeID // the founder that runs it
+	secret  Secret
+	plan    Plan
+	seats   []*seat // by arrival, and by index once there is a charter
+	rounds  int     // how often the list broke
+	over    refusal // why it ended for all; zero: it did not
 
 	charter []byte   // canonical; nil until all are there
 	list    [32]byte // hash of the charter and the commitments
@@ -129,8 +130,8 @@ type seat struct {
 	heard              protocols.Time // last
 }
 
-// NewMeeting starts a meeting at the node self. Errors are of class ErrCharter.
-func NewMeeting(self protocols.NodeID, plan Plan, secret Secret) (*Meeting, error) {
+// NewMeeting starts a meeting at the peer self, on behalf of the founder starter. Errors are of class ErrCharter.
+func NewMeeting(self, starter protocols.NodeID, plan Plan, secret Secret) (*Meeting, error) {
 	if plan.Founders > MaxFounders {
 		return nil, fmt.Errorf("%w: %d founders; with a code there are at most %d", ErrCharter, plan.Founders, MaxFounders)
 	}
@@ -145,7 +146,7 @@ func NewMeeting(self protocols.NodeID, plan Plan, secret Secret) (*Meeting, erro
 	if err := rules.checkRules(plan.Founders); err != nil {
 		return nil, err
 	}
-	return &Meeting{self: self, secret: secret, plan: plan}, nil
+	return &Meeting{self: self, starter: starter, secret: secret, plan: plan}, nil
 }
 
 // Answer answers a founder. It returns nil to those that do not know the code.
@@ -202,7 +203,7 @@ func (c *Meeting) take(now protocols.Time, from protocols.NodeID, q question) re
 		return refusal{}
 	case q.step == Entered:
 		return c.enter(now, from, q)
-	case q.step == Left && from == c.self && c.stage() < Agreed:
+	case q.step == Left && from == c.starter && c.stage() < Agreed:
 		c.over = refuse(ErrStopped, "")
 		return c.over
 	case s == nil:

@@ -2,12 +2,10 @@ package membership
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/codec"
@@ -40,7 +38,7 @@ func newParty(t testing.TB, plan Plan, seed uint64) *party {
 		p.founders = append(p.founders, p.founder(i))
 	}
 	var err error
-	if p.meeting, err = NewMeeting(p.cards[0].NodeID(), plan, p.secret); err != nil {
+	if p.meeting, err = NewMeeting(p.cards[0].NodeID(), p.cards[0].NodeID(), plan, p.secret); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -287,7 +285,7 @@ func TestPlanIsChecked(t *testing.T) {
 		"network": {Name: "pool", Network: "moonnet", Founders: 2}, "threshold": {Name: "pool", Network: "regtest", Founders: 2, Threshold: 3},
 		"terms": {Name: "pool", Network: "regtest", Founders: 2, Terms: &Terms{}},
 	} {
-		if _, err := NewMeeting("x", plan, Secret{}); !errors.Is(err, ErrCharter) {
+		if _, err := NewMeeting("x", "y", plan, Secret{}); !errors.Is(err, ErrCharter) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -412,33 +410,6 @@ func changeNumber(numbers [][32]byte) {
 		numbers[i][0]++
 	}
 }
-
-func TestCode(t *testing.T) {
-	code := Code{0x9b, 0xe9, 0x4e, 0x73, 0x7a}
-	text := code.String()
-	for _, same := range []string{text, strings.ToLower(text), " " + text[:4] + " " + text[5:] + " "} {
-		if got, err := ParseCode(same); err != nil || got != code {
-			t.Errorf("%q: %v, %v", same, got, err)
-		}
-	}
-	if got, err := ParseCode("oil0-OIL1"); err != nil || got.String() != "0110-0111" {
-		t.Errorf("%v, %v", got, err)
-	}
-	for _, bad := range []string{"", "K7QM", "K7QM-4WXU", "K7QM-4WXTA", "K7QM-4WX\n", "K7QM-4WXé"} {
-		if got, err := ParseCode(bad); !errors.Is(err, ErrCode) {
-			t.Errorf("%q: %v, %v", bad, got, err)
-		}
-	}
-	secret := code.Secret()
-	if got := hex.EncodeToString(secret.Point[:]); got != goldenMeeting {
-		t.Errorf("meeting point %s", got)
-	}
-	if secret.Point == secret.key {
-		t.Error("the key is public")
-	}
-}
-
-const goldenMeeting = "6eafd53c7aaa39214c960b18c6e5a34b8f69e510dbda6736e8e52cce169d624b"
 
 func TestWireForm(t *testing.T) {
 	t.Run("found", func(t *testing.T) {

@@ -42,10 +42,9 @@ func (f *federation) foundWithCode(init ...string) (code string) {
 	starter := f.alice.founds("yes\n", "--name", "pool", "--members", fmt.Sprint(n))
 	code = f.awaitEvent(starter, "code").Code
 	wrong := strings.Replace(code, code[:1], map[bool]string{true: "1", false: "0"}[code[0] == '0'], 1)
-	if strings.Contains(code, "@") { // else it would look for a minute
-		if p := f.bob.founds(wrong + "\nyes\n"); !f.ends(p, exitError) {
-			f.Errorf("a wrong code: %s", kit.Tail(p.Log, 5))
-		}
+	bob := f.bob.founds(wrong + "\nyes\n")
+	if !f.ends(bob, exitError) || !strings.Contains(string(kit.Tail(bob.Log, 5)), "mistyped") {
+		f.Errorf("bob enters a mistyped code and gets %s, want an error that says so", kit.Tail(bob.Log, 5))
 	}
 	processes := []*kit.Process{starter}
 	for _, m := range f.members[1:] {
