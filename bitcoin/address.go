@@ -3,9 +3,10 @@ package bitcoin
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
-	"github.com/btcsuite/btcd/address/v2"
+	"github.com/btcsuite/btcd/address/v2/base58"
+	"github.com/btcsuite/btcd/address/v2/bech32"
 	"github.com/btcsuite/btcd/txscript/v2"
 )
 
@@ -17,109 +18,123 @@ var (
 	ErrDust    = errors.New("amount is dust")
 )
 
-// ScriptType is one of the five standard output types that are paid.
-type ScriptType uint8
+// maxAddress is the length of the longest bech32 string (BIP 173).
+const maxAddress = 90
 
-// The output types.
-const (
-	P2PKH ScriptType = iota + 1
-	P2SH
-	P2WPKH
-	P2WSH
-	P2TR
-)
-
-var scriptTypes = map[txscript.ScriptClass]ScriptType{
-	txscript.PubKeyHashTy:          P2PKH,
-	txscript.ScriptHashTy:          P2SH,
-	txscript.WitnessV0PubKeyHashTy: P2WPKH,
-	txscript.WitnessV0ScriptHashTy: P2WSH,
-	txscript.WitnessV1TaprootTy:    P2TR,
-}
-
-func (t ScriptType) String() string {
-	return [...]string{"unknown", "P2PKH", "P2SH", "P2WPKH", "P2WSH", "P2TR"}[t]
-}
-
-// Dust is the smallest amount that nodes relay in an output of type t: three
-// times what spending it costs at 1 sat/vB (3 sat per byte of output and input).
-func (t ScriptType) Dust() Sat {
-	// (8 amount + 1 length + script + input) * 3; input is 148 or, with a
-	// witness, 67.
-	return [...]Sat{0, 3 * (34 + 148), 3 * (32 + 148), 3 * (31 + 67), 3 * (43 + 67), 3 * (43 + 67)}[t]
-}
-
-// TypeOf classifies a scriptPubKey. It returns ErrAddress for anything that must
-// not be paid: non-standard scripts, OP_RETURN, anyone-can-spend anchors, and
-// Taproot keys that are no point of the curve, which nobody can ever spend.
-func TypeOf(script []byte) (ScriptType, error) {
-	t, ok := FormOf(script)
-	if !ok {
-		return 0, fmt.Errorf("%w: not a standard payment script", ErrAddress)
-	}
-	if t == P2TR && !onCurve(script[2:]) {
-		return 0, fmt.Errorf("%w: its Taproot key is not on the curve, coins sent there are lost", ErrAddress)
-	}
-	return t, nil
-}
-
-// FormOf classifies a scriptPubKey by its form, and reports whether it has one of those that are paid. That is much
-// faster than TypeOf, which also looks for Taproot keys on the curve.
-func FormOf(script []byte) (ScriptType, bool) {
-	t, ok := scriptTypes[txscript.GetScriptClass(script)]
-	return t, ok
-}
-
-// p2tr is the scriptPubKey of a Taproot output key: OP_1, push of 32 bytes.
-func p2tr(outputKey [32]byte) []byte {
-	return append([]byte{txscript.OP_1, txscript.OP_DATA_32}, outputKey[:]...)
-}
-
-// ParseAddress returns the scriptPubKey of an address of the network. Errors are
-// ErrAddress and ErrNetwork.
+// ParseAddress returns the scriptPubKey of an address of the network: P2PKH, P2SH, or a witness program of any version
+// (BIP 173, BIP 350). The script is one that DustLimit accepts.
+//
+// Errors are ErrAddress and ErrNetwork. They quote the text unless it looks like a secret, and say what it is if it is
+// something else that people take for an address, such as a URI or a Lightning invoice.
 func ParseAddress(network Network, s string) ([]byte, error) {
-	if len(s) > 90 { // the longest bech32 string (BIP 173)
-		return nil, fmt.Errorf("%w: longer than any address", ErrAddress)
-	}
-	decoded, err := address.DecodeAddress(s, network.Params())
+	script, networks, err := decodeAddress(s)
 	if err != nil {
-		if other := networkOf(s); other != 0 && other != network {
-			return nil, fmt.Errorf("%w: it is for %v, this federation is on %v", ErrNetwork, other, network)
-		}
-		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
+		return nil, explainNonAddress(s, err)
 	}
-	if !decoded.IsForNet(network.Params()) {
-		return nil, fmt.Errorf("%w: it is for %v, this federation is on %v", ErrNetwork, networkOf(s), network)
+	if !slices.Contains(networks, network) {
+		return nil, fmt.Errorf("%w: %s is for %s, this federation is on %v",
+			ErrNetwork, quote(s), joinNetworks(networks), network)
 	}
-	script, err := txscript.PayToAddrScript(decoded)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
-	}
-	if _, err := TypeOf(script); err != nil {
-		return nil, err
-	}
-	// The decoder reads a version 1 program of 20 bytes as version 0. What does
-	// not encode to the same address is not what its owner wrote.
-	again, err := EncodeAddress(network, script)
-	if err != nil || (again != s && again != strings.ToLower(s)) {
-		return nil, fmt.Errorf("%w: not in canonical form", ErrAddress)
+	if _, err := DustLimit(script); err != nil {
+		return nil, fmt.Errorf("%w (%s)", err, quote(s))
 	}
 	return script, nil
 }
 
-// networkOf guesses the network of an address that is not of ours, 0 if none.
-func networkOf(s string) Network {
-	for n := Mainnet; n.Valid(); n++ {
-		if a, err := address.DecodeAddress(s, n.Params()); err == nil && a.IsForNet(n.Params()) {
-			return n
-		}
+// ParseDefinedAddress is ParseAddress without future witness versions: the script is one that TypeOf accepts. It is
+// for addresses that the federation stores and pays on its own later, such as the refund address of a bond.
+func ParseDefinedAddress(network Network, s string) ([]byte, error) {
+	script, err := ParseAddress(network, s)
+	if err != nil {
+		return nil, err
 	}
-	return 0
+	if isFutureWitness(script) {
+		_, err := TypeOf(script)
+		return nil, fmt.Errorf("%w (%s)", err, quote(s))
+	}
+	return script, nil
 }
 
-// EncodeAddress is the address of a standard scriptPubKey.
+// decodeAddress returns the script of an address and the networks on which it is valid; test networks share prefixes.
+// btcd's DecodeAddress is not used, because it refuses future witness versions, reads a version 1 program of 20 bytes
+// as version 0, and accepts public keys.
+func decodeAddress(s string) (script []byte, networks []Network, err error) {
+	if len(s) > maxAddress {
+		return nil, nil, errors.New("is longer than any address")
+	}
+	if prefix, words, checksum, err := bech32.DecodeGeneric(s); err == nil {
+		networks = networksWhere(func(n Network) bool { return n.Params().Bech32HRPSegwit == prefix })
+		if len(networks) == 0 {
+			return nil, nil, fmt.Errorf("has the prefix %q, which no Bitcoin address has", prefix)
+		}
+		script, err = witnessScript(words, checksum)
+		return script, networks, err
+	}
+	hash, version, err := base58.CheckDecode(s)
+	if err != nil {
+		return nil, nil, errors.New("is mistyped, incomplete or no address: it has no valid checksum")
+	}
+	keyHash := networksWhere(func(n Network) bool { return n.Params().PubKeyHashAddrID == version })
+	scriptHash := networksWhere(func(n Network) bool { return n.Params().ScriptHashAddrID == version })
+	switch {
+	case len(hash) == 20 && len(keyHash) > 0:
+		return slices.Concat([]byte{txscript.OP_DUP, txscript.OP_HASH160, txscript.OP_DATA_20}, hash,
+			[]byte{txscript.OP_EQUALVERIFY, txscript.OP_CHECKSIG}), keyHash, nil
+	case len(hash) == 20 && len(scriptHash) > 0:
+		return slices.Concat([]byte{txscript.OP_HASH160, txscript.OP_DATA_20}, hash,
+			[]byte{txscript.OP_EQUAL}), scriptHash, nil
+	}
+	return nil, nil, errors.New("is not a Bitcoin address; it may be one of another currency")
+}
+
+// witnessScript returns the script that the 5-bit words of a bech32 or bech32m address stand for.
+func witnessScript(words []byte, checksum bech32.Version) ([]byte, error) {
+	if len(words) == 0 || words[0] > 16 {
+		return nil, errors.New("has no witness version from 0 to 16")
+	}
+	version := words[0]
+	program, err := bech32.ConvertBits(words[1:], 5, 8, false)
+	switch size := len(program); {
+	case err != nil:
+		return nil, errors.New("has invalid padding")
+	case size < 2 || size > 40 || version == 0 && size != 20 && size != 32:
+		return nil, fmt.Errorf("has a program of %d bytes, which witness version %d does not allow", size, version)
+	case (version == 0) != (checksum == bech32.Version0):
+		return nil, fmt.Errorf("has the wrong kind of checksum for witness version %d (BIP 350)", version)
+	case version > 0:
+		version += txscript.OP_1 - 1
+	}
+	return append([]byte{version, byte(len(program))}, program...), nil
+}
+
+func networksWhere(match func(Network) bool) (out []Network) {
+	for n := Mainnet; n.Valid(); n++ {
+		if match(n) {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+func joinNetworks(networks []Network) string {
+	text := networks[0].String()
+	for _, n := range networks[1:] {
+		text += " or " + n.String()
+	}
+	return text
+}
+
+// EncodeAddress is the address of a scriptPubKey of one of the five types, or of a future witness version.
 func EncodeAddress(network Network, script []byte) (string, error) {
-	if _, ok := scriptTypes[txscript.GetScriptClass(script)]; !ok {
+	if isFutureWitness(script) {
+		words, err := bech32.ConvertBits(script[2:], 8, 5, true)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", ErrAddress, err)
+		}
+		version := script[0] - (txscript.OP_1 - 1)
+		return bech32.EncodeM(network.Params().Bech32HRPSegwit, append([]byte{version}, words...))
+	}
+	if _, ok := FormOf(script); !ok {
 		return "", fmt.Errorf("%w: script has no address", ErrAddress)
 	}
 	_, addrs, _, err := txscript.ExtractPkScriptAddrs(script, network.Params())

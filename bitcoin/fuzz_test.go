@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,13 +18,17 @@ func FuzzParseList(f *testing.F) {
 	f.Add([]byte("reference,x\naddress,btc,label\n" + a + ",0.1,\"b\"\"c\"\n"))
 	f.Add([]byte(`{"reference":"x","payouts":[{"address":"` + a + `","sats":1000,"label":"b"}]}`))
 	f.Add([]byte("{\"payouts\":[[[["))
+	f.Add([]byte(a + ", 0.00100000\n"))
+	f.Add([]byte(`{"` + a + `":1.5e-05,"x":{"y":[1]}}`))
+	f.Add([]byte(`[["` + a + `","0.1"]]`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var l PayoutList
 		var err error
 		alloc.Limit(t, len(data), 256, 1<<20, func() { l, err = ParseList(Regtest, "f", data) })
 		if err != nil {
 			var bad *ListError
-			if !errors.As(err, &bad) || bad.Hint == "" {
+			noFix := func(p ListProblem) bool { return p.Fix == "" }
+			if !errors.As(err, &bad) || slices.ContainsFunc(bad.Problems, noFix) {
 				t.Fatalf("error without advice: %v", err)
 			}
 			return
@@ -91,6 +96,8 @@ func FuzzParseAddress(f *testing.F) {
 	f.Add("bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4")
 	f.Add("1A1zP1eP5QGefi2DMPTfTL5SLmv7DivfNa")
 	f.Add("")
+	future, _ := EncodeAddress(Regtest, futureScript(2, 32))
+	f.Add(future)
 	f.Fuzz(func(t *testing.T, s string) {
 		script, err := ParseAddress(Regtest, s)
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 )
 
 // Limits of a payout list. A transaction of 400,000 weight units holds at most
-// 3,225 outputs of the smallest type (31 bytes, 124 units), so a longer list
-// cannot be paid; the other limits bound what a decoder allocates.
+// 3,225 outputs of P2WPKH, the smallest type in use (31 bytes, 124 units), so a
+// longer list cannot be paid; the other limits bound what a decoder allocates.
 const (
 	MaxPayees    = 3225
 	MaxReference = 64      // bytes
@@ -32,8 +32,8 @@ var (
 
 // Payee is one output to be made.
 type Payee struct {
-	Script []byte // standard scriptPubKey
-	Amount Sat    // at least the dust limit of the script's type
+	Script []byte // a scriptPubKey that DustLimit accepts
+	Amount Sat    // at least the dust limit of the script
 	Label  string // for people; not part of the list's identity
 }
 
@@ -98,15 +98,15 @@ func checkReference(s string) error {
 }
 
 func checkPayee(script []byte, amount Sat) error {
-	t, err := TypeOf(script)
+	dust, err := DustLimit(script)
 	if err != nil {
 		return err
 	}
 	if !amount.Valid() {
 		return fmt.Errorf("%w: %v", ErrAmount, amount)
 	}
-	if amount < t.Dust() {
-		return fmt.Errorf("%w: %v, nodes relay no less than %v to %v", ErrDust, amount, t.Dust(), t)
+	if amount < dust {
+		return fmt.Errorf("%w: %v, nodes relay no less than %v", ErrDust, amount, dust)
 	}
 	return nil
 }

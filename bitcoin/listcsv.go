@@ -6,77 +6,98 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
+
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
-func (p *listParser) parseCSV(data []byte) error {
+// csvList reads the rows of a CSV file.
+type csvList struct {
+	*listParser
+	sawReference bool
+	columns      int  // 0 before the header or the first payee
+	unit         unit // zero if the file has no header
+}
+
+func (p *listParser) parseCSV(data []byte) {
 	r := csv.NewReader(bytes.NewReader(data))
 	r.FieldsPerRecord = -1 // the reference row is shorter; rows are checked below
-	var amountOf func(string) (Sat, error)
-	columns, sawReference := 0, false
-	for {
+	c := &csvList{listParser: p}
+	for !p.stopped {
 		row, err := r.Read()
-		if errors.Is(err, io.EOF) {
-			if columns == 0 {
-				return fmt.Errorf("%w: no header row", ErrFormat)
+		var bad *csv.ParseError
+		switch {
+		case errors.Is(err, io.EOF):
+			if c.columns == 0 {
+				p.fail(0, fmt.Errorf("%w: no header row", ErrFormat))
 			}
-			return nil
-		}
-		if err != nil {
-			var bad *csv.ParseError
-			errors.As(err, &bad)
-			return p.fail(bad.Line, fmt.Errorf("%w: %w", ErrFormat, bad.Err))
-		}
-		line, _ := r.FieldPos(0)
-		cells := len(row)
-		for i := range row {
-			row[i] = strings.TrimSpace(row[i])
-		}
-		// Spreadsheets write empty cells, and rows of them, beside what was ever typed in.
-		for len(row) > 0 && row[len(row)-1] == "" {
-			row = row[:len(row)-1]
-		}
-		if len(row) == 0 {
-			continue
-		}
-		if columns == 0 {
-			if len(row) == 2 && row[0] == "reference" && !sawReference {
-				if err := checkReference(row[1]); err != nil {
-					return p.fail(line, err)
-				}
-				p.reference, sawReference = row[1], true
-				continue
-			}
-			if amountOf = csvHeader(row); amountOf == nil {
-				return p.fail(line, fmt.Errorf("%w: header %q", ErrFormat, clip(strings.Join(row, ","))))
-			}
-			columns = len(row)
-			continue
-		}
-		if cells < columns || len(row) > columns {
-			return p.fail(line, fmt.Errorf("%w: %d columns, the header has %d", ErrFormat, max(len(row), min(cells, columns)), columns))
-		}
-		row = append(row, make([]string, columns-len(row))...)
-		amount, err := amountOf(row[1])
-		if err != nil {
-			return p.fail(line, err)
-		}
-		if err := p.add(line, row[0], amount, strings.Join(row[2:], "")); err != nil {
-			return err
+			return
+		case errors.As(err, &bad):
+			p.fail(bad.StartLine, fmt.Errorf("%w: %w", ErrFormat, bad.Err))
+		case err != nil: // unreachable: reading from memory does not fail
+			p.stop(0, fmt.Errorf("%w: %w", ErrFormat, err))
+		default:
+			line, _ := r.FieldPos(0)
+			c.row(line, row)
 		}
 	}
 }
 
-// csvHeader returns how to read the amount column, nil for an unknown header.
-func csvHeader(row []string) func(string) (Sat, error) {
-	for _, tail := range [][]string{nil, {"label"}} {
-		switch {
-		case slices.Equal(row, append([]string{"address", "sats"}, tail...)):
-			return parseSats
-		case slices.Equal(row, append([]string{"address", "btc"}, tail...)):
-			return parseBTC
+func (c *csvList) row(line int, row []string) {
+	cells := len(row)
+	for i := range row {
+		row[i] = strings.TrimSpace(row[i])
+	}
+	// Spreadsheets write empty cells, and rows of them, beside what was ever typed in.
+	for len(row) > 0 && row[len(row)-1] == "" {
+		row = row[:len(row)-1]
+	}
+	if len(row) == 0 || c.columns == 0 && c.preamble(line, row) {
+		return
+	}
+	if cells < c.columns || len(row) > c.columns {
+		err := fmt.Errorf("%w: %s has %d columns instead of %d",
+			ErrFormat, quote(strings.Join(row, ",")), max(len(row), min(cells, c.columns)), c.columns)
+		c.fail(line, hint.Add(err, "separate columns by commas, and write no comma inside an amount"))
+		return
+	}
+	row = append(row, make([]string, c.columns-len(row))...)
+	c.add(line, row[0], c.rowAmount(line, row[1]), strings.Join(row[2:], ""))
+}
+
+// preamble reads a row that comes before the first payee. It returns false if the row is the first payee.
+func (c *csvList) preamble(line int, row []string) bool {
+	is := func(i int, name string) bool { return strings.EqualFold(row[i], name) }
+	switch {
+	case len(row) == 2 && is(0, "reference") && !c.sawReference:
+		c.setReference(line, row[1])
+		c.sawReference = true
+		return true
+	case len(row) == 2 && !is(0, "reference") && strings.ContainsAny(row[1], "0123456789!"):
+		c.columns = 2
+		return false
+	case (len(row) == 2 || len(row) == 3 && is(2, "label")) && is(0, "address"):
+		if u, ok := columnUnits[strings.ToLower(row[1])]; ok {
+			c.columns, c.unit = len(row), u
+			return true
 		}
 	}
-	return nil
+	err := fmt.Errorf("%w: %s is not a header that names a unit", ErrFormat, quote(strings.Join(row, ",")))
+	c.stop(line, err)
+	return true
+}
+
+// rowAmount reads an amount in the unit of the header. Electrum's lists have no header, and count in whichever unit
+// the wallet shows, by default mBTC. Only an amount with more decimals than mBTC has is certain to be in BTC.
+func (c *csvList) rowAmount(line int, text string) Sat {
+	if c.unit != (unit{}) {
+		return c.amount(line, c.unit, text)
+	}
+	if whole, decimals, _ := strings.Cut(text, "."); isDigits(whole+decimals) && len(decimals) <= unitMBTC.decimals {
+		err := fmt.Errorf("%w: the list names no unit, and %s could be BTC or a smaller unit", ErrAmount, quote(text))
+		c.failUnit(line, hint.Add(err, `put one of the lines "address,btc", "address,mbtc", "address,bits" or `+
+			`"address,sats" above the payees; Electrum counts in the unit that it shows, by default mBTC`))
+		return 0
+	}
+	return c.amount(line, unitBTC, text)
 }

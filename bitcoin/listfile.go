@@ -2,161 +2,128 @@ package bitcoin
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"unicode/utf8"
+
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// ListError says what is wrong with a payout file, where, and what to do. It
-// unwraps to ErrAddress, ErrNetwork, ErrAmount, ErrDust, ErrDuplicatePayee,
-// ErrNoPayees, ErrTooManyPayees or ErrFormat.
-type ListError struct {
-	File string
-	Line int // from 1; 0 if it concerns the whole file
-	Err  error
-	Hint string
-}
-
-func (e *ListError) Error() string {
-	where := e.File
-	if e.Line > 0 {
-		where = fmt.Sprintf("%s:%d", e.File, e.Line)
-	}
-	return fmt.Sprintf("%s: %v: %s", where, e.Err, e.Hint)
-}
-
-func (e *ListError) Unwrap() error { return e.Err }
-
-// hints tell the author of a file how to mend it.
-var hints = []struct {
-	err  error
-	hint string
-}{
-	{ErrAddress, "check it with the payee"},
-	{ErrNetwork, "ask the payee for an address of this network"},
-	{ErrAmount, "give whole satoshi (column sats) or at most 8 decimals (column btc), more than zero and at most 21 million BTC in all"},
-	{ErrDust, "carry the amount over to a later list"},
-	{ErrDuplicatePayee, "add the amounts up in one row"},
-	{ErrNoPayees, "add rows"},
-	{ErrTooManyPayees, "split the list"},
-	{ErrFormat, `use CSV with the header "address,sats" or "address,btc" (and "label" if you like), or JSON {"payouts":[{"address":"...","sats":1000}]}`},
-}
-
-// ParseList reads a payout file: JSON if the first character is {, else CSV.
-// Name is used in errors only. All errors are *ListError.
+// ParseList reads a payout file: JSON if the first character is { or [, else CSV. Name is used in errors only. The
+// error is a *ListError with all problems of the file, up to MaxListProblems.
 //
-// CSV has a header row, either address,sats or address,btc, with an optional
-// third column label. A row reference,TEXT may precede the header. JSON is
+// CSV has the header address,UNIT or address,UNIT,label, where UNIT is sats, btc, mbtc or bits. A row reference,TEXT
+// may precede it. Without a header, as in Electrum's pay-to-many, every amount must have 6 to 8 decimals, which shows
+// that it is in BTC. JSON has one of these forms, in which reference and label are optional:
 //
 //	{"reference": "week 47", "payouts": [{"address": "bc1...", "sats": 1000, "label": "alice"}]}
+//	{"reference": "week 47", "bc1...": 0.25}    Bitcoin Core's sendmany, in BTC
+//	[["bc1...", 0.25]]                          Electrum's paytomany command, in BTC
 //
-// where reference and label are optional. Unknown columns and keys are errors, as
-// is a payee that appears twice.
+// An amount in BTC needs a decimal point there, because other programs write satoshi in the same form. Unknown columns
+// and keys are errors, as is a payee that appears twice.
 func ParseList(network Network, name string, data []byte) (PayoutList, error) {
-	p := &listParser{network: network, name: name, lines: map[string]int{}}
-	err := p.parse(data)
-	var list PayoutList
-	if err == nil {
-		list, err = NewPayoutList(network, p.reference, p.payees)
+	p := &listParser{network: network, lines: map[string]int{}}
+	p.parse(data)
+	if len(p.problems) == 0 {
+		list, err := NewPayoutList(network, p.reference, p.payees)
+		if err == nil {
+			return list, nil
+		}
+		p.fail(0, err)
 	}
-	if err != nil {
-		return PayoutList{}, p.fail(0, err)
-	}
-	return list, nil
+	return PayoutList{}, &ListError{name, p.problems}
 }
 
-// listParser collects rows of either format and remembers where they were.
+// listParser collects the rows and the problems of a file in any format.
 type listParser struct {
 	network   Network
-	name      string
 	reference string
 	payees    []Payee
-	lines     map[string]int // script to line
+	rows      int            // read so far, valid or not
+	lines     map[string]int // script to the line that names it first
 	total     Sat
+	problems  []ListProblem
+	stopped   bool // the rest of the file is not read
+	unitless  bool // an amount whose unit is unclear was reported
 }
 
-// fail wraps err for the reader of the file, unless that was already done.
-func (p *listParser) fail(line int, err error) error {
-	var done *ListError
-	if errors.As(err, &done) {
-		return done
+// fail notes a problem, if err is not nil.
+func (p *listParser) fail(line int, err error) {
+	if err == nil || p.stopped {
+		return
 	}
-	hint := ""
-	for _, h := range hints {
-		if errors.Is(err, h.err) {
-			hint = h.hint
-		}
-	}
-	return &ListError{p.name, line, err, hint}
+	p.problems = append(p.problems, ListProblem{line, err, fixFor(err)})
+	p.stopped = len(p.problems) == MaxListProblems
 }
 
-func (p *listParser) parse(data []byte) error {
+// stop notes a problem after which the file cannot be read further.
+func (p *listParser) stop(line int, err error) {
+	p.fail(line, err)
+	p.stopped = true
+}
+
+// failUnit notes that the unit of an amount is unclear. It does so once, since one fix serves the whole file.
+func (p *listParser) failUnit(line int, err error) {
+	if !p.unitless {
+		p.fail(line, err)
+	}
+	p.unitless = true
+}
+
+func (p *listParser) parse(data []byte) {
 	if len(data) > MaxListFile {
-		return fmt.Errorf("%w: larger than %d bytes", ErrTooManyPayees, MaxListFile)
+		p.stop(0, fmt.Errorf("%w: larger than %d bytes", ErrTooManyPayees, MaxListFile))
+		return
 	}
 	if i := invalidUTF8(data); i >= 0 {
-		return p.fail(lineAt(data, i), fmt.Errorf("%w: not UTF-8 text", ErrFormat))
+		p.stop(lineAt(data, i), hint.Add(fmt.Errorf("%w: not UTF-8 text", ErrFormat), "save the file as UTF-8"))
+		return
 	}
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // spreadsheets begin files with a byte order mark
-	if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("{")) {
-		return p.parseJSON(data)
+	if text := bytes.TrimLeft(data, " \t\r\n"); len(text) > 0 && (text[0] == '{' || text[0] == '[') {
+		p.parseJSON(data)
+	} else {
+		p.parseCSV(data)
 	}
-	return p.parseCSV(data)
 }
 
-// add checks one row and takes it in.
-func (p *listParser) add(line int, addr string, amount Sat, label string) error {
-	if len(p.payees) == MaxPayees {
-		return p.fail(line, fmt.Errorf("%w: at most %d fit into a transaction", ErrTooManyPayees, MaxPayees))
+func (p *listParser) setReference(line int, text string) {
+	if err := checkReference(text); err != nil {
+		p.fail(line, hint.Add(fmt.Errorf("%w: %s", err, quote(text)), `use a short name such as "week 47"`))
+	}
+	p.reference = text
+}
+
+// amount reads an amount. It returns 0 after it has noted a problem.
+func (p *listParser) amount(line int, u unit, text string) Sat {
+	amount, err := u.parse(text)
+	p.fail(line, err)
+	return amount
+}
+
+// add checks one row and takes it in. An amount of 0 is one whose problem was noted; the address is still checked.
+func (p *listParser) add(line int, addr string, amount Sat, label string) {
+	if p.rows++; p.rows > MaxPayees {
+		p.stop(line, fmt.Errorf("%w: at most %d fit into a transaction", ErrTooManyPayees, MaxPayees))
+		return
 	}
 	script, err := ParseAddress(p.network, addr)
 	if err != nil {
-		return p.fail(line, err)
-	}
-	if err := checkPayee(script, amount); err != nil {
-		return p.fail(line, err)
+		p.fail(line, err)
+		return
 	}
 	if first, ok := p.lines[string(script)]; ok {
-		return p.fail(line, fmt.Errorf("%w: %s is also on line %d", ErrDuplicatePayee, addr, first))
+		p.fail(line, fmt.Errorf("%w: %s is also on line %d", ErrDuplicatePayee, addr, first))
+	} else {
+		p.lines[string(script)] = line
 	}
-	if p.total, err = sum([]Sat{p.total, amount}, func(s Sat) Sat { return s }); err != nil {
-		return p.fail(line, err)
+	if amount == 0 {
+		return
 	}
-	p.lines[string(script)] = line
-	p.payees = append(p.payees, Payee{script, amount, label})
-	return nil
-}
-
-// parseSats reads a whole number of satoshi: digits only.
-func parseSats(s string) (Sat, error) {
-	if s == "" || strings.Trim(s, "0123456789") != "" {
-		return 0, fmt.Errorf("%w: %q is not a positive whole number of satoshi", ErrAmount, clip(s))
-	}
-	v, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || Sat(v) > MaxMoney {
-		return 0, fmt.Errorf("%w: %q is more than all bitcoin", ErrAmount, clip(s))
-	}
-	return Sat(v), nil
-}
-
-// parseBTC reads digits with at most 8 decimals, without floating point.
-func parseBTC(s string) (Sat, error) {
-	whole, decimals, dot := strings.Cut(s, ".")
-	if whole == "" || dot && decimals == "" || len(decimals) > 8 ||
-		strings.Trim(whole+decimals, "0123456789") != "" {
-		return 0, fmt.Errorf("%w: %q is not a positive number of BTC with at most 8 decimals", ErrAmount, clip(s))
-	}
-	return parseSats(whole + decimals + strings.Repeat("0", 8-len(decimals)))
-}
-
-// clip keeps hostile input short in errors.
-func clip(s string) string {
-	if len(s) > 40 {
-		return strings.ToValidUTF8(s[:40], "") + "..."
-	}
-	return s
+	p.fail(line, checkPayee(script, amount))
+	total, err := sum([]Sat{p.total, amount}, func(s Sat) Sat { return s })
+	p.fail(line, err)
+	p.total, p.payees = total, append(p.payees, Payee{script, amount, label})
 }
 
 func invalidUTF8(data []byte) int {

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// jsonList reads tokens one by one: the standard decoder into structs accepts
-// repeated keys and keys in another case, and knows no line numbers.
+// jsonList reads tokens one by one: the standard decoder keeps only the last of repeated keys, accepts keys in
+// another case, and knows no line numbers. After a syntax error the parser is stopped, and all methods return at once.
 type jsonList struct {
 	*listParser
 	data []byte
@@ -18,120 +20,176 @@ type jsonList struct {
 	past int
 }
 
-func (p *listParser) parseJSON(data []byte) error {
+func (p *listParser) parseJSON(data []byte) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber() // a float64 cannot hold every amount
 	j := &jsonList{listParser: p, data: data, dec: dec}
-	err := j.object(map[string]func() error{
-		"reference": func() error {
-			s, err := j.text("reference")
-			if err != nil {
-				return err
-			}
-			if err := checkReference(s); err != nil {
-				return j.fail(j.line(), err)
-			}
-			p.reference = s
-			return nil
-		},
-		"payouts": j.payouts,
-	})
-	if err != nil {
-		return err
+	if j.token() == json.Delim('[') {
+		j.elements(j.pair)
+	} else {
+		j.document()
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return j.bad("text after the closing brace")
+		j.bad("text after the end of the list")
 	}
-	return nil
 }
 
-func (j *jsonList) payouts() error {
-	if err := j.delim('['); err != nil {
-		return err
-	}
-	for j.dec.More() {
-		var addr, label string
-		var amount Sat
-		var sawAddress, sawAmount bool
-		err := j.object(map[string]func() (err error){
-			"address": func() (err error) { addr, err = j.text("address"); sawAddress = true; return err },
-			"label":   func() (err error) { label, err = j.text("label"); return err },
-			"sats":    func() (err error) { amount, err = j.sats(); sawAmount = true; return err },
-		})
-		if err != nil {
-			return err
+// document reads the rest of the outer object: our own form, or that of sendmany, whose keys are addresses.
+func (j *jsonList) document() {
+	known := make(map[string]bool)
+	sendmany := false
+	j.elements(func() {
+		key, _ := j.token().(string)
+		line := j.line()
+		switch {
+		case known[key]:
+			j.scalar()
+			j.bad("repeated key %s", quote(key))
+		case key == "reference":
+			known[key] = true
+			j.setReference(line, j.text(key))
+		case key == "payouts" && !sendmany:
+			known[key] = true
+			j.expect('[')
+			j.elements(j.payout)
+		default:
+			amount, ok := numberText(j.scalar())
+			if !ok || known["payouts"] {
+				j.bad("unknown key %s, or an address without an amount", quote(key))
+				return
+			}
+			sendmany = true
+			j.add(line, key, j.btc(amount), "")
 		}
-		if !sawAddress || !sawAmount {
-			return j.bad("a payout needs address and sats")
-		}
-		if err := j.add(j.line(), addr, amount, label); err != nil {
-			return err
-		}
-	}
-	return j.delim(']')
+	})
 }
 
-// object reads one object whose keys are among fields, each at most once. The
-// function of a key reads its value.
-func (j *jsonList) object(fields map[string]func() error) error {
-	if err := j.delim('{'); err != nil {
-		return err
+// payout reads {"address": ..., "sats": ..., "label": ...}.
+func (j *jsonList) payout() {
+	j.expect('{')
+	var addr, label string
+	var amount Sat
+	before, seen := len(j.problems), make(map[string]bool)
+	j.elements(func() {
+		key, _ := j.token().(string)
+		switch {
+		case seen[key] || key != "address" && key != "sats" && key != "label":
+			j.bad("unknown or repeated key %s", quote(key))
+			j.scalar()
+		case key == "address":
+			addr = j.text(key)
+		case key == "label":
+			label = j.text(key)
+		default:
+			amount = j.sats()
+		}
+		seen[key] = true
+	})
+	switch wellFormed := len(j.problems) == before; {
+	case addr != "" && seen["sats"]:
+		j.add(j.line(), addr, amount, label)
+	case wellFormed:
+		j.bad("a payout needs address and sats")
 	}
-	for j.dec.More() {
-		token, err := j.dec.Token()
-		if err != nil {
-			return j.bad(err.Error())
-		}
-		key, _ := token.(string)
-		field, ok := fields[key]
-		if !ok {
-			return j.bad(fmt.Sprintf("unknown or repeated key %q", clip(key)))
-		}
-		delete(fields, key)
-		if err := field(); err != nil {
-			return err
-		}
-	}
-	return j.delim('}')
 }
 
-func (j *jsonList) delim(want json.Delim) error {
-	token, err := j.dec.Token()
-	if err != nil {
-		return j.bad(err.Error())
+// pair reads ["address", amount].
+func (j *jsonList) pair() {
+	j.expect('[')
+	var values []json.Token
+	j.elements(func() { values = append(values, j.scalar()) })
+	if len(values) == 2 {
+		addr, isText := values[0].(string)
+		if amount, ok := numberText(values[1]); ok && isText {
+			j.add(j.line(), addr, j.btc(amount), "")
+			return
+		}
 	}
-	if token != want {
-		return j.bad(fmt.Sprintf("expected %q", want.String()))
-	}
-	return nil
+	j.bad("expected an address and an amount in brackets")
 }
 
-func (j *jsonList) text(key string) (string, error) {
-	token, err := j.dec.Token()
-	if err != nil {
-		return "", j.bad(err.Error())
+// btc reads an amount of Bitcoin Core or Electrum. It returns 0 after it has noted a problem.
+func (j *jsonList) btc(text string) Sat {
+	if isDigits(text) { // lnd's sendmany, for one, takes satoshi in the same form
+		err := fmt.Errorf("%w: %s has no decimal point, so it could be BTC or satoshi", ErrAmount, quote(text))
+		j.failUnit(j.line(), hint.Add(err, `if the list is in BTC, write whole amounts as in 2.0; `+
+			`if it is in satoshi, use CSV with the header "address,sats"`))
+		return 0
+	}
+	return j.amount(j.line(), unitBTC, withoutExponent(text))
+}
+
+func (j *jsonList) sats() Sat {
+	n, ok := j.scalar().(json.Number)
+	if !ok {
+		j.fail(j.line(), fmt.Errorf("%w: sats must be a number", ErrAmount))
+		return 0
+	}
+	return j.amount(j.line(), unitSat, n.String())
+}
+
+// numberText returns the text of a number or a string. Bitcoin Core and Electrum accept both as an amount.
+func numberText(token json.Token) (string, bool) {
+	if n, ok := token.(json.Number); ok {
+		return n.String(), true
 	}
 	s, ok := token.(string)
-	if !ok {
-		return "", j.bad(fmt.Sprintf("%s must be text", key))
-	}
-	return s, nil
+	return s, ok
 }
 
-func (j *jsonList) sats() (Sat, error) {
-	token, err := j.dec.Token()
-	if err != nil {
-		return 0, j.bad(err.Error())
-	}
-	n, ok := token.(json.Number)
+func (j *jsonList) text(key string) string {
+	s, ok := j.scalar().(string)
 	if !ok {
-		return 0, j.fail(j.line(), fmt.Errorf("%w: sats must be a number", ErrAmount))
+		j.bad("%s must be text", key)
 	}
-	amount, err := parseSats(n.String())
+	return s
+}
+
+// elements calls read for each element of the object or array that was opened, and then reads its end.
+func (j *jsonList) elements(read func()) {
+	for !j.stopped && j.dec.More() {
+		read()
+	}
+	j.token()
+}
+
+func (j *jsonList) expect(open json.Delim) {
+	if j.token() != open {
+		j.stop(j.line(), fmt.Errorf("%w: expected %q", ErrFormat, open.String()))
+	}
+}
+
+// scalar reads a value. It skips an object or an array, and returns nil for it.
+func (j *jsonList) scalar() json.Token {
+	for depth := 0; !j.stopped; {
+		token := j.token()
+		switch token {
+		case json.Delim('{'), json.Delim('['):
+			depth++
+		case json.Delim('}'), json.Delim(']'):
+			depth--
+			token = nil
+		}
+		if depth <= 0 {
+			return token
+		}
+	}
+	return nil
+}
+
+// token returns the next token, or nil once the parser has stopped.
+func (j *jsonList) token() json.Token {
+	if j.stopped {
+		return nil
+	}
+	token, err := j.dec.Token()
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
 	if err != nil {
-		return 0, j.fail(j.line(), err)
+		j.stop(j.line(), fmt.Errorf("%w: %w", ErrFormat, err))
 	}
-	return amount, nil
+	return token
 }
 
 // line is where the last token ended. It counts on from the last call, so that a
@@ -143,6 +201,6 @@ func (j *jsonList) line() int {
 	return 1 + j.past
 }
 
-func (j *jsonList) bad(what string) error {
-	return j.fail(j.line(), fmt.Errorf("%w: %s", ErrFormat, what))
+func (j *jsonList) bad(format string, args ...any) {
+	j.fail(j.line(), fmt.Errorf("%w: %s", ErrFormat, fmt.Sprintf(format, args...)))
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -245,4 +246,41 @@ func TestBitcoind(t *testing.T) {
 	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != txid {
 		t.Errorf("the block has %d transactions", len(block.Transactions))
 	}
+}
+
+// A node relays payouts to future witness versions at our dust limit and not below it, and computes the same size.
+func TestBitcoindTakesFutureWitnessVersions(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	p := Payout{Key: n.key, FeeRate: PerVByte(2), LockTime: 105}
+	for _, coin := range n.coins {
+		p.Coins = []Coin{coin}
+	}
+	var payees []Payee
+	// No program of more than 32 bytes: the node may be Bitcoin Knots, which refuses such outputs (BIP 110).
+	for _, c := range [][2]int{{1, 20}, {2, 32}, {16, 2}} {
+		script := futureScript(c[0], c[1])
+		dust, err := DustLimit(script)
+		if err != nil {
+			t.Fatal(err)
+		}
+		payees = append(payees, Payee{Script: script, Amount: dust})
+	}
+	var err error
+	if p.List, err = NewPayoutList(Regtest, "", payees); err != nil {
+		t.Fatal(err)
+	}
+	spend := mustBuild(t, p)
+	tx, err := spend.Finish(signAll(t, spend))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range payees { // outputs are sorted by amount, so change is last
+		below := tx.Copy()
+		below.TxOut[i].Value--
+		if _, verdict := n.judge(below); !strings.HasPrefix(verdict.Reason, "dust") {
+			t.Errorf("1 sat below the limit to %x: the node says %q, want dust", tx.TxOut[i].PkScript, verdict.Reason)
+		}
+	}
+	n.take(tx)
 }

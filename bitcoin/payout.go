@@ -78,7 +78,17 @@ func (p Payout) Funded() bool {
 	for _, c := range p.Coins {
 		have += c.Amount
 	}
-	return have >= p.List.Total()+p.fee(weigh(len(p.Coins), p.payments()))
+	return have >= p.need(p.payments())
+}
+
+// need is the least that the coins must hold to make the payments.
+func (p Payout) need(payments []output) Sat {
+	w := weigh(len(p.Coins), payments)
+	if len(p.Coins) == 0 || strippedSize(w, len(p.Coins)) >= minStandardSize {
+		return p.List.Total() + p.fee(w)
+	}
+	// One coin and one very short script: only a change output makes the transaction large enough.
+	return p.List.Total() + p.fee(w+outputWeight(p2tr([32]byte{}))) + P2TR.Dust()
 }
 
 // payments are the outputs to payees, with room for change.
@@ -117,8 +127,7 @@ func BuildPayout(p Payout) (*Spend, error) {
 	if err != nil {
 		return nil, err
 	}
-	bare := p.fee(weigh(len(p.Coins), outputs))
-	if need := p.List.Total() + bare; have < need {
+	if need := p.need(outputs); have < need {
 		return nil, &InsufficientError{have, need}
 	}
 	with := append(outputs, output{script: change.Script, own: &change})

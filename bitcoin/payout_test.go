@@ -292,3 +292,35 @@ func TestChangeAtTheDustLimit(t *testing.T) {
 		}
 	}
 }
+
+// futureScript is a witness program of a version from 1 to 16.
+func futureScript(version, size int) []byte {
+	return append([]byte{byte(0x50 + version), byte(size)}, make([]byte, size)...)
+}
+
+// One input and one output with the shortest witness program make 64 bytes, which nodes do not relay.
+func TestPayoutIsNeverTooSmallToRelay(t *testing.T) {
+	p := testPayout(t)
+	p.Coins = p.Coins[:1]
+	built := 0
+	for rest := Sat(0); rest < 20_000; rest += 100 {
+		var err error
+		payee := Payee{Script: futureScript(16, 2), Amount: p.Coins[0].Amount - rest}
+		if p.List, err = NewPayoutList(Regtest, "", []Payee{payee}); err != nil {
+			t.Fatal(err)
+		}
+		spend, err := BuildPayout(p)
+		if p.Funded() != (err == nil) {
+			t.Fatalf("with %v to spare, Funded = %t but BuildPayout: %v", rest, p.Funded(), err)
+		}
+		if err != nil {
+			continue
+		}
+		if built++; spend.Tx.SerializeSizeStripped() < 65 {
+			t.Fatalf("with %v to spare, the payout has %d bytes, want > 64", rest, spend.Tx.SerializeSizeStripped())
+		}
+	}
+	if built == 0 {
+		t.Error("no payout was built, want some with change")
+	}
+}

@@ -22,6 +22,12 @@ func txWeight(inputs, outputs int, outputsWeight Weight) Weight {
 	return 4*Weight(4+counts+4) + 2 + Weight(inputs)*inputWeight + outputsWeight
 }
 
+// minStandardSize is the size in bytes, without witnesses, of the smallest transaction that nodes relay.
+const minStandardSize = 65
+
+// strippedSize is the size in bytes, without marker, flag and witnesses, of a transaction that txWeight weighed.
+func strippedSize(w Weight, inputs int) int { return (int(w) - 2 - inputs*(1+1+64)) / 4 }
+
 // SignedWeight is the weight tx has once every input carries one 64-byte
 // signature as its witness.
 func SignedWeight(tx *wire.MsgTx) Weight {

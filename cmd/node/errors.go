@@ -90,7 +90,9 @@ func (a *app) printProblems(label string, err error) {
 		if hint == "" && code == api.ExitUsage {
 			hint = fmt.Sprintf("run '%s --help'", a.command)
 		}
-		fmt.Fprintf(a.err, "frostfed: %s: %s\n", label, clean(text))
+		for line := range strings.SplitSeq(text, "\n") { // the error about a payout list has a line for each row
+			fmt.Fprintf(a.err, "frostfed: %s: %s\n", label, clean(line))
+		}
 		if hint != "" {
 			fmt.Fprintf(a.err, "frostfed: hint: %s\n", clean(hint))
 		}
@@ -110,7 +112,7 @@ func (a *app) explain(err error) (code int, text, next string) {
 	case errors.As(err, &call):
 		return a.explainCall(call)
 	case errors.As(err, &list):
-		return api.ExitError, strings.TrimSuffix(err.Error(), ": "+list.Hint), list.Hint
+		return api.ExitError, strings.TrimSuffix(err.Error(), ": "+list.Hint()), list.Hint()
 	case errors.Is(err, node.ErrNoCharter):
 		code = api.ExitNotReady
 	case errors.Is(err, daemon.ErrCloned), errors.Is(err, daemon.ErrDisk), errors.Is(err, store.ErrCorrupt), errors.Is(err, federation.ErrRecords):

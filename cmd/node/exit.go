@@ -136,7 +136,7 @@ func (a *app) exit(ctx context.Context, f *exitFlags) (*exitResult, error) {
 	network := epochs[0].Network
 	var to []byte
 	if f.to != "" {
-		if to, err = bitcoin.ParseAddress(network, f.to); err != nil {
+		if to, err = bitcoin.ParseDefinedAddress(network, f.to); err != nil {
 			return nil, usage(err, "give an address of a wallet of yours")
 		}
 	} else if f.deposit {

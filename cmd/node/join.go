@@ -154,7 +154,7 @@ func (j *joining) prepare(h verifyResult) (*joinResult, error) {
 		return nil, usage(fmt.Errorf("a bond of %s is below the minimum, %s", amount(j.f.value), amount(int64(terms.MinBond))), "leave --bond out")
 	}
 	var err error
-	if j.refund, err = bitcoin.ParseAddress(j.last.Network, j.cfg.Bond.Refund); err != nil {
+	if j.refund, err = bitcoin.ParseDefinedAddress(j.last.Network, j.cfg.Bond.Refund); err != nil {
 		return nil, err
 	}
 	public := j.keys.Bond.Public()

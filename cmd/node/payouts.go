@@ -13,9 +13,11 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-const listFormat = `A payout list is CSV with the header address,sats or address,btc, and optionally a
-column label. A row reference,TEXT before the header names the payment: one reference is
-paid once. Or JSON: {"reference": "week 47", "payouts": [{"address": "bc1...", "sats": 1000}]}.`
+const listFormat = `A payout list is CSV with the header address,sats or address,btc (or mbtc, bits), and
+optionally a column label. A row reference,TEXT before the header names the payment: one
+reference is paid once. Or JSON: {"reference": "week 47", "payouts": [{"address": "bc1...",
+"sats": 1000}]}. Electrum's pay-to-many lists and the object of Bitcoin Core's sendmany are
+read too, unless their unit is in doubt: see docs/run/paying.md.`
 
 func (a *app) payoutsCmd() *cobra.Command {
 	return group("payouts", "Check, add, remove and list payout lists", a.payoutsCheckCmd(), a.payoutsAddCmd(), a.payoutsRemoveCmd(), a.payoutsListCmd())

@@ -99,7 +99,7 @@ func asError(err error) error {
 	case errors.As(err, &refused):
 		return detailed(connect.CodeFailedPrecondition, err, &v1.Refusal{Rule: string(refused.Verdict.Rule), Reason: refused.Verdict.Reason})
 	case errors.As(err, &list):
-		return detailed(connect.CodeInvalidArgument, err, &v1.Hint{Text: list.Hint})
+		return detailed(connect.CodeInvalidArgument, err, &v1.Hint{Text: list.Hint()})
 	}
 	code := connect.CodeInternal
 	for _, c := range codes {

@@ -703,3 +703,25 @@ func TestScarceCoins(t *testing.T) {
 		t.Errorf("the reason is %q", refused.Verdict.Reason)
 	}
 }
+
+func TestFutureWitnessVersionsArePaid(t *testing.T) {
+	t.Parallel()
+	var payees []bitcoin.Payee
+	for _, size := range []byte{2, 40} { // the shortest and the longest program
+		script := append([]byte{0x52, size}, make([]byte, size)...)
+		payees = append(payees, bitcoin.Payee{Script: script, Amount: 10_000})
+	}
+	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, "future", payees)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := treasured(t, 4, 1, nil)
+	for i := range 4 {
+		w.add(i, list)
+	}
+	w.over(rand.New(rand.NewPCG(1, 1)), 300, 10_000)
+	w.mineSigned(0)
+	if got := w.paid(list); got != 1 {
+		t.Errorf("a list with witness version 2 was paid %d times, want once", got)
+	}
+}

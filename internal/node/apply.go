@@ -290,7 +290,7 @@ var admits = []string{admitPeople, admitAll}
 func (c BondConfig) check(network bitcoin.Network) error {
 	var problems []error
 	if c.Refund != "" {
-		if _, err := bitcoin.ParseAddress(network, c.Refund); err != nil {
+		if _, err := bitcoin.ParseDefinedAddress(network, c.Refund); err != nil {
 			problems = append(problems, fmt.Errorf("bond.refund: %w", err))
 		}
 	}

@@ -250,7 +250,7 @@ func (o Options) core(self protocols.NodeID, join *JoinState) (federation.Config
 		if err != nil {
 			return cfg, err
 		}
-		if cfg.Refund, err = bitcoin.ParseAddress(network, o.Config.Bond.Refund); err != nil {
+		if cfg.Refund, err = bitcoin.ParseDefinedAddress(network, o.Config.Bond.Refund); err != nil {
 			return cfg, fmt.Errorf("%w: bond.refund: %w", ErrConfig, err)
 		}
 	}

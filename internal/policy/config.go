@@ -79,7 +79,7 @@ func (c Config) Validate(network bitcoin.Network) error {
 	require(len(c.AllowList) <= maxAllowList, "allow_list", "%d addresses, at most %d", len(c.AllowList), maxAllowList)
 	for _, a := range c.AllowList[:min(len(c.AllowList), maxAllowList)] {
 		_, err := bitcoin.ParseAddress(network, a)
-		require(err == nil, "allow_list", "%q: %v", a, err)
+		require(err == nil, "allow_list", "%v", err)
 	}
 	return hint.Join(problems...)
 }

@@ -169,12 +169,12 @@ func checkOwnOutputs(v View, s *bitcoin.Spend) Verdict {
 
 func checkDust(s *bitcoin.Spend) Verdict {
 	for i, out := range s.Tx.TxOut {
-		kind, err := bitcoin.TypeOf(out.PkScript)
+		dust, err := bitcoin.DustLimit(out.PkScript)
 		if err != nil {
 			return refuse(NotAllowListed, "output %d, %s: %v", i, describe(s.Key().Network(), out), err)
 		}
-		if bitcoin.Sat(out.Value) < kind.Dust() {
-			return refuse(Dust, "output %d has %v, nodes relay no less than %v", i, bitcoin.Sat(out.Value), kind.Dust())
+		if bitcoin.Sat(out.Value) < dust {
+			return refuse(Dust, "output %d has %v, nodes relay no less than %v", i, bitcoin.Sat(out.Value), dust)
 		}
 	}
 	return allow()

@@ -185,3 +185,20 @@ func TestTransactionAllows(t *testing.T) {
 		t.Errorf("to ourselves: %v", verdict)
 	}
 }
+
+func TestAllowListTakesFutureWitnessVersions(t *testing.T) {
+	f := newForeign(t)
+	script := append([]byte{txscript.OP_2, 40}, make([]byte, 40)...)
+	f.packet.UnsignedTx.TxOut[0].PkScript = script
+	if v, _ := f.decide(t); v.Rule != NotAllowListed {
+		t.Errorf("verdict on an output to witness version 2 = %+v, want %s", v, NotAllowListed)
+	}
+	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, script)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.cfg.AllowList = []string{address}
+	if v, _ := f.decide(t); v != allow() {
+		t.Errorf("verdict with %s on the allow list = %+v, want it allowed", address, v)
+	}
+}

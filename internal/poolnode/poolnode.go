@@ -64,7 +64,7 @@ func (w Window) Shares(network bitcoin.Network) pool.Shares {
 	scripts := func(byAddress map[string]uint64) pool.Weights {
 		out := make(pool.Weights, len(byAddress))
 		for address, n := range byAddress {
-			if script, err := bitcoin.ParseAddress(network, address); err == nil {
+			if script, err := bitcoin.ParseDefinedAddress(network, address); err == nil {
 				out[string(script)] += n // two addresses can have one script
 			} else {
 				unpayable = append(unpayable, address)
@@ -78,7 +78,7 @@ func (w Window) Shares(network bitcoin.Network) pool.Shares {
 		shares.Owed = scripts(w.Credits)
 	}
 	for _, f := range w.Fees {
-		if script, err := bitcoin.ParseAddress(network, f.Address); err == nil {
+		if script, err := bitcoin.ParseDefinedAddress(network, f.Address); err == nil {
 			shares.Fees = append(shares.Fees, pool.Account{Script: string(script), Amount: f.Sat})
 		}
 	}

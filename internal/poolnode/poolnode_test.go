@@ -277,3 +277,12 @@ func TestUnpayable(t *testing.T) {
 		t.Errorf("%d miners, and nobody can pay %q with a weight of %d, want %q with 14", len(shares.Weights), shares.Unpayable, shares.Unpaid, want)
 	}
 }
+
+// The pool's arithmetic assumes scripts of 22 to 34 bytes, and any miner could take what is paid to a future version.
+func TestFutureWitnessVersionIsUnpayable(t *testing.T) {
+	const future = "bc1zw508d6qejxtdg4y5r3zarvaryvaxxpcs"
+	shares := Window{Weights: map[string]uint64{future: 5}}.Shares(bitcoin.Mainnet)
+	if len(shares.Weights) != 0 || !slices.Equal(shares.Unpayable, []string{future}) {
+		t.Errorf("shares of a miner with witness version 2 = %+v, want it named as unpayable", shares)
+	}
+}

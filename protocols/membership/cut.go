@@ -26,7 +26,7 @@ func NewCut(network string, part uint16, address string) (Cut, error) {
 	if err != nil {
 		return Cut{}, fmt.Errorf("%w: %w", ErrCharter, err)
 	}
-	script, err := bitcoin.ParseAddress(net, address)
+	script, err := bitcoin.ParseDefinedAddress(net, address)
 	if err != nil {
 		return Cut{}, fmt.Errorf("%w: the pool's cut: %w", ErrCharter, err)
 	}

@@ -1,0 +1,66 @@
+package bitcoin
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/hint"
+)
+
+// A unit is what the amounts of a payout file count.
+type unit struct {
+	name     string
+	decimals int // one unit is 10^decimals satoshi
+}
+
+var (
+	unitBTC  = unit{"BTC", 8}
+	unitMBTC = unit{"mBTC", 5}
+	unitSat  = unit{"satoshi", 0}
+)
+
+// columnUnits are the names that the amount column of a CSV file may have: the units that Electrum offers.
+var columnUnits = map[string]unit{
+	"btc": unitBTC, "mbtc": unitMBTC, "bits": {"bits", 2}, "sats": unitSat, "sat": unitSat,
+}
+
+// parse reads digits with at most the decimals of the unit, without floating point. The error is ErrAmount.
+func (u unit) parse(s string) (Sat, error) {
+	if strings.HasSuffix(s, "!") {
+		err := fmt.Errorf("%w: %s is Electrum's sign for all that is left", ErrAmount, quote(s))
+		return 0, hint.Add(err, "write the amount, so that all members agree on it")
+	}
+	whole, decimals, dot := strings.Cut(s, ".")
+	if whole == "" || dot && decimals == "" || len(decimals) > u.decimals || !isDigits(whole+decimals) {
+		if u.decimals == 0 {
+			return 0, fmt.Errorf("%w: %s is not a positive whole number of %s", ErrAmount, quote(s), u.name)
+		}
+		err := fmt.Errorf("%w: %s is not a positive number of %s with at most %d decimals",
+			ErrAmount, quote(s), u.name, u.decimals)
+		return 0, hint.Add(err, "write digits with a decimal point, as in 0.25, and round to whole satoshi")
+	}
+	v, err := strconv.ParseInt(whole+decimals+strings.Repeat("0", u.decimals-len(decimals)), 10, 64)
+	if err != nil || Sat(v) > MaxMoney {
+		err := fmt.Errorf("%w: %s %s is more than all bitcoin", ErrAmount, quote(s), u.name)
+		return 0, hint.Add(err, "check the amount and its unit")
+	}
+	if v == 0 {
+		return 0, hint.Add(fmt.Errorf("%w: %s is zero", ErrAmount, quote(s)), "remove the payee from the list")
+	}
+	return Sat(v), nil
+}
+
+func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
+
+// withoutExponent rewrites a small number as JSON encoders print it, such as 1.5e-05, to 0.000015. It returns other
+// texts unchanged.
+func withoutExponent(s string) string {
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(s), "e-")
+	whole, decimals, _ := strings.Cut(mantissa, ".")
+	shift, err := strconv.Atoi(exponent)
+	if err != nil || shift < 1 || shift > unitBTC.decimals || len(whole) != 1 || !isDigits(whole+decimals) {
+		return s
+	}
+	return "0." + strings.Repeat("0", shift-1) + whole + decimals
+}

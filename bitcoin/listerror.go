@@ -1,0 +1,91 @@
+package bitcoin
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/hint"
+)
+
+// MaxListProblems is the number of problems after which ParseList stops reading.
+const MaxListProblems = 50
+
+// ListError says what is wrong with a payout file. It unwraps to the errors of all its problems.
+type ListError struct {
+	File     string
+	Problems []ListProblem // 1 to MaxListProblems, in the order of the file
+}
+
+// A ListProblem is one thing that is wrong with a payout file.
+type ListProblem struct {
+	Line int // from 1; 0 if it concerns the whole file
+	// Err is of class ErrAddress, ErrNetwork, ErrAmount, ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees
+	// or ErrFormat.
+	Err error
+	Fix string // what the author of the file can do; never empty
+}
+
+// Error returns one line "FILE:LINE: cause: fix" for each problem, and a summary if there are several. The text
+// always ends in ": " and Hint.
+func (e *ListError) Error() string {
+	var lines []string
+	for _, p := range e.Problems {
+		where := e.File
+		if p.Line > 0 {
+			where = fmt.Sprintf("%s:%d", e.File, p.Line)
+		}
+		lines = append(lines, fmt.Sprintf("%s: %v: %s", where, p.Err, p.Fix))
+	}
+	switch n := len(e.Problems); {
+	case n == MaxListProblems:
+		lines = append(lines, fmt.Sprintf("%s: stopped reading after %d problems: %s", e.File, n, e.Hint()))
+	case n > 1:
+		lines = append(lines, fmt.Sprintf("%s: %d problems: %s", e.File, n, e.Hint()))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Hint says what to do next.
+func (e *ListError) Hint() string {
+	if len(e.Problems) == 1 {
+		return e.Problems[0].Fix
+	}
+	return "correct these lines and try again; a list is accepted only as a whole"
+}
+
+// Unwrap returns the error of each problem.
+func (e *ListError) Unwrap() []error {
+	errs := make([]error, len(e.Problems))
+	for i, p := range e.Problems {
+		errs[i] = p.Err
+	}
+	return errs
+}
+
+// fixes are for errors that have no hint of their own.
+var fixes = []struct {
+	err error
+	fix string
+}{
+	{ErrAddress, "check it with the payee"},
+	{ErrNetwork, "ask the payee for an address of this network"},
+	{ErrAmount, "give whole satoshi (column sats) or at most 8 decimals (column btc), " +
+		"more than zero and at most 21 million BTC in all"},
+	{ErrDust, "carry the amount over to a later list"},
+	{ErrDuplicatePayee, "add the amounts up in one row"},
+	{ErrNoPayees, "add rows"},
+	{ErrTooManyPayees, "split the list"},
+	{ErrFormat, `use CSV with the header "address,sats" or "address,btc" (and "label" if you like), ` +
+		`or JSON {"payouts":[{"address":"...","sats":1000}]}`},
+}
+
+func fixFor(err error) string {
+	fix := hint.Of(err)
+	for _, f := range fixes {
+		if fix == "" && errors.Is(err, f.err) {
+			fix = f.fix
+		}
+	}
+	return fix
+}

@@ -1,0 +1,114 @@
+package bitcoin
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// withPayees replaces <a> and <b> in a file by two addresses.
+func withPayees(t *testing.T, file string) []byte {
+	return []byte(strings.NewReplacer("<a>", testAddress(t, 0), "<b>", testAddress(t, 4)).Replace(file))
+}
+
+func problemsOf(t *testing.T, file []byte) []ListProblem {
+	t.Helper()
+	list, err := ParseList(Regtest, "f", file)
+	var bad *ListError
+	if !errors.As(err, &bad) {
+		t.Fatalf("ParseList(%q) = a list of %v, %v; want a ListError", file, list.Total(), err)
+	}
+	if !strings.HasSuffix(err.Error(), ": "+bad.Hint()) {
+		t.Errorf("error %q does not end in its hint %q", err, bad.Hint())
+	}
+	return bad.Problems
+}
+
+func TestListsOfOtherWalletsAreTheSameList(t *testing.T) {
+	for reference, files := range map[string][]string{
+		"": {
+			"<a>, 0.00001500\n<b>, 2.00000000\n",
+			"<a>,0.000015\r\n\r\n<b>,2.000000",
+			"address,mBTC\n<a>, 0.015\n<b>, 2000\n",
+			"Address, bits\n<a>, 15\n<b>, 2000000.00\n",
+			"address,sat\n<a>, 1500\n<b>, 200000000\n",
+			`{"<a>": 0.000015, "<b>": 2.0}`,
+			`{"<a>": 1.5e-05, "<b>": "2.00000000"}`,
+			`[["<a>", 0.000015], ["<b>", "2.0"]]`,
+		},
+		"week 47": {
+			"reference,week 47\n<a>, 0.00001500\n<b>, 2.00000000\n",
+			`{"<a>": 0.000015, "reference": "week 47", "<b>": 2.0}`,
+		},
+	} {
+		want, err := NewPayoutList(Regtest, reference,
+			[]Payee{{Script: testScript(0), Amount: 1500}, {Script: testScript(4), Amount: 200_000_000}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range files {
+			if got, err := ParseList(Regtest, "f", withPayees(t, file)); err != nil || got.ID() != want.ID() {
+				t.Errorf("ParseList(%q) = %+v, %v; want %+v", file, got, err, want)
+			}
+		}
+	}
+}
+
+func TestUnitIsNeverGuessed(t *testing.T) {
+	for file, fix := range map[string]string{
+		"<a>, 1000\n<b>, 2000\n":        `"address,sats"`,
+		"<a>, 1.5\n<b>, 0.25\n":         "by default mBTC",
+		"<a>, 0.00001500\n<b>, 1.50000": `"address,btc"`,
+		`{"<a>": 1000, "<b>": 2000}`:    `"address,sats"`,
+		`{"<a>": 0.5, "<b>": "2"}`:      "as in 2.0",
+		`[["<a>", 1000]]`:               `"address,sats"`,
+	} {
+		got := problemsOf(t, withPayees(t, file))
+		if len(got) != 1 || !errors.Is(got[0].Err, ErrAmount) || !strings.Contains(got[0].Fix, fix) {
+			t.Errorf("problems of %q = %v, want one ErrAmount whose fix has %q", file, got, fix)
+		}
+	}
+}
+
+func TestAllProblemsOfAListAreReported(t *testing.T) {
+	type problem struct {
+		line int
+		err  error
+	}
+	for file, want := range map[string][]problem{
+		"address,sats\nx,1.5\n<a>,100\n<b>\n<b>,1\"\n<a>,1000\n": {
+			{2, ErrAmount}, {2, ErrAddress}, {3, ErrDust}, {4, ErrFormat}, {5, ErrFormat}, {6, ErrDuplicatePayee},
+		},
+		"<a>, 1\nsp1qq, 2\n<b>, !":                     {{1, ErrAmount}, {2, ErrAddress}, {3, ErrAmount}},
+		"address,amount\n<a>,1":                        {{1, ErrFormat}},
+		"{\"<a>\": 0.1,\n\"<b>\": 0.1,\n\"<a>\": 0.2}": {{3, ErrDuplicatePayee}},
+		"{\"<a>\": 1e3,\n\"<b>\": [[1]],\n\"x\": 0.1}": {{1, ErrAmount}, {2, ErrFormat}, {3, ErrAddress}},
+		`{"<a>": 0.30000000000000004}`:                 {{1, ErrAmount}},
+		`{"<a>": 1.5e-08, "<b>": -0.1}`:                {{1, ErrAmount}, {1, ErrAmount}},
+		`{"<a>": 0.1, "payouts": []}`:                  {{1, ErrFormat}},
+		`{"payouts": [], "<a>": 0.1}`:                  {{1, ErrFormat}},
+		"[[\"<a>\"],\n[\"<b>\", 0.1, 1],\n[1, 0.1]]":   {{1, ErrFormat}, {2, ErrFormat}, {3, ErrFormat}},
+		`{"payouts": [{"address": "<a>", "address": "<b>", "sats": 1000},
+			{"address": "x", "sats": -1},
+			{"sats": 1000}, {`: {{1, ErrFormat}, {2, ErrAmount}, {2, ErrAddress}, {3, ErrFormat}, {3, ErrFormat}},
+	} {
+		got := problemsOf(t, withPayees(t, file))
+		same := len(got) == len(want)
+		for i := 0; same && i < len(got); i++ {
+			same = got[i].Line == want[i].line && errors.Is(got[i].Err, want[i].err) && got[i].Fix != ""
+		}
+		if !same {
+			t.Errorf("problems of %q = %v, want %v", file, got, want)
+		}
+	}
+}
+
+func TestProblemsOfAListAreBounded(t *testing.T) {
+	row := strings.Repeat("\x01", 500) + ",x\n"
+	_, err := ParseList(Regtest, "f", []byte("address,sats\n"+strings.Repeat(row, 2000)))
+	want := fmt.Sprintf("stopped reading after %d problems", MaxListProblems)
+	if err == nil || len(err.Error()) > 32<<10 || !strings.Contains(err.Error(), want) {
+		t.Errorf("2000 bad rows give %.200v..., want at most 32 KiB with %q", err, want)
+	}
+}

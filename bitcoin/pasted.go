@@ -1,0 +1,68 @@
+package bitcoin
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/hint"
+)
+
+const askForAddress = "ask the payee for an ordinary on-chain address"
+
+// secretText matches private keys (WIF, BIP 32, 64 hexadecimal digits) and seed phrases, also mistyped ones.
+var secretText = regexp.MustCompile(
+	`\b[5KL9c][[:alnum:]]{49,52}\b|[[:alpha:]]prv[[:alnum:]]{20}|\b[[:xdigit:]]{64}\b|([a-z]{3,8} +){11}`)
+
+// nonAddresses are texts that people paste in place of an address. The first match counts.
+var nonAddresses = []struct {
+	pattern   *regexp.Regexp
+	what, fix string
+}{
+	{regexp.MustCompile(`^\s*$`), "is empty", "fill in the payee's address"},
+	{regexp.MustCompile(`(?i)^(sp|tsp|sprt)1`),
+		"is a silent payment address (BIP 352), which this federation cannot pay", askForAddress},
+	{regexp.MustCompile(`(?i)^bitcoin:`), "is a payment URI (BIP 21)",
+		`use only the address between "bitcoin:" and "?"; an amount in a URI is in BTC`},
+	{regexp.MustCompile(`(?i)^(lightning:|ln(bc|tb|sb))`), "is a Lightning invoice", askForAddress},
+	{regexp.MustCompile(`(?i)^lno1`), "is a Lightning offer (BOLT 12)", askForAddress},
+	{regexp.MustCompile(`(?i)^lnurl1`), "is a Lightning link (LNURL)", askForAddress},
+	{regexp.MustCompile(`^[^@\s]+@[^@\s]+\.`), "is a Lightning address or a BIP 353 name", askForAddress},
+	{regexp.MustCompile(`^PM8T`), "is a reusable payment code (BIP 47)", askForAddress},
+	{regexp.MustCompile(`^[xyztuvYZUV]pub`), "is an extended public key", askForAddress},
+	{regexp.MustCompile(`^[a-z]+\(`), "is an output descriptor or a script", askForAddress},
+	{regexp.MustCompile(`^0[23][[:xdigit:]]{64}(@|$)`), "is a public key or a Lightning node ID", askForAddress},
+	{regexp.MustCompile(`^0x[[:xdigit:]]{40}$`), "is an Ethereum address", "ask the payee for a Bitcoin address"},
+	{regexp.MustCompile(`[^!-~]`), "contains a space or a character that no address has",
+		"remove the character, which may be invisible"},
+}
+
+// explainNonAddress returns the ErrAddress for a text that does not decode. cause completes the sentence "TEXT ...",
+// and is used if the text is nothing that we know by sight.
+func explainNonAddress(s string, cause error) error {
+	if secretText.MatchString(head(s)) {
+		return hint.Add(fmt.Errorf("%w: it looks like a private key or a seed phrase, and is not shown", ErrAddress),
+			"use an address instead, and treat the secret as exposed")
+	}
+	for _, n := range nonAddresses {
+		if n.pattern.MatchString(head(s)) {
+			return hint.Add(fmt.Errorf("%w: %s %s", ErrAddress, quote(s), n.what), "%s", n.fix)
+		}
+	}
+	return fmt.Errorf("%w: %s %w", ErrAddress, quote(s), cause)
+}
+
+// head bounds the part of a text that is searched. It is longer than what quote shows, by more than any secret.
+func head(s string) string { return s[:min(len(s), maxAddress+120)] }
+
+// quote returns input for an error message: quoted, cut to the length of an address, and never a secret.
+func quote(s string) string {
+	if secretText.MatchString(head(s)) {
+		return "(a text that looks like a secret)"
+	}
+	if len(s) > maxAddress {
+		s = strings.ToValidUTF8(s[:maxAddress], "") + "..."
+	}
+	return strconv.Quote(s)
+}

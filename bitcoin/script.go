@@ -1,0 +1,96 @@
+package bitcoin
+
+import (
+	"fmt"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/internal/hint"
+)
+
+// ScriptType is one of the five standard output types whose spending rules consensus defines.
+type ScriptType uint8
+
+// The output types.
+const (
+	P2PKH ScriptType = iota + 1
+	P2SH
+	P2WPKH
+	P2WSH
+	P2TR
+)
+
+var scriptTypes = map[txscript.ScriptClass]ScriptType{
+	txscript.PubKeyHashTy:          P2PKH,
+	txscript.ScriptHashTy:          P2SH,
+	txscript.WitnessV0PubKeyHashTy: P2WPKH,
+	txscript.WitnessV0ScriptHashTy: P2WSH,
+	txscript.WitnessV1TaprootTy:    P2TR,
+}
+
+func (t ScriptType) String() string {
+	return [...]string{"unknown", "P2PKH", "P2SH", "P2WPKH", "P2WSH", "P2TR"}[t]
+}
+
+// Dust is the smallest amount that nodes relay in an output of type t: three
+// times what spending it costs at 1 sat/vB (3 sat per byte of output and input).
+func (t ScriptType) Dust() Sat {
+	// (8 amount + 1 length + script + input) * 3; input is 148 or, with a
+	// witness, 67.
+	return [...]Sat{0, 3 * (34 + 148), 3 * (32 + 148), 3 * (31 + 67), 3 * (43 + 67), 3 * (43 + 67)}[t]
+}
+
+// DustLimit returns the smallest amount that nodes relay to a scriptPubKey. It accepts the scripts that TypeOf
+// accepts, and those of future witness versions (BIP 350). The error is ErrAddress.
+func DustLimit(script []byte) (Sat, error) {
+	if isFutureWitness(script) {
+		return 3 * Sat(8+1+len(script)+67), nil // as in ScriptType.Dust
+	}
+	t, err := TypeOf(script)
+	return t.Dust(), err
+}
+
+// anchorScript is the pay-to-anchor script of BIP 433, which anybody can spend by design.
+const anchorScript = "\x51\x02\x4e\x73"
+
+// isFutureWitness reports whether a script is a witness program that is reserved for a future soft fork. Nodes relay
+// payments to such a script. Until the soft fork, any miner can spend them.
+func isFutureWitness(script []byte) bool {
+	if !txscript.IsWitnessProgram(script) || script[0] == txscript.OP_0 || string(script) == anchorScript {
+		return false
+	}
+	_, defined := FormOf(script)
+	return !defined
+}
+
+// TypeOf classifies a scriptPubKey. It returns ErrAddress for anything that does not
+// keep coins safe: non-standard scripts, OP_RETURN, anyone-can-spend anchors, future
+// witness versions, and Taproot keys that are no point of the curve, which nobody can
+// ever spend. The scripts that it accepts have 22 to 34 bytes.
+func TypeOf(script []byte) (ScriptType, error) {
+	t, ok := FormOf(script)
+	switch {
+	case t == P2TR && !onCurve(script[2:]):
+		return 0, fmt.Errorf("%w: its Taproot key is not on the curve, coins sent there are lost", ErrAddress)
+	case ok:
+		return t, nil
+	case string(script) == anchorScript:
+		return 0, fmt.Errorf("%w: it is the pay-to-anchor script, which anybody can spend", ErrAddress)
+	case isFutureWitness(script):
+		err := fmt.Errorf("%w: it is of a future witness version, which only payouts accept", ErrAddress)
+		return 0, hint.Add(err, "use a P2TR, P2WPKH, P2WSH, P2SH or P2PKH address")
+	}
+	return 0, fmt.Errorf("%w: not a standard payment script", ErrAddress)
+}
+
+// FormOf classifies a scriptPubKey by its form, and reports whether it has one of the five types. That is much
+// faster than TypeOf, which also looks for Taproot keys on the curve.
+func FormOf(script []byte) (ScriptType, bool) {
+	t, ok := scriptTypes[txscript.GetScriptClass(script)]
+	return t, ok
+}
+
+// p2tr is the scriptPubKey of a Taproot output key: OP_1, push of 32 bytes.
+func p2tr(outputKey [32]byte) []byte {
+	return append([]byte{txscript.OP_1, txscript.OP_DATA_32}, outputKey[:]...)
+}
