@@ -9,7 +9,10 @@
 // records), Step(now, from, msg), Tick(now) and Deadline().
 package protocols
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Time is milliseconds on the driver's clock. It never decreases within one
 // process and means nothing to another one, so deadlines are never persisted.
@@ -45,6 +48,16 @@ func Acknowledged() []Protocol {
 type Record struct {
 	Key   string
 	Value []byte
+	// Deferred lets the messages of this batch leave before the record is on disk. The record becomes part of the
+	// next commit, and a crash before that commit loses it. Set Deferred only if the machine contradicts nothing that
+	// it sent when it restarts without the record. Batches still reach the disk whole and in order.
+	Deferred bool
+}
+
+// MustSync reports whether a batch of records must be on disk, with all earlier batches, before its messages leave.
+// That is so if any record is not deferred.
+func MustSync(records []Record) bool {
+	return slices.ContainsFunc(records, func(r Record) bool { return !r.Deferred })
 }
 
 // Envelope is a message to send, best effort.

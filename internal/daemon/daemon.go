@@ -3,7 +3,7 @@
 //
 // The loop drains what waits, lets the core tick, writes the records of the
 // whole batch at once, and only then sends, answers and publishes. If a record binds
-// this member (federation.Binding), it first waits until the disk has them. So
+// this member (protocols.MustSync), it first waits until the disk has them. So
 // one disk write serves many messages, and nothing leaves that could be contradicted.
 //
 // Start order: database (its lock keeps a second process out), core, loop, then
@@ -391,7 +391,7 @@ func (d *Daemon) cloned() bool {
 
 // settle makes a batch durable and then lets it take effect.
 func (d *Daemon) settle(b *batch) error {
-	begin, durable := time.Now(), federation.Binding(b.effects.Persist)
+	begin, durable := time.Now(), protocols.MustSync(b.effects.Persist)
 	events := make([]Event, len(b.effects.Out))
 	var kept []*store.Event
 	for i, decision := range b.effects.Out {

@@ -14,8 +14,8 @@ import "github.com/frostfed/frostfed/protocols"
 // Driver carries out what a machine asks for. A function may be nil if the machine has no such effects.
 type Driver[O any] struct {
 	// Commit makes all records durable in one atomic write. After an error the process must stop, because its
-	// memory is ahead of its disk. Records may also become durable later, in their order, if
-	// federation.Binding says so.
+	// memory is ahead of its disk. A batch of deferred records may become durable with a later commit; see
+	// protocols.MustSync.
 	Commit func(records []protocols.Record) error
 	Send   func(message protocols.Envelope) // best effort
 	Fault  func(fault protocols.Fault)

@@ -224,8 +224,10 @@ func (l *log) decided(now protocols.Time, out *Effects, before, after *treasury.
 	l.resume(begun)
 }
 
+// persist stores the state of the log or a finished signature. Both are deferred: the state follows from decided
+// entries, and a lost signature is sent again by other members or made again with new nonces.
 func (l *log) persist(out *Effects, key string, value []byte) {
-	l.core.persistIn(out, l.era, statePrefix, protocols.Record{Key: key, Value: value})
+	l.core.persistIn(out, l.era, statePrefix, protocols.Record{Key: key, Value: value, Deferred: true})
 }
 
 func (l *log) load(r protocols.Record) (err error) {

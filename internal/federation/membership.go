@@ -182,7 +182,8 @@ type memberEffects = protocols.Effects[membership.Event]
 
 func (b *bonded) fromMembership(out *Effects, fx memberEffects) {
 	for _, r := range fx.Persist {
-		out.Persist = append(out.Persist, protocols.Record{Key: memberPrefix + "/" + r.Key, Value: r.Value})
+		r.Key = memberPrefix + "/" + r.Key
+		out.Persist = append(out.Persist, r)
 	}
 	out.Faults = append(out.Faults, fx.Faults...)
 	postAll(b.Core, nil, fx.Out)

@@ -248,13 +248,16 @@ func (c *Core) pruneMessages(now protocols.Time, out *Effects, proposer protocol
 
 func (c *Core) forgetMessage(now protocols.Time, out *Effects, m *message) {
 	delete(c.messages, m.id)
-	c.persist(out, messageKey(m.id), nil)
+	persistMessage(out, m.id, nil)
 	c.cancel(now, out, m.id)
 }
 
-const messageKeys = "r/"
-
-func messageKey(id RequestID) string { return messageKeys + hex.EncodeToString(id[:]) }
+// persistMessage stores or deletes the record of a message to sign. The record is deferred: signatures of different
+// messages do not conflict, and a member that lost a message evaluates it again when the proposer repeats it.
+func persistMessage(out *Effects, id RequestID, value []byte) {
+	key := ownPrefix + "/r/" + hex.EncodeToString(id[:])
+	out.Persist = append(out.Persist, protocols.Record{Key: key, Value: value, Deferred: true})
+}
 
 func (c *Core) messageRecord(m *message) func(*codec.Codec) {
 	return func(f *codec.Codec) {
@@ -270,5 +273,5 @@ func (c *Core) messageRecord(m *message) func(*codec.Codec) {
 }
 
 func (c *Core) saveMessage(out *Effects, m *message) {
-	c.save(out, messageKey(m.id), c.messageRecord(m))
+	persistMessage(out, m.id, codec.Write(c.messageRecord(m)))
 }

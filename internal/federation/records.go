@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -58,32 +57,6 @@ var errRecord = errors.New("malformed record")
 
 func (c *Core) persist(out *Effects, key string, value []byte) {
 	out.Persist = append(out.Persist, protocols.Record{Key: ownPrefix + "/" + key, Value: value})
-}
-
-// Binding reports whether messages of this batch may rest on records that this member must not forget: then all have to be
-// on disk before anything is sent. What is left may be lost in a power failure, the newest first, and nothing that
-// was sent is contradicted:
-//
-//   - Finished signatures. Anybody can verify them. Other members send them again, or there are new ones, with new nonces.
-//   - Messages to sign, and what this member thinks of them. Two signatures of two messages harm nobody, and a member that
-//     forgot one judges it again when its proposer repeats it.
-//   - Decided entries of the log, what they add up to, and the votes of others. Before an entry is decided a quorum has its votes on disk, so
-//     no other entry can be decided there, and the others send it again.
-//
-// They come back because peers repeat what matters to a member that restarts.
-func Binding(records []protocols.Record) bool {
-	return slices.ContainsFunc(records, func(r protocols.Record) bool {
-		machine, key, _ := strings.Cut(r.Key, "/")
-		switch strings.TrimRight(machine, "0123456789") { // the number of an era
-		case statePrefix:
-			return false
-		case ownPrefix:
-			return !strings.HasPrefix(key, messageKeys)
-		case logPrefix:
-			return !strings.HasPrefix(key, "e/") && !strings.HasPrefix(key, "n/") // see protocols/agree/restore.go
-		}
-		return true
-	})
 }
 
 func (c *Core) save(out *Effects, key string, form func(*codec.Codec)) {

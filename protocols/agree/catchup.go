@@ -172,7 +172,7 @@ func (m *Machine) onPart(i int, p *message, e *Effects) {
 // install replaces the log up to slot by its last entry and the state after it.
 func (m *Machine) install(slot uint64, x *entry, state []byte, e *Effects) {
 	for s := m.first(); s < m.slot; s++ {
-		e.Persist = append(e.Persist, protocols.Record{Key: entryKey(s)})
+		deleteEntry(s, e)
 	}
 	m.kept, m.serving = []entry{*x}, snapshot{}
 	saveEntry(slot, x, e)

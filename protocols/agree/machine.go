@@ -282,7 +282,7 @@ func (m *Machine) first() uint64 { return m.slot - uint64(len(m.kept)) }
 func (m *Machine) Forget(slot uint64) Effects {
 	var e Effects
 	for len(m.kept) > 1 && m.first() < slot {
-		e.Persist = append(e.Persist, protocols.Record{Key: entryKey(m.first())})
+		deleteEntry(m.first(), &e)
 		m.kept[0] = entry{} // for the garbage collector
 		m.kept = m.kept[1:]
 	}

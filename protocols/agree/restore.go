@@ -24,7 +24,7 @@ import (
 //
 // The newest votes of others are written together with this member's own records, so that
 // an incoming vote causes no write. A crash can lose some of them, but none on which this
-// member has acted.
+// member has voted.
 const (
 	keyEntry  = "e/"
 	keyVotes  = "v"
@@ -41,14 +41,27 @@ var ErrRecord = errors.New("corrupt record")
 func entryKey(slot uint64) string { return fmt.Sprintf("%s%016x", keyEntry, slot) }
 func newestKey(i int) string      { return fmt.Sprintf("%s%02x", keyNewest, i) }
 
-func write(e *Effects, key string, form func(*codec.Codec)) {
-	e.Persist = append(e.Persist, protocols.Record{Key: key, Value: codec.Write(func(c *codec.Codec) {
+func encode(form func(*codec.Codec)) []byte {
+	return codec.Write(func(c *codec.Codec) {
 		c.Const(recordVersion)
 		form(c)
-	})})
+	})
 }
 
-func saveEntry(slot uint64, x *entry, e *Effects) { write(e, entryKey(slot), x.form) }
+// write stores a record that must be on disk before anything is sent.
+func write(e *Effects, key string, form func(*codec.Codec)) {
+	e.Persist = append(e.Persist, protocols.Record{Key: key, Value: encode(form)})
+}
+
+// saveEntry stores a decided entry. The record is deferred: a quorum has its votes for the entry on disk, so no other
+// entry can be decided in that slot, and peers send the entry again to a member that lost it.
+func saveEntry(slot uint64, x *entry, e *Effects) {
+	e.Persist = append(e.Persist, protocols.Record{Key: entryKey(slot), Value: encode(x.form), Deferred: true})
+}
+
+func deleteEntry(slot uint64, e *Effects) {
+	e.Persist = append(e.Persist, protocols.Record{Key: entryKey(slot), Deferred: true})
+}
 
 func (m *Machine) saveVotes(e *Effects) {
 	write(e, keyVotes, func(c *codec.Codec) {
@@ -84,7 +97,8 @@ func (d *doubt) form(c *codec.Codec) {
 	}
 }
 
-// saveNewest ends each step: if it writes anything, the newest votes of others go with it.
+// saveNewest ends each step: if it writes anything, the newest votes of others go with it. They are
+// deferred, because they commit this member to nothing.
 func (m *Machine) saveNewest(e *Effects) {
 	if len(e.Persist) == 0 {
 		return
@@ -92,7 +106,8 @@ func (m *Machine) saveNewest(e *Effects) {
 	for i := range m.peers {
 		if p := &m.peers[i]; p.newest.kind != 0 && !p.stored {
 			p.stored = true
-			write(e, newestKey(i), p.newest.form)
+			record := protocols.Record{Key: newestKey(i), Value: encode(p.newest.form), Deferred: true}
+			e.Persist = append(e.Persist, record)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func each(t *testing.T, count int, run func(i int) Report) {
 }
 
 // M4: a member dies at every boundary between two effects, from its first start to
-// the end: before and after each commit, between any two sends. At every other one the power fails.
+// the end: before and after each commit, between any two sends. Every other crash loses the deferred batches.
 func TestM4CrashEverywhere(t *testing.T) {
 	for member := range 2 {
 		t.Run(fmt.Sprint(member), func(t *testing.T) {
@@ -40,7 +40,8 @@ func TestM4CrashEverywhere(t *testing.T) {
 				t.Fatal(whole.Err)
 			}
 			each(t, whole.Boundaries[member], func(i int) Report {
-				return Run(1, Options{Knobs: small, Crash: &Crash{Member: member, Boundary: i, Image: -1, Power: i%2 == 1}})
+				crash := &Crash{Member: member, Boundary: i, Image: -1, LoseDeferred: i%2 == 1}
+				return Run(1, Options{Knobs: small, Crash: crash})
 			})
 		})
 	}

@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/drive"
-	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/protocols"
 )
 
 // disk is what survives a crash of a member: all batches that were committed,
-// each whole, and nothing of the others. A power failure takes away the newest that were not synced.
+// each whole, and nothing of the others. As in package store, batches of deferred records wait for the next commit,
+// and any crash loses those that still wait.
 // A disk that forgets keeps all, to go back to an earlier image.
 type disk struct {
 	records  drive.Disk
@@ -42,7 +42,7 @@ func (d *disk) commit(records []protocols.Record) {
 		d.batches = append(d.batches, records) // values are never changed once they are given out
 	}
 	before := d.put(records)
-	if federation.Binding(records) {
+	if protocols.MustSync(records) {
 		d.unsynced = nil
 	} else {
 		d.unsynced = append(d.unsynced, before)

@@ -27,8 +27,8 @@
 //	driver     Inputs that arrive together share one commit. Then follow sends, then the rest: the
 //	           daemon's order, from package drive. The process may die before the commit, after it, between any
 //	           two sends, or before it acts on decisions.
-//	disk       A batch is committed whole or not at all. In some crashes the power fails, and the last batches
-//	           are lost that the daemon does not wait for (federation.Binding). Some members, at most f together
+//	disk       A batch is committed whole or not at all. A crash loses the batches of deferred
+//	           records (protocols.MustSync) that no later commit has included yet. Some members, at most f together
 //	           with the faulty ones, lose any of their last batches, or get back an older image. Their
 //	           operators then do what docs/run/recover.md says.
 //	chain      Real blocks and transactions, checked by the script engine against the unspent

@@ -34,7 +34,7 @@ type Stats struct {
 	Rewards, Medians, Paydays             int            // of a mining pool: coins with owners, those settled by the median, transactions to miners
 	Records, Bytes                        int            // most that any member held
 	Rewinds                               int            // disks that went back
-	Lost                                  int            // batches that a power failure took away
+	Lost                                  int            // deferred batches that a crash lost
 	KeyTime, SignTime                     int64          // longest: until all had a key, until a payout was signed; virtual ms
 	Excuses                               map[string]int // see checker.stuck: why a world need not finish
 }

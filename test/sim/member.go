@@ -258,7 +258,7 @@ func (m *member) settle(e federation.Effects) {
 
 // crashAs dies as a test wants it.
 func (m *member) crashAs(c *Crash) {
-	if c.Power {
+	if c.LoseDeferred {
 		m.w.check.stats.Lost += len(m.disk.unsynced)
 		m.disk.lose(len(m.disk.unsynced))
 	}
@@ -273,9 +273,10 @@ func (m *member) crashAs(c *Crash) {
 func (m *member) crash() {
 	w := m.w
 	m.stop()
+	// The daemon also commits on a timer, so any number of the oldest deferred batches may be on disk.
 	if unsynced := len(m.disk.unsynced); unsynced > 0 && w.rng.IntN(2) == 0 {
 		lost := 1 + w.rng.IntN(unsynced)
-		w.trace.add(w.now, "the power fails, and %d batches are lost", lost)
+		w.trace.add(w.now, "%d deferred batches are lost", lost)
 		w.check.stats.Lost += lost
 		m.disk.lose(lost)
 	}

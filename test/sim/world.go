@@ -31,8 +31,8 @@ type Crash struct {
 	Member, Boundary int
 	// Image is the number of batches that its disk then holds; negative: all that
 	// were committed.
-	Image int
-	Power bool // fails: what was not synced is lost
+	Image        int
+	LoseDeferred bool // the crash comes before the deferred batches are committed
 }
 
 // Clone has a second process of a member run from a copy of its disk for some time.
