@@ -6267,8 +6267,8 @@ func (*StreamEventsResponse_ProposalChanged) isStreamEventsResponse_Event() {}
 type Opened struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All events since the cursor of the request follow. False without a cursor, or if events
-	// after it are gone: they were deleted for newer ones, the member has another database, or lost
-	// the newest events in a power failure. Then read the state now, for example with ListPayoutLists,
+	// after it are gone: they were deleted for newer ones, or the member has another database.
+	// Then read the state now, for example with ListPayoutLists,
 	// and go on. After such a cursor the stream begins with the start of the member, if it still has
 	// the events since then.
 	Resumed       bool `protobuf:"varint,1,opt,name=resumed,proto3" json:"resumed,omitempty"`

@@ -142,7 +142,6 @@ var hints = []struct {
 	{store.ErrOwner, "put back the charter, the seed or the database that belongs in this folder"},
 	{store.ErrSchema, "run the newer version again"},
 	{process.ErrStopTimeout, "check the disk; the next start continues from what was written"},
-	{store.ErrCorrupt, "the database is corrupt, most likely because of a failing disk: replace the disk, and see Restore in docs/run/recover.md"},
 	{federation.ErrRecords, "if frostfed was updated, run the version before again, and do not delete the database: " +
 		"see Upgrade in docs/run/install.md"},
 	{daemon.ErrDisk, "check the disk before you start again: see Disk in docs/run/recover.md"},

@@ -120,7 +120,7 @@ func newMemberWith(t *testing.T, change func(*policy.Config), earlier func(*memb
 		t.Fatal(err)
 	}
 	if earlier != nil {
-		if err := db.Commit(earlier(keys, charter)); err != nil {
+		if err := db.Write(earlier(keys, charter)); err != nil {
 			t.Fatal(err)
 		}
 	}

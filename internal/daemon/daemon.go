@@ -2,8 +2,8 @@
 // database, a chain backend and a clock, all from one event loop.
 //
 // The loop drains what waits, lets the core tick, writes the records of the
-// whole batch at once, and only then sends, answers and publishes. If a record binds
-// this member (protocols.MustSync), it first waits until the disk has them. So
+// whole batch at once, and only then sends, answers and publishes. Unless all records
+// are deferred (protocols.Record), it first waits until the disk has them. So
 // one disk write serves many messages, and nothing leaves that could be contradicted.
 //
 // Start order: database (its lock keeps a second process out), core, loop, then
@@ -38,8 +38,8 @@ const (
 	maxBatch = 256
 	// maxWorkers is how many slow computations run beside the loop.
 	maxWorkers = 2
-	// maxUnsynced is for how long records that bind nobody may not be on disk.
-	maxUnsynced = time.Second
+	// syncInterval is how often an idle daemon asks its store whether it has failed.
+	syncInterval = time.Second
 	// startDepth is how many blocks below the tip a new member begins to follow
 	// the chain, so that a usual reorg in the first hours is no surprise.
 	startDepth = 12
@@ -59,9 +59,10 @@ var ErrDisk = errors.New("a write to the disk failed, so memory is ahead of it")
 
 // Store is where records become durable.
 type Store interface {
-	// Write keeps records, and the events that they led to, beyond the end of this process.
+	// Write stores records and the events that they led to. If protocols.MustSync(records), it returns once they
+	// and all earlier writes are on disk.
 	Write(records []protocols.Record, events ...*store.Event) error
-	// Sync returns once a power failure cannot take away what was written before.
+	// Sync returns once all earlier writes are on disk.
 	Sync() error
 	Load() ([]protocols.Record, error)
 }
@@ -400,10 +401,10 @@ func (d *Daemon) settle(b *batch) error {
 	}
 	driver := drive.Driver[federation.Decision]{
 		Commit: func(records []protocols.Record) error {
-			if err := d.cfg.Store.Write(records, kept...); err != nil || !durable {
-				return err
+			if durable {
+				defer prometheus.NewTimer(d.metrics.commit).ObserveDuration()
 			}
-			return d.sync()
+			return d.cfg.Store.Write(records, kept...)
 		},
 		Send: func(m protocols.Envelope) {
 			if !d.cfg.Network.Send(m.To, m.Protocol, m.Body) {
@@ -449,16 +450,10 @@ func (d *Daemon) settle(b *batch) error {
 	return nil
 }
 
-func (d *Daemon) sync() error {
-	begin := time.Now()
-	err := d.cfg.Store.Sync()
-	d.metrics.commit.Observe(time.Since(begin).Seconds())
-	return err
-}
-
-// syncer sees to it that everything that was written is on disk soon, and then answers those who wait for that.
+// syncer answers commands once their deferred records are on disk. It also syncs at intervals, so that the daemon
+// stops soon after its database fails or disappears.
 func (d *Daemon) syncer() {
-	tick := time.NewTicker(maxUnsynced)
+	tick := time.NewTicker(syncInterval)
 	defer tick.Stop()
 	for {
 		var answers []answer

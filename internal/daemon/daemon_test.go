@@ -49,11 +49,14 @@ func (s *memStore) Write(records []protocols.Record, _ ...*store.Event) error {
 		}
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	for _, r := range records {
 		if s.records[r.Key] = r.Value; r.Value == nil {
 			delete(s.records, r.Key)
 		}
+	}
+	s.mu.Unlock()
+	if protocols.MustSync(records) {
+		return s.Sync()
 	}
 	return nil
 }

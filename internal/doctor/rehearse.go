@@ -165,7 +165,7 @@ func (r *rehearsal) newer(ctx context.Context, result node.Rehearsal) (out []Che
 // false if there is a backup, the one in use.
 func (r *rehearsal) copyState(ctx context.Context, path string) (own bool, err error) {
 	if r.backup != "" {
-		err := copyDatabase(path, r.from)
+		err := copyFile(path, filepath.Join(r.from.StatePath(), store.File))
 		if !errors.Is(err, fs.ErrNotExist) {
 			return true, err
 		}
@@ -174,7 +174,7 @@ func (r *rehearsal) copyState(ctx context.Context, path string) (own bool, err e
 		return false, r.stateErr
 	}
 	if r.status == nil {
-		return r.backup == "", copyDatabase(path, r.Dir)
+		return r.backup == "", copyFile(path, filepath.Join(r.Dir.StatePath(), store.File))
 	}
 	stream, err := r.Client.CopyState(ctx, connect.NewRequest(&v1.CopyStateRequest{}))
 	if err != nil {
@@ -189,18 +189,6 @@ func (r *rehearsal) copyState(ctx context.Context, path string) (own bool, err e
 		_, err = f.Write(stream.Msg().Part)
 	}
 	return r.backup == "", errors.Join(err, stream.Err(), f.Close())
-}
-
-// copyDatabase copies that of a member that does not run, with the log that is there if it was killed.
-func copyDatabase(path string, from node.Dir) error {
-	if err := copyFile(path, filepath.Join(from.StatePath(), store.File)); err != nil {
-		return err
-	}
-	err := copyFile(filepath.Join(filepath.Dir(path), store.LogFile), filepath.Join(from.StatePath(), store.LogFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
 func copyFile(to, from string) error {

@@ -128,8 +128,6 @@ func (s *subject) lookState() {
 	case errors.Is(err, store.ErrLocked):
 		s.say(problem(name, "it is open in a process that does not answer",
 			"find it with 'lsof "+s.Dir.StatePath()+"/"+store.File+"'; if it is the daemon, look at its log"))
-	case errors.Is(err, store.ErrCorrupt):
-		s.say(problem(name, text(err), "the disk is probably failing: replace it, and see Restore in docs/run/recover.md"))
 	case errors.Is(err, store.ErrSchema):
 		s.say(problem(name, text(err), "run the newer version again"))
 	case err != nil:

@@ -62,7 +62,7 @@ func resume(ctx context.Context, dir archive.Dir, db *store.Store, cfg *daemon.C
 	for i := range old {
 		old[i].Value = nil
 	}
-	if err := db.Commit(old); err != nil {
+	if err := db.Write(old); err != nil {
 		return err
 	}
 	cfg.Core.Start, cfg.Core.StartHeight = &last.State, last.Height

@@ -51,7 +51,7 @@ func TestResume(t *testing.T) {
 			}
 			defer db.Close()
 			if c.record != "" {
-				if err := db.Commit([]protocols.Record{{Key: c.record, Value: []byte{1}}}); err != nil {
+				if err := db.Write([]protocols.Record{{Key: c.record, Value: []byte{1}}}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -24,41 +24,50 @@ var ErrCursor = errors.New("the events after this cursor are no longer there")
 
 // Cursor names an event: 8 bytes with its position, and 8 of its checksum. So a cursor of another database, or
 // of a newer copy of this one, is noticed. The zero value names no event.
-type Cursor [8 + sumSize]byte
+type Cursor [8 + checksumSize]byte
 
 // Before reports whether c names an earlier event of the same database than d.
 func (c Cursor) Before(d Cursor) bool { return bytes.Compare(c[:8], d[:8]) < 0 }
 
 // Event is something that happened, as clients read it later.
 type Event struct {
-	Cursor Cursor // set by Commit
+	Cursor Cursor // set by Write
 	Body   []byte
 }
 
-// appendEvents keeps events and sets their cursors. The position of an event is the size of all until then, itself
-// included: so the difference between two says what may be deleted.
-func appendEvents(tx *bolt.Tx, events []*Event) error {
-	b := tx.Bucket(bucketEvents)
-	c := b.Cursor()
-	var at uint64
-	if last, _ := c.Last(); last != nil {
-		at = binary.BigEndian.Uint64(last)
+// placeEvent gives an event the next position, sets its cursor, and returns its entry. The position of an event is
+// the size of all events up to and including it, so the distance between two positions says what may be deleted.
+// The caller holds s.mu.
+func (s *Store) placeEvent(e *Event) entry {
+	s.lastEvent += uint64(len(e.Body)) + eventCost
+	key := binary.BigEndian.AppendUint64(nil, s.lastEvent)
+	placed := newEntry(bucketEvents, string(key), append([]byte{}, e.Body...))
+	e.Cursor = cursorOf(key, placed.stored)
+	return placed
+}
+
+func cursorOf(key, stored []byte) (c Cursor) {
+	copy(c[:8], key)
+	copy(c[8:], stored)
+	return c
+}
+
+// lastEvent returns the position of the newest event, or 0 if there is none.
+func lastEvent(tx *bolt.Tx) uint64 {
+	key, _ := tx.Bucket([]byte(bucketEvents)).Cursor().Last()
+	if key == nil {
+		return 0
 	}
-	for _, e := range events {
-		at += uint64(len(e.Body)) + eventCost
-		key := binary.BigEndian.AppendUint64(nil, at)
-		stored := seal(string(key), e.Body)
-		if err := b.Put(key, stored); err != nil {
-			return err
-		}
-		copy(e.Cursor[copy(e.Cursor[:], key):], stored)
+	return binary.BigEndian.Uint64(key)
+}
+
+// expiredEvents returns the deletions that keep the events within maxEvents.
+func expiredEvents(tx *bolt.Tx) (deletions []entry) {
+	last, c := lastEvent(tx), tx.Bucket([]byte(bucketEvents)).Cursor()
+	for key, _ := c.First(); key != nil && last-binary.BigEndian.Uint64(key) >= maxEvents; key, _ = c.Next() {
+		deletions = append(deletions, newEntry(bucketEvents, string(key), nil))
 	}
-	for first, _ := c.First(); first != nil && at-binary.BigEndian.Uint64(first) >= maxEvents; first, _ = c.First() {
-		if err := c.Delete(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return deletions
 }
 
 // Back returns the cursor that stands count events before another one, or that of the oldest event if there are fewer.
@@ -66,13 +75,13 @@ func appendEvents(tx *bolt.Tx, events []*Event) error {
 func (s *Store) Back(from Cursor, count int) (Cursor, error) {
 	at := from
 	err := s.view(func(tx *bolt.Tx) error {
-		c := tx.Bucket(bucketEvents).Cursor()
+		c := tx.Bucket([]byte(bucketEvents)).Cursor()
 		key, stored := c.Seek(from[:8])
 		if !bytes.Equal(key, from[:8]) || !bytes.HasPrefix(stored, from[8:]) {
 			return ErrCursor
 		}
 		for ; key != nil; key, stored = c.Prev() {
-			copy(at[copy(at[:], key):], stored)
+			at = cursorOf(key, stored)
 			if count == 0 {
 				break
 			}
@@ -91,7 +100,7 @@ func (s *Store) Back(from Cursor, count int) (Cursor, error) {
 func (s *Store) Events(after Cursor) ([]Event, error) {
 	var out []Event
 	err := s.view(func(tx *bolt.Tx) error {
-		c := tx.Bucket(bucketEvents).Cursor()
+		c := tx.Bucket([]byte(bucketEvents)).Cursor()
 		key, stored := c.Seek(after[:8])
 		if !bytes.Equal(key, after[:8]) || !bytes.HasPrefix(stored, after[8:]) {
 			return ErrCursor
@@ -100,13 +109,11 @@ func (s *Store) Events(after Cursor) ([]Event, error) {
 			if key, stored = c.Next(); key == nil {
 				break
 			}
-			body, err := open(string(key), stored)
+			body, err := verify(bucketEvents, string(key), stored)
 			if err != nil {
 				return err
 			}
-			e := Event{Body: body}
-			copy(e.Cursor[copy(e.Cursor[:], key):], stored)
-			out = append(out, e)
+			out = append(out, Event{Cursor: cursorOf(key, stored), Body: bytes.Clone(body)})
 			size += len(body)
 		}
 		return nil

@@ -3,11 +3,8 @@ package store
 import (
 	"bytes"
 	"errors"
-	"path/filepath"
 	"slices"
 	"testing"
-
-	bolt "go.etcd.io/bbolt"
 
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -18,7 +15,7 @@ func happen(t *testing.T, s *Store, bodies ...string) []Event {
 	var out []Event
 	for _, body := range bodies {
 		e := &Event{Body: []byte(body)}
-		must(t, s.Commit([]protocols.Record{{Key: "last", Value: e.Body[:1]}}, e))
+		must(t, s.Write([]protocols.Record{{Key: "last", Value: e.Body[:1]}}, e))
 		out = append(out, *e)
 	}
 	return out
@@ -53,15 +50,16 @@ func TestEvents(t *testing.T) {
 	if _, err := s.Back(Cursor{}, 1); !errors.Is(err, ErrCursor) {
 		t.Errorf("before no cursor: %v", err)
 	}
-	s.Close()
+	must(t, s.Close())
 
 	s = mustOpen(t, dir)
-	wantEvents(t, s, all[1].Cursor, all[2])
+	all = append(all, happen(t, s, "d")...)
+	wantEvents(t, s, all[1].Cursor, all[2:]...)
 
 	// In another database something else stands at the same place.
 	other := mustOpen(t, t.TempDir())
 	foreign := happen(t, other, "a", "b", "x")
-	wantEvents(t, s, foreign[1].Cursor, all[2]) // the same history until then
+	wantEvents(t, s, foreign[1].Cursor, all[2:]...) // the same history until then
 	if _, err := s.Events(foreign[2].Cursor); !errors.Is(err, ErrCursor) {
 		t.Errorf("a cursor of another history: %v", err)
 	}
@@ -79,19 +77,12 @@ func TestOldEventsAreDeleted(t *testing.T) {
 	wantEvents(t, s, all[2].Cursor, all[3])
 }
 
-// A version of this program that knows no events has changed the database: nobody knows what happened.
-func TestEventsOfAnOlderVersion(t *testing.T) {
+// A reader must not get a cursor that a crash could invalidate.
+func TestEventsAreOnDiskBeforeTheyAreRead(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	all := happen(t, s, "a", "b")
-	s.Close()
-	change(t, filepath.Join(dir, File), func(tx *bolt.Tx) error {
-		return errors.Join(tx.Bucket(bucketRecords).Delete([]byte("last")), tx.Bucket(bucketMeta).Put(keyDigest, make([]byte, digestSize)))
-	})
-	s = mustOpen(t, dir)
-	if _, err := s.Events(all[0].Cursor); !errors.Is(err, ErrCursor) {
-		t.Errorf("got %v", err)
-	}
-	all = happen(t, s, "c", "d")
-	wantEvents(t, s, all[0].Cursor, all[1])
+	first, second := happen(t, s, "a")[0], &Event{Body: []byte("b")}
+	must(t, s.Write(nil, second))
+	wantEvents(t, s, first.Cursor, *second)
+	wantEvents(t, mustOpen(t, folderWith(t, image(t, dir))), first.Cursor, *second)
 }

@@ -1,459 +1,194 @@
-// Package store keeps the records of the federation's machines in a bbolt
-// database, with a write-ahead log in front of it. One Write is atomic: a driver writes the records
-// of a batch before anything of that batch becomes visible to others. What was written outlives
-// the process at once, and a power failure from the next Sync on.
+// Package store keeps a member's records, events and peer addresses in one bbolt file. It holds no secrets; see
+// package keystore.
 //
-// bbolt has no page checksums, so each record carries its own, and a digest of all
-// records notices those that are gone: a flipped bit in a page may hide a promise.
-// bbolt keeps two meta pages. If the newest is damaged, the log shows that something is missing, or has it still.
-// No secret is ever stored here; see package keystore.
+// # Durability
+//
+// Write is atomic, and writes reach the disk in order. Write returns after the commit unless all its records are
+// deferred (see protocols.Record). Deferred writes wait in memory and become part of the next commit, which begins
+// within a second. A crash or kill -9 before that commit loses them.
+//
+// # Damage
+//
+// A member that silently forgets a vote or a withdrawal can lose money, so a damaged file must either be refused or
+// yield exactly what was committed. bbolt checksums only its two meta pages. This package adds the rest:
+//
+//   - Every entry has a checksum, and every commit stores the sum of all checksums (entry.go).
+//   - The page structure is checked before bbolt follows any pointer in it (pages.go).
+//   - Both meta pages describe the newest commit, so falling back to the other page loses nothing (file.go).
+//   - An empty or missing file is never mistaken for a new database (open.go).
+//
+// The checksums detect accidents, not an attacker who can write to the file. An intact older copy that is put in
+// place while the store is closed cannot be detected here.
 package store
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"runtime/debug"
 	"sync"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/frostfed/frostfed/internal/durable"
-	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/protocols"
 )
 
 const (
-	schemaVersion = 2 // 1: there was no log
-	sumSize       = 8
-	lockTimeout   = time.Second
-)
-
-var (
-	bucketMeta    = []byte("meta")
-	bucketRecords = []byte("records")
-	bucketPeers   = []byte("peers")
-	bucketEvents  = []byte("events")
-	keySchema     = []byte("schema")
-	keyOwner      = []byte("owner")
-	keyDigest     = []byte("digest")
-	// keyFollowed holds the digest after the last commit that could keep events. After another one, by an older
-	// version of this program, something may have happened of which there is no event.
-	keyFollowed = []byte("followed")
-	// Names of the log that goes on where the database ends, and of the one before it.
-	keyLog       = []byte("log")
-	keyFormerLog = []byte("log before")
+	// maxPending is how many bytes of deferred writes may wait in memory. The write that exceeds it commits.
+	maxPending = 4 << 20
+	// maxDelay is how long a deferred write waits for another commit before it gets its own.
+	maxDelay = time.Second
 )
 
 // Errors that callers act on.
 var (
 	ErrLocked  = errors.New("another process uses this data folder")
-	ErrCorrupt = errors.New("the database is damaged")
 	ErrOwner   = errors.New("the database belongs to another federation or member")
 	ErrSchema  = errors.New("the database was written by a newer version of this program")
+	ErrCorrupt = hint.New("the database is damaged",
+		"the disk is probably failing: replace it, and see Restore in docs/run/recover.md")
 )
 
-// Store is an open database. Its methods may be called from several goroutines.
+var errClosed = errors.New("the database is closed")
+
+// Store is an open database. Its methods may be called from several goroutines. Methods that read first commit the
+// deferred writes, so they see everything that was written.
 type Store struct {
-	db *bolt.DB
+	// fileMu guards file. It is held while a commit waits for the disk, and is taken before mu.
+	fileMu sync.Mutex
+	file   *file // nil after Close
 
-	mu  sync.Mutex // guards what follows, and is not held while Sync waits for the disk
-	tx  *bolt.Tx   // the database, with what only the log has on disk
-	log *log
-	// written counts what went into the log, and synced is how much of it is on disk.
-	written, synced uint64
-	// broken is the first failure to write. After a failed fsync nobody knows what
-	// the disk holds, and a later one that succeeds proves nothing.
-	broken error
-
-	syncing sync.Mutex // held while Sync waits for the disk
+	// mu guards the fields below. It is never held during I/O, so a deferred write does not wait for the disk.
+	mu           sync.Mutex
+	pending      []entry // written but not committed, oldest first
+	pendingBytes int
+	timer        *time.Timer // commits pending after maxDelay; nil while nothing is pending
+	lastEvent    uint64      // position of the newest event, including pending ones
+	// err is the first failed commit or detected damage, and fails all later calls. After a failed fsync the
+	// content of the disk is unknown, even if a later fsync succeeds.
+	err error
 }
 
-// Open opens or creates dir/state.db and locks it against other processes.
-// owner (federation and member) is stamped at creation and must match later.
-func Open(dir string, owner []byte) (*Store, error) { return openWith(dir, owner, os.OpenFile) }
-
-func openWith(dir string, owner []byte, openFile func(string, int, fs.FileMode) (*os.File, error)) (*Store, error) {
-	path := filepath.Join(dir, File)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("open database: %w", err)
-	}
-	if err := filemode.CheckPrivate(path); err != nil {
-		return nil, fmt.Errorf("open database: %w", err)
-	}
-	var db *bolt.DB
-	err := guard(func() (err error) {
-		db, err = bolt.Open(path, 0o600, &bolt.Options{Timeout: lockTimeout, OpenFile: openFile})
-		return err
-	})
-	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("open database %s: %w", path, ErrLocked)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("open database %s: %w", path, err)
-	}
-	s := &Store{db: db}
-	file, err := openFile(filepath.Join(dir, LogFile), os.O_RDWR|os.O_CREATE, 0o600)
-	if err == nil {
-		s.log = &log{file: file}
-		err = errors.Join(s.log.prepare(), durable.SyncDir(dir))
-	}
-	if err == nil {
-		err = s.begin()
-	}
-	if err == nil {
-		err = s.prepare(owner)
-	}
-	if err != nil {
-		s.release()
-		return nil, fmt.Errorf("open database %s: %w", path, err)
-	}
-	return s, nil
-}
-
-// prepare makes the database what it was when the last process ended, and begins a new log.
-func (s *Store) prepare(owner []byte) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := s.update(func(tx *bolt.Tx) error {
-		for _, name := range [][]byte{bucketMeta, bucketRecords, bucketPeers, bucketEvents} {
-			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
-				return err
-			}
-		}
-		meta := tx.Bucket(bucketMeta)
-		switch v := meta.Get(keySchema); {
-		case v == nil:
-			s.log.end = logSize // what it has continued a database that is gone
-			name, err := head(s.log.file)
-			return errors.Join(err, meta.Put(keyLog, name[:]), meta.Put(keySchema, []byte{schemaVersion}), meta.Put(keyOwner, owner),
-				meta.Put(keyDigest, make([]byte, digestSize)))
-		case len(v) != 1 || v[0] > schemaVersion:
-			return ErrSchema
-		case !bytes.Equal(meta.Get(keyOwner), owner):
-			return ErrOwner
-		}
-		if !bytes.Equal(meta.Get(keyFollowed), meta.Get(keyDigest)) {
-			if err := tx.DeleteBucket(bucketEvents); err != nil {
-				return err
-			}
-			if _, err := tx.CreateBucket(bucketEvents); err != nil {
-				return err
-			}
-		}
-		copy(s.log.name[:], meta.Get(keyLog))
-		continues, err := readLog(s.log.file, meta, func(b *batch) error { return b.apply(tx) })
-		if continues {
-			s.log.end = logSize
-		}
-		return errors.Join(err, meta.Put(keySchema, []byte{schemaVersion}))
-	})
-	if err != nil {
-		return err
-	}
-	return s.fold()
-}
-
-// begin opens the transaction that takes what is written.
-func (s *Store) begin() error {
-	return guard(func() (err error) {
-		s.tx, err = s.db.Begin(true)
-		return err
-	})
-}
-
-// fold commits what the log has to the database, and begins a new log. The caller holds the lock.
-func (s *Store) fold() error {
-	var name mark
-	err := s.update(func(tx *bolt.Tx) (err error) {
-		if name, err = s.log.follow(tx); err == nil {
-			err = tx.Commit()
-		}
-		return err
-	})
-	if err == nil {
-		s.log.name, s.log.last, s.log.end, s.log.synced, s.synced = name, name, 0, 0, s.written
-		if err = s.begin(); err != nil {
-			s.broken = err
-		}
-	}
-	return err
-}
-
-// Write keeps and deletes records, all of them or none. Only the log has them then: they outlive this process, and a
-// power failure once Sync has returned. What happened by them is kept with them, for Events to return. After an
-// error the caller must stop: its memory is ahead. Every later call fails, too.
+// Write stores and deletes records and appends events, all or nothing. It returns once they and all earlier writes
+// are on disk, unless every record is deferred. Events are always deferrable. After an error the caller must stop,
+// because its memory is ahead of the disk.
 func (s *Store) Write(records []protocols.Record, events ...*Event) error {
-	if len(records) == 0 && len(events) == 0 {
-		return nil
+	entries := make([]entry, len(records))
+	for i, r := range records {
+		entries[i] = newEntry(bucketRecords, r.Key, r.Value)
 	}
-	return s.write(&batch{records: records, events: events})
+	return s.write(entries, events, protocols.MustSync(records))
 }
 
-func (s *Store) write(b *batch) error {
+// SavePeer remembers where a peer was last reached. Empty addrs forget the peer. The write is deferred.
+func (s *Store) SavePeer(id protocols.NodeID, addrs []byte) error {
+	if len(addrs) == 0 {
+		addrs = nil
+	}
+	return s.write([]entry{newEntry(bucketPeers, string(id), addrs)}, nil, false)
+}
+
+func (s *Store) write(entries []entry, events []*Event, mustSync bool) error {
+	full, err := s.enqueue(entries, events)
+	if err != nil {
+		return fmt.Errorf("write to the database: %w", err)
+	}
+	if mustSync || full {
+		return s.Sync()
+	}
+	return nil
+}
+
+// enqueue adds a write to the next commit and reports whether maxPending is exceeded.
+func (s *Store) enqueue(entries []entry, events []*Event) (full bool, err error) {
+	for _, e := range entries {
+		if len(e.key) == 0 || len(e.key) > bolt.MaxKeySize {
+			return false, fmt.Errorf("a key has %d bytes, but must have 1 to %d", len(e.key), bolt.MaxKeySize)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.update(b.apply)
-	if err == nil {
-		err = s.append(b)
+	if s.err != nil {
+		return false, s.err
 	}
-	if err != nil {
+	for _, e := range events {
+		entries = append(entries, s.placeEvent(e))
+	}
+	for _, e := range entries {
+		s.pendingBytes += len(e.key) + len(e.stored)
+	}
+	s.pending = append(s.pending, entries...)
+	if s.timer == nil && len(s.pending) > 0 {
+		s.timer = time.AfterFunc(maxDelay, func() { _ = s.Sync() }) // the next call returns the error
+	}
+	return s.pendingBytes > maxPending, nil
+}
+
+// Sync returns once all earlier writes are on disk. Even if there are none, it fails if the file was deleted,
+// replaced or truncated.
+func (s *Store) Sync() error {
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	if err := s.flush(); err != nil {
 		return fmt.Errorf("write to the database: %w", err)
 	}
 	return nil
 }
 
-func (s *Store) append(b *batch) error {
-	fits, err := s.log.append(b)
+// flush commits the pending writes. The caller holds fileMu.
+func (s *Store) flush() error {
+	s.mu.Lock()
+	entries, err := s.pending, s.err
+	s.pending, s.pendingBytes = nil, 0
+	if s.timer != nil {
+		s.timer.Stop()
+		s.timer = nil
+	}
+	s.mu.Unlock()
 	if err != nil {
-		s.broken = err
 		return err
 	}
-	s.written++
-	if !fits {
-		s.log.end = logSize // the database moves on without it, so the next log needs another name
-		return s.fold()     // with this batch
+	if err = s.file.checkUnchanged(); err == nil && len(entries) > 0 {
+		err = s.file.commit(func(tx *bolt.Tx) error { return apply(tx, entries) })
 	}
-	return nil
+	if err != nil {
+		s.fail(err)
+	}
+	return err
 }
 
-// Sync returns once all that was written before is on disk. Several callers share one wait.
-func (s *Store) Sync() error {
-	s.mu.Lock()
-	want := s.written
-	s.mu.Unlock()
-	s.syncing.Lock()
-	defer s.syncing.Unlock()
-	s.mu.Lock()
-	written, synced, err := s.written, s.synced, s.broken
-	name, end := s.log.name, s.log.end
-	s.mu.Unlock()
-	if err != nil || synced >= want {
-		return err
-	}
-	err = datasync(s.log.file)
+// fail makes all later calls return err.
+func (s *Store) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil && s.broken == nil {
-		s.broken = fmt.Errorf("sync the log of the database: %w", err)
-	}
-	if s.synced = max(s.synced, written); s.broken == nil && s.log.name == name {
-		s.log.synced = max(s.log.synced, end)
-	}
-	return s.broken
+	s.err = err
 }
 
-// Commit is Write and Sync.
-func (s *Store) Commit(records []protocols.Record, events ...*Event) error {
-	if err := s.Write(records, events...); err != nil {
+// view commits the pending writes and then calls read.
+func (s *Store) view(read func(*bolt.Tx) error) error {
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	if err := s.flush(); err != nil {
 		return err
 	}
-	return s.Sync()
-}
-
-// batch is what one write changes, all of it or nothing.
-type batch struct {
-	records []protocols.Record
-	events  []*Event
-	peers   []protocols.Record // by ID; one without a value is forgotten
-}
-
-// apply brings the database up to date with a write. It gives the same for the same, also after a restart.
-func (b *batch) apply(tx *bolt.Tx) error {
-	records, peers, meta := tx.Bucket(bucketRecords), tx.Bucket(bucketPeers), tx.Bucket(bucketMeta)
-	for _, p := range b.peers {
-		var err error
-		if len(p.Value) == 0 {
-			err = peers.Delete([]byte(p.Key))
-		} else {
-			err = peers.Put([]byte(p.Key), seal(p.Key, p.Value))
-		}
-		if err != nil {
-			return err
-		}
+	err := s.file.view(read)
+	if errors.Is(err, ErrCorrupt) {
+		s.fail(err)
 	}
-	var d digest
-	copy(d[:], meta.Get(keyDigest))
-	for _, r := range b.records {
-		if old := records.Get([]byte(r.Key)); old != nil {
-			d.toggle(r.Key, old)
-		}
-		var err error
-		if r.Value == nil {
-			err = records.Delete([]byte(r.Key))
-		} else {
-			stored := seal(r.Key, r.Value)
-			d.toggle(r.Key, stored)
-			err = records.Put([]byte(r.Key), stored)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return errors.Join(meta.Put(keyDigest, d[:]), meta.Put(keyFollowed, d[:]), appendEvents(tx, b.events))
+	return err
 }
 
-// update changes the database in memory. The caller holds the lock.
-func (s *Store) update(f func(*bolt.Tx) error) error {
-	if s.broken == nil {
-		s.broken = guard(func() error { return f(s.tx) })
-	}
-	return s.broken
-}
-
-// view reads the database with all that was written.
-func (s *Store) view(f func(*bolt.Tx) error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.broken != nil {
-		return s.broken
-	}
-	return guard(func() error { return f(s.tx) })
-}
-
-// guard turns what bbolt does on damaged pages, panics and faults of its memory
-// map, into an error.
-func guard(f func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("%w: %v", ErrCorrupt, r)
-		}
-	}()
-	return f()
-}
-
-// Load returns all records in order of their keys.
-func (s *Store) Load() (out []protocols.Record, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		out, err = load(tx)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("load: %w", err)
-	}
-	return out, nil
-}
-
-func load(tx *bolt.Tx) (out []protocols.Record, err error) {
-	var d digest
-	err = tx.Bucket(bucketRecords).ForEach(func(k, v []byte) error {
-		value, err := open(string(k), v)
-		if err != nil {
-			return err
-		}
-		d.toggle(string(k), v)
-		out = append(out, protocols.Record{Key: string(k), Value: value})
-		return nil
-	})
-	if err == nil && !bytes.Equal(d[:], tx.Bucket(bucketMeta).Get(keyDigest)) {
-		err = fmt.Errorf("%w: records are missing", ErrCorrupt)
-	}
-	return out, err
-}
-
-// Has reports whether there are records whose keys begin with prefix.
-func (s *Store) Has(prefix string) (has bool, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		key, _ := tx.Bucket(bucketRecords).Cursor().Seek([]byte(prefix))
-		has = key != nil && bytes.HasPrefix(key, []byte(prefix))
-		return nil
-	})
-	return has, err
-}
-
-// SavePeer remembers where a peer was last reached. It is a hint, kept apart from the records. It outlives this process,
-// as what Write was given. Nothing to remember means to forget the peer.
-func (s *Store) SavePeer(id protocols.NodeID, addrs []byte) error {
-	return s.write(&batch{peers: []protocols.Record{{Key: string(id), Value: addrs}}})
-}
-
-// LoadPeers returns what SavePeer stored. Damaged entries are left out.
-func (s *Store) LoadPeers() (out map[protocols.NodeID][]byte, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		out, err = loadPeers(tx)
-		return err
-	})
-	return out, err
-}
-
-func loadPeers(tx *bolt.Tx) (map[protocols.NodeID][]byte, error) {
-	out := make(map[protocols.NodeID][]byte)
-	err := tx.Bucket(bucketPeers).ForEach(func(k, v []byte) error {
-		if value, err := open(string(k), v); err == nil {
-			out[protocols.NodeID(k)] = value
-		}
-		return nil
-	})
-	return out, err
-}
-
-// Close brings the database up to date, so that it is complete without the log, and releases it. The store
-// must not be used afterwards.
+// Close commits the deferred writes and releases the file. If the store has failed, Close returns that
+// error. Closing twice does nothing.
 func (s *Store) Close() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var err error
-	if s.broken == nil { // else the log has what was acknowledged
-		if err = s.fold(); err == nil {
-			_, err = s.log.file.WriteAt(make([]byte, markSize), 0)
-		}
-		if err == nil {
-			err = s.fold() // so that both meta pages have all
-		}
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	if s.file == nil {
+		return nil
 	}
-	return errors.Join(err, s.release())
-}
-
-// release closes the files as they are.
-func (s *Store) release() error {
-	if s.tx != nil {
-		_ = guard(s.tx.Rollback) // it may have ended
-	}
-	var err error
-	if s.log != nil {
-		err = s.log.file.Close()
-	}
-	return errors.Join(err, s.db.Close())
-}
-
-func sum(key string, value []byte) []byte {
-	h := sha256.New()
-	h.Write([]byte{byte(len(key) >> 8), byte(len(key))})
-	h.Write([]byte(key))
-	h.Write(value)
-	return h.Sum(nil)[:sumSize]
-}
-
-const digestSize = sha256.Size
-
-// digest is a hash of a set of records: the sum of theirs in GF(2), so that it
-// follows from the records that a commit changes. It is no defence against an attacker who can
-// choose records.
-type digest [digestSize]byte
-
-func (d *digest) toggle(key string, stored []byte) {
-	h := sha256.New()
-	h.Write([]byte{byte(len(key) >> 8), byte(len(key))})
-	h.Write([]byte(key))
-	h.Write(stored)
-	subtle.XORBytes(d[:], d[:], h.Sum(nil))
-}
-
-func seal(key string, value []byte) []byte {
-	return append(sum(key, value), value...)
-}
-
-func open(key string, stored []byte) ([]byte, error) {
-	if len(stored) < sumSize || !bytes.Equal(sum(key, stored[sumSize:]), stored[:sumSize]) {
-		return nil, fmt.Errorf("%w: record %q", ErrCorrupt, key)
-	}
-	return bytes.Clone(stored[sumSize:]), nil
+	err := s.flush()
+	s.fail(errClosed)
+	err = errors.Join(err, s.file.close())
+	s.file = nil
+	return err
 }

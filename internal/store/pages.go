@@ -1,0 +1,171 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+)
+
+// bbolt trusts its pages. One flipped bit can make it recurse forever, read outside the file, or free a page that is
+// in use. Its own Tx.Check has the same weakness, and runs in a goroutine whose memory faults cannot be recovered.
+// So this file checks the tree first, with ordinary reads and bounds checks.
+//
+// The layout is version 2 of bbolt's format (go.etcd.io/bbolt/internal/common), in the machine's byte order:
+//
+//	page            id u64 | flags u16 | count u16 | overflow u32 | count elements | keys and values
+//	branch element  offset u32 | key size u32 | child page u64
+//	leaf element    flags u32 | offset u32 | key size u32 | value size u32
+//	bucket value    root page u64 | sequence u64 | if the root page is 0: a leaf page with id 0
+//
+// An offset counts from the start of its element. A page continues through the next overflow pages.
+const (
+	pageHeaderSize   = 16
+	elementSize      = 16
+	bucketHeaderSize = 16
+	metaPages        = 2
+
+	branchPage = 1 // flags of a page
+	leafPage   = 2
+	bucketFlag = 1 // flags of a leaf element
+)
+
+var native = binary.NativeEndian
+
+// checkPages returns ErrCorrupt unless the pages below root form a well-formed tree within the first size bytes of
+// the file. It does not look at values other than buckets.
+func checkPages(file io.ReaderAt, size int64, root uint64) error {
+	t := &tree{file: file, used: make([]bool, size/pageSize), leafFlags: bucketFlag}
+	_, err := t.checkPage(root)
+	return err
+}
+
+// tree is the state of the walk through one B+ tree: the top level, which holds only buckets, or one bucket.
+type tree struct {
+	file      io.ReaderAt
+	used      []bool // by page ID; shared by all trees of the file
+	leafFlags uint32 // what every leaf element must have
+	lastKey   []byte // of the leaf elements so far
+}
+
+func badPage(id uint64, problem string) error {
+	return fmt.Errorf("%w: page %d %s", ErrCorrupt, id, problem)
+}
+
+// checkPage checks a page and all pages below it, and returns its first key.
+func (t *tree) checkPage(id uint64) (firstKey []byte, err error) {
+	page, err := t.read(id, 1)
+	if err != nil {
+		return nil, err
+	}
+	if native.Uint64(page) != id {
+		return nil, badPage(id, "has the ID of another page")
+	}
+	if overflow := native.Uint32(page[12:]); overflow > 0 {
+		rest, err := t.read(id+1, uint64(overflow))
+		if err != nil {
+			return nil, err
+		}
+		page = append(page, rest...)
+	}
+	return t.checkElements(id, page)
+}
+
+// read returns count pages. It returns each page only once, which rules out cycles.
+func (t *tree) read(id, count uint64) ([]byte, error) {
+	if total := uint64(len(t.used)); id < metaPages || id >= total || count > total-id {
+		return nil, badPage(id, "is out of range")
+	}
+	for i := id; i < id+count; i++ {
+		if t.used[i] {
+			return nil, badPage(i, "is used twice")
+		}
+		t.used[i] = true
+	}
+	pages := make([]byte, count*pageSize)
+	if _, err := t.file.ReadAt(pages, int64(id)*pageSize); err != nil {
+		return nil, fmt.Errorf("%w: page %d: %w", ErrCorrupt, id, err)
+	}
+	return pages, nil
+}
+
+func (t *tree) checkElements(id uint64, page []byte) (firstKey []byte, err error) {
+	flags, count := native.Uint16(page[8:]), int(native.Uint16(page[10:]))
+	if flags != leafPage && (flags != branchPage || count == 0) {
+		return nil, badPage(id, "is neither a leaf nor a branch")
+	}
+	if pageHeaderSize+count*elementSize > len(page) {
+		return nil, badPage(id, "has too many elements")
+	}
+	check := t.checkLeafElement
+	if flags == branchPage {
+		check = t.checkBranchElement
+	}
+	for i := range count {
+		key, err := check(id, page[pageHeaderSize+i*elementSize:])
+		if err != nil {
+			return nil, err
+		}
+		if i == 0 {
+			firstKey = key
+		}
+	}
+	return firstKey, nil
+}
+
+// checkBranchElement checks the element at the start of rest, which extends to the end of the page.
+func (t *tree) checkBranchElement(id uint64, rest []byte) (key []byte, err error) {
+	start := uint64(native.Uint32(rest))
+	end := start + uint64(native.Uint32(rest[4:]))
+	if end > uint64(len(rest)) {
+		return nil, badPage(id, "has an element that ends outside the page")
+	}
+	if key, err = t.checkPage(native.Uint64(rest[8:])); err != nil {
+		return nil, err
+	}
+	// A key that merely sorts correctly is not enough: bbolt finds the element to update by the child's first key.
+	if len(key) == 0 || !bytes.Equal(key, rest[start:end]) {
+		return nil, badPage(id, "has a key that differs from the first key of its child")
+	}
+	return key, nil
+}
+
+// checkLeafElement checks the element at the start of rest, which extends to the end of the page.
+func (t *tree) checkLeafElement(id uint64, rest []byte) (key []byte, err error) {
+	start := uint64(native.Uint32(rest[4:]))
+	middle := start + uint64(native.Uint32(rest[8:]))
+	end := middle + uint64(native.Uint32(rest[12:]))
+	if end > uint64(len(rest)) {
+		return nil, badPage(id, "has an element that ends outside the page")
+	}
+	if native.Uint32(rest) != t.leafFlags {
+		return nil, badPage(id, "has an element of the wrong type")
+	}
+	key = rest[start:middle]
+	if bytes.Compare(key, t.lastKey) <= 0 {
+		return nil, badPage(id, "has keys out of order")
+	}
+	t.lastKey = key
+	if t.leafFlags == bucketFlag {
+		return key, t.checkBucket(id, rest[middle:end])
+	}
+	return key, nil
+}
+
+// checkBucket checks a bucket whose value is in page id.
+func (t *tree) checkBucket(id uint64, value []byte) error {
+	if len(value) < bucketHeaderSize {
+		return badPage(id, "has a truncated bucket")
+	}
+	bucket := &tree{file: t.file, used: t.used}
+	if root := native.Uint64(value); root != 0 {
+		_, err := bucket.checkPage(root)
+		return err
+	}
+	inline := value[bucketHeaderSize:]
+	if len(inline) < pageHeaderSize || native.Uint64(inline) != 0 || native.Uint16(inline[8:]) != leafPage {
+		return badPage(id, "has a malformed inline bucket")
+	}
+	_, err := bucket.checkElements(id, inline)
+	return err
+}

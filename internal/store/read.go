@@ -1,0 +1,132 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	bolt "go.etcd.io/bbolt"
+
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Load returns all records in the order of their keys.
+func (s *Store) Load() (records []protocols.Record, err error) {
+	err = s.view(func(tx *bolt.Tx) error {
+		records, err = load(tx, bucketRecords)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("load records: %w", err)
+	}
+	return records, nil
+}
+
+// Has reports whether the key of any record begins with prefix.
+func (s *Store) Has(prefix string) (has bool, err error) {
+	err = s.view(func(tx *bolt.Tx) error {
+		key, _ := tx.Bucket([]byte(bucketRecords)).Cursor().Seek([]byte(prefix))
+		has = key != nil && bytes.HasPrefix(key, []byte(prefix))
+		return nil
+	})
+	return has, err
+}
+
+// LoadPeers returns what SavePeer stored.
+func (s *Store) LoadPeers() (peers map[protocols.NodeID][]byte, err error) {
+	err = s.view(func(tx *bolt.Tx) error {
+		peers, err = loadPeers(tx)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("load peers: %w", err)
+	}
+	return peers, nil
+}
+
+func load(tx *bolt.Tx, bucket string) (records []protocols.Record, err error) {
+	err = tx.Bucket([]byte(bucket)).ForEach(func(key, stored []byte) error {
+		value, err := verify(bucket, string(key), stored)
+		records = append(records, protocols.Record{Key: string(key), Value: bytes.Clone(value)})
+		return err
+	})
+	return records, err
+}
+
+func loadPeers(tx *bolt.Tx) (map[protocols.NodeID][]byte, error) {
+	records, err := load(tx, bucketPeers)
+	peers := make(map[protocols.NodeID][]byte, len(records))
+	for _, r := range records {
+		peers[protocols.NodeID(r.Key)] = r.Value
+	}
+	return peers, err
+}
+
+// Contents is a database without its events.
+type Contents struct {
+	Owner   []byte                      // as given to Open
+	Records []protocols.Record          // in the order of their keys
+	Peers   map[protocols.NodeID][]byte // as given to SavePeer
+}
+
+// Read checks and reads a database that no process has open, and changes nothing. A daemon that starts meanwhile
+// waits. The errors are those of Open; an error that matches fs.ErrNotExist means that dir never had a database.
+func Read(dir string) (Contents, error) {
+	path := filepath.Join(dir, File)
+	var c Contents
+	err := checkExists(path)
+	if err == nil {
+		err = viewChecked(path, c.read)
+	}
+	if err != nil {
+		return Contents{}, fmt.Errorf("read database %s: %w", path, err)
+	}
+	return c, nil
+}
+
+func (c *Contents) read(tx *bolt.Tx) error {
+	owner, err := get(tx, bucketMeta, keyOwner)
+	if err != nil {
+		return err
+	}
+	c.Owner = bytes.Clone(owner)
+	if c.Records, err = load(tx, bucketRecords); err != nil {
+		return err
+	}
+	c.Peers, err = loadPeers(tx)
+	return err
+}
+
+// Copy writes a consistent copy of the database to w, which Open accepts as state.db. w may be slow: the copy goes
+// through a temporary file beside the database, and commits wait only while that file is written.
+func (s *Store) Copy(w io.Writer) (err error) {
+	var tmp *os.File
+	err = s.view(func(tx *bolt.Tx) error {
+		if tmp, err = os.CreateTemp(filepath.Dir(tx.DB().Path()), durable.Unfinished); err != nil {
+			return err
+		}
+		// Removing the name first means that a killed process leaves no large file behind.
+		if err := os.Remove(tmp.Name()); err != nil {
+			return err
+		}
+		_, err := tx.WriteTo(tmp)
+		return err
+	})
+	if err == nil {
+		_, err = tmp.Seek(0, io.SeekStart)
+	}
+	if err == nil {
+		_, err = io.Copy(w, tmp)
+	}
+	if tmp != nil {
+		err = errors.Join(err, tmp.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("copy database: %w", err)
+	}
+	return nil
+}
