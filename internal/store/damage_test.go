@@ -210,6 +210,27 @@ func TestLostOrMisplacedPageIsRefusedOrHarmless(t *testing.T) {
 	x.report(t)
 }
 
+// A lost write of a leaf leaves entries that each have a valid checksum.
+func TestMissingOrOutdatedEntryIsRefused(t *testing.T) {
+	for name, e := range map[string]entry{
+		"missing":     newEntry(bucketRecords, "vote", nil),
+		"outdated":    newEntry(bucketRecords, "vote", []byte("first")),
+		"resurrected": newEntry(bucketRecords, "approval", []byte("yes")),
+	} {
+		dir := t.TempDir()
+		s := mustOpen(t, dir)
+		must(t, s.Write(append(put("vote", "first"), put("approval", "yes")...)))
+		must(t, s.Write(append(put("vote", "second"), protocols.Record{Key: "approval"})))
+		must(t, s.file.commit(func(tx *bolt.Tx) error {
+			_, err := putEntries(tx, []entry{e}, 0) // the summary keeps its sum
+			return errors.Join(err, apply(tx, nil))
+		}))
+		if _, err := Open(folderWith(t, image(t, dir)), alice); !isRefusal(err) {
+			t.Errorf("Open with a %s entry: %v, want %v", name, err, ErrCorrupt)
+		}
+	}
+}
+
 // If a commit changes only the top-level page and the disk loses that write, the page holds a complete older state.
 func TestLostWriteOfTheRootPageIsRefused(t *testing.T) {
 	dir := t.TempDir()
