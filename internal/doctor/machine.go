@@ -149,7 +149,7 @@ const (
 	syncBytes  = 32 << 10 // some pages, as a commit writes
 )
 
-// diskSpeed writes what a small commit would, and waits until it is on the disk.
+// diskSpeed measures one small write with its fsync. A commit of the database takes three.
 func (s *subject) diskSpeed(context.Context) []Check {
 	const name = "disk speed"
 	took, err := writes(s.place())
