@@ -271,7 +271,7 @@ func TestMemberCopesWithChangesToItsFolder(t *testing.T) {
 	d.ok("status", "--wait", "60s")
 
 	must(t, os.RemoveAll(d.path("state")))
-	d.logs("the database was deleted or replaced")
+	d.logs("was deleted or moved while it was in use")
 	if <-p.Done; p.Cmd.ProcessState.ExitCode() != 5 {
 		t.Errorf("without its database the member ended with %v, want exit code 5", p.Cmd.ProcessState)
 	}

@@ -117,8 +117,6 @@ func (a *app) explain(err error) (code int, text, next string) {
 		code = api.ExitNotReady
 	case errors.Is(err, daemon.ErrCloned), errors.Is(err, daemon.ErrDisk), errors.Is(err, store.ErrCorrupt), errors.Is(err, federation.ErrRecords):
 		code = api.ExitHalted
-	case errors.Is(err, node.ErrStateGone):
-		code = api.ExitHalted
 	case errors.Is(err, store.ErrOwner), errors.Is(err, store.ErrSchema):
 		code = api.ExitConfig
 	default:

@@ -164,7 +164,6 @@ func (a *app) runMember(ctx context.Context, d daemonEnv, flags runFlags) error 
 		return err
 	}
 	group.Go(n.Daemon.Wait)
-	group.Go(dir.WatchState(ctx))
 	log.Info("the member runs", "name", cfg.Name, "federation", p.Charter.Name, "id", p.Charter.ID().String(),
 		"network", p.Charter.Network, "peer", peer.ID(n.Host.ID()).String(), "listen", n.Host.Addrs(),
 		"socket", dir.Socket())
