@@ -10,7 +10,7 @@
 // of consensus, and a member that signs payouts runs its own. What is checked here
 // is what does not need those rules: Follow passes on no block that is not what
 // its hash commits to, gives up no chain for one with less work, and waits for no
-// answer without end; CrossCheck compares two backends. What goes wrong without
+// answer without end. What goes wrong without
 // malice is for the backends to notice: another network, a node still syncing, an
 // answer to a different question.
 package chain

@@ -25,13 +25,12 @@ const (
 	Syncing                           // wait
 	WrongNetwork                      // the configuration points at another chain
 	Stalled                           // in step with its peers, yet without a block for long: look at the peers
-	Disputed                          // two sources disagree, or one contradicts itself: find out which is wrong
 	OtherRules                        // it follows a chain that split off Bitcoin: use another node
 )
 
 var readyNames = [...]string{
 	Unreachable: "unreachable", Syncing: "syncing", WrongNetwork: "wrong network",
-	Stalled: "stalled", Disputed: "disputed",
+	Stalled:    "stalled",
 	OtherRules: "on another chain",
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
-	"github.com/btcsuite/btcd/txscript/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
@@ -53,7 +52,7 @@ func TestFaultyBackend(t *testing.T) {
 		chaintest.Hang: chain.ErrUnavailable, chaintest.LessWork: chain.ErrLessWork,
 		chaintest.MissingBlock: chain.ErrNotFound, chaintest.OtherBlock: chain.ErrCorrupt, chaintest.ForgedBlock: chain.ErrCorrupt,
 		chaintest.NoWitness: chain.ErrCorrupt, chaintest.NoWork: chain.ErrCorrupt,
-		chaintest.StaleTip: nil, // nothing tells it from a chain without blocks but time, or a second opinion
+		chaintest.StaleTip: nil, // nothing tells it from a chain without blocks but time
 	}
 	for _, fault := range chaintest.Faults {
 		t.Run(string(fault), func(t *testing.T) {
@@ -132,67 +131,4 @@ func followFaulty(t *testing.T, good *regtest.Chain, fault chaintest.Fault, reas
 			t.Errorf("still in trouble: %v", err)
 		}
 	}
-}
-
-// TestCrossCheck: what one source cannot know, two can.
-func TestCrossCheck(t *testing.T) {
-	good := newChain(t, 20)
-	faulty := chaintest.NewFaulty(good)
-	other := newChain(t, 0) // another chain of the same length
-	if _, err := other.Mine(20, []byte{txscript.OP_TRUE}); err != nil {
-		t.Fatal(err)
-	}
-	synctest.Test(t, func(t *testing.T) { // so that a backend that hangs costs no time
-		ready := func(first, second chain.Backend) (kind chain.ReadyKind) {
-			t.Helper()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			err := chain.CrossCheck(first, second).Ready(ctx)
-			var notReady *chain.NotReadyError
-			if errors.As(err, &notReady) {
-				if notReady.Detail == "" {
-					t.Error("no reason given")
-				}
-				return notReady.Kind
-			}
-			if err != nil {
-				return chain.Unreachable
-			}
-			return 0
-		}
-		if kind := ready(good, faulty); kind != 0 {
-			t.Errorf("in agreement: %v", kind)
-		}
-		if kind := ready(good, other); kind != chain.Disputed {
-			t.Errorf("another chain: %v", kind)
-		}
-		set(t, faulty, chaintest.LessWork)
-		if kind := ready(faulty, good); kind != 0 {
-			t.Errorf("a fork of three blocks, one of them seen: %v", kind) // the next blocks decide
-		}
-		set(t, faulty, chaintest.StaleTip)
-		mine(t, good, 6)
-		if kind := ready(faulty, good); kind != 0 {
-			t.Errorf("six blocks behind: %v", kind)
-		}
-		mine(t, good, 1)
-		if kind := ready(faulty, good); kind != chain.Disputed {
-			t.Errorf("seven blocks behind: %v", kind)
-		}
-		if kind := ready(good, faulty); kind != chain.Disputed {
-			t.Errorf("seven blocks ahead: %v", kind)
-		}
-		set(t, faulty, chaintest.WrongNetwork)
-		for _, pair := range [][2]chain.Backend{{good, faulty}, {faulty, good}} {
-			if kind := ready(pair[0], pair[1]); kind != chain.WrongNetwork {
-				t.Errorf("another network: %v", kind)
-			}
-		}
-		set(t, faulty, chaintest.Hang)
-		for _, pair := range [][2]chain.Backend{{good, faulty}, {faulty, good}} {
-			if kind := ready(pair[0], pair[1]); kind != chain.Unreachable {
-				t.Errorf("no answer: %v", kind)
-			}
-		}
-	})
 }

@@ -24,7 +24,6 @@ type chainFlags struct{ node.ChainConfig }
 func (c *chainFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&c.Backend, "chain-backend", "", "rpc, a node of your own (default), or neutrino, a light client")
-	f.StringVar(&c.Second, "chain-second", "", "second opinion: neutrino beside rpc, or rpc beside neutrino")
 	f.StringArrayVar(&c.Peers, "chain-peer", nil, "HOST:PORT of a node that serves compact filters, for neutrino (repeatable; default found through DNS)")
 	f.StringVar(&c.URL, "chain-url", "", "JSON-RPC of btcd or Bitcoin Core")
 	f.StringVar(&c.CookieFile, "chain-cookie-file", "", "Bitcoin Core's cookie file (default that of your own node on this machine, if its data folder is in the usual place)")
@@ -38,7 +37,7 @@ func (c *chainFlags) apply(cfg *node.ChainConfig) {
 	for _, f := range []struct {
 		flag string
 		key  *string
-	}{{c.URL, &cfg.URL}, {c.Backend, &cfg.Backend}, {c.Second, &cfg.Second}, {c.CookieFile, &cfg.CookieFile},
+	}{{c.URL, &cfg.URL}, {c.Backend, &cfg.Backend}, {c.CookieFile, &cfg.CookieFile},
 		{c.User, &cfg.User}, {c.PasswordFile, &cfg.PasswordFile}, {c.CertFile, &cfg.CertFile}} {
 		if f.flag != "" {
 			*f.key = f.flag

@@ -156,8 +156,6 @@ func ChainAction(err error) string {
 			return "name other peers in chain.peers, and check this machine's clock"
 		case chain.OtherRules:
 			return "run Bitcoin Core, or another node that follows the same chain: see Another chain in docs/run/bitcoin-node.md"
-		case chain.Disputed:
-			return "find out which of the two is right before you change anything: see A second opinion in docs/run/bitcoin-node.md"
 		}
 	}
 	return cmp.Or(hint.Of(err), "check the Bitcoin node, and [chain] in the configuration")

@@ -13,24 +13,16 @@ import (
 	"github.com/frostfed/frostfed/internal/repeat"
 )
 
-// chain looks at the backend, secondOpinion at the other one if there is one. While
-// the daemon runs, what it says of both counts.
+// chain looks at the backend. While the daemon runs, its view counts.
 func (s *subject) chain(ctx context.Context) []Check {
 	if s.status != nil {
 		return []Check{asDaemonSees("chain", s)}
 	}
-	return []Check{s.source(ctx, "chain", 0)}
+	return []Check{s.source(ctx, "chain")}
 }
 
-func (s *subject) secondOpinion(ctx context.Context) []Check {
-	if s.status != nil {
-		return nil
-	}
-	return []Check{s.source(ctx, "second opinion", 1)}
-}
-
-// source looks at one of the configured views of the chain.
-func (s *subject) source(ctx context.Context, name string, i int) (out Check) {
+// source opens the configured backend and looks at it.
+func (s *subject) source(ctx context.Context, name string) (out Check) {
 	if s.cfg == nil {
 		return skipped(name, noConfig)
 	}
@@ -39,14 +31,11 @@ func (s *subject) source(ctx context.Context, name string, i int) (out Check) {
 		return explained(name, err, "make room in the folder for temporary files")
 	}
 	defer os.RemoveAll(scratch)
-	sources, err := s.cfg.ChainSources(scratch)
-	if i >= len(sources) && err == nil {
-		return skipped(name, "chain.second names none")
-	}
+	source, err := s.cfg.ChainSource(scratch)
 	var backend chain.Backend
 	var end func() error
 	if err == nil {
-		backend, end, err = sources[i].Open()
+		backend, end, err = source.Open()
 	}
 	if err != nil {
 		return explained(name, err, "correct [chain] in the configuration")
@@ -56,7 +45,7 @@ func (s *subject) source(ctx context.Context, name string, i int) (out Check) {
 			out = warning(name, "close: "+text(err), "look at the disk")
 		}
 	}()
-	return s.ready(ctx, name, sources[i].Light, backend)
+	return s.ready(ctx, name, s.cfg.Chain.Light(), backend)
 }
 
 // clock compares this machine's with the time of the blocks that its node has.
@@ -65,27 +54,24 @@ func (s *subject) clock(ctx context.Context) []Check {
 	if s.cfg == nil {
 		return []Check{skipped(name, noConfig)}
 	}
-	sources, err := s.cfg.ChainSources("")
+	if s.cfg.Chain.Light() { // it would have to read the chain first
+		return []Check{skipped(name, "there is no node to compare it with")}
+	}
+	source, err := s.cfg.ChainSource("")
 	if err != nil {
 		return []Check{skipped(name, "there is no usable chain to compare it with")}
 	}
-	for _, src := range sources {
-		if src.Light {
-			continue // it would have to read the chain first
-		}
-		backend, end, err := src.Open()
-		if err != nil {
-			break
-		}
-		defer end()
-		return []Check{s.compareClock(ctx, backend)}
+	backend, end, err := source.Open()
+	if err != nil {
+		return []Check{skipped(name, "there is no usable chain to compare it with")}
 	}
-	return []Check{skipped(name, "there is no node to compare it with")}
+	defer func() { _ = end() }() // it only drops idle connections
+	return []Check{s.compareClock(ctx, backend)}
 }
 
 const noConfig = "there is no usable configuration"
 
-// asDaemonSees is what the daemon says of its chain, second opinion included.
+// asDaemonSees is what the daemon says of its chain.
 func asDaemonSees(name string, s *subject) Check {
 	if s.status.ChainReady {
 		return ok(name, "the daemon says that it is ready, at block %d", s.status.GetTip().GetHeight())

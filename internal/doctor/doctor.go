@@ -86,7 +86,7 @@ func Examine(ctx context.Context, o Options) Report {
 	report := Report{Running: s.status != nil, Checks: s.found}
 	probes := []probe{
 		{"files", s.files}, {"disk", s.disk}, {"disk speed", s.diskSpeed}, {"listen", s.listen}, {"chain", s.chain},
-		{"second opinion", s.secondOpinion}, {"clock", s.clock}, {"pool node", s.poolNode},
+		{"clock", s.clock}, {"pool node", s.poolNode},
 	}
 	if s.status != nil {
 		probes = append(probes, probe{"members", s.asked})

@@ -16,8 +16,6 @@ func TestChainConfigAllows(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"a light client on signet": func(c *Config) { c.Network, c.Chain.Backend = "signet", "neutrino" },
 		"a risk taken knowingly":   func(c *Config) { c.Network, c.Chain.Backend, c.Chain.LightSigner = "mainnet", "neutrino", true },
-		"a second opinion":         func(c *Config) { c.Network, c.Chain.Second = "mainnet", "neutrino" },
-		"the other way round":      func(c *Config) { c.Network, c.Chain.Backend, c.Chain.Second = "mainnet", "neutrino", "rpc" },
 		"peers of all forms": func(c *Config) {
 			c.Chain.Backend, c.Chain.Peers = "neutrino", []string{"node.example.org", "192.0.2.1:18444", "2001:db8::1", "[2001:db8::1]:18444"}
 		},
@@ -35,37 +33,28 @@ func TestChainConfigAllows(t *testing.T) {
 func TestLightClient(t *testing.T) {
 	alice, bob := initDir(t, "alice"), initDir(t, "bob")
 	charter := charterOf(t, "regtest", alice, bob)
-	for name, want := range map[string]struct {
-		second, reason string
-		warns          bool
-	}{
-		"alone":         {"", "0 peers, 1 needed", true},
-		"beside a node": {"rpc", "0 peers, 1 needed", false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			o := options(t, alice, charter)
-			var log bytes.Buffer
-			o.Chain, o.Log = nil, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			o.Config.Chain.Backend, o.Config.Chain.Second, o.Config.Chain.Peers = "neutrino", want.second, []string{"127.0.0.1:1"}
-			n, err := Start(t.Context(), o)
-			if err != nil {
-				t.Fatal(err)
-			}
-			kit.Eventually(t, "the reason is "+want.reason, func(context.Context) error {
-				if err := n.Daemon.ChainTrouble(); err == nil || !strings.Contains(err.Error(), want.reason) {
-					return fmt.Errorf("it is %v", err)
-				}
-				return nil
-			})
-			if info, err := os.Stat(alice.neutrino()); err != nil || info.Mode().Perm() != 0o700 {
-				t.Errorf("folder of the headers: %v, %v", info, err)
-			}
-			if err := n.Close(); err != nil {
-				t.Error(err)
-			}
-			if warned := strings.Contains(log.String(), "no Bitcoin node of its own"); warned != want.warns {
-				t.Errorf("warned: %v; log:\n%s", warned, &log)
-			}
-		})
+	const reason = "0 peers, 1 needed"
+	o := options(t, alice, charter)
+	var log bytes.Buffer
+	o.Chain, o.Log = nil, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	o.Config.Chain.Backend, o.Config.Chain.Peers = "neutrino", []string{"127.0.0.1:1"}
+	n, err := Start(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kit.Eventually(t, "the reason is "+reason, func(context.Context) error {
+		if err := n.Daemon.ChainTrouble(); !strings.Contains(fmt.Sprint(err), reason) {
+			return fmt.Errorf("it is %w", err)
+		}
+		return nil
+	})
+	if info, err := os.Stat(alice.neutrino()); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("folder of the headers: %v, %v", info, err)
+	}
+	if err := n.Close(); err != nil {
+		t.Error(err)
+	}
+	if !strings.Contains(log.String(), "no Bitcoin node of its own") {
+		t.Errorf("the log does not warn of the light client:\n%s", &log)
 	}
 }

@@ -104,7 +104,6 @@ type BondConfig struct {
 // ChainConfig says which node this member asks.
 type ChainConfig struct {
 	Backend      string   `toml:"backend" comment:"rpc: your own btcd or Bitcoin Core. neutrino: a light client, for nodes that do not sign, and for tests."`
-	Second       string   `toml:"second" comment:"A second opinion, e.g. neutrino beside rpc: the member signs only while both agree. Empty: none."`
 	Peers        []string `toml:"peers" comment:"For neutrino: HOST or HOST:PORT of nodes that serve compact filters. Only these are asked. Empty: found through DNS."`
 	LightSigner  bool     `toml:"light_signer" comment:"Allow signing on mainnet with neutrino alone. Its peers can deceive this member."`
 	URL          string   `toml:"url" comment:"JSON-RPC of btcd or Bitcoin Core, e.g. http://127.0.0.1:8332."`

@@ -13,7 +13,6 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/store"
@@ -38,26 +37,14 @@ func (n *Node) EventsBack(from store.Cursor, count int) (store.Cursor, error) {
 	return n.store.Back(from, count)
 }
 
-// Open makes a backend, and a function that ends it.
-func (s ChainSource) Open() (chain.Backend, func() error, error) {
-	b, err := s.open()
-	if err != nil {
-		return nil, nil, err
-	}
-	if c, ok := b.(io.Closer); ok {
-		return b, c.Close, nil
-	}
-	return b, func() error { return nil }, nil
-}
-
-// ChainSources lists the backend and, if there is one, the second opinion. Light
-// clients keep their headers below scratch, not in the data folder.
-func (c Config) ChainSources(scratch string) ([]ChainSource, error) {
+// ChainSource returns the configured chain backend. A light client keeps its headers
+// below scratch, not in the data folder.
+func (c Config) ChainSource(scratch string) (ChainSource, error) {
 	network, err := bitcoin.ParseNetwork(c.Network)
 	if err != nil {
-		return nil, err
+		return ChainSource{}, err
 	}
-	return sources(Dir(scratch), c.Chain, network, slog.New(slog.DiscardHandler))
+	return newChainSource(Dir(scratch), c.Chain, network, slog.New(slog.DiscardHandler))
 }
 
 // ErrNoFamily says that this machine has no IPv4, or no IPv6. Members listen on both, so

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -62,8 +61,8 @@ type Node struct {
 	Started  time.Time
 
 	store        *store.Store
-	chains       []io.Closer
-	applicant    *applicant // nil: it applies nowhere
+	closeChain   func() error // nil if the backend is the caller's
+	applicant    *applicant   // nil: it applies nowhere
 	stopApplying func()
 }
 
@@ -83,12 +82,12 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var openers []ChainSource
+	var source ChainSource
 	if o.Chain == nil {
-		if openers, err = sources(o.Dir, o.Config.Chain, network, o.Log); err != nil {
+		if source, err = newChainSource(o.Dir, o.Config.Chain, network, o.Log); err != nil {
 			return nil, err
 		}
-		if o.Config.Chain.alone() {
+		if o.Config.Chain.Light() {
 			o.Log.Warn("this member has no Bitcoin node of its own: whoever controls the peers of its light client can show it another chain, " +
 				"and it sees double spends only in blocks; set chain.backend = \"rpc\"")
 		}
@@ -101,13 +100,13 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{Charter: o.Charter, Network: network, Registry: prometheus.NewRegistry(), Started: time.Now(), store: db}
-	if err := n.start(ctx, o, self, openers, join); err != nil {
+	if err := n.start(ctx, o, self, source, join); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
 }
 
-func (n *Node) start(ctx context.Context, o Options, self protocols.NodeID, openers []ChainSource, join *JoinState) error {
+func (n *Node) start(ctx context.Context, o Options, self protocols.NodeID, source ChainSource, join *JoinState) error {
 	if o.Keys.Hosts != nil {
 		if err := o.Keys.Hosts.Sweep(); err != nil {
 			return err
@@ -116,7 +115,7 @@ func (n *Node) start(ctx context.Context, o Options, self protocols.NodeID, open
 	backend := o.Chain
 	if backend == nil {
 		var err error
-		if backend, err = n.openChain(openers); err != nil {
+		if backend, n.closeChain, err = source.Open(); err != nil {
 			return err
 		}
 	}
@@ -303,7 +302,7 @@ func neighbours(charter *membership.Charter, names []string) ([]peer.ID, error) 
 	return ids, hint.Join(problems...)
 }
 
-// Close stops the member: the daemon, then the network, the chain backends, the
+// Close stops the member: the daemon, then the network, the chain backend, the
 // database.
 func (n *Node) Close() error {
 	var errs []error
@@ -316,7 +315,9 @@ func (n *Node) Close() error {
 	if n.Host != nil {
 		errs = append(errs, n.Host.Close())
 	}
-	errs = append(errs, protocols.Map(n.chains, io.Closer.Close)...)
+	if n.closeChain != nil {
+		errs = append(errs, n.closeChain())
+	}
 	return errors.Join(append(errs, n.store.Close())...)
 }
 

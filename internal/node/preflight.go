@@ -128,7 +128,7 @@ func (d Dir) checkFit(cfg Config, charter *membership.Charter) error {
 func (d Dir) checkServices(cfg Config) error {
 	var problems []error
 	if network, err := bitcoin.ParseNetwork(cfg.Network); err == nil { // Validate reports it otherwise
-		_, chainErr := cfg.ChainSources("")
+		_, chainErr := cfg.ChainSource("")
 		_, poolErr := newPoolNode(cfg.Pool, network)
 		problems = append(problems, chainErr, poolErr)
 	}

@@ -7,9 +7,8 @@
 // headers that all peers must agree on, blocks against their headers; scripts and
 // amounts are not. An attacker that controls all its peers can hide blocks, and with enough
 // work show others; on signet, where nobody here checks the block signatures, that
-// is not much work. Hence: for those outside a federation, for tests with coins
-// worth nothing, and as a second opinion beside a full node (chain.CrossCheck). Not
-// as the only source of a member that signs on mainnet.
+// is not much work. Hence: for those outside a federation and for tests with coins
+// worth nothing, not for a member that signs on mainnet.
 //
 // In a reorg it is not ready for some seconds: neutrino drops a peer whose new branch
 // is not yet the heaviest, and connects again.
