@@ -6,13 +6,14 @@
 // headers, compact filters and blocks. Package chaintest is the contract as a test
 // suite; a backend is right when the suite passes on it.
 //
-// A backend reports its own node's view. The node is trusted to follow the rules
-// of consensus, and a member that signs payouts runs its own. What is checked here
-// is what does not need those rules: Follow passes on no block that is not what
-// its hash commits to, gives up no chain for one with less work, and waits for no
-// answer without end. What goes wrong without
-// malice is for the backends to notice: another network, a node still syncing, an
-// answer to a different question.
+// A backend reports its own node's view, and that view is untrusted input. Verified
+// accepts only headers that follow the difficulty rule from a checkpoint. Follow passes
+// on no block that is not what its hash commits to, gives up no chain for one with less
+// work, and waits for no answer without end. The node is still trusted to validate
+// transactions, to show the newest blocks, and to say which outputs are unspent, so a
+// member that signs payouts runs its own. What goes wrong without malice is for the
+// backends to notice: another network, a node still syncing, an answer to a different
+// question.
 package chain
 
 import (

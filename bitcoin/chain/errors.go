@@ -26,12 +26,13 @@ const (
 	WrongNetwork                      // the configuration points at another chain
 	Stalled                           // in step with its peers, yet without a block for long: look at the peers
 	OtherRules                        // it follows a chain that split off Bitcoin: use another node
+	InvalidChain                      // its headers break the rules of the network: the node is broken or lies
 )
 
 var readyNames = [...]string{
 	Unreachable: "unreachable", Syncing: "syncing", WrongNetwork: "wrong network",
 	Stalled:    "stalled",
-	OtherRules: "on another chain",
+	OtherRules: "on another chain", InvalidChain: "on an invalid chain",
 }
 
 func (k ReadyKind) String() string {

@@ -156,6 +156,9 @@ func ChainAction(err error) string {
 			return "name other peers in chain.peers, and check this machine's clock"
 		case chain.OtherRules:
 			return "run Bitcoin Core, or another node that follows the same chain: see Another chain in docs/run/bitcoin-node.md"
+		case chain.InvalidChain:
+			return "check this machine's clock; if it is right, treat the node and the connection to it as " +
+				"compromised, and use another node: see What a member verifies in docs/run/bitcoin-node.md"
 		}
 	}
 	return cmp.Or(hint.Of(err), "check the Bitcoin node, and [chain] in the configuration")

@@ -358,23 +358,29 @@ func (d *Daemon) Relays(ctx context.Context, unsigned *wire.MsgTx) error {
 const clockMargin = 24 * time.Hour
 
 // heightAt returns the height of the last block before a time, as if their times were in order:
-// they are to within two hours.
+// they are to within two hours. It searches from the tip downwards, because the backend verifies
+// all headers between its checkpoint and any older block that it is asked for.
 func heightAt(ctx context.Context, backend chain.Backend, tip int32, at time.Time) (int32, error) {
 	var failed error
-	later := sort.Search(int(tip)+1, func(height int) bool {
+	before := func(depth int) bool {
 		if failed != nil {
 			return true
 		}
-		hash, err := backend.BlockHashAt(ctx, int32(height))
+		hash, err := backend.BlockHashAt(ctx, tip-int32(depth))
 		if err != nil {
 			failed = err
 			return true
 		}
 		header, err := backend.Header(ctx, hash)
 		failed = err
-		return !header.Timestamp.Before(at)
-	})
-	return int32(max(0, later-1)), failed
+		return header.Timestamp.Before(at)
+	}
+	deepest := 1
+	for deepest < int(tip) && !before(deepest) {
+		deepest *= 2
+	}
+	depth := sort.Search(min(deepest, int(tip)), before)
+	return tip - int32(depth), failed
 }
 
 // submission is a signed transaction on its way to the chain backend.

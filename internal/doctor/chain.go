@@ -35,7 +35,7 @@ func (s *subject) source(ctx context.Context, name string) (out Check) {
 	var backend chain.Backend
 	var end func() error
 	if err == nil {
-		backend, end, err = source.Open()
+		backend, end, err = source.OpenUnverified()
 	}
 	if err != nil {
 		return explained(name, err, "correct [chain] in the configuration")
@@ -61,7 +61,7 @@ func (s *subject) clock(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{skipped(name, "there is no usable chain to compare it with")}
 	}
-	backend, end, err := source.Open()
+	backend, end, err := source.OpenUnverified()
 	if err != nil {
 		return []Check{skipped(name, "there is no usable chain to compare it with")}
 	}

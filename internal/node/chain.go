@@ -65,15 +65,16 @@ func (c ChainConfig) check(network string) error {
 
 // A ChainSource is the chain backend that a configuration names, checked but not yet opened.
 type ChainSource struct {
-	node  *rpc.Client // nil for a light client
-	light neutrino.Config
+	network bitcoin.Network
+	node    *rpc.Client // nil for a light client
+	light   neutrino.Config
 }
 
 // newChainSource checks what can be checked before the data folder is opened.
 func newChainSource(dir Dir, c ChainConfig, network bitcoin.Network, log *slog.Logger) (ChainSource, error) {
 	if !c.Light() {
 		client, err := newRPC(c, network)
-		return ChainSource{node: client}, err
+		return ChainSource{network: network, node: client}, err
 	}
 	cfg := neutrino.Config{Dir: dir.neutrino(), Params: network.Params(), Peers: c.Peers, Log: log}
 	if network != bitcoin.Regtest {
@@ -82,11 +83,25 @@ func newChainSource(dir Dir, c ChainConfig, network bitcoin.Network, log *slog.L
 	if n := len(c.Peers); n > 0 {
 		cfg.MinPeers = min(cfg.MinPeers, n)
 	}
-	return ChainSource{light: cfg}, nil
+	return ChainSource{network: network, light: cfg}, nil
 }
 
-// Open returns the backend and a function that closes it.
+// Open returns the backend, with verified headers, and a function that closes it.
 func (s ChainSource) Open() (chain.Backend, func() error, error) {
+	if s.node == nil {
+		return s.OpenUnverified() // neutrino applies the same rules itself
+	}
+	params := s.network.Params()
+	cfg := chain.VerifyConfig{Params: params, Checkpoint: chain.Checkpoint(params)}
+	if s.network != bitcoin.Regtest {
+		cfg.Now = time.Now
+	}
+	return chain.Verify(s.node, cfg), s.node.Close, nil
+}
+
+// OpenUnverified is Open for diagnosis: it shows what a node claims, at once and even if
+// this machine's clock is wrong. Nothing may be decided by its answers.
+func (s ChainSource) OpenUnverified() (chain.Backend, func() error, error) {
 	if s.node != nil {
 		return s.node, s.node.Close, nil
 	}

@@ -21,28 +21,50 @@ import (
 // The URL is good until the test ends.
 func Serve(t testing.TB, b chain.Backend) (url string) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var call struct {
-			Method string
-			Params []json.RawMessage
-		}
-		if err := json.NewDecoder(r.Body).Decode(&call); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
+		var body json.RawMessage
+		var one call
+		var batch []call
+		var reply any
+		switch err := json.NewDecoder(r.Body).Decode(&body); {
+		case err == nil && json.Unmarshal(body, &one) == nil:
+			reply = one.answer(r, b)
+		case err == nil && json.Unmarshal(body, &batch) == nil:
+			answers := make([]answer, len(batch))
+			for i, c := range batch {
+				answers[i] = c.answer(r, b)
+			}
+			reply = answers
+		default:
+			http.Error(w, "not JSON-RPC", http.StatusBadRequest)
 			return
 		}
-		var answer struct {
-			Result any       `json:"result"`
-			Error  *rpcError `json:"error"`
-		}
-		result, err := serve(r, b, call.Method, call.Params)
-		if err == nil {
-			answer.Result = result
-		} else if !errors.As(err, &answer.Error) {
-			answer.Error = &rpcError{-1, err.Error()}
-		}
-		_ = json.NewEncoder(w).Encode(&answer) // a client that is gone
+		_ = json.NewEncoder(w).Encode(reply) // a client that is gone
 	}))
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+type call struct {
+	ID     json.RawMessage
+	Method string
+	Params []json.RawMessage
+}
+
+type answer struct {
+	ID     json.RawMessage `json:"id"`
+	Result any             `json:"result"`
+	Error  *rpcError       `json:"error"`
+}
+
+func (c call) answer(r *http.Request, b chain.Backend) answer {
+	out := answer{ID: c.ID}
+	result, err := serve(r, b, c.Method, c.Params)
+	if err == nil {
+		out.Result = result
+	} else if !errors.As(err, &out.Error) {
+		out.Error = &rpcError{-1, err.Error()}
+	}
+	return out
 }
 
 // rpcError has the codes of Bitcoin Core's rpc/protocol.h.

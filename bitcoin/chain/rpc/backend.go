@@ -46,33 +46,6 @@ func (c *Client) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash,
 	return chainhash.Hash(h), notFound(err, codeMisc, codeInvalidParam)
 }
 
-// Two chains split off Bitcoin in August 2026, and all have the same genesis block. Nodes that enforce BIP 110 refuse
-// the others' blocks from splitHeight of mainnet on. They had a few of their own, and none since splitWorkHeight, from which
-// on newer ones follow a chain with another proof of work. Its headers have splitHeaderSize bytes.
-const (
-	splitHeight     = 961_632
-	splitWorkHeight = 961_640
-	splitHeaderSize = 164
-)
-
-// Header implements chain.Backend.
-func (c *Client) Header(ctx context.Context, id chainhash.Hash) (wire.BlockHeader, error) {
-	var raw hexBytes
-	if err := c.ask(ctx, &raw, "getblockheader", id.String(), false); err != nil {
-		return wire.BlockHeader{}, notFound(err, codeNotFound)
-	}
-	if len(raw) == splitHeaderSize {
-		return wire.BlockHeader{}, &chain.NotReadyError{Kind: chain.OtherRules,
-			Detail: "it follows the chain with BLAKE2b that split off Bitcoin in August 2026, and members follow the one with SHA-256"}
-	}
-	var header wire.BlockHeader
-	r := bytes.NewReader(raw)
-	if err := header.Deserialize(r); err != nil || r.Len() > 0 || header.BlockHash() != id {
-		return wire.BlockHeader{}, fmt.Errorf("header %v is malformed or another: %w", id, chain.ErrUnavailable)
-	}
-	return header, nil
-}
-
 // Block implements chain.Backend.
 func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, error) {
 	var raw hexBytes

@@ -102,7 +102,7 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 	c := b.(*Client)
 	var ahead time.Duration
 	return &chaintest.Node{
-		Backend: c,
+		Backend: verified(c),
 		Generate: func(n int) ([]chainhash.Hash, error) {
 			var hashes []hash
 			err := c.call(context.Background(), &hashes, generate, append([]any{n}, args...)...)
@@ -123,6 +123,11 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 		Stop:      func() error { process.Kill(t); return nil },
 		AsNetwork: open,
 	}
+}
+
+// verified wraps a client as a member does, so that real nodes answer its batches.
+func verified(c *Client) chain.Backend {
+	return chain.Verify(c, chain.VerifyConfig{Params: c.cfg.Params, Checkpoint: chain.Checkpoint(c.cfg.Params)})
 }
 
 // ofKit is a client of a node that package kit runs.
@@ -152,7 +157,7 @@ func TestPrunedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := func(height int32) error {
-		hash, err := c.BlockHashAt(t.Context(), height)
+		hash, err := verified(c).BlockHashAt(t.Context(), height)
 		if err == nil {
 			_, err = c.Block(t.Context(), hash)
 		}
@@ -265,7 +270,8 @@ func TestChainThatSplitOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.Block(t.Context(), tip.Hash)
-	for _, err := range []error{err, c.Ready(t.Context())} {
+	_, tipErr := verified(c).Tip(t.Context())
+	for _, err := range []error{err, c.Ready(t.Context()), tipErr} {
 		var why *chain.NotReadyError
 		if !errors.As(err, &why) || why.Kind != chain.OtherRules {
 			t.Errorf("got %v", err)

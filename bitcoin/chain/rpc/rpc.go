@@ -75,7 +75,7 @@ type Client struct {
 	node *identity
 }
 
-var _ chain.Backend = (*Client)(nil)
+var _ chain.HeaderSource = (*Client)(nil)
 
 // identity is what a node is found to be.
 type identity struct{ smartFee bool }
@@ -155,14 +155,19 @@ const (
 	pause = 50 * time.Millisecond // after the first, twice that after the second
 )
 
-// ask identifies the node if need be, then calls it. Without an answer it tries again at once:
+// ask identifies the node if need be, then calls it.
+func (c *Client) ask(ctx context.Context, result any, method string, params ...any) error {
+	return c.retry(ctx, func() error { return c.call(ctx, result, method, params...) })
+}
+
+// retry identifies the node if need be, then runs call. Without an answer it tries again at once:
 // a busy Bitcoin Core refuses calls for some milliseconds (HTTP 503, "work queue depth
 // exceeded"). A node that let a call time out is not asked again.
-func (c *Client) ask(ctx context.Context, result any, method string, params ...any) error {
+func (c *Client) retry(ctx context.Context, call func() error) error {
 	for try := 1; ; try++ {
 		_, err := c.identify(ctx)
 		if err == nil {
-			err = c.call(ctx, result, method, params...)
+			err = call()
 		}
 		if try == tries || !errors.Is(err, errSilent) || errors.Is(err, context.DeadlineExceeded) {
 			return err

@@ -310,6 +310,7 @@ func FuzzAnswers(f *testing.F) {
 		`null`, `""`, `"00"`, `[]`, `[{}]`, `[{"allowed":false,"reject-reason":"dust"}]`, `{"blocks":-1}`,
 		`{"bestblock":"` + regtestGenesis + `","confirmations":1,"value":1e-8,"scriptPubKey":{"hex":"51"}}`,
 		`"` + regtestGenesis + `"`, `"` + strings.Repeat("00", 80) + `"`, `{"feerate":1e400}`,
+		`[{"id":1,"result":"00"},{"id":0,"result":"01"}]`, `[{"id":2}]`, `[{"id":-1}]`,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -325,6 +326,7 @@ func FuzzAnswers(f *testing.F) {
 			t.Errorf("accepted header %v", h)
 		}
 		c.node = &identity{smartFee: true} // an answer without form makes the client forget
+		_ = decodeBatch(answer, 2, func(int) any { return new(hexBytes) })
 		if b, err := c.Block(ctx, id); err == nil {
 			t.Errorf("accepted block %v", b)
 		}

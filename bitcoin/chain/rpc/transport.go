@@ -100,22 +100,39 @@ func newHTTP(cfg Config) (*http.Client, error) {
 	}, nil
 }
 
+// request is one JSON-RPC call.
+type request struct {
+	Version string `json:"jsonrpc"`
+	ID      int    `json:"id"`
+	Method  string `json:"method"`
+	Params  []any  `json:"params"`
+}
+
+func newRequest(id int, method string, params []any) request {
+	return request{Version: "1.0", ID: id, Method: method, Params: append([]any{}, params...)} // never null
+}
+
 // call asks the node and decodes its result. Failures to get an answer match
 // chain.ErrUnavailable, a negative answer is an *rpcError, and the end of the
 // caller's ctx is its own error.
 func (c *Client) call(ctx context.Context, result any, method string, params ...any) error {
-	if params == nil {
-		params = []any{}
-	}
-	request, err := json.Marshal(map[string]any{"jsonrpc": "1.0", "id": "frostfed", "method": method, "params": params})
+	return c.exchange(ctx, method, newRequest(0, method, params), maxResponse, func(body []byte) error {
+		return decode(body, result)
+	})
+}
+
+// exchange sends a request or a batch of requests for one method, and passes an answer of at most limit bytes to read.
+// Its errors are those of call.
+func (c *Client) exchange(ctx context.Context, method string, requests any, limit int, read func([]byte) error) error {
+	payload, err := json.Marshal(requests)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", method, err)
 	}
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	body, err := c.post(callCtx, request)
+	body, err := c.post(callCtx, payload, limit)
 	if err == nil {
-		err = decode(body, result)
+		err = read(body)
 	}
 	if err == nil {
 		return nil
@@ -132,8 +149,8 @@ func (c *Client) call(ctx context.Context, result any, method string, params ...
 }
 
 // post returns the body of a response that can hold a JSON-RPC answer.
-func (c *Client) post(ctx context.Context, request []byte) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.cfg.URL, bytes.NewReader(request))
+func (c *Client) post(ctx context.Context, payload []byte, limit int) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.cfg.URL, bytes.NewReader(payload))
 	if err != nil {
 		return nil, err
 	}
@@ -163,31 +180,39 @@ func (c *Client) post(ctx context.Context, request []byte) ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("node answers HTTP %d", resp.StatusCode)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(body) > maxResponse {
-		return nil, fmt.Errorf("answer exceeds %d bytes", maxResponse)
+	if len(body) > limit {
+		return nil, fmt.Errorf("answer exceeds %d bytes", limit)
 	}
 	return body, nil
 }
 
-func decode(body []byte, result any) error {
-	var envelope struct {
-		Result json.RawMessage `json:"result"`
-		Error  *rpcError       `json:"error"`
+// envelope is the answer to one call.
+type envelope struct {
+	Result json.RawMessage `json:"result"`
+	Error  *rpcError       `json:"error"`
+}
+
+// open decodes the result, or returns the node's error.
+func (e envelope) open(result any) error {
+	if e.Error != nil {
+		return e.Error
 	}
-	if err := json.Unmarshal(body, &envelope); err != nil {
-		return errors.New("answer is not JSON-RPC") // err would quote the node's bytes
-	}
-	if envelope.Error != nil {
-		return envelope.Error
-	}
-	if err := json.Unmarshal(envelope.Result, result); err != nil {
+	if err := json.Unmarshal(e.Result, result); err != nil {
 		return fmt.Errorf("answer has an unexpected form: %w", err)
 	}
 	return nil
+}
+
+func decode(body []byte, result any) error {
+	var answer envelope
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return errors.New("answer is not JSON-RPC") // err would quote the node's bytes
+	}
+	return answer.open(result)
 }
 
 // credentials returns the user and password to send, both empty for none.

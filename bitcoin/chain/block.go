@@ -17,8 +17,8 @@ var ErrCorrupt = fmt.Errorf("block does not match its hash: %w", ErrUnavailable)
 // CheckBlock checks that block is, byte for byte, the one that hash names: the
 // header has that hash, and the work it claims; the transactions have the
 // header's Merkle root, the witnesses the commitment in the coinbase. It does
-// not check what only the chain can tell (inputs, scripts, difficulty): that is
-// the node's job. Errors match ErrCorrupt.
+// not check that the claimed work is enough, which Verified does for the hash, nor
+// inputs and scripts, which is the node's job. Errors match ErrCorrupt.
 //
 // The hash says which block, so a backend, or the line to it, cannot make the
 // consumer see other transactions than those in the chain it claims to follow.

@@ -1,0 +1,53 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+)
+
+// maxBatchItem bounds one answer in a batch. A header in hex with its envelope has about 200 bytes.
+const maxBatchItem = 1024
+
+// askEach calls a method count times in one JSON-RPC batch, with params(i) for call i, and returns the results in
+// that order. Its errors are those of ask. The first negative answer is the error of the whole batch.
+func askEach[T any](ctx context.Context, c *Client, method string, count int, params func(int) []any) ([]T, error) {
+	results := make([]T, count)
+	if count == 1 { // the usual case, a new block, needs no batch
+		return results, c.ask(ctx, &results[0], method, params(0)...)
+	}
+	requests := make([]request, count)
+	for i := range requests {
+		requests[i] = newRequest(i, method, params(i))
+	}
+	return results, c.retry(ctx, func() error {
+		return c.exchange(ctx, method, requests, count*maxBatchItem, func(body []byte) error {
+			return decodeBatch(body, count, func(i int) any { return &results[i] })
+		})
+	})
+}
+
+// decodeBatch decodes count answers, each into result(id). Answers may come in any order.
+func decodeBatch(body []byte, count int, result func(id int) any) error {
+	malformed := errors.New("answer is not a JSON-RPC batch with one answer for each call")
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	if token, err := decoder.Token(); err != nil || token != json.Delim('[') {
+		return malformed
+	}
+	answered := make([]bool, count)
+	for range count {
+		var answer struct {
+			ID int `json:"id"`
+			envelope
+		}
+		if decoder.Decode(&answer) != nil || answer.ID < 0 || answer.ID >= count || answered[answer.ID] {
+			return malformed
+		}
+		answered[answer.ID] = true
+		if err := answer.open(result(answer.ID)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+)
+
+// Two chains split off Bitcoin in August 2026, and all have the same genesis block. Nodes that enforce BIP 110 refuse
+// Bitcoin's blocks from splitHeight of mainnet on. They had a few blocks of their own, and none since splitWorkHeight.
+// From there newer nodes follow a chain with another proof of work, whose headers have splitHeaderSize bytes.
+const (
+	splitHeight     = 961_632
+	splitWorkHeight = 961_640
+	splitHeaderSize = 164
+)
+
+// Header implements chain.Backend.
+func (c *Client) Header(ctx context.Context, id chainhash.Hash) (wire.BlockHeader, error) {
+	var raw hexBytes
+	if err := c.ask(ctx, &raw, "getblockheader", id.String(), false); err != nil {
+		return wire.BlockHeader{}, notFound(err, codeNotFound)
+	}
+	return decodeHeader(raw, id)
+}
+
+// Headers implements chain.HeaderSource with two JSON-RPC batches.
+func (c *Client) Headers(ctx context.Context, first int32, count int) ([]wire.BlockHeader, error) {
+	ids, err := askEach[hash](ctx, c, "getblockhash", count, func(i int) []any { return []any{int(first) + i} })
+	if err != nil {
+		return nil, notFound(err, codeMisc, codeInvalidParam)
+	}
+	raws, err := askEach[hexBytes](ctx, c, "getblockheader", count, func(i int) []any {
+		return []any{chainhash.Hash(ids[i]).String(), false}
+	})
+	if err != nil {
+		return nil, notFound(err, codeNotFound)
+	}
+	headers := make([]wire.BlockHeader, count)
+	for i, raw := range raws {
+		if headers[i], err = decodeHeader(raw, chainhash.Hash(ids[i])); err != nil {
+			return nil, err
+		}
+	}
+	return headers, nil
+}
+
+// decodeHeader decodes the header whose hash is id.
+func decodeHeader(raw []byte, id chainhash.Hash) (wire.BlockHeader, error) {
+	if len(raw) == splitHeaderSize {
+		return wire.BlockHeader{}, &chain.NotReadyError{
+			Kind: chain.OtherRules,
+			Detail: "it follows the chain with BLAKE2b that split off Bitcoin in August 2026, " +
+				"and members follow the one with SHA-256",
+		}
+	}
+	var header wire.BlockHeader
+	r := bytes.NewReader(raw)
+	if err := header.Deserialize(r); err != nil || r.Len() > 0 || header.BlockHash() != id {
+		return wire.BlockHeader{}, fmt.Errorf("header %v is malformed or another: %w", id, chain.ErrUnavailable)
+	}
+	return header, nil
+}
