@@ -16,20 +16,25 @@ var ErrCorrupt = fmt.Errorf("block does not match its hash: %w", ErrUnavailable)
 
 // CheckBlock checks that block is, byte for byte, the one that hash names: the
 // header has that hash, and the work it claims; the transactions have the
-// header's Merkle root, the witnesses the commitment in the coinbase. It does
-// not check that the claimed work is enough, which Verified does for the hash, nor
-// inputs and scripts, which is the node's job. Errors match ErrCorrupt.
+// header's Merkle root, the witnesses the commitment in the coinbase; and no
+// transaction pays an impossible amount. It does not check that the claimed work is
+// enough, which Verified does for the hash, nor inputs and scripts, which is the
+// node's job. Errors match ErrCorrupt.
 //
 // The hash says which block, so a backend, or the line to it, cannot make the
 // consumer see other transactions than those in the chain it claims to follow.
 func CheckBlock(hash chainhash.Hash, block *wire.MsgBlock) error {
-	if err := checkBlock(hash, block); err != nil {
+	if err := checkTransactions(hash, block); err != nil {
 		return fmt.Errorf("block %v: %w: %w", hash, ErrCorrupt, err)
+	}
+	if err := blockchain.ValidateWitnessCommitment(btcutil.NewBlock(block)); err != nil {
+		return fmt.Errorf("block %v: %w: its witnesses: %w", hash, ErrCorrupt, err)
 	}
 	return nil
 }
 
-func checkBlock(hash chainhash.Hash, block *wire.MsgBlock) error {
+// checkTransactions is CheckBlock without the witnesses.
+func checkTransactions(hash chainhash.Hash, block *wire.MsgBlock) error {
 	if err := checkHeader(hash, &block.Header); err != nil {
 		return err
 	}
@@ -42,6 +47,9 @@ func checkBlock(hash chainhash.Hash, block *wire.MsgBlock) error {
 	leaves := make([]chainhash.Hash, len(block.Transactions))
 	for i, tx := range block.Transactions {
 		leaves[i] = tx.TxHash()
+		if !amountsInRange(tx) {
+			return fmt.Errorf("transaction %v pays a negative amount or more than 21 million BTC", leaves[i])
+		}
 	}
 	root, twins := merkleRoot(leaves)
 	if root != block.Header.MerkleRoot {
@@ -50,10 +58,19 @@ func checkBlock(hash chainhash.Hash, block *wire.MsgBlock) error {
 	if twins {
 		return errors.New("it repeats transactions at its end") // CVE-2012-2459
 	}
-	if err := blockchain.ValidateWitnessCommitment(btcutil.NewBlock(block)); err != nil {
-		return fmt.Errorf("its witnesses: %w", err)
-	}
 	return nil
+}
+
+// amountsInRange protects the consumer's sums from a block that was mined but is not valid.
+func amountsInRange(tx *wire.MsgTx) bool {
+	left := int64(btcutil.MaxSatoshi)
+	for _, out := range tx.TxOut {
+		if out.Value < 0 || out.Value > left {
+			return false
+		}
+		left -= out.Value
+	}
+	return true
 }
 
 // checkHeader checks the hash, and that it meets the target that the header

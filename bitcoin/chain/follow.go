@@ -52,7 +52,8 @@ type FollowConfig struct {
 	After func(time.Duration) <-chan time.Time
 
 	// Trouble, if not nil, is called when the backend stops answering, with the
-	// reason, and with nil when it answers again. Not once per failed attempt.
+	// reason, again when the reason changes, and with nil when the backend answers
+	// again. Not once per failed attempt.
 	Trouble func(error)
 
 	// Reached, if not nil, is called each time all blocks that the backend has were delivered.
@@ -78,6 +79,14 @@ var ErrLessWork = fmt.Errorf("the node's chain has less work than before: %w", E
 // errContradiction is a backend whose answers do not belong together, such as a
 // block in the best chain above another that is not its parent.
 var errContradiction = fmt.Errorf("answers contradict each other: %w", ErrUnavailable)
+
+// maxReorgs is how many reorganisations one look at the backend follows. Branches of
+// equal work cost a node nothing to alternate between, and each change is a write
+// for the consumer.
+const maxReorgs = 3
+
+var errUnsteady = fmt.Errorf("the node changed its best chain more than %d times in a row: %w",
+	maxReorgs, ErrUnavailable)
 
 // Follow tells deliver every change of the backend's best chain, in order: first
 // what happened since From, then what happens, until ctx ends. After each event
@@ -115,7 +124,7 @@ func Follow(ctx context.Context, cfg FollowConfig, deliver func(Event) error) er
 	}
 	f := &follower{backend: patient{cfg.Backend, timeout}, tracker: tracker, deliver: deliver}
 
-	for troubled := false; ; {
+	for reported := error(nil); ; {
 		err := f.catchUp(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -124,11 +133,11 @@ func Follow(ctx context.Context, cfg FollowConfig, deliver func(Event) error) er
 		if err != nil && !errors.As(err, &backendErr) {
 			return fmt.Errorf("follow chain: %w", err)
 		}
-		if cfg.Trouble != nil && troubled != (err != nil) {
+		if cfg.Trouble != nil && fmt.Sprint(err) != fmt.Sprint(reported) {
 			cfg.Trouble(err)
 		}
-		troubled = err != nil
-		if cfg.Reached != nil && !troubled {
+		reported = err
+		if cfg.Reached != nil && err == nil {
 			cfg.Reached()
 		}
 
@@ -156,9 +165,18 @@ type follower struct {
 // chain and then up; it ends with a round that found nothing to connect, because
 // the chain may have forked behind the walk up.
 func (f *follower) catchUp(ctx context.Context) error {
-	for {
-		if err := f.rewind(ctx); err != nil {
+	for reorgs := 0; ; {
+		lost, err := f.lost(ctx)
+		if err != nil {
 			return err
+		}
+		if lost > 0 {
+			if reorgs++; reorgs > maxReorgs {
+				return &backendError{errUnsteady}
+			}
+			if err := f.rewind(ctx, lost); err != nil {
+				return err
+			}
 		}
 		connected, err := f.extend(ctx)
 		if errors.Is(err, ErrFork) && connected {
@@ -175,13 +193,9 @@ func (f *follower) catchUp(ctx context.Context) error {
 	}
 }
 
-// rewind disconnects blocks until the tip is on the backend's best chain, if that
-// chain is worth it. Nothing is delivered before that is known.
-func (f *follower) rewind(ctx context.Context) error {
-	lost, err := f.lost(ctx)
-	if err != nil || lost == 0 {
-		return err
-	}
+// rewind disconnects the last lost blocks, if the backend's best chain is worth it.
+// Nothing is delivered before that is known.
+func (f *follower) rewind(ctx context.Context, lost int) error {
 	if err := f.weigh(ctx, lost); err != nil {
 		return err
 	}
@@ -202,18 +216,24 @@ func (f *follower) rewind(ctx context.Context) error {
 // best chain.
 func (f *follower) lost(ctx context.Context) (int, error) {
 	recent := f.tracker.Recent()
+	shorter := false // the backend's chain ends below our tip
 	for i := range recent {
 		id := recent[len(recent)-1-i]
 		hash, err := f.backend.BlockHashAt(ctx, id.Height)
 		switch {
-		case errors.Is(err, ErrNotFound) && i == len(recent)-1:
-			// Not one block to compare: a node that begins anew, not a reorg.
-			return 0, &backendError{fmt.Errorf("it ends below block %d, our first: %w", id.Height, ErrLessWork)}
-		case err != nil && !errors.Is(err, ErrNotFound): // not found: its chain is shorter now
+		case errors.Is(err, ErrNotFound):
+			shorter = true
+		case err != nil:
 			return 0, &backendError{err}
-		case err == nil && hash == id.Hash:
+		case hash == id.Hash:
 			return i, nil
 		}
+	}
+	if shorter {
+		// Without a common block the work cannot be compared, but the length can. Otherwise
+		// one forged block below all that we remember would make the consumer start over.
+		return 0, &backendError{fmt.Errorf("it has none of our last %d blocks, and ends below block %d: %w",
+			len(recent), recent[len(recent)-1].Height, ErrLessWork)}
 	}
 	if len(recent) > 0 {
 		return 0, fmt.Errorf("block %v at height %d: %w", recent[0].Hash, recent[0].Height, ErrTooDeep)

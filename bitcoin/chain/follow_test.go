@@ -392,3 +392,75 @@ func TestFollowLooksAgain(t *testing.T) {
 		t.Errorf("second look: %v", err)
 	}
 }
+
+func TestShortBranchBelowAllRememberedBlocksIsRefused(t *testing.T) {
+	fake := newFake(10)
+	tracker, err := NewTracker([]BlockID{{7, fake.best[7]}, {8, fake.best[8]}, {9, fake.best[9]}}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	fake.cut(3)
+	fake.mine(1)
+	f := &follower{backend: fake, tracker: tracker}
+	if err := f.catchUp(t.Context()); !errors.Is(err, ErrLessWork) {
+		t.Errorf("one block in place of all three remembered blocks: error %v, want ErrLessWork", err)
+	}
+}
+
+func TestAlternatingBranchesEndALook(t *testing.T) {
+	fake, rec := newFake(5), new(recorder)
+	f := caughtUp(t, fake, rec)
+	other := slices.Clone(fake.best)
+	fake.cut(1)
+	fake.mine(1)
+	connected := 0
+	f.deliver = func(e Event) error {
+		if _, ok := e.(Connected); ok {
+			fake.best, other = other, fake.best
+			if connected++; connected > maxReorgs {
+				return errors.New("the follower goes on")
+			}
+		}
+		return rec.deliver(e)
+	}
+	if err := f.catchUp(t.Context()); !errors.Is(err, errUnsteady) {
+		t.Errorf("a node that alternates between two branches: error %v, want %v", err, errUnsteady)
+	}
+}
+
+func TestFollowReportsAChangedReason(t *testing.T) {
+	fake := newFake(1)
+	fake.fail = ErrUnavailable
+	troubles := make(chan error, 10)
+	look, _ := follow(t, FollowConfig{Backend: fake, Trouble: func(err error) { troubles <- err }}, nil)
+	<-troubles
+	fake.mu.Lock()
+	fake.fail = ErrCorrupt
+	fake.mu.Unlock()
+	look()
+	look() // taken only when the look before it has ended
+	if len(troubles) != 1 || !errors.Is(<-troubles, ErrCorrupt) {
+		t.Errorf("the reason changed to %q, and Trouble was not called once with it", ErrCorrupt)
+	}
+}
+
+func TestBlockWithImpossibleAmountsIsRefused(t *testing.T) {
+	const all = 21e14
+	for _, test := range []struct {
+		values []int64
+		valid  bool
+	}{{[]int64{0, all}, true}, {[]int64{-1}, false}, {[]int64{all, 1}, false}, {[]int64{1, 1<<63 - 1}, false}} {
+		fake := newFake(1)
+		block := fake.blocks[fake.best[0]]
+		for _, value := range test.values {
+			block.Transactions[0].AddTxOut(wire.NewTxOut(value, nil))
+		}
+		block.Header.MerkleRoot = block.Transactions[0].TxHash()
+		for checkHeader(block.BlockHash(), &block.Header) != nil {
+			block.Header.Nonce++
+		}
+		if err := CheckBlock(block.BlockHash(), block); (err == nil) != test.valid {
+			t.Errorf("CheckBlock with outputs of %v sat = %v, want valid = %v", test.values, err, test.valid)
+		}
+	}
+}

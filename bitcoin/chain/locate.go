@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,13 @@ type Wanted struct {
 	Unspent  bool   // whether it matters only while it is unspent: if not, it may count as not there
 }
 
+// excludes reports whether an output is neither as recent as w says nor pays to its script. It
+// then counts as not there, as in a scan, so that nobody who names an outpoint can make a
+// member fetch an arbitrary old block.
+func (w Wanted) excludes(height int32, script []byte) bool {
+	return height < w.First && w.Script != nil && !bytes.Equal(script, w.Script)
+}
+
 // Located is what a chain says of an output.
 type Located struct {
 	OutPoint wire.OutPoint
@@ -30,7 +38,8 @@ type Located struct {
 // Locate says what the best chain up to the block at says of outputs, in the same
 // order. It returns ErrFork if at is not in the best chain.
 //
-// Where the backend has Outputs, unspent ones are found without looking at blocks.
+// Where the backend has Outputs, an unspent output is found without a scan. That it is
+// unspent is then the node's word; its value, script and height come from its block.
 func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Located, error) {
 	if err := holds(ctx, b, at); err != nil {
 		return nil, err
@@ -43,13 +52,18 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	}
 	first, known := at.Height+1, true
 	var scripts [][]byte
+	claimed := make(map[int32]map[wire.OutPoint]int) // by the height that the node names
 	for i, w := range wanted {
 		out[i].OutPoint = w.OutPoint
 		if caps.Outputs {
 			o, tip, err := unspent(ctx, b, w.OutPoint, at)
 			if err == nil {
-				if height := tip.Height - o.Confirmations + 1; height <= at.Height {
-					out[i].Value, out[i].PkScript, out[i].Height = o.Value, o.PkScript, height
+				height := tip.Height - o.Confirmations + 1
+				if height <= at.Height && !w.excludes(height, o.PkScript) {
+					if claimed[height] == nil {
+						claimed[height] = make(map[wire.OutPoint]int)
+					}
+					claimed[height][w.OutPoint] = i
 				}
 				continue
 			}
@@ -63,6 +77,11 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 		index[w.OutPoint] = i
 		first, known = min(first, w.First), known && w.Script != nil
 		scripts = append(scripts, w.Script)
+	}
+	for height, outputs := range claimed {
+		if err := readOutputs(ctx, b, height, outputs, out); err != nil {
+			return nil, err
+		}
 	}
 	if len(index) == 0 {
 		return out, holds(ctx, b, at)
@@ -81,10 +100,37 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	return out, holds(ctx, b, at)
 }
 
+// readOutputs fills in outputs from the block that the node says created them.
+func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.OutPoint]int, out []Located) error {
+	hash, err := b.BlockHashAt(ctx, height)
+	if err != nil {
+		return fmt.Errorf("block %d, which the node names for an output: %w", height, err)
+	}
+	block, err := b.Block(ctx, hash)
+	if err != nil {
+		return err
+	}
+	// Witnesses do not matter here, and valid blocks from before SegWit may fail their check.
+	if err := checkTransactions(hash, block); err != nil {
+		return fmt.Errorf("block %v: %w: %w", hash, ErrCorrupt, err)
+	}
+	locateIn(block, height, index, out)
+	for op, i := range index {
+		if out[i].Height != height {
+			return fmt.Errorf("output %v is not in block %d: %w", op, height, errContradiction)
+		}
+	}
+	return nil
+}
+
+// maxOutputTries bounds how often unspent asks about one output.
+const maxOutputTries = 100
+
 // unspent returns an output and the tip that the answer belongs to, which is at or a later one. While
 // blocks come faster than answers it asks again: to look through blocks instead would take far longer.
 func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Output, BlockID, error) {
-	for tip := at; ; {
+	tip := at
+	for range maxOutputTries {
 		o, err := b.Output(ctx, op)
 		if err != nil || o.AsOf == tip.Hash {
 			return o, tip, err
@@ -93,6 +139,7 @@ func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Outp
 			return o, tip, err
 		}
 	}
+	return Output{}, tip, fmt.Errorf("output %v is never reported as of the node's tip: %w", op, errContradiction)
 }
 
 func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, out []Located) {

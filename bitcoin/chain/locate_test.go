@@ -27,16 +27,21 @@ func (n noOutputs) Output(context.Context, wire.OutPoint) (chain.Output, error) 
 	return chain.Output{}, chain.ErrUnsupported
 }
 
-// noBlocks is a backend that has deleted its blocks.
-type noBlocks struct{ *regtest.Chain }
+// noScan is a backend that has only the blocks of the outputs in TestLocate, at heights 1 and 103.
+type noScan struct{ *regtest.Chain }
 
-func (noBlocks) Block(context.Context, chainhash.Hash) (*wire.MsgBlock, error) {
+func (n noScan) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error) {
+	for _, height := range []int32{1, 103} {
+		if kept, err := n.BlockHashAt(ctx, height); err == nil && kept == hash {
+			return n.Chain.Block(ctx, hash)
+		}
+	}
 	return nil, chain.ErrUnavailable
 }
 
-// busy is a backend without blocks that gets a new one after each of the first answers.
+// busy is a noScan that gets a new block after each of the first answers.
 type busy struct {
-	noBlocks
+	noScan
 	blocks int
 }
 
@@ -84,10 +89,15 @@ func TestLocate(t *testing.T) {
 		t.Fatal(err)
 	}
 	made := wire.OutPoint{Hash: spend.TxHash()}
-	// No block is read for what is unspent, also if others came since.
-	if got, err := chain.Locate(t.Context(), noBlocks{c}, id(102), []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2), Unspent: true}}); err != nil ||
+	// There is no scan for what is unspent, also if others came since.
+	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2), Unspent: true}}
+	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), three); err != nil ||
 		got[0].Height != 1 || got[1].Height != 0 || got[2].Height != 0 {
-		t.Errorf("without blocks: %+v %v", got, err)
+		t.Errorf("without a scan: %+v %v", got, err)
+	}
+	unrelated := []chain.Wanted{{OutPoint: coinbase(3), Script: []byte{txscript.OP_2}, First: 100}}
+	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), unrelated); err != nil || got[0].Height != 0 {
+		t.Errorf("Locate of an old output with another script = %+v, %v, want none, without its block", got, err)
 	}
 	for name, b := range map[string]chain.Backend{"outputs": c, "blocks": noOutputs{c}} {
 		for _, known := range [][]byte{script, nil} {
@@ -118,7 +128,53 @@ func TestLocate(t *testing.T) {
 			t.Errorf("%s: a block that is not there: %v", name, err)
 		}
 	}
-	if got, err := chain.Locate(t.Context(), &busy{noBlocks{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}}); err != nil || got[0].Height != 103 {
+	got, err := chain.Locate(t.Context(), &busy{noScan{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}})
+	if err != nil || got[0].Height != 103 {
 		t.Errorf("while blocks come: %+v %v", got, err)
+	}
+}
+
+// oneOutput is a backend that gives the same answer about every output.
+type oneOutput struct {
+	*regtest.Chain
+	answer chain.Output
+}
+
+func (o oneOutput) Output(context.Context, wire.OutPoint) (chain.Output, error) { return o.answer, nil }
+
+func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
+	c := newChain(t, 10)
+	tip, err := c.Tip(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	block, err := c.Block(t.Context(), tip.Hash)
+	if err != nil {
+		t.Fatal(err)
+	}
+	coinbase := block.Transactions[0]
+	mined, invented := wire.OutPoint{Hash: coinbase.TxHash()}, wire.OutPoint{Hash: chainhash.Hash{1}}
+	locate := func(op wire.OutPoint, confirmations int32, asOf chainhash.Hash) ([]chain.Located, error) {
+		lie := chain.Output{Value: 1000e8, PkScript: []byte{1}, Confirmations: confirmations, AsOf: asOf}
+		return chain.Locate(t.Context(), oneOutput{c, lie}, tip, []chain.Wanted{{OutPoint: op}})
+	}
+	got, err := locate(mined, 1, tip.Hash)
+	want := coinbase.TxOut[0]
+	if err != nil || got[0].Value != want.Value || !slices.Equal(got[0].PkScript, want.PkScript) {
+		t.Errorf("Locate with a false value and script = %+v, %v, want those of the block", got, err)
+	}
+	for name, lie := range map[string]struct {
+		op            wire.OutPoint
+		confirmations int32
+		asOf          chainhash.Hash
+	}{
+		"an invented output":               {invented, 1, tip.Hash},
+		"too many confirmations":           {mined, 6, tip.Hash},
+		"more confirmations than blocks":   {mined, 1 << 30, tip.Hash},
+		"an answer as of an unknown block": {mined, 1, chainhash.Hash{2}},
+	} {
+		if got, err := locate(lie.op, lie.confirmations, lie.asOf); err == nil {
+			t.Errorf("Locate with %s = %+v, want an error", name, got)
+		}
 	}
 }

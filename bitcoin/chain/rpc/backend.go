@@ -58,16 +58,15 @@ func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, 
 	} else if err != nil {
 		return nil, notFound(err, codeNotFound)
 	}
-	var block wire.MsgBlock
-	r := bytes.NewReader(raw)
-	if err := block.Deserialize(r); err != nil || r.Len() > 0 || block.BlockHash() != id {
+	block, err := decodeBlock(raw)
+	if err != nil || block.BlockHash() != id {
 		var other *chain.NotReadyError
 		if _, err := c.Header(ctx, id); errors.As(err, &other) {
 			return nil, other
 		}
 		return nil, fmt.Errorf("block %v is malformed or another: %w", id, chain.ErrUnavailable)
 	}
-	return &block, nil
+	return block, nil
 }
 
 // peerPatience is how long one peer may take to send a block.
@@ -76,9 +75,9 @@ const peerPatience = 5 * time.Second
 // refetch has a pruned node get a block again, from a peer that has all blocks. Its error is that of
 // getblock.
 func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) error {
-	var peers []struct {
-		ID       int64    `json:"id"`
-		Services []string `json:"servicesnames"`
+	var peers [256]struct { // arrays, so that decoding drops what is too much
+		ID       int64      `json:"id"`
+		Services [16]string `json:"servicesnames"`
 	}
 	if err := c.ask(ctx, &peers, "getpeerinfo"); err != nil {
 		return err
@@ -87,7 +86,7 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 	defer again.Stop()
 	asked := 0
 	for _, i := range rand.Perm(len(peers)) {
-		if asked == tries || !slices.Contains(peers[i].Services, "NETWORK") {
+		if asked == tries || !slices.Contains(peers[i].Services[:], "NETWORK") {
 			continue
 		}
 		asked++
@@ -228,7 +227,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	if err != nil {
 		return 0, fmt.Errorf("fee estimate is malformed: %w", chain.ErrUnavailable)
 	}
-	return bitcoin.SatPerKWU((perKvB + 3) / 4), nil // 1 vB is 4 WU; round up
+	return min(bitcoin.SatPerKWU((perKvB+3)/4), bitcoin.MaxFeeRate), nil // 1 vB is 4 WU; round up
 }
 
 // full returns what a transaction must pay to get into a full mempool, or into one whose operator asks for more than

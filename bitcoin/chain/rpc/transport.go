@@ -15,13 +15,21 @@ import (
 	"strings"
 	"time"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
 const (
-	// maxResponse is a block of the largest size in hex, plus its envelope. No
-	// other answer comes near.
-	maxResponse = 2*4_000_000 + 4096
+	// maxLongAnswer is a block of the largest size in hex, plus its envelope.
+	maxLongAnswer = 2*wire.MaxBlockPayload + 4096
+
+	// maxAnswer bounds all answers but blocks and the list of peers. The longest is
+	// an output with a script of 10,000 bytes, which gettxout also disassembles.
+	maxAnswer = 512 << 10
+
+	// maxHTTPHeader bounds the header of an HTTP response.
+	maxHTTPHeader = 16 << 10
 
 	// maxSecretFile bounds cookie and password files: a wrong path may name
 	// anything.
@@ -72,10 +80,11 @@ func isMissing(err error) bool {
 func newHTTP(cfg Config) (*http.Client, error) {
 	transport := &http.Transport{
 		// No proxy: the node is local or reached over a private link.
-		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-		TLSHandshakeTimeout: dialTimeout,
-		MaxIdleConnsPerHost: 4,
-		IdleConnTimeout:     20 * time.Second, // below Core's -rpcservertimeout of 30 s
+		DialContext:            (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSHandshakeTimeout:    dialTimeout,
+		MaxIdleConnsPerHost:    4,
+		MaxResponseHeaderBytes: maxHTTPHeader,
+		IdleConnTimeout:        20 * time.Second, // below Core's -rpcservertimeout of 30 s
 	}
 	if cfg.CertFile != "" {
 		pem, err := os.ReadFile(cfg.CertFile)
@@ -116,7 +125,11 @@ func newRequest(id int, method string, params []any) request {
 // chain.ErrUnavailable, a negative answer is an *rpcError, and the end of the
 // caller's ctx is its own error.
 func (c *Client) call(ctx context.Context, result any, method string, params ...any) error {
-	return c.exchange(ctx, method, newRequest(0, method, params), maxResponse, func(body []byte) error {
+	limit := maxAnswer
+	if method == "getblock" || method == "getpeerinfo" {
+		limit = maxLongAnswer
+	}
+	return c.exchange(ctx, method, newRequest(0, method, params), limit, func(body []byte) error {
 		return decode(body, result)
 	})
 }

@@ -1,0 +1,78 @@
+package rpc
+
+import (
+	"bytes"
+	"errors"
+	"io"
+
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+// decodeBlock decodes a serialized block. btcd allocates by the counts that it reads, 150 MB for a few bytes that
+// announce millions of outputs, so the counts are first compared with the bytes that follow them. A block then becomes
+// at most 25 times its size, which is what a valid block of empty witness items needs.
+func decodeBlock(raw []byte) (*wire.MsgBlock, error) {
+	if len(raw) > wire.MaxBlockPayload || !countsFit(raw) {
+		return nil, errors.New("its length does not match its content")
+	}
+	var block wire.MsgBlock
+	if err := block.Deserialize(bytes.NewReader(raw)); err != nil {
+		return nil, err
+	}
+	return &block, nil
+}
+
+// countsFit walks over a serialized block (BIP 144) and reports whether it ends exactly where raw does.
+func countsFit(raw []byte) bool {
+	w := walker{r: bytes.NewReader(raw)}
+	w.skip(wire.MaxBlockHeaderPayload)
+	w.times(w.count(), func() {
+		w.skip(4) // version
+		inputs := w.count()
+		witness := inputs == 0
+		if witness {
+			w.skip(1) // flag
+			inputs = w.count()
+		}
+		w.times(inputs, func() {
+			w.skip(36)        // outpoint
+			w.skip(w.count()) // script
+			w.skip(4)         // sequence
+		})
+		w.times(w.count(), func() {
+			w.skip(8)         // value
+			w.skip(w.count()) // script
+		})
+		if witness {
+			w.times(inputs, func() { w.times(w.count(), func() { w.skip(w.count()) }) })
+		}
+		w.skip(4) // lock time
+	})
+	return !w.failed && w.r.Len() == 0
+}
+
+// walker reads lengths and skips content. Once it has run out of bytes, its loops end.
+type walker struct {
+	r      *bytes.Reader
+	failed bool
+}
+
+func (w *walker) count() uint64 {
+	n, err := wire.ReadVarInt(w.r, 0)
+	w.failed = w.failed || err != nil
+	return n
+}
+
+func (w *walker) skip(n uint64) {
+	if n > uint64(w.r.Len()) {
+		w.failed = true
+		return
+	}
+	_, _ = w.r.Seek(int64(n), io.SeekCurrent) // within the slice
+}
+
+func (w *walker) times(n uint64, item func()) {
+	for ; n > 0 && !w.failed; n-- {
+		item()
+	}
+}
