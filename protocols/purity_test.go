@@ -151,10 +151,11 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 
 // Machines meet as bytes inside federation and never import each other.
 func TestImportDirection(t *testing.T) {
+	openToAll := []string{"internal/hint", "internal/codec", "internal/redact"}
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
 			target, ours := strings.CutPrefix(path, module)
-			if !ours || target == "internal/hint" || target == "internal/codec" { // of use to all packages
+			if !ours || isBelow(target, openToAll) {
 				continue
 			}
 			bad := false

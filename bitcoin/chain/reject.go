@@ -33,7 +33,7 @@ func (k RejectKind) String() string {
 // RejectedError is a node's refusal of a transaction.
 type RejectedError struct {
 	Kind   RejectKind
-	Reason string // the node's own words, at most maxReason bytes
+	Reason string // the node's own words, cut after maxReason bytes
 }
 
 func (e *RejectedError) Error() string {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/redact"
 )
 
 func (a *app) configCmd() *cobra.Command {
@@ -27,6 +28,7 @@ func (a *app) loadConfig() (node.Dir, node.Config, error) {
 
 // showConfig prints the file form, or the same keys as JSON.
 func (a *app) showConfig(cfg node.Config) error {
+	cfg.Chain.URL, cfg.Pool.URL = redact.URL(cfg.Chain.URL), redact.URL(cfg.Pool.URL)
 	text, err := cfg.Text()
 	if err != nil {
 		return err
@@ -40,9 +42,10 @@ func (a *app) showConfig(cfg node.Config) error {
 
 func (a *app) configShowCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "show",
-		Short:   "Print the configuration in force, defaults included",
-		Long:    "Print the configuration in force, with the defaults of what the file leaves out.\n\nJSON: the keys of the file.",
+		Use:   "show",
+		Short: "Print the configuration in force, defaults included",
+		Long: "Print the configuration in force, with the defaults of what the file leaves out.\n" +
+			"The path and query of a URL are hidden, because they may hold a key.\n\nJSON: the keys of the file.",
 		Example: "  frostfed config show\n  frostfed config show --json | jq .policy",
 		RunE: func(*cobra.Command, []string) error {
 			_, cfg, err := a.loadConfig()

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/redact"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -126,11 +127,11 @@ func bitcoinNode(c node.ChainConfig) string {
 	case c.Light():
 		return "none, a light client"
 	case c.CookieFile != "":
-		return c.URL + ", with " + c.CookieFile
+		return redact.URL(c.URL) + ", with " + c.CookieFile
 	case c.User != "":
-		return c.URL + ", as " + c.User
+		return redact.URL(c.URL) + ", as " + c.User
 	}
-	return c.URL + "; say in the configuration how to log in"
+	return redact.URL(c.URL) + "; say in the configuration how to log in"
 }
 
 // checkMember refuses, before anybody thinks of a passphrase, what init or the

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/redact"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -139,11 +140,11 @@ func askPoolPage(ctx context.Context, member string) ([]*v1.AddressCertificate, 
 	const next = "ask another member; until one answers, pay the miners by the pool's old rule"
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, notReady(err, next)
+		return nil, notReady(fmt.Errorf("ask %s: %w", u.Host, redact.InURL(u).Error(err)), next)
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return nil, notReady(fmt.Errorf("%s answers %s", u.Host, res.Status), next)
+		return nil, notReady(fmt.Errorf("%s answers HTTP %d", u.Host, res.StatusCode), next)
 	}
 	var answer api.PoolAddress
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxPoolPage)).Decode(&answer); err != nil {

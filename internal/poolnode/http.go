@@ -9,9 +9,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/redact"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )
@@ -20,6 +22,8 @@ import (
 type node struct {
 	base *url.URL
 	http *http.Client
+
+	secrets redact.Secrets // of base, whose path may hold a key
 }
 
 func newNode(address string) (*node, error) {
@@ -28,10 +32,10 @@ func newNode(address string) (*node, error) {
 		// The text of err would repeat a password that stands in the address.
 		return nil, hint.New("the pool node's url is not one of an HTTP API", "write it like http://127.0.0.1:46884")
 	}
-	if base.User != nil {
+	if strings.Contains(address, "@") { // base.User misses a password with a slash in it
 		return nil, hint.New("the pool node's url has a password", "let the node serve its API on loopback without one")
 	}
-	return &node{base, &http.Client{
+	return &node{base: base, secrets: redact.InURL(base), http: &http.Client{
 		Timeout: time.Minute,
 		// No proxy: the node is local or reached over a private link.
 		Transport:     &http.Transport{DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext, IdleConnTimeout: 20 * time.Second},
@@ -55,14 +59,15 @@ func (n *node) get(ctx context.Context, limit int, path string, query url.Values
 	u.RawQuery = query.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return nil, err
+		return nil, n.secrets.Error(err)
 	}
 	resp, err := n.http.Do(req)
 	if ctx.Err() != nil {
 		return nil, timedOut(ctx)
 	}
 	if err != nil {
-		return nil, hint.Add(fmt.Errorf("ask the pool node: %w", err), "check that it runs, and url in [pool]")
+		err = fmt.Errorf("ask the pool node at %s: %w", redact.URL(n.base.String()), n.secrets.Error(err))
+		return nil, hint.Add(err, "check that it runs, and url in [pool]")
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
@@ -70,13 +75,14 @@ func (n *node) get(ctx context.Context, limit int, path string, query url.Values
 	case ctx.Err() != nil:
 		return nil, timedOut(ctx)
 	case err != nil:
-		return nil, fmt.Errorf("ask the pool node: %w", err)
+		return nil, fmt.Errorf("ask the pool node: %w", n.secrets.Error(err))
 	case resp.StatusCode == http.StatusUnauthorized:
 		return nil, hint.New("the pool node's API wants a password", "let it serve the API on loopback without one")
 	case resp.StatusCode != http.StatusOK:
 		var said struct{ Error string }
 		_ = json.Unmarshal(body, &said)
-		return nil, hint.Add(&refusal{resp.StatusCode, said.Error}, "check url in [pool], and the pool node's log")
+		refused := &refusal{resp.StatusCode, n.secrets.Text(said.Error)}
+		return nil, hint.Add(refused, "check url in [pool], and the pool node's log")
 	case len(body) > limit:
 		return nil, hint.Add(fmt.Errorf("the pool node's answer to %s has more than %d bytes", path, limit), "check url in [pool]")
 	}

@@ -172,7 +172,7 @@ func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	case codeTxKnown:
 		return nil
 	case codeTxMissing, codeTxRejected:
-		return chain.Rejection(answer.Message)
+		return c.rejection(answer.Message)
 	}
 	return err
 }
@@ -196,7 +196,20 @@ func (c *Client) Test(ctx context.Context, tx *wire.MsgTx) error {
 	if verdicts[0].Allowed {
 		return nil
 	}
-	return chain.Rejection(verdicts[0].Reason)
+	return c.rejection(verdicts[0].Reason)
+}
+
+// rejection is chain.Rejection with a reason that is fit for a log.
+func (c *Client) rejection(reason string) error {
+	var rejected *chain.RejectedError
+	if !errors.As(chain.Rejection(reason), &rejected) {
+		return nil
+	}
+	login, err := c.credentials()
+	if err != nil { // the file has gone since the call, so the password cannot be hidden
+		return &chain.RejectedError{Kind: rejected.Kind, Reason: rejected.Kind.String()}
+	}
+	return &chain.RejectedError{Kind: rejected.Kind, Reason: c.secrets(login).Text(reason)}
 }
 
 // FeeRate implements chain.Backend.

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,8 +32,8 @@ const DefaultTimeout = 15 * time.Second
 
 // Config says which node to ask and what it must be.
 type Config struct {
-	// URL is the node's RPC address, e.g. http://127.0.0.1:8332. Credentials do
-	// not belong in it: URLs end up in logs.
+	// URL is the node's RPC address, e.g. http://127.0.0.1:8332. It must not contain a
+	// user or password. Its path and query may hold a key, and appear in no error.
 	URL string
 
 	// Params is the network the node must be on.
@@ -67,6 +68,7 @@ type Config struct {
 // it can be made before the node is up.
 type Client struct {
 	cfg  Config
+	url  *url.URL // cfg.URL
 	http *http.Client
 
 	mu sync.Mutex
@@ -86,7 +88,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("node address must look like http://127.0.0.1:8332") // without echoing it
 	}
-	if u.User != nil {
+	if strings.Contains(cfg.URL, "@") { // u.User misses a password with a slash in it
 		return nil, hint.New("node address contains credentials", "give them as a cookie or password file")
 	}
 	if cfg.Params == nil {
@@ -102,7 +104,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{cfg: cfg, http: client}, nil
+	return &Client{cfg: cfg, url: u, http: client}, nil
 }
 
 // Close drops idle connections. The client remains usable.
@@ -195,7 +197,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	case errors.As(err, &notReady):
 		return notReady
 	case errors.As(err, &rpcErr) && rpcErr.Code == codeWarmup:
-		return &chain.NotReadyError{Kind: chain.Syncing, Detail: "starting: " + rpcErr.Message, Err: err}
+		return &chain.NotReadyError{Kind: chain.Syncing, Detail: "starting: " + rpcErr.shown, Err: err}
 	case err != nil:
 		return &chain.NotReadyError{Kind: chain.Unreachable, Detail: err.Error(), Err: err}
 	case info.Blocks < info.Headers-1: // one behind is a block being validated

@@ -18,6 +18,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/redact"
 )
 
 const (
@@ -30,10 +31,6 @@ const (
 
 	// maxHTTPHeader bounds the header of an HTTP response.
 	maxHTTPHeader = 16 << 10
-
-	// maxSecretFile bounds cookie and password files: a wrong path may name
-	// anything.
-	maxSecretFile = 4096
 
 	// dialTimeout makes an address where nothing answers fail fast: nodes are
 	// near, normally on the same machine.
@@ -59,11 +56,13 @@ var errSilent = errors.New("no answer from the node")
 // rpcError is the node's answer that it will not or cannot.
 type rpcError struct {
 	Code    int    `json:"code"`
-	Message string `json:"message"`
+	Message string `json:"message"` // to branch on; it may repeat secrets
+
+	shown string // Message without secrets, set by exchange
 }
 
 func (e *rpcError) Error() string {
-	return fmt.Sprintf("node answers %q (code %d)", e.Message[:min(len(e.Message), 400)], e.Code)
+	return fmt.Sprintf("node answers %q (code %d)", e.shown, e.Code)
 }
 
 // Is makes an answer that no method understands count as none.
@@ -143,7 +142,11 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 	}
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	body, err := c.post(callCtx, payload, limit)
+	login, err := c.credentials()
+	var body []byte
+	if err == nil {
+		body, err = c.post(callCtx, login, payload, limit)
+	}
 	if err == nil {
 		err = read(body)
 	}
@@ -151,36 +154,33 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 		return nil
 	}
 	var answer *rpcError
-	if !errors.As(err, &answer) {
-		c.forget()
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		err = fmt.Errorf("%w: %w", chain.ErrUnavailable, err)
+	if errors.As(err, &answer) {
+		answer.shown = c.secrets(login).Text(answer.Message)
+		return fmt.Errorf("%s: %w", method, answer)
 	}
-	return fmt.Errorf("%s: %w", method, err)
+	c.forget()
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("%s: %w: %w", method, chain.ErrUnavailable, err)
 }
 
 // post returns the body of a response that can hold a JSON-RPC answer.
-func (c *Client) post(ctx context.Context, payload []byte, limit int) ([]byte, error) {
+func (c *Client) post(ctx context.Context, login login, payload []byte, limit int) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.cfg.URL, bytes.NewReader(payload))
 	if err != nil {
-		return nil, err
+		return nil, c.secrets(login).Error(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	// Every call may be repeated without harm. An empty value tells net/http so,
 	// and it retries when the node has just closed an idle connection.
 	req.Header["Idempotency-Key"] = nil
-	user, password, err := c.credentials()
-	if err != nil {
-		return nil, err
-	}
-	if user != "" || password != "" {
-		req.SetBasicAuth(user, password)
+	if login.user != "" || login.password != "" {
+		req.SetBasicAuth(login.user, login.password)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errSilent, err)
+		return nil, fmt.Errorf("%w at %s: %w", errSilent, redact.URL(c.cfg.URL), c.secrets(login).Error(err))
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {
@@ -195,7 +195,7 @@ func (c *Client) post(ctx context.Context, payload []byte, limit int) ([]byte, e
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
-		return nil, err
+		return nil, c.secrets(login).Error(err)
 	}
 	if len(body) > limit {
 		return nil, fmt.Errorf("answer exceeds %d bytes", limit)
@@ -215,7 +215,7 @@ func (e envelope) open(result any) error {
 		return e.Error
 	}
 	if err := json.Unmarshal(e.Result, result); err != nil {
-		return fmt.Errorf("answer has an unexpected form: %w", err)
+		return errors.New("answer has an unexpected form") // err may quote the node's bytes
 	}
 	return nil
 }
@@ -226,41 +226,4 @@ func decode(body []byte, result any) error {
 		return errors.New("answer is not JSON-RPC") // err would quote the node's bytes
 	}
 	return answer.open(result)
-}
-
-// credentials returns the user and password to send, both empty for none.
-func (c *Client) credentials() (user, password string, err error) {
-	if c.cfg.CookieFile != "" {
-		cookie, err := readSecret(c.cfg.CookieFile)
-		if err != nil {
-			return "", "", fmt.Errorf("read cookie: %w", err)
-		}
-		user, password, ok := strings.Cut(cookie, ":")
-		if !ok {
-			return "", "", fmt.Errorf("read cookie: %s is not user:password", c.cfg.CookieFile)
-		}
-		return user, password, nil
-	}
-	if c.cfg.PasswordFile != "" {
-		password, err = readSecret(c.cfg.PasswordFile)
-		if err != nil {
-			return "", "", fmt.Errorf("read node password: %w", err)
-		}
-	}
-	return c.cfg.User, password, nil
-}
-
-// readSecret reads the first line of a small file. Some editors begin it with a byte order mark.
-func readSecret(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, maxSecretFile))
-	if err != nil {
-		return "", err
-	}
-	line, _, _ := strings.Cut(strings.TrimPrefix(string(content), "\ufeff"), "\n")
-	return strings.TrimSuffix(line, "\r"), nil
 }

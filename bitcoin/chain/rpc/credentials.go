@@ -1,0 +1,63 @@
+package rpc
+
+import (
+	"encoding/base64"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/redact"
+)
+
+// maxSecretFile bounds cookie and password files: a wrong path may name anything.
+const maxSecretFile = 4096
+
+// login is a user and password for HTTP basic authentication. The zero value is none.
+type login struct{ user, password string }
+
+// credentials reads the login from its file. Every call does so, because each start of
+// Bitcoin Core writes a new cookie, and operators rotate passwords.
+func (c *Client) credentials() (login, error) {
+	if c.cfg.CookieFile != "" {
+		cookie, err := readSecret(c.cfg.CookieFile)
+		if err != nil {
+			return login{}, fmt.Errorf("read cookie: %w", err)
+		}
+		user, password, ok := strings.Cut(cookie, ":")
+		if !ok {
+			return login{}, fmt.Errorf("read cookie: %s is not user:password", c.cfg.CookieFile)
+		}
+		return login{user, password}, nil
+	}
+	if c.cfg.PasswordFile == "" {
+		return login{user: c.cfg.User}, nil
+	}
+	password, err := readSecret(c.cfg.PasswordFile)
+	if err != nil {
+		return login{}, fmt.Errorf("read node password: %w", err)
+	}
+	return login{c.cfg.User, password}, nil
+}
+
+// secrets lists what a request with this login reveals to the node. All text that comes from
+// the node or from net/http passes through it before it becomes part of an error.
+func (c *Client) secrets(l login) redact.Secrets {
+	basic := base64.RawStdEncoding.EncodeToString([]byte(l.user + ":" + l.password))
+	return append(redact.InURL(c.url), l.password, basic)
+}
+
+// readSecret reads the first line of a small file. Some editors begin it with a byte order mark.
+func readSecret(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, maxSecretFile))
+	if err != nil {
+		return "", err
+	}
+	line, _, _ := strings.Cut(strings.TrimPrefix(string(content), "\ufeff"), "\n")
+	return strings.TrimSuffix(line, "\r"), nil
+}

@@ -1,0 +1,105 @@
+package rpc
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+func write(t *testing.T, path, content string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestErrorsHoldNoSecret(t *testing.T) {
+	const pathKey, queryKey, password = "1111222233334444", "query-key", "hunter2"
+	secrets := []string{pathKey, queryKey, password, base64.RawStdEncoding.EncodeToString([]byte("user:" + password))}
+	passwordFile := filepath.Join(t.TempDir(), "password")
+	write(t, passwordFile, password)
+
+	// Each server is given all that the request revealed, and a long tail.
+	rpcError := func(code int) func(http.ResponseWriter, string) {
+		return func(w http.ResponseWriter, echo string) {
+			_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]any{"code": code, "message": echo}})
+		}
+	}
+	raw := func(format string) func(http.ResponseWriter, string) {
+		return func(w http.ResponseWriter, echo string) {
+			if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+				_, _ = fmt.Fprintf(conn, format, echo)
+				_ = conn.Close()
+			}
+		}
+	}
+	for name, answer := range map[string]func(http.ResponseWriter, string){
+		"is down":             nil,
+		"is not HTTP":         raw("%s\r\n\r\n"),
+		"sends a bad header":  raw("HTTP/1.1 200 OK\r\n%s\r\n\r\n"),
+		"sends a bad trailer": raw("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n%.200s\r\n\r\n"),
+		"redirects":           raw("HTTP/1.1 307 %[1]q\r\nLocation: /%.40[1]s\r\n\r\n"),
+		"redirects badly":     raw("HTTP/1.1 307 x\r\nLocation: http://[%.200s\r\n\r\n"),
+		"shows a page":        raw("HTTP/1.1 404 x\r\n\r\nCannot POST %s"),
+		"fails":               rpcError(codeInternal),
+		"does not find":       rpcError(codeNotFound),
+		"warms up":            rpcError(codeWarmup),
+		"rejects":             rpcError(codeTxRejected),
+		"would reject": func(w http.ResponseWriter, echo string) {
+			_ = json.NewEncoder(w).Encode(map[string]any{"result": []any{map[string]any{"reject-reason": echo}}})
+		},
+		"echoes a number": func(w http.ResponseWriter, _ string) {
+			_, _ = fmt.Fprintf(w, `{"result":{"blocks":%s}}`, pathKey)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, sent, _ := r.BasicAuth()
+				answer(w, fmt.Sprintf("%s %s %s \x1b[2J%s", r.RequestURI, sent, r.Header.Get("Authorization"),
+					strings.Repeat("x", 5000)))
+			}))
+			defer server.Close()
+			if answer == nil {
+				server.Close()
+			}
+			c, err := New(Config{
+				URL: server.URL + "/" + pathKey + "?key=" + queryKey, Params: &chaincfg.RegressionNetParams,
+				User: "user", PasswordFile: passwordFile,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, tx := t.Context(), wire.NewMsgTx(2)
+			for call, run := range map[string]func() error{
+				"Ready":  func() error { return c.Ready(ctx) },
+				"Submit": func() error { return c.Submit(ctx, tx) },
+				"Test":   func() error { return c.Test(ctx, tx) },
+				"Header": func() error { _, err := c.Header(ctx, chainhash.Hash{}); return err },
+			} {
+				c.node = &identity{}
+				err := run()
+				if err == nil {
+					t.Fatalf("%s succeeded, want an error", call)
+				}
+				for _, secret := range append(secrets, "\x1b") {
+					if strings.Contains(err.Error(), secret) {
+						t.Errorf("error of %s contains %q: %q", call, secret, err)
+					}
+				}
+				if size := len(err.Error()); size > 1000 {
+					t.Errorf("error of %s has %d bytes, want at most 1000", call, size)
+				}
+			}
+		})
+	}
+}
