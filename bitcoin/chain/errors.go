@@ -27,12 +27,13 @@ const (
 	Stalled                           // in step with its peers, yet without a block for long: look at the peers
 	OtherRules                        // it follows a chain that split off Bitcoin: use another node
 	InvalidChain                      // its headers break the rules of the network: the node is broken or lies
+	Restricted                        // it denies RPC methods that are needed: allow them
 )
 
 var readyNames = [...]string{
 	Unreachable: "unreachable", Syncing: "syncing", WrongNetwork: "wrong network",
 	Stalled:    "stalled",
-	OtherRules: "on another chain", InvalidChain: "on an invalid chain",
+	OtherRules: "on another chain", InvalidChain: "on an invalid chain", Restricted: "restricted",
 }
 
 func (k ReadyKind) String() string {

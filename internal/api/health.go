@@ -156,6 +156,9 @@ func ChainAction(err error) string {
 			return "name other peers in chain.peers, and check this machine's clock"
 		case chain.OtherRules:
 			return "run Bitcoin Core, or another node that follows the same chain: see Another chain in docs/run/bitcoin-node.md"
+		case chain.Restricted:
+			return "add the methods to rpcwhitelist in bitcoin.conf and restart the node: " +
+				"see A restricted RPC user in docs/run/bitcoin-node.md"
 		case chain.InvalidChain:
 			return "check this machine's clock; if it is right, treat the node and the connection to it as " +
 				"compromised, and use another node: see What a member verifies in docs/run/bitcoin-node.md"

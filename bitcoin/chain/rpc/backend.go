@@ -90,7 +90,10 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 			continue
 		}
 		asked++
-		_ = c.ask(ctx, &struct{}{}, "getblockfrompeer", id.String(), peers[i].ID) // it may have been asked already
+		// Other errors do not matter: the peer may have been asked already.
+		if err := c.ask(ctx, &struct{}{}, "getblockfrompeer", id.String(), peers[i].ID); isRestricted(err) {
+			return err
+		}
 		for begin := time.Now(); time.Since(begin) < peerPatience; {
 			if err := c.ask(ctx, raw, "getblock", id.String(), 0); !pruned(err) {
 				return err

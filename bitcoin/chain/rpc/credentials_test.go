@@ -3,12 +3,14 @@ package rpc
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/btcsuite/btcd/chaincfg/v2"
@@ -25,7 +27,8 @@ func write(t *testing.T, path, content string) {
 
 func TestErrorsHoldNoSecret(t *testing.T) {
 	const pathKey, queryKey, password = "1111222233334444", "query-key", "hunter2"
-	secrets := []string{pathKey, queryKey, password, base64.RawStdEncoding.EncodeToString([]byte("user:" + password))}
+	basic := base64.RawStdEncoding.EncodeToString([]byte("user:" + password))
+	secrets := []string{pathKey, queryKey, password, basic, "\x1b"} // the last would control a terminal
 	passwordFile := filepath.Join(t.TempDir(), "password")
 	write(t, passwordFile, password)
 
@@ -63,6 +66,7 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel() // most of the time goes into pauses between retries
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_, sent, _ := r.BasicAuth()
 				answer(w, fmt.Sprintf("%s %s %s \x1b[2J%s", r.RequestURI, sent, r.Header.Get("Authorization"),
@@ -91,7 +95,7 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 				if err == nil {
 					t.Fatalf("%s succeeded, want an error", call)
 				}
-				for _, secret := range append(secrets, "\x1b") {
+				for _, secret := range secrets {
 					if strings.Contains(err.Error(), secret) {
 						t.Errorf("error of %s contains %q: %q", call, secret, err)
 					}
@@ -101,5 +105,31 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRotatedPasswordIsUsed(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "password")
+	var accepted atomic.Value
+	c := fakeServer(t, Config{User: "user", PasswordFile: path}, func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != accepted.Load() {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		answerGenesis(w, r)
+	})
+	write(t, path, "initial\n")
+	for _, password := range []string{"first", "second"} {
+		accepted.Store(password)
+		if _, err := c.BlockHashAt(t.Context(), 0); !errors.Is(err, errCredentials) {
+			t.Errorf("call with the old password = %v, want %v", err, errCredentials)
+		}
+		write(t, path+".new", password+"\n")
+		if err := os.Rename(path+".new", path); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
+			t.Errorf("call after the password file was replaced = %v, want nil", err)
+		}
 	}
 }

@@ -149,11 +149,12 @@ func TestPrunedNode(t *testing.T) {
 	full.Peer = kit.FreeAddress(t)
 	peer := full.Start(t, chaintest.Address(&chaincfg.RegressionNetParams))
 	full.Mine(t, 600)
-	node := kit.NewBitcoind(t, "-prune=1", "-fastprune", "-connect="+full.Peer)
+	node := kit.NewBitcoind(t, append(restrictedUser(documented(t, true)),
+		"-prune=1", "-fastprune", "-connect="+full.Peer)...)
 	node.Start(t, chaintest.Address(&chaincfg.RegressionNetParams))
 	node.InStep(t, full)
-	c := ofKit(t, node)
-	if err := node.Call(t.Context(), new(int), "pruneblockchain", 300); err != nil {
+	c := asRestrictedUser(t, node)
+	if err := errors.Join(c.Ready(t.Context()), node.Call(t.Context(), new(int), "pruneblockchain", 300)); err != nil {
 		t.Fatal(err)
 	}
 	at := func(height int32) error {

@@ -1,18 +1,19 @@
 // Package rpc is the chain backend for a full node: btcd 0.26 or Bitcoin Core 28
 // and later, over JSON-RPC.
 //
-// It uses only calls that both have (getblockchaininfo, getblockhash,
-// getblockheader, getblock, gettxout, gettxspendingprevout, sendrawtransaction,
-// testmempoolaccept), plus estimatesmartfee and getmempoolinfo where the first exists and getblockfrompeer where
-// blocks were pruned, and parses blocks and headers from their bytes. The node's JSON of inputs and outputs differs
+// It uses few RPC methods, so that the node can restrict its user to them, and parses
+// blocks and headers from their bytes. The node's JSON of inputs and outputs differs
 // between the two and is never read, except gettxout, which has no other form.
+//
+// A Client does not verify headers; chain.Verify adds that.
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"net"
 	"net/url"
 	"strings"
 	"sync"
@@ -50,6 +51,7 @@ type Config struct {
 
 	// CertFile is the node's certificate in PEM, e.g. btcd's rpc.cert, for an
 	// https URL. Only this certificate is trusted. Empty means the system's roots.
+	// Like the password, it is read for every call.
 	CertFile string
 
 	// Timeout bounds each call; 0 means DefaultTimeout.
@@ -69,12 +71,15 @@ type Config struct {
 type Client struct {
 	cfg  Config
 	url  *url.URL // cfg.URL
-	http *http.Client
+	dial dialFunc
 
-	mu sync.Mutex
+	mu   sync.Mutex
+	http connections
 	// node is what is known about the node at the URL: nil before the first
 	// contact and again after each failure, since another node may come back.
 	node *identity
+	// permitted is how many methods checkPermissions has found allowed on that node.
+	permitted int
 }
 
 var _ chain.HeaderSource = (*Client)(nil)
@@ -100,17 +105,11 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	client, err := newHTTP(cfg)
-	if err != nil {
+	c := &Client{cfg: cfg, url: u, dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
+	if _, err := c.connections(); err != nil {
 		return nil, err
 	}
-	return &Client{cfg: cfg, url: u, http: client}, nil
-}
-
-// Close drops idle connections. The client remains usable.
-func (c *Client) Close() error {
-	c.http.CloseIdleConnections()
-	return nil
+	return c, nil
 }
 
 // identify makes sure that the node is on our network, once per contact. Every
@@ -143,13 +142,6 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 	c.node = &found
 	c.mu.Unlock()
 	return found, nil
-}
-
-// forget makes the next call identify the node again.
-func (c *Client) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.node = nil
 }
 
 const (
@@ -189,8 +181,12 @@ func (c *Client) Ready(ctx context.Context) error {
 		Headers int32 `json:"headers"`
 		Best    hash  `json:"bestblockhash"`
 		Initial bool  `json:"initialblockdownload"` // Core only
+		Pruned  bool  `json:"pruned"`
 	}
 	err := c.ask(ctx, &info, "getblockchaininfo")
+	if err == nil || isRestricted(err) {
+		err = cmp.Or(c.checkPermissions(ctx, info.Pruned), err)
+	}
 	var notReady *chain.NotReadyError
 	var rpcErr *rpcError
 	switch {

@@ -3,17 +3,12 @@ package rpc
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"os"
 	"strings"
-	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -31,10 +26,6 @@ const (
 
 	// maxHTTPHeader bounds the header of an HTTP response.
 	maxHTTPHeader = 16 << 10
-
-	// dialTimeout makes an address where nothing answers fail fast: nodes are
-	// near, normally on the same machine.
-	dialTimeout = 3 * time.Second
 )
 
 // Codes that both nodes use alike, of Bitcoin Core's rpc/protocol.h.
@@ -52,6 +43,11 @@ const (
 
 // errSilent means that the node may answer the next time.
 var errSilent = errors.New("no answer from the node")
+
+var (
+	errCredentials = errors.New("node refuses our credentials (HTTP 401): check the cookie or password file")
+	errAddress     = errors.New("node refuses requests from this address (HTTP 403): check its rpcallowip")
+)
 
 // rpcError is the node's answer that it will not or cannot.
 type rpcError struct {
@@ -76,38 +72,6 @@ func isMissing(err error) bool {
 		e.Code == codeMisc && strings.Contains(e.Message, "unimplemented"))
 }
 
-func newHTTP(cfg Config) (*http.Client, error) {
-	transport := &http.Transport{
-		// No proxy: the node is local or reached over a private link.
-		DialContext:            (&net.Dialer{Timeout: dialTimeout}).DialContext,
-		TLSHandshakeTimeout:    dialTimeout,
-		MaxIdleConnsPerHost:    4,
-		MaxResponseHeaderBytes: maxHTTPHeader,
-		IdleConnTimeout:        20 * time.Second, // below Core's -rpcservertimeout of 30 s
-	}
-	if cfg.CertFile != "" {
-		pem, err := os.ReadFile(cfg.CertFile)
-		if err != nil {
-			return nil, fmt.Errorf("read node certificate: %w", err)
-		}
-		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("read node certificate: %s holds no PEM certificate", cfg.CertFile)
-		}
-		transport.TLSClientConfig = &tls.Config{
-			RootCAs:    roots,
-			MinVersion: tls.VersionTLS12,
-			// btcd closes the connection after each answer; resuming is cheaper.
-			ClientSessionCache: tls.NewLRUClientSessionCache(1),
-		}
-	}
-	return &http.Client{
-		Transport: transport,
-		// A redirect would send the credentials elsewhere.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}, nil
-}
-
 // request is one JSON-RPC call.
 type request struct {
 	Version string `json:"jsonrpc"`
@@ -121,8 +85,8 @@ func newRequest(id int, method string, params []any) request {
 }
 
 // call asks the node and decodes its result. Failures to get an answer match
-// chain.ErrUnavailable, a negative answer is an *rpcError, and the end of the
-// caller's ctx is its own error.
+// chain.ErrUnavailable, a negative answer is an *rpcError, a denied method is a
+// *chain.NotReadyError, and the end of the caller's ctx is its own error.
 func (c *Client) call(ctx context.Context, result any, method string, params ...any) error {
 	limit := maxAnswer
 	if method == "getblock" || method == "getpeerinfo" {
@@ -154,7 +118,12 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 		return nil
 	}
 	var answer *rpcError
-	if errors.As(err, &answer) {
+	refused := errors.As(err, &answer)
+	if errors.Is(err, errForbidden) || refused && strings.Contains(answer.Message, "limited user not authorized") {
+		c.forget() // so that Ready checks the permissions again
+		return restricted(method)
+	}
+	if refused {
 		answer.shown = c.secrets(login).Text(answer.Message)
 		return fmt.Errorf("%s: %w", method, answer)
 	}
@@ -178,7 +147,11 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	if login.user != "" || login.password != "" {
 		req.SetBasicAuth(login.user, login.password)
 	}
-	resp, err := c.http.Do(req)
+	client, err := c.connections()
+	if err != nil {
+		return nil, err
+	}
+	resp, err := client.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("%w at %s: %w", errSilent, redact.URL(c.cfg.URL), c.secrets(login).Error(err))
 	}
@@ -186,8 +159,10 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusInternalServerError, http.StatusNotFound, http.StatusBadRequest:
 		// Core puts its JSON-RPC errors under the latter three.
-	case http.StatusUnauthorized, http.StatusForbidden:
-		return nil, fmt.Errorf("node refuses our credentials or address (HTTP %d)", resp.StatusCode)
+	case http.StatusUnauthorized:
+		return nil, errCredentials
+	case http.StatusForbidden:
+		return nil, c.whyForbidden(ctx, login)
 	case http.StatusServiceUnavailable:
 		return nil, fmt.Errorf("%w: it is busy (HTTP %d)", errSilent, resp.StatusCode)
 	default:
@@ -201,6 +176,20 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 		return nil, fmt.Errorf("answer exceeds %d bytes", limit)
 	}
 	return body, nil
+}
+
+// whyForbidden explains HTTP 403. Bitcoin Core answers so to a method outside rpcwhitelist and
+// to an address outside rpcallowip. A request without credentials tells the two apart: an
+// address that is allowed is then asked to log in.
+func (c *Client) whyForbidden(ctx context.Context, used login) error {
+	if used == (login{}) {
+		return errAddress
+	}
+	_, err := c.post(ctx, login{}, []byte("{}"), maxAnswer)
+	if err == nil || errors.Is(err, errCredentials) {
+		return errForbidden
+	}
+	return err
 }
 
 // envelope is the answer to one call.

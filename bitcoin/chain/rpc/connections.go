@@ -1,0 +1,99 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"time"
+)
+
+const (
+	// dialTimeout makes an address where nothing answers fail fast: nodes are
+	// near, normally on the same machine.
+	dialTimeout = 3 * time.Second
+
+	// connectionLifetime is how long connections are reused. A member asks so often
+	// that they never time out, and it would stay with an old node after the node's
+	// DNS name has moved.
+	connectionLifetime = 5 * time.Minute
+)
+
+// connections is an HTTP client with its pool of connections to the node.
+type connections struct {
+	*http.Client
+	opened time.Time
+	cert   []byte // the content of CertFile that it trusts
+}
+
+// dialFunc opens a TCP connection, resolving the host name each time.
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+// connections returns the HTTP client for the next request. It starts afresh, and forgets
+// what it knows of the node, when the connections are old or the certificate file has changed.
+func (c *Client) connections() (*http.Client, error) {
+	var cert []byte
+	if c.cfg.CertFile != "" {
+		var err error
+		if cert, err = os.ReadFile(c.cfg.CertFile); err != nil {
+			return nil, fmt.Errorf("read node certificate: %w", err)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.http.Client != nil && bytes.Equal(cert, c.http.cert) && time.Since(c.http.opened) < connectionLifetime {
+		return c.http.Client, nil
+	}
+	transport := &http.Transport{
+		// No proxy: the node is local or reached over a private link.
+		DialContext:            c.dial,
+		TLSHandshakeTimeout:    dialTimeout,
+		MaxIdleConnsPerHost:    4,
+		MaxResponseHeaderBytes: maxHTTPHeader,
+		IdleConnTimeout:        20 * time.Second, // below Core's -rpcservertimeout of 30 s
+	}
+	if c.cfg.CertFile != "" {
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(cert) {
+			return nil, fmt.Errorf("read node certificate: %s holds no PEM certificate", c.cfg.CertFile)
+		}
+		transport.TLSClientConfig = &tls.Config{
+			RootCAs:    roots,
+			MinVersion: tls.VersionTLS12,
+			// btcd closes the connection after each answer; resuming is cheaper.
+			ClientSessionCache: tls.NewLRUClientSessionCache(1),
+		}
+	}
+	if c.http.Client != nil {
+		c.forgetLocked()
+	}
+	c.http = connections{opened: time.Now(), cert: cert, Client: &http.Client{
+		Transport: transport,
+		// A redirect would send the credentials elsewhere.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	return c.http.Client, nil
+}
+
+// forget makes the next call connect anew, identify the node and check its permissions
+// again. After a failure another node may come back, or the same one at another address.
+func (c *Client) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.forgetLocked()
+}
+
+func (c *Client) forgetLocked() {
+	c.node, c.permitted = nil, 0
+	c.http.CloseIdleConnections()
+}
+
+// Close drops idle connections. The client remains usable.
+func (c *Client) Close() error {
+	c.forget()
+	return nil
+}

@@ -1,0 +1,179 @@
+package rpc
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/btcutil/v2"
+	"github.com/btcsuite/btcd/chaincfg/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+// answerGenesis is a regtest node that knows only getblockhash, and answers it with the genesis block.
+func answerGenesis(w http.ResponseWriter, r *http.Request) {
+	var call request
+	if json.NewDecoder(r.Body).Decode(&call) == nil && call.Method == "getblockhash" {
+		_, _ = fmt.Fprintf(w, `{"result":%q}`, regtestGenesis)
+	} else {
+		_, _ = fmt.Fprintf(w, `{"error":{"code":%d}}`, codeNoMethod)
+	}
+}
+
+func TestMovedNameIsFollowed(t *testing.T) {
+	for name, leave := range map[string]func(*Client, *httptest.Server){
+		"the old node stops":   func(_ *Client, old *httptest.Server) { old.Close() },
+		"the old node runs on": func(c *Client, _ *httptest.Server) { c.http.opened = time.Time{} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var reached atomic.Bool
+			old := httptest.NewServer(http.HandlerFunc(answerGenesis))
+			defer old.Close()
+			moved := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				reached.Store(true)
+				answerGenesis(w, r)
+			}))
+			defer moved.Close()
+
+			c, err := New(Config{URL: "http://node.invalid:8332", Params: &chaincfg.RegressionNetParams})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var resolvesTo atomic.Pointer[httptest.Server]
+			resolvesTo.Store(old)
+			c.http, c.dial = connections{}, func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, network, resolvesTo.Load().Listener.Addr().String())
+			}
+			if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
+				t.Fatal(err)
+			}
+			resolvesTo.Store(moved)
+			leave(c, old)
+			if _, err := c.BlockHashAt(t.Context(), 0); err != nil || !reached.Load() {
+				t.Errorf("after the move: error %v, new node reached = %v; want nil, true", err, reached.Load())
+			}
+		})
+	}
+}
+
+func TestReplacedCertificateIsTrusted(t *testing.T) {
+	var current atomic.Pointer[tls.Config]
+	renew := func() (certPEM string) {
+		cert, key, err := btcutil.NewTLSCertPair("test", time.Now().Add(time.Hour), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pair, err := tls.X509KeyPair(cert, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		current.Store(&tls.Config{Certificates: []tls.Certificate{pair}, SessionTicketsDisabled: true})
+		return string(cert)
+	}
+	path := filepath.Join(t.TempDir(), "rpc.cert")
+	write(t, path, renew())
+	server := httptest.NewUnstartedServer(http.HandlerFunc(answerGenesis))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0) // of the handshakes that must fail
+	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return current.Load(), nil
+	}}
+	server.StartTLS()
+	defer server.Close()
+	c, err := New(Config{URL: server.URL, Params: &chaincfg.RegressionNetParams, CertFile: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	renewed := renew()
+	server.CloseClientConnections()
+	if _, err := c.BlockHashAt(t.Context(), 0); !errors.Is(err, chain.ErrUnavailable) {
+		t.Errorf("call to a node with an unknown certificate = %v, want ErrUnavailable", err)
+	}
+	write(t, path, renewed)
+	if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
+		t.Errorf("call after the certificate file was replaced = %v, want nil", err)
+	}
+}
+
+// One follower sees each block once and loses none, while Bitcoin Core restarts with a new cookie each time.
+func TestFollowerOutlivesRestartAndReindex(t *testing.T) {
+	t.Parallel()
+	binary, err := kit.FindBitcoind()
+	if err != nil {
+		t.Skip(err)
+	}
+	dir, addr := t.TempDir(), kit.FreeAddress(t)
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	params, cookie := &chaincfg.RegressionNetParams, filepath.Join(dir, "regtest", ".cookie")
+	c, err := New(Config{URL: "http://" + addr, Params: params, CookieFile: cookie})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var height atomic.Int32
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() {
+		from := []chain.BlockID{chain.Checkpoint(params)}
+		cfg := chain.FollowConfig{Backend: verified(c), From: from, Poll: 10 * time.Millisecond}
+		ended <- chain.Follow(ctx, cfg, func(e chain.Event) error {
+			if block, ok := e.(chain.Connected); !ok || block.Height != height.Add(1) {
+				return fmt.Errorf("event %+v, want the next block", e)
+			}
+			return nil
+		})
+	}()
+	defer func() {
+		cancel()
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("Follow ended with %v, want it to go on", err)
+		}
+	}()
+
+	cookies := map[string]bool{}
+	for i, arg := range []string{"-server", "-server", "-reindex"} {
+		process := kit.Start(t, filepath.Join(dir, "log"), exec.Command(binary, arg, "-regtest", "-listen=0",
+			"-disablewallet", "-dbcache=4", "-datadir="+dir, "-rpcport="+port,
+			"-rpcbind=127.0.0.1", "-rpcallowip=127.0.0.1"), nil)
+		kit.Eventually(t, "the node has its blocks", func(ctx context.Context) error {
+			_, err := c.BlockHashAt(ctx, int32(5*i))
+			return err
+		})
+		if err := c.call(ctx, new(any), "generatetoaddress", 5, chaintest.Address(params)); err != nil {
+			t.Fatal(err)
+		}
+		kit.Eventually(t, "the follower has the new blocks", func(ctx context.Context) error {
+			if got, want := height.Load(), int32(5*i+5); got != want {
+				return fmt.Errorf("it is at height %d, want %d", got, want)
+			}
+			return c.Ready(ctx)
+		})
+		content, err := os.ReadFile(cookie)
+		if err != nil || cookies[string(content)] {
+			t.Fatalf("start %d wrote no new cookie (error %v)", i+1, err)
+		}
+		cookies[string(content)] = true
+		process.Terminate(t)
+	}
+}

@@ -1,0 +1,75 @@
+package rpc
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+)
+
+// The RPC methods that a Client calls. docs/run/bitcoin-node.md lists them for operators.
+var (
+	methods = []string{
+		"estimatesmartfee", "getblock", "getblockchaininfo", "getblockhash", "getblockheader", "getmempoolinfo",
+		"getnetworkinfo", "gettxout", "gettxspendingprevout", "sendrawtransaction", "testmempoolaccept",
+	}
+
+	// prunedMethods are called only on a pruned node, to fetch a deleted block again.
+	prunedMethods = []string{"getblockfrompeer", "getpeerinfo"}
+)
+
+// errForbidden means that the node accepts our credentials, but not for this method.
+var errForbidden = errors.New("method is not allowed")
+
+// restricted is the error for methods that our RPC user may not call.
+func restricted(denied ...string) *chain.NotReadyError {
+	return &chain.NotReadyError{
+		Kind: chain.Restricted,
+		Detail: fmt.Sprintf("it does not allow this RPC user to call %s; extend the user's rpcwhitelist "+
+			"(with btcd, use rpcuser instead of rpclimituser)", strings.Join(denied, ",")),
+		Err: chain.ErrUnavailable,
+	}
+}
+
+func isRestricted(err error) bool {
+	var why *chain.NotReadyError
+	return errors.As(err, &why) && why.Kind == chain.Restricted
+}
+
+// checkPermissions returns one error that names every method that the node denies. Without this check a missing
+// sendrawtransaction would go unnoticed until a payment is due. A success is remembered until forget is called.
+func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
+	needed := methods
+	if pruned {
+		needed = slices.Concat(methods, prunedMethods)
+	}
+	c.mu.Lock()
+	checked := c.permitted >= len(needed)
+	c.mu.Unlock()
+	if checked {
+		return nil
+	}
+	var denied []string
+	for _, method := range needed {
+		// Nodes check the permission before the arguments, and no method does anything with this argument.
+		err := c.call(ctx, new(json.RawMessage), method, "")
+		var answer *rpcError
+		switch {
+		case isRestricted(err):
+			denied = append(denied, method)
+		case err != nil && !errors.As(err, &answer):
+			return err
+		}
+	}
+	if len(denied) > 0 {
+		return restricted(denied...)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.permitted = len(needed)
+	return nil
+}
