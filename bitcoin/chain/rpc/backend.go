@@ -230,7 +230,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	err = c.ask(ctx, &estimate, "estimatesmartfee", target)
 	var answer *rpcError
 	if errors.As(err, &answer) && answer.Code == codeInternal { // "fee estimation disabled": -blocksonly
-		return 0, fmt.Errorf("%w: %v", chain.ErrNotFound, err)
+		return 0, fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error())
 	} else if err != nil {
 		return 0, err
 	}
@@ -281,7 +281,7 @@ func notFound(err error, codes ...int) error {
 	}
 	for _, code := range codes {
 		if answer.Code == code {
-			return fmt.Errorf("%w: %v", chain.ErrNotFound, err) // not also ErrUnavailable
+			return fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error()) // not also ErrUnavailable
 		}
 	}
 	return err
