@@ -74,6 +74,7 @@ linters:
           allow:
             - github.com/frostfed/frostfed/bitcoin
             - github.com/frostfed/frostfed/crypto
+            - github.com/frostfed/frostfed/internal/redact
             - github.com/frostfed/frostfed/internal/codec
             - github.com/frostfed/frostfed/internal/hint
           deny:
