@@ -38,6 +38,7 @@ linters:
             - "${base-path}/internal/policy/**"
             - "${base-path}/internal/codec/**"
             - "!${base-path}/bitcoin/chain/**"
+            - "!${base-path}/crypto/internal/memcheck/**"
             - "!$test"
           deny:
             - { pkg: time, desc: time comes as protocols.Time }
@@ -161,8 +162,8 @@ linters:
         - (*net.TCPConn).SetLinger
     exhaustive:
       default-signifies-exhaustive: true
-      ignore-enum-types: ^(reflect|connectrpc\.com|google\.golang\.org|github\.com/btcsuite)
-      ignore-enum-members: \.kinds$ # the number of kinds
+      ignore-types: ^(reflect|connectrpc\.com|google\.golang\.org|github\.com/btcsuite)
+      ignore-constants: \.kinds$ # the number of kinds
     forbidigo:
       analyze-types: true
       forbid:
@@ -188,6 +189,9 @@ linters:
         linters: [errcheck, errorlint]
       - path: (_test\.go$|^test/|/chaintest/)
         linters: [exhaustive]
+      # These tests sleep on the virtual clock of testing/synctest, which takes no real time.
+      - path: ^p2p/(hostile|lobby)_test\.go
+        linters: [forbidigo]
       # The old core is frozen and will be deleted, so its style stays as it is.
       - path: ^internal/federation/
         linters: [lll, errorlint, unconvert]

@@ -40,7 +40,7 @@ func (h *Host) hearGossip(ctx context.Context, l *link, s network.Stream) {
 			return
 		}
 		item, err := h.readFrame(ctx, l, s)
-		if err == io.EOF {
+		if errors.Is(err, io.EOF) {
 			return
 		}
 		if err != nil || !h.find.Hear(l.id, item) {

@@ -229,7 +229,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	defer out.reset()
 	if out.open(ctx) == nil {
 		deadline, _ := ctx.Deadline()
-		out.ping(0, deadline) // nothing is left to do about an error
+		_, _ = out.ping(0, deadline) // nothing is left to do about an error
 	}
 }
 

@@ -115,7 +115,7 @@ func fit(t Table, fixed int64) Table {
 			return t[:i].sort()
 		}
 	}
-	return Table(t).sort()
+	return t.sort()
 }
 
 func split(balance, payees Table, fee func(string) bitcoin.Sat) (p Payment) {

@@ -370,7 +370,7 @@ func (l *life) loseDeposit() {
 }
 
 func (l *life) disband() {
-	for l.tip() < bitcoin.Height(l.proofs[len(l.proofs)-1].Inclusion.Height)+bitcoin.Height(l.state.Terms.Delay) {
+	for l.tip() < l.proofs[len(l.proofs)-1].Inclusion.Height+bitcoin.Height(l.state.Terms.Delay) {
 		l.mine(1)
 	}
 	// The federation is off: a descriptor, a transaction id, a key.

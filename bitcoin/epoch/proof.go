@@ -56,6 +56,7 @@ func NewProof(t *Transition, block *wire.MsgBlock, height bitcoin.Height, exits 
 			p.Deposits = append(p.Deposits, in.Coin.OutPoint)
 		case bitcoin.Receive, bitcoin.Change:
 			p.Sweep = append(p.Sweep, in.Coin)
+		default: // the proof lists no other inputs
 		}
 	}
 	return p, nil

@@ -185,6 +185,7 @@ func (w waitFlags) missed(want *v1.WaitRequestRequest, r *v1.Request) error {
 		if want.ListId != "" && want.ListId != r.ListId || want.Txid != "" && want.Txid != r.Txid {
 			state = "signed in another version"
 		}
+	default: // the request is still under way
 	}
 	return notReady(fmt.Errorf("request %s is %s after %v, not %s", id, state, w.timeout, w.until),
 		"'frostfed request %s' shows what it waits for; the same command again keeps waiting", id)

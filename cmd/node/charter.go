@@ -160,7 +160,7 @@ func (a *app) saveCharter(charter *membership.Charter, output string) error {
 	if output == "" {
 		result.Charter = string(text)
 		fmt.Fprintf(a.err, "federation ID %s\n", result.FederationID)
-		return a.show(result, func(w io.Writer) { w.Write(text) })
+		return a.show(result, func(w io.Writer) { _, _ = w.Write(text) })
 	}
 	if err := writeNew(output, text); err != nil {
 		return err

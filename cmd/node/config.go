@@ -37,7 +37,7 @@ func (a *app) showConfig(cfg node.Config) error {
 	if err := toml.Unmarshal(text, &keys); err != nil {
 		return fmt.Errorf("read this member's configuration: %w", err)
 	}
-	return a.show(keys, func(w io.Writer) { w.Write(text) })
+	return a.show(keys, func(w io.Writer) { _, _ = w.Write(text) })
 }
 
 func (a *app) configShowCmd() *cobra.Command {

@@ -32,7 +32,7 @@ type deployed struct {
 
 func deploy(t *testing.T) *deployed {
 	t.Helper()
-	root, err := os.MkdirTemp("", "") //nolint:usetesting // the path of t.TempDir is too long for a socket
+	root, err := os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(root)) })
 	d := &deployed{t: t, root: root, dir: filepath.Join(root, "member")}

@@ -68,7 +68,7 @@ JSON: ExportEvidenceResponse of the API; with --out also written to the file.`,
 				return err
 			}
 			if out == "" {
-				return a.show(res, func(w io.Writer) { w.Write(res.File) })
+				return a.show(res, func(w io.Writer) { _, _ = w.Write(res.File) })
 			}
 			if err := writeNew(out, res.File); err != nil {
 				return err

@@ -84,6 +84,7 @@ func (s *service) proposal(p membership.ProposalView, members []epoch.Member, ne
 				out.About, out.Bond = s.member(protocols.NodeID(m.Peer)), int64(m.Value)
 			}
 		}
+	case membership.Refresh: // concerns no single member
 	}
 	out.Reason = reason(p.Proposal.Class)
 	return out

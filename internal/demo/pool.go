@@ -348,7 +348,7 @@ func (s *show) compare(ctx context.Context) (due, fees bitcoin.Sat, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	for height := int32(1); height <= int32(tip.Height); height++ {
+	for height := int32(1); height <= tip.Height; height++ {
 		hash, err := s.chain.BlockHashAt(ctx, height)
 		if err != nil {
 			return 0, 0, err

@@ -18,7 +18,7 @@ func room(dir string) (bytes uint64, files int64, err error) {
 	if st.Files > 0 {
 		files = int64(st.Ffree)
 	}
-	return uint64(st.Bavail) * uint64(st.Bsize), files, nil
+	return uint64(st.Bavail) * uint64(st.Bsize), files, nil //nolint:unconvert // the types differ by system
 }
 
 func inUse(err error) bool { return errors.Is(err, syscall.EADDRINUSE) }

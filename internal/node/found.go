@@ -207,7 +207,7 @@ func (o Founder) takePart(ctx context.Context, f *membership.Founder, ask asker)
 		if err != nil && f.Leave() { // so that nobody waits for us
 			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
 			defer cancel()
-			ask(last, f.Question())
+			_, _ = ask(last, f.Question())
 		}
 	}()
 	news, wait, heard := "", askSoon, time.Now()

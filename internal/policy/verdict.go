@@ -76,8 +76,9 @@ func (v Verdict) Transient() bool {
 	case KeyUnknown, TipUnknown, TipStale, PayoutUnknown, ConsentUnknown, CoinUnknown, CoinUnconfirmed,
 		CoinImmature, DailyLimit, ExternalTimeout, ExternalFailed, ExternalGarbage:
 		return true
+	default:
+		return false
 	}
-	return false
 }
 
 // All returns the first refusal, or consent if there is none. It takes at least

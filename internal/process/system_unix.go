@@ -60,5 +60,5 @@ func reap() {
 func openFileLimit() (limit uint64, ok bool) {
 	var l syscall.Rlimit
 	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l)
-	return uint64(l.Cur), err == nil
+	return uint64(l.Cur), err == nil //nolint:unconvert // the type differs by system
 }

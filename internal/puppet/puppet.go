@@ -99,6 +99,7 @@ func (p *Puppet) sent(protocol protocols.Protocol, frame []byte) []byte {
 		eachMessage(frame, p.sign)
 	case protocols.Echo:
 		eachMessage(frame, func(m []byte) { p.broadcast(m, true) })
+	default: // other protocols pass unchanged
 	}
 	return frame
 }

@@ -107,13 +107,13 @@ func (f *Finder) reenter(ctx context.Context) {
 			var wg sync.WaitGroup
 			for _, s := range f.servers() {
 				if !f.ways.Connected(s.ID) {
-					wg.Go(func() { f.ways.Dial(ctx, s) }) // an error means that it is not back yet
+					wg.Go(func() { _ = f.ways.Dial(ctx, s) }) // an error means that it is not back yet
 				}
 			}
 			wg.Wait()
 			// A peer that was too slow when the DHT first tried it is tried again by the
 			// DHT itself every 2 minutes only.
-			f.dht.Bootstrap(ctx)
+			_ = f.dht.Bootstrap(ctx)
 			f.cfg.Metrics.Reentries.Inc()
 		}
 		if !repeat.Pause(ctx, f.ways.Delay(failures)) {

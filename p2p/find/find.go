@@ -167,7 +167,7 @@ func (f *Finder) Enter(ctx context.Context) error {
 			return fmt.Errorf("watch own addresses: %w", err)
 		}
 	}
-	f.cfg.Go(func() { f.dht.Bootstrap(ctx) })
+	f.cfg.Go(func() { _ = f.dht.Bootstrap(ctx) })
 	f.cfg.Go(func() { f.reenter(ctx) })
 	for _, s := range f.seeds {
 		f.cfg.Go(func() { f.keep(ctx, s) })

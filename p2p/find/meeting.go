@@ -130,7 +130,7 @@ func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
 		for range f.dht.FindProvidersAsync(ctx, key, 0) {
 		}
 	})
-	f.acquaintances(func(server peer.ID) { f.messenger.GetProviders(ctx, server, key.Hash()) })
+	f.acquaintances(func(server peer.ID) { _, _, _ = f.messenger.GetProviders(ctx, server, key.Hash()) })
 	wg.Wait()
 	mu.Lock()
 	defer mu.Unlock()
@@ -162,7 +162,7 @@ func (f *Finder) leaveWord(ctx context.Context, key cid.Cid) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		self := peer.AddrInfo{ID: f.cfg.Self, Addrs: f.dht.FilteredAddrs()}
-		f.acquaintances(func(server peer.ID) { f.messenger.PutProviderAddrs(ctx, server, key.Hash(), self) })
+		f.acquaintances(func(server peer.ID) { _ = f.messenger.PutProviderAddrs(ctx, server, key.Hash(), self) })
 	})
 	defer wg.Wait()
 	return f.dht.Provide(ctx, key, true)

@@ -46,7 +46,7 @@ func (w *Ways) startPublic(ctx context.Context) error {
 			now = network.ReachabilityPublic
 		}
 		w.cfg.Log.Info("reachability", "now", now.String())
-		emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now})
+		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now})
 		if err := w.service.turn(public && !w.cfg.NoRelay); err != nil {
 			w.cfg.Log.Warn("relay service", "err", err)
 		}

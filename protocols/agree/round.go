@@ -103,6 +103,7 @@ func (m *Machine) choose(e *Effects) *entry {
 		s := &m.seats[0][leader]
 		s.offer, s.lied = nil, true
 		e.Blame(m.cfg.Members[leader], FaultInvalidEntry, "")
+	case NotYet: // the host is asked again later
 	}
 	return nil
 }

@@ -80,8 +80,9 @@ func (m *Machine) pick(r *era) *plan {
 		case Join:
 			return len(p.joins) < joins && m.funded(r, q.Application) && !r.inUse(q.Application.Card, hosts) &&
 				!slices.ContainsFunc(p.joins, func(o *Proposal) bool { return clash(o.Application.Card, q.Application.Card) })
+		default:
+			return !p.renewing // one wish to renew is enough, and a decision has no room for all
 		}
-		return !p.renewing // one wish to renew is enough, and a decision has no room for all
 	})
 }
 

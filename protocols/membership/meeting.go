@@ -339,6 +339,7 @@ func (f *Founder) Question() []byte {
 		q.card, q.commitment = f.card.encode(), commitment(f.self, f.number)
 	case Opened, Agreed, Adopted:
 		q.number = f.number
+	default: // in the other steps the question carries only the step
 	}
 	return f.secret.seal(fromFounder, f.self, f.host, q.form)
 }

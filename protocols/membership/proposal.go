@@ -198,6 +198,7 @@ func decodeProposal(descriptor, author [32]byte, raw []byte) (*Proposal, error) 
 		p.Application, p.Bond = a, a.Card.Bond
 	case Leave:
 		p.Bond, salt = author, author[:]
+	case Remove, Refresh: // complete as decoded
 	}
 	p.id = memberkey.Hash(tagProposal, descriptor[:], raw, salt)
 	return p, nil

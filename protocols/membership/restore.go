@@ -121,7 +121,7 @@ func (m *Machine) load(key string, v []byte) bool {
 	var number uint32
 	var slot, variant int
 	kind, rest, _ := strings.Cut(key, "/")
-	fmt.Sscanf(rest, "%d/%d/%d", &number, &slot, &variant) // what was read is compared with the key below
+	_, _ = fmt.Sscanf(rest, "%d/%d/%d", &number, &slot, &variant) // what was read is compared with the key below
 	r := m.era(number)
 	switch {
 	case kind == "e":

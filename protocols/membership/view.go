@@ -74,6 +74,7 @@ func (r *era) after(kind Kind) (n, t int) {
 		n++
 	case Leave, Remove:
 		n--
+	case Refresh: // the members stay the same
 	}
 	return n, r.terms.Threshold(n)
 }

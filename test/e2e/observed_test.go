@@ -133,7 +133,7 @@ func (o *observed) observe(i int) {
 	x := &observer{member: m, done: make(chan struct{})}
 	x.Node, err = node.Start(context.Background(), node.Options{Dir: dir, Config: cfg, Charter: charter, Keys: keys, Version: "test",
 		Log: slog.New(slog.NewJSONHandler(log, nil)), Network: func(h *p2p.Host) daemon.Network {
-			l := &line{o: o, host: h, self: protocols.NodeID(h.ID()), events: make(chan p2p.Event), done: x.done}
+			l := &line{o: o, host: h, self: h.ID(), events: make(chan p2p.Event), done: x.done}
 			go l.pump()
 			return l
 		}})

@@ -36,7 +36,7 @@ func Start(t *testing.T, log string, cmd *exec.Cmd, start func(*exec.Cmd) error)
 		t.Fatalf("start %s: %v", filepath.Base(cmd.Path), err)
 	}
 	go func() {
-		cmd.Wait() // how it ended is looked up in ProcessState
+		_ = cmd.Wait() // how it ended is looked up in ProcessState
 		close(p.Done)
 	}()
 	t.Cleanup(func() {

@@ -2,7 +2,6 @@ package lab
 
 import (
 	"bytes"
-	"crypto/ed25519"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -381,7 +380,7 @@ func stolenKey(t *trial) {
 
 	alice, bob := t.people["alice"], t.people["bob"]
 	suite := noise.NewCipherSuite(thief{noise.DH25519, bob, alice.card.static}, noise.CipherChaChaPoly, noise.HashSHA256)
-	half := person{name: "alice", card: alice.card, static: [32]byte(marker), identity: ed25519.PrivateKey(t.people["mallory"].identity)}
+	half := person{name: "alice", card: alice.card, static: [32]byte(marker), identity: t.people["mallory"].identity}
 	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
 	if t.pattern.plain {
 		t.after(5_000, func() { t.deliver(packet{from: "alice", to: "bob", body: body}) })

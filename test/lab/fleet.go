@@ -220,7 +220,7 @@ func (n *fleetNode) fromAcked(e acked.Effects) {
 		if stats.Attempts > 0 {
 			n.overlay.Unanswered(n.f.Now, env.To)
 		}
-		n.fromSealed(n.sealed.Send(n.f.Now, env.To, env.Body, int(stats.Attempts)))
+		n.fromSealed(n.sealed.Send(n.f.Now, env.To, env.Body, stats.Attempts))
 	}
 }
 

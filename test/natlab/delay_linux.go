@@ -89,7 +89,7 @@ func (d *delay) give(held <-chan packet) {
 	for p := range held {
 		timer.Reset(time.Until(p.due))
 		<-timer.C
-		d.tun.Write(p.data) // an error means that the device is gone, which take sees
+		_, _ = d.tun.Write(p.data) // an error means that the device is gone, which take sees
 	}
 }
 

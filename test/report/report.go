@@ -71,7 +71,7 @@ func (r *report) read(events io.Reader) error {
 		if len(line) > 0 {
 			var e event
 			if line[0] != '{' || json.Unmarshal(line, &e) != nil {
-				r.out.Write(line)
+				_, _ = r.out.Write(line)
 			} else {
 				r.take(e)
 			}

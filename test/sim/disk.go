@@ -65,7 +65,7 @@ func (d *disk) put(records []protocols.Record) (before []protocols.Record) {
 		old := protocols.Record{Key: r.Key, Value: d.records[r.Key]}
 		before = append(before, old)
 		d.bytes += size(r) - size(old)
-		d.records.Commit([]protocols.Record{r})
+		_ = d.records.Commit([]protocols.Record{r}) // never fails
 	}
 	slices.Reverse(before)
 	return before

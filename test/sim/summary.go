@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -28,7 +29,7 @@ func (s *summary) add(r *Report) {
 	if r.Err != nil {
 		s.failed++
 		name := "other"
-		if v, ok := r.Err.(*Violation); ok {
+		if v, ok := errors.AsType[*Violation](r.Err); ok {
 			name = v.Invariant
 		}
 		s.broken[name]++

@@ -192,7 +192,7 @@ func (c *Conn) Protocols(ctx context.Context) ([]protocol.ID, error) {
 	var out []protocol.ID
 	for { // one message may be split into several, which are merged
 		length, err := binary.ReadUvarint(r)
-		if err == io.EOF {
+		if errors.Is(err, io.EOF) {
 			return out, nil
 		}
 		if err != nil {

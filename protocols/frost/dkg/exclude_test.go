@@ -552,7 +552,7 @@ func TestLateCertificate(t *testing.T) {
 	w.broadcast(3, Topic(id, PartSignature), held)
 	w.Run(30 * minute)
 	w.requireNoFaults()
-	if got := w.nodes[0].keys(); len(got) == 0 || len(got) != 2 || SessionID(got[1].id) != second.SessionID {
+	if got := w.nodes[0].keys(); len(got) == 0 || len(got) != 2 || got[1].id != second.SessionID {
 		t.Fatalf("%+v", got)
 	}
 	w.requireKeyOf(c, []int{0, 1, 2})

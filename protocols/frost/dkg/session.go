@@ -100,6 +100,7 @@ func (s *session) waiting() []int {
 		}
 	case PhaseCertifying:
 		return s.missing(PartSignature)
+	case PhaseComplete, PhaseFailed: // the session waits for nobody
 	}
 	return nil
 }
