@@ -1,0 +1,41 @@
+package httpd
+
+import (
+	"net/http"
+	"net/netip"
+	"strings"
+)
+
+// ipv6Prefix is the length of the prefix that counts as one client. A single site commonly gets a /48.
+const ipv6Prefix = 48
+
+// ClientAddr returns the IP address of a request's client. It is invalid for a unix socket.
+//
+// If the peer has a loopback or private address, it is taken for a reverse proxy, and the last entry of
+// X-Forwarded-For counts. Such a peer can forge the header, so the result must not be used to grant access.
+func ClientAddr(r *http.Request) netip.Addr {
+	peer := parsePeer(r.RemoteAddr)
+	lines := r.Header.Values("X-Forwarded-For")
+	if len(lines) == 0 || !peer.IsLoopback() && !peer.IsPrivate() {
+		return peer
+	}
+	line := lines[len(lines)-1]
+	forwarded, err := netip.ParseAddr(strings.TrimSpace(line[strings.LastIndexByte(line, ',')+1:]))
+	if err != nil {
+		return peer
+	}
+	return forwarded.Unmap().WithZone("")
+}
+
+func parsePeer(address string) netip.Addr {
+	peer, _ := netip.ParseAddrPort(address) // invalid for a unix socket
+	return peer.Addr().Unmap().WithZone("")
+}
+
+// clientKey returns the name under which an address is accounted. All peers of a unix socket share one name.
+func clientKey(addr netip.Addr) string {
+	if addr.Is6() {
+		return netip.PrefixFrom(addr, ipv6Prefix).Masked().String()
+	}
+	return addr.String()
+}

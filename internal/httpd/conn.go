@@ -1,0 +1,135 @@
+package httpd
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+type connKey struct{}
+
+// A conn is an accepted connection, below TLS.
+type conn struct {
+	net.Conn
+	listener *listener
+	client   string // see clientKey
+	class    *class
+
+	// anonymous ends when the connection is authenticated or closed.
+	anonymous    context.Context
+	endAnonymous context.CancelFunc
+	lifetime     *time.Timer // closes the connection while it is anonymous
+	detach       func() bool // keeps the end of the server from closing the connection
+
+	credit  int          // bytes that Read may return before it pays again; only the reader uses it
+	charged atomic.Int64 // nanoseconds charged to class.queue
+	written atomic.Bool  // something was sent, so drop must not send a response
+	streams atomic.Int32 // anonymous or refused requests in progress
+
+	mu      sync.Mutex
+	closed  bool
+	release func() // gives up the connection's place in its pool
+}
+
+// Read makes an anonymous client wait for a turn after each readPortion bytes. That bounds the work for HTTP/2 frames
+// and TLS records, which no handler sees.
+func (c *conn) Read(p []byte) (int, error) {
+	if c.credit == 0 {
+		c.pay()
+		c.credit = readPortion
+	}
+	if c.anonymous.Err() != nil {
+		return c.Conn.Read(p)
+	}
+	n, err := c.Conn.Read(p[:min(len(p), c.credit)])
+	c.credit -= n
+	return n, err
+}
+
+// pay waits for a turn and charges FlatCost. It returns early if the connection is authenticated or closed.
+func (c *conn) pay() {
+	if c.anonymous.Err() == nil && c.class.queue.acquire(c.anonymous, c.client) == nil {
+		c.charged.Add(int64(FlatCost))
+		c.class.queue.release(c.client, FlatCost)
+	}
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	c.written.Store(true)
+	return c.Conn.Write(p)
+}
+
+// CloseWrite lets net/http deliver a refusal to a client that is still sending.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}
+
+func (c *conn) Close() error {
+	c.mu.Lock()
+	c.closed = true
+	c.lifetime.Stop()
+	c.detach()
+	c.release()
+	c.mu.Unlock()
+	err := c.Conn.Close()
+	c.endAnonymous()
+	return err
+}
+
+// drop closes the connection because of a limit. It tells the client why, if it can do so in plain HTTP.
+func (c *conn) drop(limit *Limit) {
+	c.listener.report(limit, c.client)
+	if c.listener.TLS == nil && !c.written.Swap(true) {
+		// Errors do not matter here. The socket's buffer is empty, so the write does not block.
+		_ = c.SetWriteDeadline(time.Now().Add(time.Millisecond))
+		_, _ = fmt.Fprintf(c.Conn, "HTTP/1.1 %d %s\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n%s\n",
+			limit.Status, http.StatusText(limit.Status), limit.Message)
+	}
+	_ = c.Close()
+}
+
+// join moves the connection to a pool.
+func (c *conn) join(p *pool, owner string) {
+	release := p.add(owner, 1, func() { c.drop(limitConnections) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.release()
+	c.release = release
+	if c.closed {
+		release()
+	}
+}
+
+// authenticate frees the connection from the limits for anonymous clients. Only the first call has an effect.
+func (c *conn) authenticate(caller string) {
+	c.mu.Lock()
+	first := c.anonymous.Err() == nil
+	c.endAnonymous()
+	c.lifetime.Stop()
+	c.detach()
+	c.mu.Unlock()
+	if first {
+		c.class.queue.refund(c.client, time.Duration(c.charged.Swap(0)))
+		c.listener.remember(c.client)
+		c.join(c.listener.authenticated, caller)
+	}
+}
+
+// suspendLifetime keeps an anonymous connection open until resume is called, and for anonymousTimeout after that.
+func (c *conn) suspendLifetime() (resume func()) {
+	c.lifetime.Stop()
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if !c.closed && c.anonymous.Err() == nil {
+			c.lifetime.Reset(anonymousTimeout)
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package httpd
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"time"
+)
+
+// usage is what the requests in progress of one caller hold.
+type usage struct {
+	calls  int
+	upload int64 // bytes of their bodies
+}
+
+// ServeHTTP holds a request to the limits of its caller, and passes it to the handler.
+func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c := r.Context().Value(connKey{}).(*conn)
+	var caller Caller
+	if l.Identify != nil {
+		caller = l.Identify(r)
+	}
+	r = r.WithContext(r.Context()) // a copy, because net/http still needs the original body
+	out := &response{ResponseWriter: w, control: http.NewResponseController(w), conn: c}
+	defer out.setDeadline() // for what net/http writes after the handler
+	if caller.Name == "" {
+		l.serveAnonymous(out, r, func() {
+			if limit := l.readBody(r, caller); limit != nil {
+				l.refuse(out, r, limit)
+				return
+			}
+			l.Handler.ServeHTTP(out, r)
+		})
+		return
+	}
+
+	c.authenticate(caller.Name)
+	limit := l.reserve(caller.Name, usage{calls: 1})
+	if limit == nil {
+		defer l.free(caller.Name, usage{calls: 1})
+		limit = l.readBody(r, caller)
+	}
+	if limit != nil {
+		l.serveAnonymous(out, r, func() { l.refuse(out, r, limit) })
+		return
+	}
+	defer l.free(caller.Name, usage{upload: r.ContentLength})
+	out.caller = caller.Name
+	l.Handler.ServeHTTP(out, r)
+}
+
+// serveAnonymous calls serve for a request that counts against no caller. It is the last request of its connection.
+func (l *listener) serveAnonymous(w *response, r *http.Request, serve func()) {
+	c := w.conn
+	defer c.streams.Add(-1)
+	if c.streams.Add(1) > maxAnonymousStreams {
+		if c.anonymous.Err() == nil {
+			c.drop(limitStreams)
+		} else {
+			l.report(limitStreams, c.client)
+		}
+		panic(http.ErrAbortHandler) // resets the stream: a response would stay in memory until the client reads it
+	}
+	w.Header().Set("Connection", "close") // in HTTP/2 this sends GOAWAY, and requests in progress go on
+	serve()
+	if r.ProtoMajor == 2 && w.wroteBody {
+		w.Flush() // the stream counts until the client has taken the response
+	}
+}
+
+// readBody replaces the body of r with a copy in memory, and sets r.ContentLength. After success the bytes of an
+// authenticated caller remain reserved.
+func (l *listener) readBody(r *http.Request, caller Caller) *Limit {
+	if caller.MaxBody == 0 {
+		r.Body, r.ContentLength = http.NoBody, 0
+		return nil
+	}
+	if r.ContentLength > caller.MaxBody {
+		return limitBody(caller.MaxBody)
+	}
+	in := &upload{body: r.Body, listener: l, caller: caller}
+	body, err := io.ReadAll(in)
+	if err == nil {
+		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), in.size
+		return nil
+	}
+	l.free(caller.Name, usage{upload: in.size})
+	var limit *Limit
+	switch {
+	case errors.As(err, &limit):
+		return limit
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return limitSlowRequest
+	}
+	return errBrokenBody
+}
+
+// errBrokenBody is refused like a limit, but is not counted as one.
+var errBrokenBody = &Limit{"", http.StatusBadRequest, "the body of the request is incomplete; send it again"}
+
+// An upload reads a body, and reserves the bytes as they arrive.
+type upload struct {
+	body     io.Reader
+	listener *listener
+	caller   Caller
+	size     int64 // bytes read and reserved
+}
+
+func (u *upload) Read(p []byte) (int, error) {
+	n, err := u.body.Read(p)
+	if u.size+int64(n) > u.caller.MaxBody {
+		return 0, limitBody(u.caller.MaxBody)
+	}
+	if limit := u.listener.reserve(u.caller.Name, usage{upload: int64(n)}); limit != nil {
+		return 0, limit
+	}
+	u.size += int64(n)
+	return n, err
+}
+
+// reserve adds to the usage of a caller, unless that exceeds a limit. Anonymous callers have no account: the number
+// of their connections bounds them.
+func (l *listener) reserve(caller string, more usage) *Limit {
+	if caller == "" {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	u := l.usage[caller]
+	u.calls += more.calls
+	u.upload += more.upload
+	switch {
+	case u.calls > MaxCalls:
+		return limitCalls
+	case u.upload > maxUpload:
+		return limitUpload
+	case u == usage{}:
+		delete(l.usage, caller)
+	default:
+		l.usage[caller] = u
+	}
+	return nil
+}
+
+func (l *listener) free(caller string, less usage) {
+	_ = l.reserve(caller, usage{-less.calls, -less.upload}) // less usage exceeds no limit
+}
+
+// A response is a ResponseWriter that gives up on a client that does not read. Deadlines hold only while it writes, so
+// a stream may be silent for as long as it likes.
+type response struct {
+	http.ResponseWriter
+	control   *http.ResponseController
+	conn      *conn
+	caller    string // whose unread bytes these are; empty: they are not counted here
+	wroteBody bool
+	deadline  time.Time // of the latest write
+}
+
+func (w *response) Write(p []byte) (written int, err error) {
+	w.wroteBody = true
+	if w.caller != "" && len(p) > 0 {
+		defer w.conn.listener.unread.add(w.caller, cap(p), func() { w.conn.drop(limitUnread) })()
+	}
+	for len(p) > 0 && err == nil {
+		var n int
+		w.setDeadline()
+		n, err = w.ResponseWriter.Write(p[:min(len(p), writeChunk)])
+		written, p = written+n, p[n:]
+	}
+	w.finishWrite(err)
+	return written, err
+}
+
+// Flush implements http.Flusher. After an error the next Write fails.
+func (w *response) Flush() {
+	w.setDeadline()
+	w.finishWrite(w.control.Flush())
+}
+
+func (w *response) setDeadline() {
+	w.deadline = time.Now().Add(writeTimeout)
+	_ = w.control.SetWriteDeadline(w.deadline) // fails only if the connection is closed
+}
+
+func (w *response) finishWrite(err error) {
+	if err != nil && !time.Now().Before(w.deadline) { // HTTP/2 has no particular error for this
+		w.conn.listener.report(limitSlowReader, w.conn.client)
+	}
+	_ = w.control.SetWriteDeadline(time.Time{}) // fails only if the connection is closed
+}
