@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -30,6 +31,25 @@ func Miner() http.Handler { return serve("miner.html") }
 // Member serves the page for the operator at /, and the files that it needs.
 func Member() http.Handler { return serve("member.html") }
 
+// A file is one of the embedded files, ready to be sent.
+type file struct {
+	content []byte
+	etag    string
+}
+
+// loaded has the files by name. Anybody can ask for them, so a request must not have to copy or hash one.
+var loaded = sync.OnceValue(func() map[string]file {
+	all := make(map[string]file)
+	// Embedded files can always be read, so an error means that the name is a folder.
+	_ = fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, _ error) error {
+		if content, err := fs.ReadFile(files, name); err == nil {
+			all[name] = file{content, fmt.Sprintf(`"%x"`, sha256.Sum256(content))}
+		}
+		return nil
+	})
+	return all
+})
+
 func serve(page string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := strings.TrimPrefix(r.URL.Path, "/")
@@ -39,8 +59,8 @@ func serve(page string) http.Handler {
 			http.NotFound(w, r) // each listener has one page
 			return
 		}
-		content, err := fs.ReadFile(files, name)
-		if err != nil { // also of a folder
+		f, ok := loaded()[name]
+		if !ok {
 			http.NotFound(w, r)
 			return
 		}
@@ -51,7 +71,8 @@ func serve(page string) http.Handler {
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-cache") // the page of a newer version needs its own files
-		h.Set("ETag", fmt.Sprintf("%q", fmt.Sprintf("%x", sha256.Sum256(content))))
-		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
+		h.Set("ETag", f.etag)
+		r.Header.Del("Range") // thousands of ranges would make the response much larger than the file
+		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(f.content))
 	})
 }
