@@ -23,7 +23,7 @@ var retry = time.Second
 // Each time the first event is Opened: unless it says Resumed, events are missing, and handle should
 // read the state anew. An event comes again if handle returns the error of a call that the member did
 // not answer. Any other error of handle ends Follow, as do the end of ctx and a member that refuses
-// the caller. Follow returns what ended it, never nil.
+// the caller. Follow returns what ended it, never nil. KeepAlive messages are not passed to handle.
 func Follow(ctx context.Context, member frostfedv1connect.MemberServiceClient, cursor string, handle func(*v1.StreamEventsResponse) error) error {
 	for down := false; ; {
 		err := follow(ctx, member, &cursor, func(e *v1.StreamEventsResponse) error {
@@ -50,6 +50,9 @@ func follow(ctx context.Context, member frostfedv1connect.MemberServiceClient, c
 	}
 	defer events.Close()
 	for events.Receive() {
+		if events.Msg().GetKeepAlive() != nil {
+			continue
+		}
 		if err := handle(events.Msg()); err != nil {
 			return err
 		}

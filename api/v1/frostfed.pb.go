@@ -564,7 +564,7 @@ type Rights struct {
 	Read          bool                   `protobuf:"varint,1,opt,name=read,proto3" json:"read,omitempty"`   // everything that changes nothing
 	Pay           bool                   `protobuf:"varint,2,opt,name=pay,proto3" json:"pay,omitempty"`     // payout lists and addresses
 	Sign          []string               `protobuf:"bytes,3,rep,name=sign,proto3" json:"sign,omitempty"`    // messages with these keys: IDs or labels
-	Admin         bool                   `protobuf:"varint,4,opt,name=admin,proto3" json:"admin,omitempty"` // everything
+	Admin         bool                   `protobuf:"varint,4,opt,name=admin,proto3" json:"admin,omitempty"` // everything, except making tokens and sessions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,11 +821,11 @@ func (x *ListTokensResponse) GetTokens() []*Token {
 
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`        // the name of a session begins with "session:"
 	Rights        *Rights                `protobuf:"bytes,2,opt,name=rights,proto3" json:"rights,omitempty"`    // sign: IDs of keys
 	Created       int64                  `protobuf:"varint,3,opt,name=created,proto3" json:"created,omitempty"` // Unix time in seconds
 	Expires       int64                  `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"` // the same
-	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`      // "valid", "expired" or "revoked"
+	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`      // "valid", "expired" or "revoked"; "pending": the secret of a session is not traded yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1024,6 +1024,7 @@ type NewSessionResponse struct {
 	Secret string                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
 	// Address of the page that takes it as '#t=SECRET'. Only this machine reaches it.
 	Page          string `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // of the session, as in ListTokens and in the member's log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1068,6 +1069,13 @@ func (x *NewSessionResponse) GetSecret() string {
 func (x *NewSessionResponse) GetPage() string {
 	if x != nil {
 		return x.Page
+	}
+	return ""
+}
+
+func (x *NewSessionResponse) GetName() string {
+	if x != nil {
+		return x.Name
 	}
 	return ""
 }
@@ -5603,6 +5611,7 @@ type StreamEventsResponse struct {
 	//	*StreamEventsResponse_CoinLost
 	//	*StreamEventsResponse_Started
 	//	*StreamEventsResponse_ProposalChanged
+	//	*StreamEventsResponse_KeepAlive
 	Event         isStreamEventsResponse_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6019,6 +6028,15 @@ func (x *StreamEventsResponse) GetProposalChanged() *ProposalChanged {
 	return nil
 }
 
+func (x *StreamEventsResponse) GetKeepAlive() *KeepAlive {
+	if x != nil {
+		if x, ok := x.Event.(*StreamEventsResponse_KeepAlive); ok {
+			return x.KeepAlive
+		}
+	}
+	return nil
+}
+
 type isStreamEventsResponse_Event interface {
 	isStreamEventsResponse_Event()
 }
@@ -6183,6 +6201,10 @@ type StreamEventsResponse_ProposalChanged struct {
 	ProposalChanged *ProposalChanged `protobuf:"bytes,42,opt,name=proposal_changed,json=proposalChanged,proto3,oneof"`
 }
 
+type StreamEventsResponse_KeepAlive struct {
+	KeepAlive *KeepAlive `protobuf:"bytes,43,opt,name=keep_alive,json=keepAlive,proto3,oneof"`
+}
+
 func (*StreamEventsResponse_Opened) isStreamEventsResponse_Event() {}
 
 func (*StreamEventsResponse_Lost) isStreamEventsResponse_Event() {}
@@ -6263,6 +6285,8 @@ func (*StreamEventsResponse_Started) isStreamEventsResponse_Event() {}
 
 func (*StreamEventsResponse_ProposalChanged) isStreamEventsResponse_Event() {}
 
+func (*StreamEventsResponse_KeepAlive) isStreamEventsResponse_Event() {}
+
 // Opened says that the stream sends all events from now on.
 type Opened struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6313,6 +6337,43 @@ func (x *Opened) GetResumed() bool {
 	return false
 }
 
+// KeepAlive is sent every 20 seconds, so that proxies do not close a quiet stream. It reports no change.
+type KeepAlive struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepAlive) Reset() {
+	*x = KeepAlive{}
+	mi := &file_v1_frostfed_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepAlive) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepAlive) ProtoMessage() {}
+
+func (x *KeepAlive) ProtoReflect() protoreflect.Message {
+	mi := &file_v1_frostfed_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepAlive.ProtoReflect.Descriptor instead.
+func (*KeepAlive) Descriptor() ([]byte, []int) {
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{92}
+}
+
 // Started says that the daemon started.
 type Started struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6323,7 +6384,7 @@ type Started struct {
 
 func (x *Started) Reset() {
 	*x = Started{}
-	mi := &file_v1_frostfed_proto_msgTypes[92]
+	mi := &file_v1_frostfed_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6335,7 +6396,7 @@ func (x *Started) String() string {
 func (*Started) ProtoMessage() {}
 
 func (x *Started) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[92]
+	mi := &file_v1_frostfed_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6348,7 +6409,7 @@ func (x *Started) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Started.ProtoReflect.Descriptor instead.
 func (*Started) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{92}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Started) GetVersion() string {
@@ -6369,7 +6430,7 @@ type Lost struct {
 
 func (x *Lost) Reset() {
 	*x = Lost{}
-	mi := &file_v1_frostfed_proto_msgTypes[93]
+	mi := &file_v1_frostfed_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6381,7 +6442,7 @@ func (x *Lost) String() string {
 func (*Lost) ProtoMessage() {}
 
 func (x *Lost) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[93]
+	mi := &file_v1_frostfed_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6394,7 +6455,7 @@ func (x *Lost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lost.ProtoReflect.Descriptor instead.
 func (*Lost) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{93}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Lost) GetCount() int64 {
@@ -6417,7 +6478,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_v1_frostfed_proto_msgTypes[94]
+	mi := &file_v1_frostfed_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6429,7 +6490,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[94]
+	mi := &file_v1_frostfed_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6442,7 +6503,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{94}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Fault) GetCulprit() *Member {
@@ -6487,7 +6548,7 @@ type EvidenceFound struct {
 
 func (x *EvidenceFound) Reset() {
 	*x = EvidenceFound{}
-	mi := &file_v1_frostfed_proto_msgTypes[95]
+	mi := &file_v1_frostfed_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6560,7 @@ func (x *EvidenceFound) String() string {
 func (*EvidenceFound) ProtoMessage() {}
 
 func (x *EvidenceFound) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[95]
+	mi := &file_v1_frostfed_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6573,7 @@ func (x *EvidenceFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvidenceFound.ProtoReflect.Descriptor instead.
 func (*EvidenceFound) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{95}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *EvidenceFound) GetEvidenceId() string {
@@ -6561,7 +6622,7 @@ type Submitting struct {
 
 func (x *Submitting) Reset() {
 	*x = Submitting{}
-	mi := &file_v1_frostfed_proto_msgTypes[96]
+	mi := &file_v1_frostfed_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6573,7 +6634,7 @@ func (x *Submitting) String() string {
 func (*Submitting) ProtoMessage() {}
 
 func (x *Submitting) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[96]
+	mi := &file_v1_frostfed_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6586,7 +6647,7 @@ func (x *Submitting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Submitting.ProtoReflect.Descriptor instead.
 func (*Submitting) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{96}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Submitting) GetRequestId() string {
@@ -6615,7 +6676,7 @@ type Submitted struct {
 
 func (x *Submitted) Reset() {
 	*x = Submitted{}
-	mi := &file_v1_frostfed_proto_msgTypes[97]
+	mi := &file_v1_frostfed_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6627,7 +6688,7 @@ func (x *Submitted) String() string {
 func (*Submitted) ProtoMessage() {}
 
 func (x *Submitted) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[97]
+	mi := &file_v1_frostfed_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6640,7 +6701,7 @@ func (x *Submitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Submitted.ProtoReflect.Descriptor instead.
 func (*Submitted) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{97}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Submitted) GetRequestId() string {
@@ -6674,7 +6735,7 @@ type ExternalAsked struct {
 
 func (x *ExternalAsked) Reset() {
 	*x = ExternalAsked{}
-	mi := &file_v1_frostfed_proto_msgTypes[98]
+	mi := &file_v1_frostfed_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +6747,7 @@ func (x *ExternalAsked) String() string {
 func (*ExternalAsked) ProtoMessage() {}
 
 func (x *ExternalAsked) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[98]
+	mi := &file_v1_frostfed_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +6760,7 @@ func (x *ExternalAsked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalAsked.ProtoReflect.Descriptor instead.
 func (*ExternalAsked) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{98}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ExternalAsked) GetRequestId() string {
@@ -6719,7 +6780,7 @@ type Rescan struct {
 
 func (x *Rescan) Reset() {
 	*x = Rescan{}
-	mi := &file_v1_frostfed_proto_msgTypes[99]
+	mi := &file_v1_frostfed_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6731,7 +6792,7 @@ func (x *Rescan) String() string {
 func (*Rescan) ProtoMessage() {}
 
 func (x *Rescan) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[99]
+	mi := &file_v1_frostfed_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6744,7 +6805,7 @@ func (x *Rescan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rescan.ProtoReflect.Descriptor instead.
 func (*Rescan) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{99}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Rescan) GetFromHeight() uint32 {
@@ -6764,7 +6825,7 @@ type PeerChanged struct {
 
 func (x *PeerChanged) Reset() {
 	*x = PeerChanged{}
-	mi := &file_v1_frostfed_proto_msgTypes[100]
+	mi := &file_v1_frostfed_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6776,7 +6837,7 @@ func (x *PeerChanged) String() string {
 func (*PeerChanged) ProtoMessage() {}
 
 func (x *PeerChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[100]
+	mi := &file_v1_frostfed_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6789,7 +6850,7 @@ func (x *PeerChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerChanged.ProtoReflect.Descriptor instead.
 func (*PeerChanged) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{100}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PeerChanged) GetPeer() *Member {
@@ -6816,7 +6877,7 @@ type PeerStalled struct {
 
 func (x *PeerStalled) Reset() {
 	*x = PeerStalled{}
-	mi := &file_v1_frostfed_proto_msgTypes[101]
+	mi := &file_v1_frostfed_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6828,7 +6889,7 @@ func (x *PeerStalled) String() string {
 func (*PeerStalled) ProtoMessage() {}
 
 func (x *PeerStalled) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[101]
+	mi := &file_v1_frostfed_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6841,7 +6902,7 @@ func (x *PeerStalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStalled.ProtoReflect.Descriptor instead.
 func (*PeerStalled) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{101}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PeerStalled) GetPeer() *Member {
@@ -6870,7 +6931,7 @@ type LogOlder struct {
 
 func (x *LogOlder) Reset() {
 	*x = LogOlder{}
-	mi := &file_v1_frostfed_proto_msgTypes[102]
+	mi := &file_v1_frostfed_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6882,7 +6943,7 @@ func (x *LogOlder) String() string {
 func (*LogOlder) ProtoMessage() {}
 
 func (x *LogOlder) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[102]
+	mi := &file_v1_frostfed_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6895,7 +6956,7 @@ func (x *LogOlder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogOlder.ProtoReflect.Descriptor instead.
 func (*LogOlder) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{102}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *LogOlder) GetPosition() int64 {
@@ -6923,7 +6984,7 @@ type LogBroken struct {
 
 func (x *LogBroken) Reset() {
 	*x = LogBroken{}
-	mi := &file_v1_frostfed_proto_msgTypes[103]
+	mi := &file_v1_frostfed_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6935,7 +6996,7 @@ func (x *LogBroken) String() string {
 func (*LogBroken) ProtoMessage() {}
 
 func (x *LogBroken) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[103]
+	mi := &file_v1_frostfed_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6948,7 +7009,7 @@ func (x *LogBroken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBroken.ProtoReflect.Descriptor instead.
 func (*LogBroken) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{103}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *LogBroken) GetPosition() int64 {
@@ -6976,7 +7037,7 @@ type AddressesReserved struct {
 
 func (x *AddressesReserved) Reset() {
 	*x = AddressesReserved{}
-	mi := &file_v1_frostfed_proto_msgTypes[104]
+	mi := &file_v1_frostfed_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6988,7 +7049,7 @@ func (x *AddressesReserved) String() string {
 func (*AddressesReserved) ProtoMessage() {}
 
 func (x *AddressesReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[104]
+	mi := &file_v1_frostfed_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7001,7 +7062,7 @@ func (x *AddressesReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressesReserved.ProtoReflect.Descriptor instead.
 func (*AddressesReserved) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{104}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AddressesReserved) GetKeyId() string {
@@ -7029,7 +7090,7 @@ type KeyProposed struct {
 
 func (x *KeyProposed) Reset() {
 	*x = KeyProposed{}
-	mi := &file_v1_frostfed_proto_msgTypes[105]
+	mi := &file_v1_frostfed_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7041,7 +7102,7 @@ func (x *KeyProposed) String() string {
 func (*KeyProposed) ProtoMessage() {}
 
 func (x *KeyProposed) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[105]
+	mi := &file_v1_frostfed_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7054,7 +7115,7 @@ func (x *KeyProposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyProposed.ProtoReflect.Descriptor instead.
 func (*KeyProposed) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{105}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *KeyProposed) GetCeremony() string {
@@ -7091,7 +7152,7 @@ type KeyProgress struct {
 
 func (x *KeyProgress) Reset() {
 	*x = KeyProgress{}
-	mi := &file_v1_frostfed_proto_msgTypes[106]
+	mi := &file_v1_frostfed_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7103,7 +7164,7 @@ func (x *KeyProgress) String() string {
 func (*KeyProgress) ProtoMessage() {}
 
 func (x *KeyProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[106]
+	mi := &file_v1_frostfed_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7116,7 +7177,7 @@ func (x *KeyProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyProgress.ProtoReflect.Descriptor instead.
 func (*KeyProgress) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{106}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *KeyProgress) GetCeremony() string {
@@ -7165,7 +7226,7 @@ type KeyFailed struct {
 
 func (x *KeyFailed) Reset() {
 	*x = KeyFailed{}
-	mi := &file_v1_frostfed_proto_msgTypes[107]
+	mi := &file_v1_frostfed_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7177,7 +7238,7 @@ func (x *KeyFailed) String() string {
 func (*KeyFailed) ProtoMessage() {}
 
 func (x *KeyFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[107]
+	mi := &file_v1_frostfed_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7190,7 +7251,7 @@ func (x *KeyFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyFailed.ProtoReflect.Descriptor instead.
 func (*KeyFailed) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{107}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *KeyFailed) GetCeremony() string {
@@ -7226,7 +7287,7 @@ type KeyReady struct {
 
 func (x *KeyReady) Reset() {
 	*x = KeyReady{}
-	mi := &file_v1_frostfed_proto_msgTypes[108]
+	mi := &file_v1_frostfed_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7238,7 +7299,7 @@ func (x *KeyReady) String() string {
 func (*KeyReady) ProtoMessage() {}
 
 func (x *KeyReady) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[108]
+	mi := &file_v1_frostfed_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7251,7 +7312,7 @@ func (x *KeyReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyReady.ProtoReflect.Descriptor instead.
 func (*KeyReady) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{108}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *KeyReady) GetKeyId() string {
@@ -7293,7 +7354,7 @@ type PayoutListAdded struct {
 
 func (x *PayoutListAdded) Reset() {
 	*x = PayoutListAdded{}
-	mi := &file_v1_frostfed_proto_msgTypes[109]
+	mi := &file_v1_frostfed_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7305,7 +7366,7 @@ func (x *PayoutListAdded) String() string {
 func (*PayoutListAdded) ProtoMessage() {}
 
 func (x *PayoutListAdded) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[109]
+	mi := &file_v1_frostfed_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7318,7 +7379,7 @@ func (x *PayoutListAdded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PayoutListAdded.ProtoReflect.Descriptor instead.
 func (*PayoutListAdded) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{109}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PayoutListAdded) GetListId() string {
@@ -7354,7 +7415,7 @@ type RequestProposed struct {
 
 func (x *RequestProposed) Reset() {
 	*x = RequestProposed{}
-	mi := &file_v1_frostfed_proto_msgTypes[110]
+	mi := &file_v1_frostfed_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7366,7 +7427,7 @@ func (x *RequestProposed) String() string {
 func (*RequestProposed) ProtoMessage() {}
 
 func (x *RequestProposed) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[110]
+	mi := &file_v1_frostfed_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7379,7 +7440,7 @@ func (x *RequestProposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestProposed.ProtoReflect.Descriptor instead.
 func (*RequestProposed) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{110}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RequestProposed) GetRequestId() string {
@@ -7421,7 +7482,7 @@ type RequestJudged struct {
 
 func (x *RequestJudged) Reset() {
 	*x = RequestJudged{}
-	mi := &file_v1_frostfed_proto_msgTypes[111]
+	mi := &file_v1_frostfed_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7433,7 +7494,7 @@ func (x *RequestJudged) String() string {
 func (*RequestJudged) ProtoMessage() {}
 
 func (x *RequestJudged) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[111]
+	mi := &file_v1_frostfed_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7446,7 +7507,7 @@ func (x *RequestJudged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJudged.ProtoReflect.Descriptor instead.
 func (*RequestJudged) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{111}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RequestJudged) GetRequestId() string {
@@ -7483,7 +7544,7 @@ type SigningProgress struct {
 
 func (x *SigningProgress) Reset() {
 	*x = SigningProgress{}
-	mi := &file_v1_frostfed_proto_msgTypes[112]
+	mi := &file_v1_frostfed_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7495,7 +7556,7 @@ func (x *SigningProgress) String() string {
 func (*SigningProgress) ProtoMessage() {}
 
 func (x *SigningProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[112]
+	mi := &file_v1_frostfed_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7508,7 +7569,7 @@ func (x *SigningProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningProgress.ProtoReflect.Descriptor instead.
 func (*SigningProgress) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{112}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SigningProgress) GetRequestId() string {
@@ -7556,7 +7617,7 @@ type SigningFailed struct {
 
 func (x *SigningFailed) Reset() {
 	*x = SigningFailed{}
-	mi := &file_v1_frostfed_proto_msgTypes[113]
+	mi := &file_v1_frostfed_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7568,7 +7629,7 @@ func (x *SigningFailed) String() string {
 func (*SigningFailed) ProtoMessage() {}
 
 func (x *SigningFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[113]
+	mi := &file_v1_frostfed_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7581,7 +7642,7 @@ func (x *SigningFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningFailed.ProtoReflect.Descriptor instead.
 func (*SigningFailed) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{113}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SigningFailed) GetRequestId() string {
@@ -7610,7 +7671,7 @@ type RequestSigned struct {
 
 func (x *RequestSigned) Reset() {
 	*x = RequestSigned{}
-	mi := &file_v1_frostfed_proto_msgTypes[114]
+	mi := &file_v1_frostfed_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +7683,7 @@ func (x *RequestSigned) String() string {
 func (*RequestSigned) ProtoMessage() {}
 
 func (x *RequestSigned) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[114]
+	mi := &file_v1_frostfed_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +7696,7 @@ func (x *RequestSigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestSigned.ProtoReflect.Descriptor instead.
 func (*RequestSigned) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{114}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RequestSigned) GetRequestId() string {
@@ -7677,7 +7738,7 @@ type RequestConfirmed struct {
 
 func (x *RequestConfirmed) Reset() {
 	*x = RequestConfirmed{}
-	mi := &file_v1_frostfed_proto_msgTypes[115]
+	mi := &file_v1_frostfed_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7689,7 +7750,7 @@ func (x *RequestConfirmed) String() string {
 func (*RequestConfirmed) ProtoMessage() {}
 
 func (x *RequestConfirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[115]
+	mi := &file_v1_frostfed_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7702,7 +7763,7 @@ func (x *RequestConfirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestConfirmed.ProtoReflect.Descriptor instead.
 func (*RequestConfirmed) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{115}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RequestConfirmed) GetRequestId() string {
@@ -7739,7 +7800,7 @@ type RequestUndone struct {
 
 func (x *RequestUndone) Reset() {
 	*x = RequestUndone{}
-	mi := &file_v1_frostfed_proto_msgTypes[116]
+	mi := &file_v1_frostfed_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7751,7 +7812,7 @@ func (x *RequestUndone) String() string {
 func (*RequestUndone) ProtoMessage() {}
 
 func (x *RequestUndone) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[116]
+	mi := &file_v1_frostfed_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7764,7 +7825,7 @@ func (x *RequestUndone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestUndone.ProtoReflect.Descriptor instead.
 func (*RequestUndone) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{116}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RequestUndone) GetRequestId() string {
@@ -7800,7 +7861,7 @@ type CoinReceived struct {
 
 func (x *CoinReceived) Reset() {
 	*x = CoinReceived{}
-	mi := &file_v1_frostfed_proto_msgTypes[117]
+	mi := &file_v1_frostfed_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7812,7 +7873,7 @@ func (x *CoinReceived) String() string {
 func (*CoinReceived) ProtoMessage() {}
 
 func (x *CoinReceived) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[117]
+	mi := &file_v1_frostfed_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7825,7 +7886,7 @@ func (x *CoinReceived) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoinReceived.ProtoReflect.Descriptor instead.
 func (*CoinReceived) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{117}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *CoinReceived) GetKeyId() string {
@@ -7866,7 +7927,7 @@ type TipChanged struct {
 
 func (x *TipChanged) Reset() {
 	*x = TipChanged{}
-	mi := &file_v1_frostfed_proto_msgTypes[118]
+	mi := &file_v1_frostfed_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7878,7 +7939,7 @@ func (x *TipChanged) String() string {
 func (*TipChanged) ProtoMessage() {}
 
 func (x *TipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[118]
+	mi := &file_v1_frostfed_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7891,7 +7952,7 @@ func (x *TipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TipChanged.ProtoReflect.Descriptor instead.
 func (*TipChanged) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{118}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *TipChanged) GetBlock() *Block {
@@ -7916,7 +7977,7 @@ type GetMembershipRequest struct {
 
 func (x *GetMembershipRequest) Reset() {
 	*x = GetMembershipRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[119]
+	mi := &file_v1_frostfed_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7928,7 +7989,7 @@ func (x *GetMembershipRequest) String() string {
 func (*GetMembershipRequest) ProtoMessage() {}
 
 func (x *GetMembershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[119]
+	mi := &file_v1_frostfed_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7941,7 +8002,7 @@ func (x *GetMembershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMembershipRequest.ProtoReflect.Descriptor instead.
 func (*GetMembershipRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{119}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{120}
 }
 
 type GetMembershipResponse struct {
@@ -7974,7 +8035,7 @@ type GetMembershipResponse struct {
 
 func (x *GetMembershipResponse) Reset() {
 	*x = GetMembershipResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[120]
+	mi := &file_v1_frostfed_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7986,7 +8047,7 @@ func (x *GetMembershipResponse) String() string {
 func (*GetMembershipResponse) ProtoMessage() {}
 
 func (x *GetMembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[120]
+	mi := &file_v1_frostfed_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7999,7 +8060,7 @@ func (x *GetMembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMembershipResponse.ProtoReflect.Descriptor instead.
 func (*GetMembershipResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{120}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GetMembershipResponse) GetRole() string {
@@ -8170,7 +8231,7 @@ type Departure struct {
 
 func (x *Departure) Reset() {
 	*x = Departure{}
-	mi := &file_v1_frostfed_proto_msgTypes[121]
+	mi := &file_v1_frostfed_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8182,7 +8243,7 @@ func (x *Departure) String() string {
 func (*Departure) ProtoMessage() {}
 
 func (x *Departure) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[121]
+	mi := &file_v1_frostfed_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8195,7 +8256,7 @@ func (x *Departure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Departure.ProtoReflect.Descriptor instead.
 func (*Departure) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{121}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Departure) GetEpoch() uint32 {
@@ -8246,7 +8307,7 @@ type EpochMember struct {
 
 func (x *EpochMember) Reset() {
 	*x = EpochMember{}
-	mi := &file_v1_frostfed_proto_msgTypes[122]
+	mi := &file_v1_frostfed_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8258,7 +8319,7 @@ func (x *EpochMember) String() string {
 func (*EpochMember) ProtoMessage() {}
 
 func (x *EpochMember) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[122]
+	mi := &file_v1_frostfed_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8271,7 +8332,7 @@ func (x *EpochMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochMember.ProtoReflect.Descriptor instead.
 func (*EpochMember) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{122}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *EpochMember) GetMember() *Member {
@@ -8336,7 +8397,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_v1_frostfed_proto_msgTypes[123]
+	mi := &file_v1_frostfed_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8348,7 +8409,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[123]
+	mi := &file_v1_frostfed_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8361,7 +8422,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{123}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Proposal) GetId() string {
@@ -8499,7 +8560,7 @@ type Founding struct {
 
 func (x *Founding) Reset() {
 	*x = Founding{}
-	mi := &file_v1_frostfed_proto_msgTypes[124]
+	mi := &file_v1_frostfed_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8511,7 +8572,7 @@ func (x *Founding) String() string {
 func (*Founding) ProtoMessage() {}
 
 func (x *Founding) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[124]
+	mi := &file_v1_frostfed_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8524,7 +8585,7 @@ func (x *Founding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founding.ProtoReflect.Descriptor instead.
 func (*Founding) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{124}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Founding) GetStage() string {
@@ -8583,7 +8644,7 @@ type Founder struct {
 
 func (x *Founder) Reset() {
 	*x = Founder{}
-	mi := &file_v1_frostfed_proto_msgTypes[125]
+	mi := &file_v1_frostfed_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8595,7 +8656,7 @@ func (x *Founder) String() string {
 func (*Founder) ProtoMessage() {}
 
 func (x *Founder) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[125]
+	mi := &file_v1_frostfed_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8608,7 +8669,7 @@ func (x *Founder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founder.ProtoReflect.Descriptor instead.
 func (*Founder) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{125}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Founder) GetMember() *Member {
@@ -8666,7 +8727,7 @@ type JoinAnswer struct {
 
 func (x *JoinAnswer) Reset() {
 	*x = JoinAnswer{}
-	mi := &file_v1_frostfed_proto_msgTypes[126]
+	mi := &file_v1_frostfed_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8678,7 +8739,7 @@ func (x *JoinAnswer) String() string {
 func (*JoinAnswer) ProtoMessage() {}
 
 func (x *JoinAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[126]
+	mi := &file_v1_frostfed_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8691,7 +8752,7 @@ func (x *JoinAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinAnswer.ProtoReflect.Descriptor instead.
 func (*JoinAnswer) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{126}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *JoinAnswer) GetMember() *Member {
@@ -8739,7 +8800,7 @@ type VoteRequest struct {
 
 func (x *VoteRequest) Reset() {
 	*x = VoteRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[127]
+	mi := &file_v1_frostfed_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8751,7 +8812,7 @@ func (x *VoteRequest) String() string {
 func (*VoteRequest) ProtoMessage() {}
 
 func (x *VoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[127]
+	mi := &file_v1_frostfed_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8764,7 +8825,7 @@ func (x *VoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteRequest.ProtoReflect.Descriptor instead.
 func (*VoteRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{127}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *VoteRequest) GetProposal() string {
@@ -8789,7 +8850,7 @@ type VoteResponse struct {
 
 func (x *VoteResponse) Reset() {
 	*x = VoteResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[128]
+	mi := &file_v1_frostfed_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8801,7 +8862,7 @@ func (x *VoteResponse) String() string {
 func (*VoteResponse) ProtoMessage() {}
 
 func (x *VoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[128]
+	mi := &file_v1_frostfed_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8814,7 +8875,7 @@ func (x *VoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteResponse.ProtoReflect.Descriptor instead.
 func (*VoteResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{128}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{129}
 }
 
 type LeaveRequest struct {
@@ -8825,7 +8886,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[129]
+	mi := &file_v1_frostfed_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8837,7 +8898,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[129]
+	mi := &file_v1_frostfed_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8850,7 +8911,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{129}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{130}
 }
 
 type LeaveResponse struct {
@@ -8861,7 +8922,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[130]
+	mi := &file_v1_frostfed_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8873,7 +8934,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[130]
+	mi := &file_v1_frostfed_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8886,7 +8947,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{130}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{131}
 }
 
 type RenewRequest struct {
@@ -8897,7 +8958,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[131]
+	mi := &file_v1_frostfed_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8909,7 +8970,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[131]
+	mi := &file_v1_frostfed_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8922,7 +8983,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{131}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{132}
 }
 
 type RenewResponse struct {
@@ -8933,7 +8994,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[132]
+	mi := &file_v1_frostfed_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8945,7 +9006,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[132]
+	mi := &file_v1_frostfed_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8958,7 +9019,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{132}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{133}
 }
 
 // ExpelRequest has one of both.
@@ -8972,7 +9033,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[133]
+	mi := &file_v1_frostfed_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8984,7 +9045,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[133]
+	mi := &file_v1_frostfed_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8997,7 +9058,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{133}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ExpelRequest) GetEvidence() string {
@@ -9022,7 +9083,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[134]
+	mi := &file_v1_frostfed_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9034,7 +9095,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[134]
+	mi := &file_v1_frostfed_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9047,7 +9108,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{134}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{135}
 }
 
 // TransitionSent says that a transaction which changes the members goes to the chain
@@ -9061,7 +9122,7 @@ type TransitionSent struct {
 
 func (x *TransitionSent) Reset() {
 	*x = TransitionSent{}
-	mi := &file_v1_frostfed_proto_msgTypes[135]
+	mi := &file_v1_frostfed_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9073,7 +9134,7 @@ func (x *TransitionSent) String() string {
 func (*TransitionSent) ProtoMessage() {}
 
 func (x *TransitionSent) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[135]
+	mi := &file_v1_frostfed_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9086,7 +9147,7 @@ func (x *TransitionSent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransitionSent.ProtoReflect.Descriptor instead.
 func (*TransitionSent) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{135}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *TransitionSent) GetTxid() string {
@@ -9107,7 +9168,7 @@ type OutputsAsked struct {
 
 func (x *OutputsAsked) Reset() {
 	*x = OutputsAsked{}
-	mi := &file_v1_frostfed_proto_msgTypes[136]
+	mi := &file_v1_frostfed_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9119,7 +9180,7 @@ func (x *OutputsAsked) String() string {
 func (*OutputsAsked) ProtoMessage() {}
 
 func (x *OutputsAsked) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[136]
+	mi := &file_v1_frostfed_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9132,7 +9193,7 @@ func (x *OutputsAsked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutputsAsked.ProtoReflect.Descriptor instead.
 func (*OutputsAsked) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{136}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *OutputsAsked) GetCount() int32 {
@@ -9159,7 +9220,7 @@ type MembersChanged struct {
 
 func (x *MembersChanged) Reset() {
 	*x = MembersChanged{}
-	mi := &file_v1_frostfed_proto_msgTypes[137]
+	mi := &file_v1_frostfed_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9171,7 +9232,7 @@ func (x *MembersChanged) String() string {
 func (*MembersChanged) ProtoMessage() {}
 
 func (x *MembersChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[137]
+	mi := &file_v1_frostfed_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9184,7 +9245,7 @@ func (x *MembersChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersChanged.ProtoReflect.Descriptor instead.
 func (*MembersChanged) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{137}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MembersChanged) GetMembers() []*Member {
@@ -9205,7 +9266,7 @@ type HostKeyDue struct {
 
 func (x *HostKeyDue) Reset() {
 	*x = HostKeyDue{}
-	mi := &file_v1_frostfed_proto_msgTypes[138]
+	mi := &file_v1_frostfed_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9217,7 +9278,7 @@ func (x *HostKeyDue) String() string {
 func (*HostKeyDue) ProtoMessage() {}
 
 func (x *HostKeyDue) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[138]
+	mi := &file_v1_frostfed_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9230,7 +9291,7 @@ func (x *HostKeyDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostKeyDue.ProtoReflect.Descriptor instead.
 func (*HostKeyDue) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{138}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *HostKeyDue) GetEpoch() uint32 {
@@ -9262,7 +9323,7 @@ type EpochActive struct {
 
 func (x *EpochActive) Reset() {
 	*x = EpochActive{}
-	mi := &file_v1_frostfed_proto_msgTypes[139]
+	mi := &file_v1_frostfed_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9274,7 +9335,7 @@ func (x *EpochActive) String() string {
 func (*EpochActive) ProtoMessage() {}
 
 func (x *EpochActive) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[139]
+	mi := &file_v1_frostfed_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9287,7 +9348,7 @@ func (x *EpochActive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochActive.ProtoReflect.Descriptor instead.
 func (*EpochActive) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{139}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *EpochActive) GetEpoch() uint32 {
@@ -9342,7 +9403,7 @@ type EpochUndone struct {
 
 func (x *EpochUndone) Reset() {
 	*x = EpochUndone{}
-	mi := &file_v1_frostfed_proto_msgTypes[140]
+	mi := &file_v1_frostfed_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9354,7 +9415,7 @@ func (x *EpochUndone) String() string {
 func (*EpochUndone) ProtoMessage() {}
 
 func (x *EpochUndone) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[140]
+	mi := &file_v1_frostfed_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9367,7 +9428,7 @@ func (x *EpochUndone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochUndone.ProtoReflect.Descriptor instead.
 func (*EpochUndone) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{140}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *EpochUndone) GetEpoch() uint32 {
@@ -9388,7 +9449,7 @@ type EpochUnknown struct {
 
 func (x *EpochUnknown) Reset() {
 	*x = EpochUnknown{}
-	mi := &file_v1_frostfed_proto_msgTypes[141]
+	mi := &file_v1_frostfed_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9400,7 +9461,7 @@ func (x *EpochUnknown) String() string {
 func (*EpochUnknown) ProtoMessage() {}
 
 func (x *EpochUnknown) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[141]
+	mi := &file_v1_frostfed_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9413,7 +9474,7 @@ func (x *EpochUnknown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochUnknown.ProtoReflect.Descriptor instead.
 func (*EpochUnknown) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{141}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *EpochUnknown) GetEpoch() uint32 {
@@ -9444,7 +9505,7 @@ type CoinLost struct {
 
 func (x *CoinLost) Reset() {
 	*x = CoinLost{}
-	mi := &file_v1_frostfed_proto_msgTypes[142]
+	mi := &file_v1_frostfed_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9456,7 +9517,7 @@ func (x *CoinLost) String() string {
 func (*CoinLost) ProtoMessage() {}
 
 func (x *CoinLost) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[142]
+	mi := &file_v1_frostfed_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9469,7 +9530,7 @@ func (x *CoinLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoinLost.ProtoReflect.Descriptor instead.
 func (*CoinLost) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{142}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *CoinLost) GetEpoch() uint32 {
@@ -9510,7 +9571,7 @@ type EpochClosed struct {
 
 func (x *EpochClosed) Reset() {
 	*x = EpochClosed{}
-	mi := &file_v1_frostfed_proto_msgTypes[143]
+	mi := &file_v1_frostfed_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9522,7 +9583,7 @@ func (x *EpochClosed) String() string {
 func (*EpochClosed) ProtoMessage() {}
 
 func (x *EpochClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[143]
+	mi := &file_v1_frostfed_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9535,7 +9596,7 @@ func (x *EpochClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochClosed.ProtoReflect.Descriptor instead.
 func (*EpochClosed) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{143}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *EpochClosed) GetEpoch() uint32 {
@@ -9556,7 +9617,7 @@ type ProposalChanged struct {
 
 func (x *ProposalChanged) Reset() {
 	*x = ProposalChanged{}
-	mi := &file_v1_frostfed_proto_msgTypes[144]
+	mi := &file_v1_frostfed_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9568,7 +9629,7 @@ func (x *ProposalChanged) String() string {
 func (*ProposalChanged) ProtoMessage() {}
 
 func (x *ProposalChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[144]
+	mi := &file_v1_frostfed_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9581,7 +9642,7 @@ func (x *ProposalChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalChanged.ProtoReflect.Descriptor instead.
 func (*ProposalChanged) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{144}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ProposalChanged) GetProposal() *Proposal {
@@ -9601,7 +9662,7 @@ type Invited struct {
 
 func (x *Invited) Reset() {
 	*x = Invited{}
-	mi := &file_v1_frostfed_proto_msgTypes[145]
+	mi := &file_v1_frostfed_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9613,7 +9674,7 @@ func (x *Invited) String() string {
 func (*Invited) ProtoMessage() {}
 
 func (x *Invited) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[145]
+	mi := &file_v1_frostfed_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9626,7 +9687,7 @@ func (x *Invited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invited.ProtoReflect.Descriptor instead.
 func (*Invited) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{145}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Invited) GetEpoch() uint32 {
@@ -9646,7 +9707,7 @@ type PassedOver struct {
 
 func (x *PassedOver) Reset() {
 	*x = PassedOver{}
-	mi := &file_v1_frostfed_proto_msgTypes[146]
+	mi := &file_v1_frostfed_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9658,7 +9719,7 @@ func (x *PassedOver) String() string {
 func (*PassedOver) ProtoMessage() {}
 
 func (x *PassedOver) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[146]
+	mi := &file_v1_frostfed_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9671,7 +9732,7 @@ func (x *PassedOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassedOver.ProtoReflect.Descriptor instead.
 func (*PassedOver) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{146}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PassedOver) GetEpoch() uint32 {
@@ -9689,7 +9750,7 @@ type GetPoolRequest struct {
 
 func (x *GetPoolRequest) Reset() {
 	*x = GetPoolRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[147]
+	mi := &file_v1_frostfed_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9701,7 +9762,7 @@ func (x *GetPoolRequest) String() string {
 func (*GetPoolRequest) ProtoMessage() {}
 
 func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[147]
+	mi := &file_v1_frostfed_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9714,7 +9775,7 @@ func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoolRequest.ProtoReflect.Descriptor instead.
 func (*GetPoolRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{147}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{148}
 }
 
 type GetPoolResponse struct {
@@ -9745,7 +9806,7 @@ type GetPoolResponse struct {
 
 func (x *GetPoolResponse) Reset() {
 	*x = GetPoolResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[148]
+	mi := &file_v1_frostfed_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9757,7 +9818,7 @@ func (x *GetPoolResponse) String() string {
 func (*GetPoolResponse) ProtoMessage() {}
 
 func (x *GetPoolResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[148]
+	mi := &file_v1_frostfed_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9770,7 +9831,7 @@ func (x *GetPoolResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoolResponse.ProtoReflect.Descriptor instead.
 func (*GetPoolResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{148}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *GetPoolResponse) GetAddress() string {
@@ -9927,7 +9988,7 @@ type PaydayPlan struct {
 
 func (x *PaydayPlan) Reset() {
 	*x = PaydayPlan{}
-	mi := &file_v1_frostfed_proto_msgTypes[149]
+	mi := &file_v1_frostfed_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9939,7 +10000,7 @@ func (x *PaydayPlan) String() string {
 func (*PaydayPlan) ProtoMessage() {}
 
 func (x *PaydayPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[149]
+	mi := &file_v1_frostfed_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9952,7 +10013,7 @@ func (x *PaydayPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaydayPlan.ProtoReflect.Descriptor instead.
 func (*PaydayPlan) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{149}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *PaydayPlan) GetHeight() uint32 {
@@ -10005,7 +10066,7 @@ type SignedBalances struct {
 
 func (x *SignedBalances) Reset() {
 	*x = SignedBalances{}
-	mi := &file_v1_frostfed_proto_msgTypes[150]
+	mi := &file_v1_frostfed_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10017,7 +10078,7 @@ func (x *SignedBalances) String() string {
 func (*SignedBalances) ProtoMessage() {}
 
 func (x *SignedBalances) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[150]
+	mi := &file_v1_frostfed_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10030,7 +10091,7 @@ func (x *SignedBalances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedBalances.ProtoReflect.Descriptor instead.
 func (*SignedBalances) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{150}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SignedBalances) GetText() string {
@@ -10069,7 +10130,7 @@ type AddressCertificate struct {
 
 func (x *AddressCertificate) Reset() {
 	*x = AddressCertificate{}
-	mi := &file_v1_frostfed_proto_msgTypes[151]
+	mi := &file_v1_frostfed_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10081,7 +10142,7 @@ func (x *AddressCertificate) String() string {
 func (*AddressCertificate) ProtoMessage() {}
 
 func (x *AddressCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[151]
+	mi := &file_v1_frostfed_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10094,7 +10155,7 @@ func (x *AddressCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressCertificate.ProtoReflect.Descriptor instead.
 func (*AddressCertificate) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{151}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *AddressCertificate) GetSigner() string {
@@ -10158,7 +10219,7 @@ type PoolCoin struct {
 
 func (x *PoolCoin) Reset() {
 	*x = PoolCoin{}
-	mi := &file_v1_frostfed_proto_msgTypes[152]
+	mi := &file_v1_frostfed_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10170,7 +10231,7 @@ func (x *PoolCoin) String() string {
 func (*PoolCoin) ProtoMessage() {}
 
 func (x *PoolCoin) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[152]
+	mi := &file_v1_frostfed_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10183,7 +10244,7 @@ func (x *PoolCoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolCoin.ProtoReflect.Descriptor instead.
 func (*PoolCoin) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{152}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *PoolCoin) GetOutpoint() string {
@@ -10318,7 +10379,7 @@ type PoolTable struct {
 
 func (x *PoolTable) Reset() {
 	*x = PoolTable{}
-	mi := &file_v1_frostfed_proto_msgTypes[153]
+	mi := &file_v1_frostfed_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10330,7 +10391,7 @@ func (x *PoolTable) String() string {
 func (*PoolTable) ProtoMessage() {}
 
 func (x *PoolTable) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[153]
+	mi := &file_v1_frostfed_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10343,7 +10404,7 @@ func (x *PoolTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolTable.ProtoReflect.Descriptor instead.
 func (*PoolTable) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{153}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *PoolTable) GetMember() *Member {
@@ -10383,7 +10444,7 @@ type GetMinerRequest struct {
 
 func (x *GetMinerRequest) Reset() {
 	*x = GetMinerRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[154]
+	mi := &file_v1_frostfed_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10395,7 +10456,7 @@ func (x *GetMinerRequest) String() string {
 func (*GetMinerRequest) ProtoMessage() {}
 
 func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[154]
+	mi := &file_v1_frostfed_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10408,7 +10469,7 @@ func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinerRequest.ProtoReflect.Descriptor instead.
 func (*GetMinerRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{154}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *GetMinerRequest) GetAddress() string {
@@ -10440,7 +10501,7 @@ type GetMinerResponse struct {
 
 func (x *GetMinerResponse) Reset() {
 	*x = GetMinerResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[155]
+	mi := &file_v1_frostfed_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10452,7 +10513,7 @@ func (x *GetMinerResponse) String() string {
 func (*GetMinerResponse) ProtoMessage() {}
 
 func (x *GetMinerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[155]
+	mi := &file_v1_frostfed_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10465,7 +10526,7 @@ func (x *GetMinerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinerResponse.ProtoReflect.Descriptor instead.
 func (*GetMinerResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{155}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *GetMinerResponse) GetOwed() int64 {
@@ -10577,7 +10638,7 @@ type ProofStep struct {
 
 func (x *ProofStep) Reset() {
 	*x = ProofStep{}
-	mi := &file_v1_frostfed_proto_msgTypes[156]
+	mi := &file_v1_frostfed_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10589,7 +10650,7 @@ func (x *ProofStep) String() string {
 func (*ProofStep) ProtoMessage() {}
 
 func (x *ProofStep) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[156]
+	mi := &file_v1_frostfed_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10602,7 +10663,7 @@ func (x *ProofStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProofStep.ProtoReflect.Descriptor instead.
 func (*ProofStep) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{156}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ProofStep) GetRight() bool {
@@ -10637,7 +10698,7 @@ type AcceptRewardRequest struct {
 
 func (x *AcceptRewardRequest) Reset() {
 	*x = AcceptRewardRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[157]
+	mi := &file_v1_frostfed_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10649,7 +10710,7 @@ func (x *AcceptRewardRequest) String() string {
 func (*AcceptRewardRequest) ProtoMessage() {}
 
 func (x *AcceptRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[157]
+	mi := &file_v1_frostfed_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10662,7 +10723,7 @@ func (x *AcceptRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRewardRequest.ProtoReflect.Descriptor instead.
 func (*AcceptRewardRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{157}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AcceptRewardRequest) GetOutpoint() string {
@@ -10694,7 +10755,7 @@ type AcceptRewardResponse struct {
 
 func (x *AcceptRewardResponse) Reset() {
 	*x = AcceptRewardResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[158]
+	mi := &file_v1_frostfed_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10706,7 +10767,7 @@ func (x *AcceptRewardResponse) String() string {
 func (*AcceptRewardResponse) ProtoMessage() {}
 
 func (x *AcceptRewardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[158]
+	mi := &file_v1_frostfed_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10719,7 +10780,7 @@ func (x *AcceptRewardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRewardResponse.ProtoReflect.Descriptor instead.
 func (*AcceptRewardResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{158}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{159}
 }
 
 type GetRewardRequest struct {
@@ -10731,7 +10792,7 @@ type GetRewardRequest struct {
 
 func (x *GetRewardRequest) Reset() {
 	*x = GetRewardRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[159]
+	mi := &file_v1_frostfed_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10743,7 +10804,7 @@ func (x *GetRewardRequest) String() string {
 func (*GetRewardRequest) ProtoMessage() {}
 
 func (x *GetRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[159]
+	mi := &file_v1_frostfed_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10756,7 +10817,7 @@ func (x *GetRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRewardRequest.ProtoReflect.Descriptor instead.
 func (*GetRewardRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{159}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *GetRewardRequest) GetOutpoint() string {
@@ -10780,7 +10841,7 @@ type GetRewardResponse struct {
 
 func (x *GetRewardResponse) Reset() {
 	*x = GetRewardResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[160]
+	mi := &file_v1_frostfed_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10792,7 +10853,7 @@ func (x *GetRewardResponse) String() string {
 func (*GetRewardResponse) ProtoMessage() {}
 
 func (x *GetRewardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[160]
+	mi := &file_v1_frostfed_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10805,7 +10866,7 @@ func (x *GetRewardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRewardResponse.ProtoReflect.Descriptor instead.
 func (*GetRewardResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{160}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *GetRewardResponse) GetCoin() *PoolCoin {
@@ -10860,7 +10921,7 @@ type DiffRewardRequest struct {
 
 func (x *DiffRewardRequest) Reset() {
 	*x = DiffRewardRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[161]
+	mi := &file_v1_frostfed_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10872,7 +10933,7 @@ func (x *DiffRewardRequest) String() string {
 func (*DiffRewardRequest) ProtoMessage() {}
 
 func (x *DiffRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[161]
+	mi := &file_v1_frostfed_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10885,7 +10946,7 @@ func (x *DiffRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRewardRequest.ProtoReflect.Descriptor instead.
 func (*DiffRewardRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{161}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DiffRewardRequest) GetOutpoint() string {
@@ -10918,7 +10979,7 @@ type DiffRewardResponse struct {
 
 func (x *DiffRewardResponse) Reset() {
 	*x = DiffRewardResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[162]
+	mi := &file_v1_frostfed_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10930,7 +10991,7 @@ func (x *DiffRewardResponse) String() string {
 func (*DiffRewardResponse) ProtoMessage() {}
 
 func (x *DiffRewardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[162]
+	mi := &file_v1_frostfed_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10943,7 +11004,7 @@ func (x *DiffRewardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRewardResponse.ProtoReflect.Descriptor instead.
 func (*DiffRewardResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{162}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DiffRewardResponse) GetOutpoint() string {
@@ -11014,7 +11075,7 @@ type MinerDiff struct {
 
 func (x *MinerDiff) Reset() {
 	*x = MinerDiff{}
-	mi := &file_v1_frostfed_proto_msgTypes[163]
+	mi := &file_v1_frostfed_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11026,7 +11087,7 @@ func (x *MinerDiff) String() string {
 func (*MinerDiff) ProtoMessage() {}
 
 func (x *MinerDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[163]
+	mi := &file_v1_frostfed_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11039,7 +11100,7 @@ func (x *MinerDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinerDiff.ProtoReflect.Descriptor instead.
 func (*MinerDiff) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{163}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MinerDiff) GetAddress() string {
@@ -11078,7 +11139,7 @@ type ListPaydaysRequest struct {
 
 func (x *ListPaydaysRequest) Reset() {
 	*x = ListPaydaysRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[164]
+	mi := &file_v1_frostfed_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11090,7 +11151,7 @@ func (x *ListPaydaysRequest) String() string {
 func (*ListPaydaysRequest) ProtoMessage() {}
 
 func (x *ListPaydaysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[164]
+	mi := &file_v1_frostfed_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11103,7 +11164,7 @@ func (x *ListPaydaysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaydaysRequest.ProtoReflect.Descriptor instead.
 func (*ListPaydaysRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{164}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{165}
 }
 
 type ListPaydaysResponse struct {
@@ -11115,7 +11176,7 @@ type ListPaydaysResponse struct {
 
 func (x *ListPaydaysResponse) Reset() {
 	*x = ListPaydaysResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[165]
+	mi := &file_v1_frostfed_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11127,7 +11188,7 @@ func (x *ListPaydaysResponse) String() string {
 func (*ListPaydaysResponse) ProtoMessage() {}
 
 func (x *ListPaydaysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[165]
+	mi := &file_v1_frostfed_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11140,7 +11201,7 @@ func (x *ListPaydaysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaydaysResponse.ProtoReflect.Descriptor instead.
 func (*ListPaydaysResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{165}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListPaydaysResponse) GetPaydays() []*PoolPayday {
@@ -11164,7 +11225,7 @@ type PoolPayday struct {
 
 func (x *PoolPayday) Reset() {
 	*x = PoolPayday{}
-	mi := &file_v1_frostfed_proto_msgTypes[166]
+	mi := &file_v1_frostfed_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11176,7 +11237,7 @@ func (x *PoolPayday) String() string {
 func (*PoolPayday) ProtoMessage() {}
 
 func (x *PoolPayday) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[166]
+	mi := &file_v1_frostfed_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11189,7 +11250,7 @@ func (x *PoolPayday) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolPayday.ProtoReflect.Descriptor instead.
 func (*PoolPayday) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{166}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *PoolPayday) GetTxid() string {
@@ -11236,7 +11297,7 @@ type GetWillRequest struct {
 
 func (x *GetWillRequest) Reset() {
 	*x = GetWillRequest{}
-	mi := &file_v1_frostfed_proto_msgTypes[167]
+	mi := &file_v1_frostfed_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11248,7 +11309,7 @@ func (x *GetWillRequest) String() string {
 func (*GetWillRequest) ProtoMessage() {}
 
 func (x *GetWillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[167]
+	mi := &file_v1_frostfed_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11261,7 +11322,7 @@ func (x *GetWillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWillRequest.ProtoReflect.Descriptor instead.
 func (*GetWillRequest) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{167}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *GetWillRequest) GetOutpoint() string {
@@ -11280,7 +11341,7 @@ type GetWillResponse struct {
 
 func (x *GetWillResponse) Reset() {
 	*x = GetWillResponse{}
-	mi := &file_v1_frostfed_proto_msgTypes[168]
+	mi := &file_v1_frostfed_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11292,7 +11353,7 @@ func (x *GetWillResponse) String() string {
 func (*GetWillResponse) ProtoMessage() {}
 
 func (x *GetWillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[168]
+	mi := &file_v1_frostfed_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11305,7 +11366,7 @@ func (x *GetWillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWillResponse.ProtoReflect.Descriptor instead.
 func (*GetWillResponse) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{168}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *GetWillResponse) GetRungs() []*WillRung {
@@ -11327,7 +11388,7 @@ type WillRung struct {
 
 func (x *WillRung) Reset() {
 	*x = WillRung{}
-	mi := &file_v1_frostfed_proto_msgTypes[169]
+	mi := &file_v1_frostfed_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11339,7 +11400,7 @@ func (x *WillRung) String() string {
 func (*WillRung) ProtoMessage() {}
 
 func (x *WillRung) ProtoReflect() protoreflect.Message {
-	mi := &file_v1_frostfed_proto_msgTypes[169]
+	mi := &file_v1_frostfed_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11352,7 +11413,7 @@ func (x *WillRung) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WillRung.ProtoReflect.Descriptor instead.
 func (*WillRung) Descriptor() ([]byte, []int) {
-	return file_v1_frostfed_proto_rawDescGZIP(), []int{169}
+	return file_v1_frostfed_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *WillRung) GetTransaction() string {
@@ -11437,10 +11498,11 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x15\n" +
 	"\x13RevokeTokenResponse\"@\n" +
 	"\x11NewSessionRequest\x12+\n" +
-	"\x06rights\x18\x01 \x01(\v2\x13.frostfed.v1.RightsR\x06rights\"@\n" +
+	"\x06rights\x18\x01 \x01(\v2\x13.frostfed.v1.RightsR\x06rights\"T\n" +
 	"\x12NewSessionResponse\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\x12\n" +
-	"\x04page\x18\x02 \x01(\tR\x04page\"-\n" +
+	"\x04page\x18\x02 \x01(\tR\x04page\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"-\n" +
 	"\x13TradeSessionRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"F\n" +
 	"\x14TradeSessionResponse\x12\x14\n" +
@@ -11767,7 +11829,7 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\fStopResponse\"C\n" +
 	"\x13StreamEventsRequest\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\tR\x05since\x12\x16\n" +
-	"\x06recent\x18\x02 \x01(\rR\x06recent\"\xb3\x14\n" +
+	"\x06recent\x18\x02 \x01(\rR\x06recent\"\xec\x14\n" +
 	"\x14StreamEventsResponse\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06cursor\x18( \x01(\tR\x06cursor\x12-\n" +
@@ -11818,10 +11880,13 @@ const file_v1_frostfed_proto_rawDesc = "" +
 	"\x0erequest_undone\x18& \x01(\v2\x1a.frostfed.v1.RequestUndoneH\x00R\rrequestUndone\x124\n" +
 	"\tcoin_lost\x18' \x01(\v2\x15.frostfed.v1.CoinLostH\x00R\bcoinLost\x120\n" +
 	"\astarted\x18) \x01(\v2\x14.frostfed.v1.StartedH\x00R\astarted\x12I\n" +
-	"\x10proposal_changed\x18* \x01(\v2\x1c.frostfed.v1.ProposalChangedH\x00R\x0fproposalChangedB\a\n" +
+	"\x10proposal_changed\x18* \x01(\v2\x1c.frostfed.v1.ProposalChangedH\x00R\x0fproposalChanged\x127\n" +
+	"\n" +
+	"keep_alive\x18+ \x01(\v2\x16.frostfed.v1.KeepAliveH\x00R\tkeepAliveB\a\n" +
 	"\x05event\"\"\n" +
 	"\x06Opened\x12\x18\n" +
-	"\aresumed\x18\x01 \x01(\bR\aresumed\"#\n" +
+	"\aresumed\x18\x01 \x01(\bR\aresumed\"\v\n" +
+	"\tKeepAlive\"#\n" +
 	"\aStarted\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\"\x1c\n" +
 	"\x04Lost\x12\x14\n" +
@@ -12294,7 +12359,7 @@ func file_v1_frostfed_proto_rawDescGZIP() []byte {
 }
 
 var file_v1_frostfed_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_v1_frostfed_proto_msgTypes = make([]protoimpl.MessageInfo, 170)
+var file_v1_frostfed_proto_msgTypes = make([]protoimpl.MessageInfo, 171)
 var file_v1_frostfed_proto_goTypes = []any{
 	(RequestKind)(0),                 // 0: frostfed.v1.RequestKind
 	(RequestState)(0),                // 1: frostfed.v1.RequestState
@@ -12390,88 +12455,89 @@ var file_v1_frostfed_proto_goTypes = []any{
 	(*StreamEventsRequest)(nil),      // 91: frostfed.v1.StreamEventsRequest
 	(*StreamEventsResponse)(nil),     // 92: frostfed.v1.StreamEventsResponse
 	(*Opened)(nil),                   // 93: frostfed.v1.Opened
-	(*Started)(nil),                  // 94: frostfed.v1.Started
-	(*Lost)(nil),                     // 95: frostfed.v1.Lost
-	(*Fault)(nil),                    // 96: frostfed.v1.Fault
-	(*EvidenceFound)(nil),            // 97: frostfed.v1.EvidenceFound
-	(*Submitting)(nil),               // 98: frostfed.v1.Submitting
-	(*Submitted)(nil),                // 99: frostfed.v1.Submitted
-	(*ExternalAsked)(nil),            // 100: frostfed.v1.ExternalAsked
-	(*Rescan)(nil),                   // 101: frostfed.v1.Rescan
-	(*PeerChanged)(nil),              // 102: frostfed.v1.PeerChanged
-	(*PeerStalled)(nil),              // 103: frostfed.v1.PeerStalled
-	(*LogOlder)(nil),                 // 104: frostfed.v1.LogOlder
-	(*LogBroken)(nil),                // 105: frostfed.v1.LogBroken
-	(*AddressesReserved)(nil),        // 106: frostfed.v1.AddressesReserved
-	(*KeyProposed)(nil),              // 107: frostfed.v1.KeyProposed
-	(*KeyProgress)(nil),              // 108: frostfed.v1.KeyProgress
-	(*KeyFailed)(nil),                // 109: frostfed.v1.KeyFailed
-	(*KeyReady)(nil),                 // 110: frostfed.v1.KeyReady
-	(*PayoutListAdded)(nil),          // 111: frostfed.v1.PayoutListAdded
-	(*RequestProposed)(nil),          // 112: frostfed.v1.RequestProposed
-	(*RequestJudged)(nil),            // 113: frostfed.v1.RequestJudged
-	(*SigningProgress)(nil),          // 114: frostfed.v1.SigningProgress
-	(*SigningFailed)(nil),            // 115: frostfed.v1.SigningFailed
-	(*RequestSigned)(nil),            // 116: frostfed.v1.RequestSigned
-	(*RequestConfirmed)(nil),         // 117: frostfed.v1.RequestConfirmed
-	(*RequestUndone)(nil),            // 118: frostfed.v1.RequestUndone
-	(*CoinReceived)(nil),             // 119: frostfed.v1.CoinReceived
-	(*TipChanged)(nil),               // 120: frostfed.v1.TipChanged
-	(*GetMembershipRequest)(nil),     // 121: frostfed.v1.GetMembershipRequest
-	(*GetMembershipResponse)(nil),    // 122: frostfed.v1.GetMembershipResponse
-	(*Departure)(nil),                // 123: frostfed.v1.Departure
-	(*EpochMember)(nil),              // 124: frostfed.v1.EpochMember
-	(*Proposal)(nil),                 // 125: frostfed.v1.Proposal
-	(*Founding)(nil),                 // 126: frostfed.v1.Founding
-	(*Founder)(nil),                  // 127: frostfed.v1.Founder
-	(*JoinAnswer)(nil),               // 128: frostfed.v1.JoinAnswer
-	(*VoteRequest)(nil),              // 129: frostfed.v1.VoteRequest
-	(*VoteResponse)(nil),             // 130: frostfed.v1.VoteResponse
-	(*LeaveRequest)(nil),             // 131: frostfed.v1.LeaveRequest
-	(*LeaveResponse)(nil),            // 132: frostfed.v1.LeaveResponse
-	(*RenewRequest)(nil),             // 133: frostfed.v1.RenewRequest
-	(*RenewResponse)(nil),            // 134: frostfed.v1.RenewResponse
-	(*ExpelRequest)(nil),             // 135: frostfed.v1.ExpelRequest
-	(*ExpelResponse)(nil),            // 136: frostfed.v1.ExpelResponse
-	(*TransitionSent)(nil),           // 137: frostfed.v1.TransitionSent
-	(*OutputsAsked)(nil),             // 138: frostfed.v1.OutputsAsked
-	(*MembersChanged)(nil),           // 139: frostfed.v1.MembersChanged
-	(*HostKeyDue)(nil),               // 140: frostfed.v1.HostKeyDue
-	(*EpochActive)(nil),              // 141: frostfed.v1.EpochActive
-	(*EpochUndone)(nil),              // 142: frostfed.v1.EpochUndone
-	(*EpochUnknown)(nil),             // 143: frostfed.v1.EpochUnknown
-	(*CoinLost)(nil),                 // 144: frostfed.v1.CoinLost
-	(*EpochClosed)(nil),              // 145: frostfed.v1.EpochClosed
-	(*ProposalChanged)(nil),          // 146: frostfed.v1.ProposalChanged
-	(*Invited)(nil),                  // 147: frostfed.v1.Invited
-	(*PassedOver)(nil),               // 148: frostfed.v1.PassedOver
-	(*GetPoolRequest)(nil),           // 149: frostfed.v1.GetPoolRequest
-	(*GetPoolResponse)(nil),          // 150: frostfed.v1.GetPoolResponse
-	(*PaydayPlan)(nil),               // 151: frostfed.v1.PaydayPlan
-	(*SignedBalances)(nil),           // 152: frostfed.v1.SignedBalances
-	(*AddressCertificate)(nil),       // 153: frostfed.v1.AddressCertificate
-	(*PoolCoin)(nil),                 // 154: frostfed.v1.PoolCoin
-	(*PoolTable)(nil),                // 155: frostfed.v1.PoolTable
-	(*GetMinerRequest)(nil),          // 156: frostfed.v1.GetMinerRequest
-	(*GetMinerResponse)(nil),         // 157: frostfed.v1.GetMinerResponse
-	(*ProofStep)(nil),                // 158: frostfed.v1.ProofStep
-	(*AcceptRewardRequest)(nil),      // 159: frostfed.v1.AcceptRewardRequest
-	(*AcceptRewardResponse)(nil),     // 160: frostfed.v1.AcceptRewardResponse
-	(*GetRewardRequest)(nil),         // 161: frostfed.v1.GetRewardRequest
-	(*GetRewardResponse)(nil),        // 162: frostfed.v1.GetRewardResponse
-	(*DiffRewardRequest)(nil),        // 163: frostfed.v1.DiffRewardRequest
-	(*DiffRewardResponse)(nil),       // 164: frostfed.v1.DiffRewardResponse
-	(*MinerDiff)(nil),                // 165: frostfed.v1.MinerDiff
-	(*ListPaydaysRequest)(nil),       // 166: frostfed.v1.ListPaydaysRequest
-	(*ListPaydaysResponse)(nil),      // 167: frostfed.v1.ListPaydaysResponse
-	(*PoolPayday)(nil),               // 168: frostfed.v1.PoolPayday
-	(*GetWillRequest)(nil),           // 169: frostfed.v1.GetWillRequest
-	(*GetWillResponse)(nil),          // 170: frostfed.v1.GetWillResponse
-	(*WillRung)(nil),                 // 171: frostfed.v1.WillRung
-	(*timestamppb.Timestamp)(nil),    // 172: google.protobuf.Timestamp
+	(*KeepAlive)(nil),                // 94: frostfed.v1.KeepAlive
+	(*Started)(nil),                  // 95: frostfed.v1.Started
+	(*Lost)(nil),                     // 96: frostfed.v1.Lost
+	(*Fault)(nil),                    // 97: frostfed.v1.Fault
+	(*EvidenceFound)(nil),            // 98: frostfed.v1.EvidenceFound
+	(*Submitting)(nil),               // 99: frostfed.v1.Submitting
+	(*Submitted)(nil),                // 100: frostfed.v1.Submitted
+	(*ExternalAsked)(nil),            // 101: frostfed.v1.ExternalAsked
+	(*Rescan)(nil),                   // 102: frostfed.v1.Rescan
+	(*PeerChanged)(nil),              // 103: frostfed.v1.PeerChanged
+	(*PeerStalled)(nil),              // 104: frostfed.v1.PeerStalled
+	(*LogOlder)(nil),                 // 105: frostfed.v1.LogOlder
+	(*LogBroken)(nil),                // 106: frostfed.v1.LogBroken
+	(*AddressesReserved)(nil),        // 107: frostfed.v1.AddressesReserved
+	(*KeyProposed)(nil),              // 108: frostfed.v1.KeyProposed
+	(*KeyProgress)(nil),              // 109: frostfed.v1.KeyProgress
+	(*KeyFailed)(nil),                // 110: frostfed.v1.KeyFailed
+	(*KeyReady)(nil),                 // 111: frostfed.v1.KeyReady
+	(*PayoutListAdded)(nil),          // 112: frostfed.v1.PayoutListAdded
+	(*RequestProposed)(nil),          // 113: frostfed.v1.RequestProposed
+	(*RequestJudged)(nil),            // 114: frostfed.v1.RequestJudged
+	(*SigningProgress)(nil),          // 115: frostfed.v1.SigningProgress
+	(*SigningFailed)(nil),            // 116: frostfed.v1.SigningFailed
+	(*RequestSigned)(nil),            // 117: frostfed.v1.RequestSigned
+	(*RequestConfirmed)(nil),         // 118: frostfed.v1.RequestConfirmed
+	(*RequestUndone)(nil),            // 119: frostfed.v1.RequestUndone
+	(*CoinReceived)(nil),             // 120: frostfed.v1.CoinReceived
+	(*TipChanged)(nil),               // 121: frostfed.v1.TipChanged
+	(*GetMembershipRequest)(nil),     // 122: frostfed.v1.GetMembershipRequest
+	(*GetMembershipResponse)(nil),    // 123: frostfed.v1.GetMembershipResponse
+	(*Departure)(nil),                // 124: frostfed.v1.Departure
+	(*EpochMember)(nil),              // 125: frostfed.v1.EpochMember
+	(*Proposal)(nil),                 // 126: frostfed.v1.Proposal
+	(*Founding)(nil),                 // 127: frostfed.v1.Founding
+	(*Founder)(nil),                  // 128: frostfed.v1.Founder
+	(*JoinAnswer)(nil),               // 129: frostfed.v1.JoinAnswer
+	(*VoteRequest)(nil),              // 130: frostfed.v1.VoteRequest
+	(*VoteResponse)(nil),             // 131: frostfed.v1.VoteResponse
+	(*LeaveRequest)(nil),             // 132: frostfed.v1.LeaveRequest
+	(*LeaveResponse)(nil),            // 133: frostfed.v1.LeaveResponse
+	(*RenewRequest)(nil),             // 134: frostfed.v1.RenewRequest
+	(*RenewResponse)(nil),            // 135: frostfed.v1.RenewResponse
+	(*ExpelRequest)(nil),             // 136: frostfed.v1.ExpelRequest
+	(*ExpelResponse)(nil),            // 137: frostfed.v1.ExpelResponse
+	(*TransitionSent)(nil),           // 138: frostfed.v1.TransitionSent
+	(*OutputsAsked)(nil),             // 139: frostfed.v1.OutputsAsked
+	(*MembersChanged)(nil),           // 140: frostfed.v1.MembersChanged
+	(*HostKeyDue)(nil),               // 141: frostfed.v1.HostKeyDue
+	(*EpochActive)(nil),              // 142: frostfed.v1.EpochActive
+	(*EpochUndone)(nil),              // 143: frostfed.v1.EpochUndone
+	(*EpochUnknown)(nil),             // 144: frostfed.v1.EpochUnknown
+	(*CoinLost)(nil),                 // 145: frostfed.v1.CoinLost
+	(*EpochClosed)(nil),              // 146: frostfed.v1.EpochClosed
+	(*ProposalChanged)(nil),          // 147: frostfed.v1.ProposalChanged
+	(*Invited)(nil),                  // 148: frostfed.v1.Invited
+	(*PassedOver)(nil),               // 149: frostfed.v1.PassedOver
+	(*GetPoolRequest)(nil),           // 150: frostfed.v1.GetPoolRequest
+	(*GetPoolResponse)(nil),          // 151: frostfed.v1.GetPoolResponse
+	(*PaydayPlan)(nil),               // 152: frostfed.v1.PaydayPlan
+	(*SignedBalances)(nil),           // 153: frostfed.v1.SignedBalances
+	(*AddressCertificate)(nil),       // 154: frostfed.v1.AddressCertificate
+	(*PoolCoin)(nil),                 // 155: frostfed.v1.PoolCoin
+	(*PoolTable)(nil),                // 156: frostfed.v1.PoolTable
+	(*GetMinerRequest)(nil),          // 157: frostfed.v1.GetMinerRequest
+	(*GetMinerResponse)(nil),         // 158: frostfed.v1.GetMinerResponse
+	(*ProofStep)(nil),                // 159: frostfed.v1.ProofStep
+	(*AcceptRewardRequest)(nil),      // 160: frostfed.v1.AcceptRewardRequest
+	(*AcceptRewardResponse)(nil),     // 161: frostfed.v1.AcceptRewardResponse
+	(*GetRewardRequest)(nil),         // 162: frostfed.v1.GetRewardRequest
+	(*GetRewardResponse)(nil),        // 163: frostfed.v1.GetRewardResponse
+	(*DiffRewardRequest)(nil),        // 164: frostfed.v1.DiffRewardRequest
+	(*DiffRewardResponse)(nil),       // 165: frostfed.v1.DiffRewardResponse
+	(*MinerDiff)(nil),                // 166: frostfed.v1.MinerDiff
+	(*ListPaydaysRequest)(nil),       // 167: frostfed.v1.ListPaydaysRequest
+	(*ListPaydaysResponse)(nil),      // 168: frostfed.v1.ListPaydaysResponse
+	(*PoolPayday)(nil),               // 169: frostfed.v1.PoolPayday
+	(*GetWillRequest)(nil),           // 170: frostfed.v1.GetWillRequest
+	(*GetWillResponse)(nil),          // 171: frostfed.v1.GetWillResponse
+	(*WillRung)(nil),                 // 172: frostfed.v1.WillRung
+	(*timestamppb.Timestamp)(nil),    // 173: google.protobuf.Timestamp
 }
 var file_v1_frostfed_proto_depIdxs = []int32{
-	172, // 0: frostfed.v1.Block.time:type_name -> google.protobuf.Timestamp
+	173, // 0: frostfed.v1.Block.time:type_name -> google.protobuf.Timestamp
 	9,   // 1: frostfed.v1.NewTokenRequest.rights:type_name -> frostfed.v1.Rights
 	14,  // 2: frostfed.v1.ListTokensResponse.tokens:type_name -> frostfed.v1.Token
 	9,   // 3: frostfed.v1.Token.rights:type_name -> frostfed.v1.Rights
@@ -12484,7 +12550,7 @@ var file_v1_frostfed_proto_depIdxs = []int32{
 	28,  // 10: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.MemberStatus
 	29,  // 11: frostfed.v1.ListMembersResponse.seeds:type_name -> frostfed.v1.Seed
 	2,   // 12: frostfed.v1.MemberStatus.member:type_name -> frostfed.v1.Member
-	172, // 13: frostfed.v1.MemberStatus.last_seen:type_name -> google.protobuf.Timestamp
+	173, // 13: frostfed.v1.MemberStatus.last_seen:type_name -> google.protobuf.Timestamp
 	2,   // 14: frostfed.v1.MemberStatus.hops:type_name -> frostfed.v1.Member
 	2,   // 15: frostfed.v1.MemberStatus.tried:type_name -> frostfed.v1.Member
 	2,   // 16: frostfed.v1.MemberStatus.relay:type_name -> frostfed.v1.Member
@@ -12497,8 +12563,8 @@ var file_v1_frostfed_proto_depIdxs = []int32{
 	49,  // 23: frostfed.v1.AddPayoutListResponse.list:type_name -> frostfed.v1.PayoutList
 	1,   // 24: frostfed.v1.PayoutList.state:type_name -> frostfed.v1.RequestState
 	65,  // 25: frostfed.v1.PayoutList.against:type_name -> frostfed.v1.MemberVerdict
-	172, // 26: frostfed.v1.PayoutList.proposed:type_name -> google.protobuf.Timestamp
-	172, // 27: frostfed.v1.PayoutList.confirmed:type_name -> google.protobuf.Timestamp
+	173, // 26: frostfed.v1.PayoutList.proposed:type_name -> google.protobuf.Timestamp
+	173, // 27: frostfed.v1.PayoutList.confirmed:type_name -> google.protobuf.Timestamp
 	2,   // 28: frostfed.v1.PayoutList.consenting:type_name -> frostfed.v1.Member
 	49,  // 29: frostfed.v1.ListPayoutListsResponse.lists:type_name -> frostfed.v1.PayoutList
 	49,  // 30: frostfed.v1.GetPayoutListResponse.list:type_name -> frostfed.v1.PayoutList
@@ -12512,8 +12578,8 @@ var file_v1_frostfed_proto_depIdxs = []int32{
 	2,   // 38: frostfed.v1.Request.proposer:type_name -> frostfed.v1.Member
 	65,  // 39: frostfed.v1.Request.verdicts:type_name -> frostfed.v1.MemberVerdict
 	56,  // 40: frostfed.v1.Request.payees:type_name -> frostfed.v1.Payee
-	172, // 41: frostfed.v1.Request.proposed:type_name -> google.protobuf.Timestamp
-	172, // 42: frostfed.v1.Request.confirmed:type_name -> google.protobuf.Timestamp
+	173, // 41: frostfed.v1.Request.proposed:type_name -> google.protobuf.Timestamp
+	173, // 42: frostfed.v1.Request.confirmed:type_name -> google.protobuf.Timestamp
 	2,   // 43: frostfed.v1.MemberVerdict.member:type_name -> frostfed.v1.Member
 	3,   // 44: frostfed.v1.MemberVerdict.verdict:type_name -> frostfed.v1.Verdict
 	64,  // 45: frostfed.v1.ListRequestsResponse.requests:type_name -> frostfed.v1.Request
@@ -12528,196 +12594,197 @@ var file_v1_frostfed_proto_depIdxs = []int32{
 	79,  // 54: frostfed.v1.ExportEvidenceResponse.evidence:type_name -> frostfed.v1.Evidence
 	84,  // 55: frostfed.v1.ProbeMembersResponse.members:type_name -> frostfed.v1.MemberProbe
 	2,   // 56: frostfed.v1.MemberProbe.member:type_name -> frostfed.v1.Member
-	172, // 57: frostfed.v1.StreamEventsResponse.time:type_name -> google.protobuf.Timestamp
+	173, // 57: frostfed.v1.StreamEventsResponse.time:type_name -> google.protobuf.Timestamp
 	93,  // 58: frostfed.v1.StreamEventsResponse.opened:type_name -> frostfed.v1.Opened
-	95,  // 59: frostfed.v1.StreamEventsResponse.lost:type_name -> frostfed.v1.Lost
-	96,  // 60: frostfed.v1.StreamEventsResponse.fault:type_name -> frostfed.v1.Fault
-	98,  // 61: frostfed.v1.StreamEventsResponse.submitting:type_name -> frostfed.v1.Submitting
-	99,  // 62: frostfed.v1.StreamEventsResponse.submitted:type_name -> frostfed.v1.Submitted
-	100, // 63: frostfed.v1.StreamEventsResponse.external_asked:type_name -> frostfed.v1.ExternalAsked
-	101, // 64: frostfed.v1.StreamEventsResponse.rescan:type_name -> frostfed.v1.Rescan
-	102, // 65: frostfed.v1.StreamEventsResponse.peer_changed:type_name -> frostfed.v1.PeerChanged
-	103, // 66: frostfed.v1.StreamEventsResponse.peer_stalled:type_name -> frostfed.v1.PeerStalled
-	107, // 67: frostfed.v1.StreamEventsResponse.key_proposed:type_name -> frostfed.v1.KeyProposed
-	108, // 68: frostfed.v1.StreamEventsResponse.key_progress:type_name -> frostfed.v1.KeyProgress
-	109, // 69: frostfed.v1.StreamEventsResponse.key_failed:type_name -> frostfed.v1.KeyFailed
-	110, // 70: frostfed.v1.StreamEventsResponse.key_ready:type_name -> frostfed.v1.KeyReady
-	111, // 71: frostfed.v1.StreamEventsResponse.payout_list_added:type_name -> frostfed.v1.PayoutListAdded
-	112, // 72: frostfed.v1.StreamEventsResponse.request_proposed:type_name -> frostfed.v1.RequestProposed
-	113, // 73: frostfed.v1.StreamEventsResponse.request_judged:type_name -> frostfed.v1.RequestJudged
-	114, // 74: frostfed.v1.StreamEventsResponse.signing_progress:type_name -> frostfed.v1.SigningProgress
-	115, // 75: frostfed.v1.StreamEventsResponse.signing_failed:type_name -> frostfed.v1.SigningFailed
-	116, // 76: frostfed.v1.StreamEventsResponse.request_signed:type_name -> frostfed.v1.RequestSigned
-	117, // 77: frostfed.v1.StreamEventsResponse.request_confirmed:type_name -> frostfed.v1.RequestConfirmed
-	119, // 78: frostfed.v1.StreamEventsResponse.coin_received:type_name -> frostfed.v1.CoinReceived
-	120, // 79: frostfed.v1.StreamEventsResponse.tip_changed:type_name -> frostfed.v1.TipChanged
-	104, // 80: frostfed.v1.StreamEventsResponse.log_older:type_name -> frostfed.v1.LogOlder
-	105, // 81: frostfed.v1.StreamEventsResponse.log_broken:type_name -> frostfed.v1.LogBroken
-	97,  // 82: frostfed.v1.StreamEventsResponse.evidence_found:type_name -> frostfed.v1.EvidenceFound
-	137, // 83: frostfed.v1.StreamEventsResponse.transition_sent:type_name -> frostfed.v1.TransitionSent
-	138, // 84: frostfed.v1.StreamEventsResponse.outputs_asked:type_name -> frostfed.v1.OutputsAsked
-	139, // 85: frostfed.v1.StreamEventsResponse.members_changed:type_name -> frostfed.v1.MembersChanged
-	140, // 86: frostfed.v1.StreamEventsResponse.host_key_due:type_name -> frostfed.v1.HostKeyDue
-	141, // 87: frostfed.v1.StreamEventsResponse.epoch_active:type_name -> frostfed.v1.EpochActive
-	142, // 88: frostfed.v1.StreamEventsResponse.epoch_undone:type_name -> frostfed.v1.EpochUndone
-	143, // 89: frostfed.v1.StreamEventsResponse.epoch_unknown:type_name -> frostfed.v1.EpochUnknown
-	145, // 90: frostfed.v1.StreamEventsResponse.epoch_closed:type_name -> frostfed.v1.EpochClosed
-	147, // 91: frostfed.v1.StreamEventsResponse.invited:type_name -> frostfed.v1.Invited
-	148, // 92: frostfed.v1.StreamEventsResponse.passed_over:type_name -> frostfed.v1.PassedOver
-	106, // 93: frostfed.v1.StreamEventsResponse.addresses_reserved:type_name -> frostfed.v1.AddressesReserved
-	118, // 94: frostfed.v1.StreamEventsResponse.request_undone:type_name -> frostfed.v1.RequestUndone
-	144, // 95: frostfed.v1.StreamEventsResponse.coin_lost:type_name -> frostfed.v1.CoinLost
-	94,  // 96: frostfed.v1.StreamEventsResponse.started:type_name -> frostfed.v1.Started
-	146, // 97: frostfed.v1.StreamEventsResponse.proposal_changed:type_name -> frostfed.v1.ProposalChanged
-	2,   // 98: frostfed.v1.Fault.culprit:type_name -> frostfed.v1.Member
-	2,   // 99: frostfed.v1.EvidenceFound.culprit:type_name -> frostfed.v1.Member
-	2,   // 100: frostfed.v1.EvidenceFound.witness:type_name -> frostfed.v1.Member
-	2,   // 101: frostfed.v1.PeerChanged.peer:type_name -> frostfed.v1.Member
-	2,   // 102: frostfed.v1.PeerStalled.peer:type_name -> frostfed.v1.Member
-	2,   // 103: frostfed.v1.KeyProposed.proposer:type_name -> frostfed.v1.Member
-	2,   // 104: frostfed.v1.KeyProgress.waiting:type_name -> frostfed.v1.Member
-	2,   // 105: frostfed.v1.KeyFailed.culprits:type_name -> frostfed.v1.Member
-	0,   // 106: frostfed.v1.RequestProposed.kind:type_name -> frostfed.v1.RequestKind
-	2,   // 107: frostfed.v1.RequestProposed.proposer:type_name -> frostfed.v1.Member
-	2,   // 108: frostfed.v1.RequestJudged.member:type_name -> frostfed.v1.Member
-	3,   // 109: frostfed.v1.RequestJudged.verdict:type_name -> frostfed.v1.Verdict
-	2,   // 110: frostfed.v1.SigningProgress.waiting:type_name -> frostfed.v1.Member
-	0,   // 111: frostfed.v1.RequestSigned.kind:type_name -> frostfed.v1.RequestKind
-	4,   // 112: frostfed.v1.TipChanged.block:type_name -> frostfed.v1.Block
-	124, // 113: frostfed.v1.GetMembershipResponse.members:type_name -> frostfed.v1.EpochMember
-	125, // 114: frostfed.v1.GetMembershipResponse.proposals:type_name -> frostfed.v1.Proposal
-	126, // 115: frostfed.v1.GetMembershipResponse.founding:type_name -> frostfed.v1.Founding
-	128, // 116: frostfed.v1.GetMembershipResponse.answers:type_name -> frostfed.v1.JoinAnswer
-	123, // 117: frostfed.v1.GetMembershipResponse.departure:type_name -> frostfed.v1.Departure
-	144, // 118: frostfed.v1.GetMembershipResponse.lost:type_name -> frostfed.v1.CoinLost
-	144, // 119: frostfed.v1.GetMembershipResponse.waiting:type_name -> frostfed.v1.CoinLost
-	144, // 120: frostfed.v1.GetMembershipResponse.small:type_name -> frostfed.v1.CoinLost
-	2,   // 121: frostfed.v1.EpochMember.member:type_name -> frostfed.v1.Member
-	2,   // 122: frostfed.v1.Proposal.by:type_name -> frostfed.v1.Member
-	2,   // 123: frostfed.v1.Proposal.about:type_name -> frostfed.v1.Member
-	2,   // 124: frostfed.v1.Proposal.approved:type_name -> frostfed.v1.Member
-	2,   // 125: frostfed.v1.Proposal.rejected:type_name -> frostfed.v1.Member
-	127, // 126: frostfed.v1.Founding.founders:type_name -> frostfed.v1.Founder
-	2,   // 127: frostfed.v1.Founder.member:type_name -> frostfed.v1.Member
-	2,   // 128: frostfed.v1.JoinAnswer.member:type_name -> frostfed.v1.Member
-	2,   // 129: frostfed.v1.MembersChanged.members:type_name -> frostfed.v1.Member
-	125, // 130: frostfed.v1.ProposalChanged.proposal:type_name -> frostfed.v1.Proposal
-	154, // 131: frostfed.v1.GetPoolResponse.coins:type_name -> frostfed.v1.PoolCoin
-	153, // 132: frostfed.v1.GetPoolResponse.certificates:type_name -> frostfed.v1.AddressCertificate
-	152, // 133: frostfed.v1.GetPoolResponse.signed:type_name -> frostfed.v1.SignedBalances
-	151, // 134: frostfed.v1.GetPoolResponse.next_payday:type_name -> frostfed.v1.PaydayPlan
-	154, // 135: frostfed.v1.GetPoolResponse.paid:type_name -> frostfed.v1.PoolCoin
-	154, // 136: frostfed.v1.GetPoolResponse.orphaned:type_name -> frostfed.v1.PoolCoin
-	155, // 137: frostfed.v1.PoolCoin.tables:type_name -> frostfed.v1.PoolTable
-	2,   // 138: frostfed.v1.PoolTable.member:type_name -> frostfed.v1.Member
-	158, // 139: frostfed.v1.GetMinerResponse.proof:type_name -> frostfed.v1.ProofStep
-	154, // 140: frostfed.v1.GetMinerResponse.coins:type_name -> frostfed.v1.PoolCoin
-	152, // 141: frostfed.v1.GetMinerResponse.signed:type_name -> frostfed.v1.SignedBalances
-	153, // 142: frostfed.v1.GetMinerResponse.certificates:type_name -> frostfed.v1.AddressCertificate
-	172, // 143: frostfed.v1.GetMinerResponse.last_time:type_name -> google.protobuf.Timestamp
-	45,  // 144: frostfed.v1.AcceptRewardRequest.shares:type_name -> frostfed.v1.PayoutFile
-	154, // 145: frostfed.v1.GetRewardResponse.coin:type_name -> frostfed.v1.PoolCoin
-	2,   // 146: frostfed.v1.GetRewardResponse.silent:type_name -> frostfed.v1.Member
-	2,   // 147: frostfed.v1.GetRewardResponse.no_pool_node:type_name -> frostfed.v1.Member
-	2,   // 148: frostfed.v1.DiffRewardResponse.member:type_name -> frostfed.v1.Member
-	165, // 149: frostfed.v1.DiffRewardResponse.miners:type_name -> frostfed.v1.MinerDiff
-	168, // 150: frostfed.v1.ListPaydaysResponse.paydays:type_name -> frostfed.v1.PoolPayday
-	171, // 151: frostfed.v1.GetWillResponse.rungs:type_name -> frostfed.v1.WillRung
-	21,  // 152: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
-	26,  // 153: frostfed.v1.MemberService.ListMembers:input_type -> frostfed.v1.ListMembersRequest
-	24,  // 154: frostfed.v1.MemberService.Vouch:input_type -> frostfed.v1.VouchRequest
-	31,  // 155: frostfed.v1.MemberService.ListKeys:input_type -> frostfed.v1.ListKeysRequest
-	33,  // 156: frostfed.v1.MemberService.NewKey:input_type -> frostfed.v1.NewKeyRequest
-	35,  // 157: frostfed.v1.MemberService.NewAddress:input_type -> frostfed.v1.NewAddressRequest
-	37,  // 158: frostfed.v1.MemberService.ListAddresses:input_type -> frostfed.v1.ListAddressesRequest
-	40,  // 159: frostfed.v1.MemberService.WatchAddresses:input_type -> frostfed.v1.WatchAddressesRequest
-	42,  // 160: frostfed.v1.MemberService.ListCoins:input_type -> frostfed.v1.ListCoinsRequest
-	46,  // 161: frostfed.v1.MemberService.AddPayoutList:input_type -> frostfed.v1.AddPayoutListRequest
-	50,  // 162: frostfed.v1.MemberService.RemovePayoutList:input_type -> frostfed.v1.RemovePayoutListRequest
-	52,  // 163: frostfed.v1.MemberService.ListPayoutLists:input_type -> frostfed.v1.ListPayoutListsRequest
-	54,  // 164: frostfed.v1.MemberService.GetPayoutList:input_type -> frostfed.v1.GetPayoutListRequest
-	57,  // 165: frostfed.v1.MemberService.Pay:input_type -> frostfed.v1.PayRequest
-	60,  // 166: frostfed.v1.MemberService.SignTransaction:input_type -> frostfed.v1.SignTransactionRequest
-	62,  // 167: frostfed.v1.MemberService.SignMessage:input_type -> frostfed.v1.SignMessageRequest
-	66,  // 168: frostfed.v1.MemberService.ListRequests:input_type -> frostfed.v1.ListRequestsRequest
-	68,  // 169: frostfed.v1.MemberService.GetRequest:input_type -> frostfed.v1.GetRequestRequest
-	70,  // 170: frostfed.v1.MemberService.WaitRequest:input_type -> frostfed.v1.WaitRequestRequest
-	72,  // 171: frostfed.v1.MemberService.WithdrawRequest:input_type -> frostfed.v1.WithdrawRequestRequest
-	149, // 172: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	156, // 173: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	159, // 174: frostfed.v1.MemberService.AcceptReward:input_type -> frostfed.v1.AcceptRewardRequest
-	161, // 175: frostfed.v1.MemberService.GetReward:input_type -> frostfed.v1.GetRewardRequest
-	163, // 176: frostfed.v1.MemberService.DiffReward:input_type -> frostfed.v1.DiffRewardRequest
-	166, // 177: frostfed.v1.MemberService.ListPaydays:input_type -> frostfed.v1.ListPaydaysRequest
-	169, // 178: frostfed.v1.MemberService.GetWill:input_type -> frostfed.v1.GetWillRequest
-	74,  // 179: frostfed.v1.MemberService.ListFaults:input_type -> frostfed.v1.ListFaultsRequest
-	77,  // 180: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
-	80,  // 181: frostfed.v1.MemberService.ExportEvidence:input_type -> frostfed.v1.ExportEvidenceRequest
-	121, // 182: frostfed.v1.MemberService.GetMembership:input_type -> frostfed.v1.GetMembershipRequest
-	129, // 183: frostfed.v1.MemberService.Vote:input_type -> frostfed.v1.VoteRequest
-	131, // 184: frostfed.v1.MemberService.Leave:input_type -> frostfed.v1.LeaveRequest
-	133, // 185: frostfed.v1.MemberService.Renew:input_type -> frostfed.v1.RenewRequest
-	135, // 186: frostfed.v1.MemberService.Expel:input_type -> frostfed.v1.ExpelRequest
-	91,  // 187: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
-	82,  // 188: frostfed.v1.MemberService.ProbeMembers:input_type -> frostfed.v1.ProbeMembersRequest
-	85,  // 189: frostfed.v1.MemberService.CopyState:input_type -> frostfed.v1.CopyStateRequest
-	87,  // 190: frostfed.v1.MemberService.Reload:input_type -> frostfed.v1.ReloadRequest
-	89,  // 191: frostfed.v1.MemberService.Stop:input_type -> frostfed.v1.StopRequest
-	10,  // 192: frostfed.v1.MemberService.NewToken:input_type -> frostfed.v1.NewTokenRequest
-	12,  // 193: frostfed.v1.MemberService.ListTokens:input_type -> frostfed.v1.ListTokensRequest
-	15,  // 194: frostfed.v1.MemberService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
-	17,  // 195: frostfed.v1.MemberService.NewSession:input_type -> frostfed.v1.NewSessionRequest
-	19,  // 196: frostfed.v1.MemberService.TradeSession:input_type -> frostfed.v1.TradeSessionRequest
-	22,  // 197: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.GetStatusResponse
-	27,  // 198: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
-	25,  // 199: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
-	32,  // 200: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
-	34,  // 201: frostfed.v1.MemberService.NewKey:output_type -> frostfed.v1.NewKeyResponse
-	36,  // 202: frostfed.v1.MemberService.NewAddress:output_type -> frostfed.v1.NewAddressResponse
-	38,  // 203: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
-	41,  // 204: frostfed.v1.MemberService.WatchAddresses:output_type -> frostfed.v1.WatchAddressesResponse
-	43,  // 205: frostfed.v1.MemberService.ListCoins:output_type -> frostfed.v1.ListCoinsResponse
-	48,  // 206: frostfed.v1.MemberService.AddPayoutList:output_type -> frostfed.v1.AddPayoutListResponse
-	51,  // 207: frostfed.v1.MemberService.RemovePayoutList:output_type -> frostfed.v1.RemovePayoutListResponse
-	53,  // 208: frostfed.v1.MemberService.ListPayoutLists:output_type -> frostfed.v1.ListPayoutListsResponse
-	55,  // 209: frostfed.v1.MemberService.GetPayoutList:output_type -> frostfed.v1.GetPayoutListResponse
-	58,  // 210: frostfed.v1.MemberService.Pay:output_type -> frostfed.v1.PayResponse
-	61,  // 211: frostfed.v1.MemberService.SignTransaction:output_type -> frostfed.v1.SignTransactionResponse
-	63,  // 212: frostfed.v1.MemberService.SignMessage:output_type -> frostfed.v1.SignMessageResponse
-	67,  // 213: frostfed.v1.MemberService.ListRequests:output_type -> frostfed.v1.ListRequestsResponse
-	69,  // 214: frostfed.v1.MemberService.GetRequest:output_type -> frostfed.v1.GetRequestResponse
-	71,  // 215: frostfed.v1.MemberService.WaitRequest:output_type -> frostfed.v1.WaitRequestResponse
-	73,  // 216: frostfed.v1.MemberService.WithdrawRequest:output_type -> frostfed.v1.WithdrawRequestResponse
-	150, // 217: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.GetPoolResponse
-	157, // 218: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.GetMinerResponse
-	160, // 219: frostfed.v1.MemberService.AcceptReward:output_type -> frostfed.v1.AcceptRewardResponse
-	162, // 220: frostfed.v1.MemberService.GetReward:output_type -> frostfed.v1.GetRewardResponse
-	164, // 221: frostfed.v1.MemberService.DiffReward:output_type -> frostfed.v1.DiffRewardResponse
-	167, // 222: frostfed.v1.MemberService.ListPaydays:output_type -> frostfed.v1.ListPaydaysResponse
-	170, // 223: frostfed.v1.MemberService.GetWill:output_type -> frostfed.v1.GetWillResponse
-	75,  // 224: frostfed.v1.MemberService.ListFaults:output_type -> frostfed.v1.ListFaultsResponse
-	78,  // 225: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
-	81,  // 226: frostfed.v1.MemberService.ExportEvidence:output_type -> frostfed.v1.ExportEvidenceResponse
-	122, // 227: frostfed.v1.MemberService.GetMembership:output_type -> frostfed.v1.GetMembershipResponse
-	130, // 228: frostfed.v1.MemberService.Vote:output_type -> frostfed.v1.VoteResponse
-	132, // 229: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	134, // 230: frostfed.v1.MemberService.Renew:output_type -> frostfed.v1.RenewResponse
-	136, // 231: frostfed.v1.MemberService.Expel:output_type -> frostfed.v1.ExpelResponse
-	92,  // 232: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.StreamEventsResponse
-	83,  // 233: frostfed.v1.MemberService.ProbeMembers:output_type -> frostfed.v1.ProbeMembersResponse
-	86,  // 234: frostfed.v1.MemberService.CopyState:output_type -> frostfed.v1.CopyStateResponse
-	88,  // 235: frostfed.v1.MemberService.Reload:output_type -> frostfed.v1.ReloadResponse
-	90,  // 236: frostfed.v1.MemberService.Stop:output_type -> frostfed.v1.StopResponse
-	11,  // 237: frostfed.v1.MemberService.NewToken:output_type -> frostfed.v1.NewTokenResponse
-	13,  // 238: frostfed.v1.MemberService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
-	16,  // 239: frostfed.v1.MemberService.RevokeToken:output_type -> frostfed.v1.RevokeTokenResponse
-	18,  // 240: frostfed.v1.MemberService.NewSession:output_type -> frostfed.v1.NewSessionResponse
-	20,  // 241: frostfed.v1.MemberService.TradeSession:output_type -> frostfed.v1.TradeSessionResponse
-	197, // [197:242] is the sub-list for method output_type
-	152, // [152:197] is the sub-list for method input_type
-	152, // [152:152] is the sub-list for extension type_name
-	152, // [152:152] is the sub-list for extension extendee
-	0,   // [0:152] is the sub-list for field type_name
+	96,  // 59: frostfed.v1.StreamEventsResponse.lost:type_name -> frostfed.v1.Lost
+	97,  // 60: frostfed.v1.StreamEventsResponse.fault:type_name -> frostfed.v1.Fault
+	99,  // 61: frostfed.v1.StreamEventsResponse.submitting:type_name -> frostfed.v1.Submitting
+	100, // 62: frostfed.v1.StreamEventsResponse.submitted:type_name -> frostfed.v1.Submitted
+	101, // 63: frostfed.v1.StreamEventsResponse.external_asked:type_name -> frostfed.v1.ExternalAsked
+	102, // 64: frostfed.v1.StreamEventsResponse.rescan:type_name -> frostfed.v1.Rescan
+	103, // 65: frostfed.v1.StreamEventsResponse.peer_changed:type_name -> frostfed.v1.PeerChanged
+	104, // 66: frostfed.v1.StreamEventsResponse.peer_stalled:type_name -> frostfed.v1.PeerStalled
+	108, // 67: frostfed.v1.StreamEventsResponse.key_proposed:type_name -> frostfed.v1.KeyProposed
+	109, // 68: frostfed.v1.StreamEventsResponse.key_progress:type_name -> frostfed.v1.KeyProgress
+	110, // 69: frostfed.v1.StreamEventsResponse.key_failed:type_name -> frostfed.v1.KeyFailed
+	111, // 70: frostfed.v1.StreamEventsResponse.key_ready:type_name -> frostfed.v1.KeyReady
+	112, // 71: frostfed.v1.StreamEventsResponse.payout_list_added:type_name -> frostfed.v1.PayoutListAdded
+	113, // 72: frostfed.v1.StreamEventsResponse.request_proposed:type_name -> frostfed.v1.RequestProposed
+	114, // 73: frostfed.v1.StreamEventsResponse.request_judged:type_name -> frostfed.v1.RequestJudged
+	115, // 74: frostfed.v1.StreamEventsResponse.signing_progress:type_name -> frostfed.v1.SigningProgress
+	116, // 75: frostfed.v1.StreamEventsResponse.signing_failed:type_name -> frostfed.v1.SigningFailed
+	117, // 76: frostfed.v1.StreamEventsResponse.request_signed:type_name -> frostfed.v1.RequestSigned
+	118, // 77: frostfed.v1.StreamEventsResponse.request_confirmed:type_name -> frostfed.v1.RequestConfirmed
+	120, // 78: frostfed.v1.StreamEventsResponse.coin_received:type_name -> frostfed.v1.CoinReceived
+	121, // 79: frostfed.v1.StreamEventsResponse.tip_changed:type_name -> frostfed.v1.TipChanged
+	105, // 80: frostfed.v1.StreamEventsResponse.log_older:type_name -> frostfed.v1.LogOlder
+	106, // 81: frostfed.v1.StreamEventsResponse.log_broken:type_name -> frostfed.v1.LogBroken
+	98,  // 82: frostfed.v1.StreamEventsResponse.evidence_found:type_name -> frostfed.v1.EvidenceFound
+	138, // 83: frostfed.v1.StreamEventsResponse.transition_sent:type_name -> frostfed.v1.TransitionSent
+	139, // 84: frostfed.v1.StreamEventsResponse.outputs_asked:type_name -> frostfed.v1.OutputsAsked
+	140, // 85: frostfed.v1.StreamEventsResponse.members_changed:type_name -> frostfed.v1.MembersChanged
+	141, // 86: frostfed.v1.StreamEventsResponse.host_key_due:type_name -> frostfed.v1.HostKeyDue
+	142, // 87: frostfed.v1.StreamEventsResponse.epoch_active:type_name -> frostfed.v1.EpochActive
+	143, // 88: frostfed.v1.StreamEventsResponse.epoch_undone:type_name -> frostfed.v1.EpochUndone
+	144, // 89: frostfed.v1.StreamEventsResponse.epoch_unknown:type_name -> frostfed.v1.EpochUnknown
+	146, // 90: frostfed.v1.StreamEventsResponse.epoch_closed:type_name -> frostfed.v1.EpochClosed
+	148, // 91: frostfed.v1.StreamEventsResponse.invited:type_name -> frostfed.v1.Invited
+	149, // 92: frostfed.v1.StreamEventsResponse.passed_over:type_name -> frostfed.v1.PassedOver
+	107, // 93: frostfed.v1.StreamEventsResponse.addresses_reserved:type_name -> frostfed.v1.AddressesReserved
+	119, // 94: frostfed.v1.StreamEventsResponse.request_undone:type_name -> frostfed.v1.RequestUndone
+	145, // 95: frostfed.v1.StreamEventsResponse.coin_lost:type_name -> frostfed.v1.CoinLost
+	95,  // 96: frostfed.v1.StreamEventsResponse.started:type_name -> frostfed.v1.Started
+	147, // 97: frostfed.v1.StreamEventsResponse.proposal_changed:type_name -> frostfed.v1.ProposalChanged
+	94,  // 98: frostfed.v1.StreamEventsResponse.keep_alive:type_name -> frostfed.v1.KeepAlive
+	2,   // 99: frostfed.v1.Fault.culprit:type_name -> frostfed.v1.Member
+	2,   // 100: frostfed.v1.EvidenceFound.culprit:type_name -> frostfed.v1.Member
+	2,   // 101: frostfed.v1.EvidenceFound.witness:type_name -> frostfed.v1.Member
+	2,   // 102: frostfed.v1.PeerChanged.peer:type_name -> frostfed.v1.Member
+	2,   // 103: frostfed.v1.PeerStalled.peer:type_name -> frostfed.v1.Member
+	2,   // 104: frostfed.v1.KeyProposed.proposer:type_name -> frostfed.v1.Member
+	2,   // 105: frostfed.v1.KeyProgress.waiting:type_name -> frostfed.v1.Member
+	2,   // 106: frostfed.v1.KeyFailed.culprits:type_name -> frostfed.v1.Member
+	0,   // 107: frostfed.v1.RequestProposed.kind:type_name -> frostfed.v1.RequestKind
+	2,   // 108: frostfed.v1.RequestProposed.proposer:type_name -> frostfed.v1.Member
+	2,   // 109: frostfed.v1.RequestJudged.member:type_name -> frostfed.v1.Member
+	3,   // 110: frostfed.v1.RequestJudged.verdict:type_name -> frostfed.v1.Verdict
+	2,   // 111: frostfed.v1.SigningProgress.waiting:type_name -> frostfed.v1.Member
+	0,   // 112: frostfed.v1.RequestSigned.kind:type_name -> frostfed.v1.RequestKind
+	4,   // 113: frostfed.v1.TipChanged.block:type_name -> frostfed.v1.Block
+	125, // 114: frostfed.v1.GetMembershipResponse.members:type_name -> frostfed.v1.EpochMember
+	126, // 115: frostfed.v1.GetMembershipResponse.proposals:type_name -> frostfed.v1.Proposal
+	127, // 116: frostfed.v1.GetMembershipResponse.founding:type_name -> frostfed.v1.Founding
+	129, // 117: frostfed.v1.GetMembershipResponse.answers:type_name -> frostfed.v1.JoinAnswer
+	124, // 118: frostfed.v1.GetMembershipResponse.departure:type_name -> frostfed.v1.Departure
+	145, // 119: frostfed.v1.GetMembershipResponse.lost:type_name -> frostfed.v1.CoinLost
+	145, // 120: frostfed.v1.GetMembershipResponse.waiting:type_name -> frostfed.v1.CoinLost
+	145, // 121: frostfed.v1.GetMembershipResponse.small:type_name -> frostfed.v1.CoinLost
+	2,   // 122: frostfed.v1.EpochMember.member:type_name -> frostfed.v1.Member
+	2,   // 123: frostfed.v1.Proposal.by:type_name -> frostfed.v1.Member
+	2,   // 124: frostfed.v1.Proposal.about:type_name -> frostfed.v1.Member
+	2,   // 125: frostfed.v1.Proposal.approved:type_name -> frostfed.v1.Member
+	2,   // 126: frostfed.v1.Proposal.rejected:type_name -> frostfed.v1.Member
+	128, // 127: frostfed.v1.Founding.founders:type_name -> frostfed.v1.Founder
+	2,   // 128: frostfed.v1.Founder.member:type_name -> frostfed.v1.Member
+	2,   // 129: frostfed.v1.JoinAnswer.member:type_name -> frostfed.v1.Member
+	2,   // 130: frostfed.v1.MembersChanged.members:type_name -> frostfed.v1.Member
+	126, // 131: frostfed.v1.ProposalChanged.proposal:type_name -> frostfed.v1.Proposal
+	155, // 132: frostfed.v1.GetPoolResponse.coins:type_name -> frostfed.v1.PoolCoin
+	154, // 133: frostfed.v1.GetPoolResponse.certificates:type_name -> frostfed.v1.AddressCertificate
+	153, // 134: frostfed.v1.GetPoolResponse.signed:type_name -> frostfed.v1.SignedBalances
+	152, // 135: frostfed.v1.GetPoolResponse.next_payday:type_name -> frostfed.v1.PaydayPlan
+	155, // 136: frostfed.v1.GetPoolResponse.paid:type_name -> frostfed.v1.PoolCoin
+	155, // 137: frostfed.v1.GetPoolResponse.orphaned:type_name -> frostfed.v1.PoolCoin
+	156, // 138: frostfed.v1.PoolCoin.tables:type_name -> frostfed.v1.PoolTable
+	2,   // 139: frostfed.v1.PoolTable.member:type_name -> frostfed.v1.Member
+	159, // 140: frostfed.v1.GetMinerResponse.proof:type_name -> frostfed.v1.ProofStep
+	155, // 141: frostfed.v1.GetMinerResponse.coins:type_name -> frostfed.v1.PoolCoin
+	153, // 142: frostfed.v1.GetMinerResponse.signed:type_name -> frostfed.v1.SignedBalances
+	154, // 143: frostfed.v1.GetMinerResponse.certificates:type_name -> frostfed.v1.AddressCertificate
+	173, // 144: frostfed.v1.GetMinerResponse.last_time:type_name -> google.protobuf.Timestamp
+	45,  // 145: frostfed.v1.AcceptRewardRequest.shares:type_name -> frostfed.v1.PayoutFile
+	155, // 146: frostfed.v1.GetRewardResponse.coin:type_name -> frostfed.v1.PoolCoin
+	2,   // 147: frostfed.v1.GetRewardResponse.silent:type_name -> frostfed.v1.Member
+	2,   // 148: frostfed.v1.GetRewardResponse.no_pool_node:type_name -> frostfed.v1.Member
+	2,   // 149: frostfed.v1.DiffRewardResponse.member:type_name -> frostfed.v1.Member
+	166, // 150: frostfed.v1.DiffRewardResponse.miners:type_name -> frostfed.v1.MinerDiff
+	169, // 151: frostfed.v1.ListPaydaysResponse.paydays:type_name -> frostfed.v1.PoolPayday
+	172, // 152: frostfed.v1.GetWillResponse.rungs:type_name -> frostfed.v1.WillRung
+	21,  // 153: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
+	26,  // 154: frostfed.v1.MemberService.ListMembers:input_type -> frostfed.v1.ListMembersRequest
+	24,  // 155: frostfed.v1.MemberService.Vouch:input_type -> frostfed.v1.VouchRequest
+	31,  // 156: frostfed.v1.MemberService.ListKeys:input_type -> frostfed.v1.ListKeysRequest
+	33,  // 157: frostfed.v1.MemberService.NewKey:input_type -> frostfed.v1.NewKeyRequest
+	35,  // 158: frostfed.v1.MemberService.NewAddress:input_type -> frostfed.v1.NewAddressRequest
+	37,  // 159: frostfed.v1.MemberService.ListAddresses:input_type -> frostfed.v1.ListAddressesRequest
+	40,  // 160: frostfed.v1.MemberService.WatchAddresses:input_type -> frostfed.v1.WatchAddressesRequest
+	42,  // 161: frostfed.v1.MemberService.ListCoins:input_type -> frostfed.v1.ListCoinsRequest
+	46,  // 162: frostfed.v1.MemberService.AddPayoutList:input_type -> frostfed.v1.AddPayoutListRequest
+	50,  // 163: frostfed.v1.MemberService.RemovePayoutList:input_type -> frostfed.v1.RemovePayoutListRequest
+	52,  // 164: frostfed.v1.MemberService.ListPayoutLists:input_type -> frostfed.v1.ListPayoutListsRequest
+	54,  // 165: frostfed.v1.MemberService.GetPayoutList:input_type -> frostfed.v1.GetPayoutListRequest
+	57,  // 166: frostfed.v1.MemberService.Pay:input_type -> frostfed.v1.PayRequest
+	60,  // 167: frostfed.v1.MemberService.SignTransaction:input_type -> frostfed.v1.SignTransactionRequest
+	62,  // 168: frostfed.v1.MemberService.SignMessage:input_type -> frostfed.v1.SignMessageRequest
+	66,  // 169: frostfed.v1.MemberService.ListRequests:input_type -> frostfed.v1.ListRequestsRequest
+	68,  // 170: frostfed.v1.MemberService.GetRequest:input_type -> frostfed.v1.GetRequestRequest
+	70,  // 171: frostfed.v1.MemberService.WaitRequest:input_type -> frostfed.v1.WaitRequestRequest
+	72,  // 172: frostfed.v1.MemberService.WithdrawRequest:input_type -> frostfed.v1.WithdrawRequestRequest
+	150, // 173: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	157, // 174: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	160, // 175: frostfed.v1.MemberService.AcceptReward:input_type -> frostfed.v1.AcceptRewardRequest
+	162, // 176: frostfed.v1.MemberService.GetReward:input_type -> frostfed.v1.GetRewardRequest
+	164, // 177: frostfed.v1.MemberService.DiffReward:input_type -> frostfed.v1.DiffRewardRequest
+	167, // 178: frostfed.v1.MemberService.ListPaydays:input_type -> frostfed.v1.ListPaydaysRequest
+	170, // 179: frostfed.v1.MemberService.GetWill:input_type -> frostfed.v1.GetWillRequest
+	74,  // 180: frostfed.v1.MemberService.ListFaults:input_type -> frostfed.v1.ListFaultsRequest
+	77,  // 181: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
+	80,  // 182: frostfed.v1.MemberService.ExportEvidence:input_type -> frostfed.v1.ExportEvidenceRequest
+	122, // 183: frostfed.v1.MemberService.GetMembership:input_type -> frostfed.v1.GetMembershipRequest
+	130, // 184: frostfed.v1.MemberService.Vote:input_type -> frostfed.v1.VoteRequest
+	132, // 185: frostfed.v1.MemberService.Leave:input_type -> frostfed.v1.LeaveRequest
+	134, // 186: frostfed.v1.MemberService.Renew:input_type -> frostfed.v1.RenewRequest
+	136, // 187: frostfed.v1.MemberService.Expel:input_type -> frostfed.v1.ExpelRequest
+	91,  // 188: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
+	82,  // 189: frostfed.v1.MemberService.ProbeMembers:input_type -> frostfed.v1.ProbeMembersRequest
+	85,  // 190: frostfed.v1.MemberService.CopyState:input_type -> frostfed.v1.CopyStateRequest
+	87,  // 191: frostfed.v1.MemberService.Reload:input_type -> frostfed.v1.ReloadRequest
+	89,  // 192: frostfed.v1.MemberService.Stop:input_type -> frostfed.v1.StopRequest
+	10,  // 193: frostfed.v1.MemberService.NewToken:input_type -> frostfed.v1.NewTokenRequest
+	12,  // 194: frostfed.v1.MemberService.ListTokens:input_type -> frostfed.v1.ListTokensRequest
+	15,  // 195: frostfed.v1.MemberService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
+	17,  // 196: frostfed.v1.MemberService.NewSession:input_type -> frostfed.v1.NewSessionRequest
+	19,  // 197: frostfed.v1.MemberService.TradeSession:input_type -> frostfed.v1.TradeSessionRequest
+	22,  // 198: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.GetStatusResponse
+	27,  // 199: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
+	25,  // 200: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
+	32,  // 201: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
+	34,  // 202: frostfed.v1.MemberService.NewKey:output_type -> frostfed.v1.NewKeyResponse
+	36,  // 203: frostfed.v1.MemberService.NewAddress:output_type -> frostfed.v1.NewAddressResponse
+	38,  // 204: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
+	41,  // 205: frostfed.v1.MemberService.WatchAddresses:output_type -> frostfed.v1.WatchAddressesResponse
+	43,  // 206: frostfed.v1.MemberService.ListCoins:output_type -> frostfed.v1.ListCoinsResponse
+	48,  // 207: frostfed.v1.MemberService.AddPayoutList:output_type -> frostfed.v1.AddPayoutListResponse
+	51,  // 208: frostfed.v1.MemberService.RemovePayoutList:output_type -> frostfed.v1.RemovePayoutListResponse
+	53,  // 209: frostfed.v1.MemberService.ListPayoutLists:output_type -> frostfed.v1.ListPayoutListsResponse
+	55,  // 210: frostfed.v1.MemberService.GetPayoutList:output_type -> frostfed.v1.GetPayoutListResponse
+	58,  // 211: frostfed.v1.MemberService.Pay:output_type -> frostfed.v1.PayResponse
+	61,  // 212: frostfed.v1.MemberService.SignTransaction:output_type -> frostfed.v1.SignTransactionResponse
+	63,  // 213: frostfed.v1.MemberService.SignMessage:output_type -> frostfed.v1.SignMessageResponse
+	67,  // 214: frostfed.v1.MemberService.ListRequests:output_type -> frostfed.v1.ListRequestsResponse
+	69,  // 215: frostfed.v1.MemberService.GetRequest:output_type -> frostfed.v1.GetRequestResponse
+	71,  // 216: frostfed.v1.MemberService.WaitRequest:output_type -> frostfed.v1.WaitRequestResponse
+	73,  // 217: frostfed.v1.MemberService.WithdrawRequest:output_type -> frostfed.v1.WithdrawRequestResponse
+	151, // 218: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.GetPoolResponse
+	158, // 219: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.GetMinerResponse
+	161, // 220: frostfed.v1.MemberService.AcceptReward:output_type -> frostfed.v1.AcceptRewardResponse
+	163, // 221: frostfed.v1.MemberService.GetReward:output_type -> frostfed.v1.GetRewardResponse
+	165, // 222: frostfed.v1.MemberService.DiffReward:output_type -> frostfed.v1.DiffRewardResponse
+	168, // 223: frostfed.v1.MemberService.ListPaydays:output_type -> frostfed.v1.ListPaydaysResponse
+	171, // 224: frostfed.v1.MemberService.GetWill:output_type -> frostfed.v1.GetWillResponse
+	75,  // 225: frostfed.v1.MemberService.ListFaults:output_type -> frostfed.v1.ListFaultsResponse
+	78,  // 226: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
+	81,  // 227: frostfed.v1.MemberService.ExportEvidence:output_type -> frostfed.v1.ExportEvidenceResponse
+	123, // 228: frostfed.v1.MemberService.GetMembership:output_type -> frostfed.v1.GetMembershipResponse
+	131, // 229: frostfed.v1.MemberService.Vote:output_type -> frostfed.v1.VoteResponse
+	133, // 230: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
+	135, // 231: frostfed.v1.MemberService.Renew:output_type -> frostfed.v1.RenewResponse
+	137, // 232: frostfed.v1.MemberService.Expel:output_type -> frostfed.v1.ExpelResponse
+	92,  // 233: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.StreamEventsResponse
+	83,  // 234: frostfed.v1.MemberService.ProbeMembers:output_type -> frostfed.v1.ProbeMembersResponse
+	86,  // 235: frostfed.v1.MemberService.CopyState:output_type -> frostfed.v1.CopyStateResponse
+	88,  // 236: frostfed.v1.MemberService.Reload:output_type -> frostfed.v1.ReloadResponse
+	90,  // 237: frostfed.v1.MemberService.Stop:output_type -> frostfed.v1.StopResponse
+	11,  // 238: frostfed.v1.MemberService.NewToken:output_type -> frostfed.v1.NewTokenResponse
+	13,  // 239: frostfed.v1.MemberService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
+	16,  // 240: frostfed.v1.MemberService.RevokeToken:output_type -> frostfed.v1.RevokeTokenResponse
+	18,  // 241: frostfed.v1.MemberService.NewSession:output_type -> frostfed.v1.NewSessionResponse
+	20,  // 242: frostfed.v1.MemberService.TradeSession:output_type -> frostfed.v1.TradeSessionResponse
+	198, // [198:243] is the sub-list for method output_type
+	153, // [153:198] is the sub-list for method input_type
+	153, // [153:153] is the sub-list for extension type_name
+	153, // [153:153] is the sub-list for extension extendee
+	0,   // [0:153] is the sub-list for field type_name
 }
 
 func init() { file_v1_frostfed_proto_init() }
@@ -12771,6 +12838,7 @@ func file_v1_frostfed_proto_init() {
 		(*StreamEventsResponse_CoinLost)(nil),
 		(*StreamEventsResponse_Started)(nil),
 		(*StreamEventsResponse_ProposalChanged)(nil),
+		(*StreamEventsResponse_KeepAlive)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -12778,7 +12846,7 @@ func file_v1_frostfed_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_v1_frostfed_proto_rawDesc), len(file_v1_frostfed_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   170,
+			NumMessages:   171,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

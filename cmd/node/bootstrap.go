@@ -104,11 +104,11 @@ func (a *app) runBootstrap(ctx context.Context, d daemonEnv, flags bootstrapFlag
 	group, ctx := errgroup.WithContext(ctx)
 	if cfg.Metrics != "" {
 		ready := func(context.Context) []api.Unready { return []api.Unready{} } // it is while it runs
-		l, err := listenOpen("metrics", cfg.Metrics, metricsConns, log)
+		l, err := listenOpen("metrics", cfg.Metrics, log)
 		if err != nil {
 			return errors.Join(err, b.Close())
 		}
-		group.Go(func() error { return serveMetrics(ctx, l, b.Registry, ready) })
+		group.Go(func() error { return serveMetrics(ctx, l, b.Registry, ready, newHTTPMetrics(b.Registry), log) })
 	}
 	d.systemd.Notify("READY=1")
 	go d.systemd.Watchdog(ctx, func(context.Context) error { return nil })

@@ -40,6 +40,9 @@ and connections.`,
 			defer events.Close()
 			for events.Receive() {
 				e := events.Msg()
+				if e.GetKeepAlive() != nil {
+					continue
+				}
 				if opened := e.GetOpened(); since != "" && opened != nil && !opened.Resumed {
 					return hinted(errors.New("events after this cursor are gone: they were deleted for newer ones, or the member has another database"),
 						"see the present state with 'frostfed payouts list' and 'frostfed requests', then follow events without --since")

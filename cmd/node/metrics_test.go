@@ -28,8 +28,8 @@ type metric struct{ name, help, labels string }
 // describe has no accessors for these.
 var description = regexp.MustCompile(`^Desc\{fqName: "(frostfed_\w+)", help: (".*"), unit: "", constLabels: \{\}, variableLabels: \{(.*)\}\}$`)
 
-// memberMetrics starts a member as 'frostfed run' does, and asks it.
-func memberMetrics(t *testing.T) []metric {
+// startLoneMember starts the only member of a federation as 'frostfed run' does. The caller closes it.
+func startLoneMember(t *testing.T) (*node.Node, node.Dir) {
 	t.Helper()
 	dir, phrase := node.Dir(filepath.Join(t.TempDir(), "alice")), []byte("correct horse battery")
 	cfg := node.DefaultConfig("alice", "regtest")
@@ -53,7 +53,15 @@ func memberMetrics(t *testing.T) []metric {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return n, dir
+}
+
+// memberMetrics starts a member, and asks it.
+func memberMetrics(t *testing.T) []metric {
+	t.Helper()
+	n, _ := startLoneMember(t)
 	defer n.Close()
+	newHTTPMetrics(n.Registry)
 	registerMetrics(n.Registry, api.Readiness(n.Daemon))
 	ch := make(chan *prometheus.Desc)
 	go func() {

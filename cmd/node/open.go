@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"net/url"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,22 +19,29 @@ import (
 
 func (a *app) openCmd() *cobra.Command {
 	var printed bool
+	var public string
 	cmd := &cobra.Command{
 		Use:   "open",
 		Short: "Open the member's page in a browser",
 		Long: `Open the member's page in a browser of this machine. It shows whether the member can sign,
 what is wrong, and which payouts and proposals wait for your decision; you decide there too.
 
-The address works once, within a minute, and gives all rights. The page stays open for up to 12
-hours, until you close it or the member stops. Only this machine can reach it, unless api.page
-says otherwise. From another one forward its port, with the same number on both sides:
+The address works once, within a minute, and gives all rights except making tokens and sessions.
+The session lasts for 12 hours, or until the member stops or 'frostfed token revoke' ends it.
+Only this machine can reach the page, unless api.page says otherwise. Behind a reverse proxy give
+its address as --url. Or forward the port, with the same number on both sides:
 
   ssh -L PORT:127.0.0.1:PORT MACHINE
 
 JSON: NewSessionResponse of the API.`,
 		Example: `  frostfed open
-  frostfed open --print                 # the address, for a browser that you start yourself`,
+  frostfed open --print                 # the address, for a browser that you start yourself
+  frostfed open --print --url https://member.example.org`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if public != "" && !isPageURL(public) {
+				return usage(fmt.Errorf("--url %q is not an https address without a query or fragment", public),
+					"give e.g. https://member.example.org")
+			}
 			var browser string
 			if !printed && !a.json {
 				var err error
@@ -46,6 +55,9 @@ JSON: NewSessionResponse of the API.`,
 			}
 			if res.Page == "" {
 				return errors.New("this member does not serve a page")
+			}
+			if public != "" {
+				res.Page = strings.TrimSuffix(public, "/") + "/" // the page names its files relative to this folder
 			}
 			address := res.Page + "#t=" + res.Secret
 			if browser == "" {
@@ -72,7 +84,14 @@ JSON: NewSessionResponse of the API.`,
 		},
 	}
 	cmd.Flags().BoolVar(&printed, "print", false, "print the address instead of starting a browser")
+	cmd.Flags().StringVar(&public, "url", "", "`URL` at which a reverse proxy serves the page")
 	return cmd
+}
+
+// isPageURL reports whether the secret of a session may be sent to this address.
+func isPageURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Scheme == "https" && u.Host != "" && !strings.ContainsAny(text, "?#")
 }
 
 // browser returns the program that opens a file in the user's browser.

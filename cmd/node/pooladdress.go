@@ -39,7 +39,7 @@ pay the miners by the pool's old rule.
 
 JSON: GetPoolResponse of the API; with --from: address, until (0: no end).`,
 		Example: `  frostfed pool address
-  frostfed pool address --from bc1p... --url http://192.0.2.7:9480 --height 932112`,
+  frostfed pool address --from bc1p... --url http://192.0.2.7:9482 --height 932112`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case from == "" && (member != "" || height != 0):
@@ -129,7 +129,7 @@ const (
 func askPoolPage(ctx context.Context, member string) ([]*v1.AddressCertificate, error) {
 	u, err := url.Parse(member)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, usage(errors.New("--url is not the address of a web server"), "give e.g. http://192.0.2.7:9480")
+		return nil, usage(errors.New("--url is not the address of a web server"), "give e.g. http://192.0.2.7:9482")
 	}
 	ctx, cancel := context.WithTimeout(ctx, poolPageTimeout)
 	defer cancel()
@@ -148,7 +148,8 @@ func askPoolPage(ctx context.Context, member string) ([]*v1.AddressCertificate, 
 	}
 	var answer api.PoolAddress
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxPoolPage)).Decode(&answer); err != nil {
-		return nil, hinted(fmt.Errorf("%s shows no pool address: %w", u.Host, err), "check that the URL is that of a member's [pool] listen")
+		return nil, hinted(fmt.Errorf("%s shows no pool address: %w", u.Host, err),
+			"check that the URL is that of a member's [pool] public")
 	}
 	return answer.Certificates, nil
 }

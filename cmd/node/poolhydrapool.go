@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/poolnode"
 	"github.com/frostfed/frostfed/internal/repeat"
 )
@@ -36,13 +37,14 @@ members reach the address: the first question about a block fixes the answer.`,
 				return err
 			}
 			return a.asDaemon(cmd.Context(), "", func(ctx context.Context, d daemonEnv) error {
-				l, err := listenOpen("the work of hydrapool's miners", listen, poolConns, d.log)
+				l, err := listenOpen("the work of hydrapool's miners", listen, d.log)
 				if err != nil {
 					return hinted(err, "give another address with --listen")
 				}
 				group, ctx := errgroup.WithContext(ctx)
 				group.Go(func() error { followHydrapool(ctx, counter, d.log); return nil })
-				group.Go(func() error { return serveOpen(ctx, l, counter) })
+				server := httpd.Server{Name: "hydrapool", Handler: httpd.Paced(time.Second, counter), Log: d.log}
+				group.Go(func() error { return server.Serve(ctx, l) })
 				return group.Wait()
 			})
 		},

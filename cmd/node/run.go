@@ -170,7 +170,7 @@ func (a *app) runMember(ctx context.Context, d daemonEnv, flags runFlags) error 
 	reload := a.reloader(dir, cfg, flags, n, d.level, log)
 	err = serve(ctx, group, services{
 		node: n, dir: dir, api: cfg.API, metrics: cfg.Metrics, pool: cfg.Pool.Listen, address: cfg.Pool.AddressFile,
-		log: log, stop: func() { d.stop(nil) }, reload: reload,
+		public: cfg.Pool.Public, log: log, stop: func() { d.stop(nil) }, reload: reload,
 	})
 	if err != nil {
 		group.Go(func() error { return err })

@@ -2,30 +2,27 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/node"
 )
 
@@ -35,7 +32,8 @@ type services struct {
 	dir     node.Dir
 	api     node.APIConfig
 	metrics string // address; empty: none
-	pool    string // the same, for pool nodes and miners
+	pool    string // the same, for the operator's pool nodes
+	public  string // the same, for miners and everybody else
 	address string // file for the pool's address; empty: none
 	log     *slog.Logger
 	stop    func()                                                       // ends the process, or the member of a demo
@@ -46,8 +44,9 @@ type services struct {
 // fails if a part of it does. The operator's socket opens last, so that all the rest
 // is there when it answers.
 func serve(ctx context.Context, group *errgroup.Group, s services) error {
+	metrics := newHTTPMetrics(s.node.Registry)
 	deps := api.Deps{Daemon: s.node.Daemon, Host: s.node.Host, Charter: s.node.Charter, Network: s.node.Network, Epochs: archive.Dir(s.dir.Epochs()),
-		Tokens:  s.dir.Tokens(),
+		Tokens: s.dir.Tokens(), Log: s.log, Metrics: metrics.limits,
 		Version: buildVersion().Version, Started: s.node.Started, CopyState: s.node.CopyState, Events: s.node.Events, EventsBack: s.node.EventsBack, Answers: func() []*v1.JoinAnswer { return joinAnswers(s.node) }, Reload: s.reload, Stop: s.stop}
 	var service *api.API
 	var err error
@@ -63,11 +62,11 @@ func serve(ctx context.Context, group *errgroup.Group, s services) error {
 		if cfg.Page == "" {
 			cfg.Page, cfg.CertFile = "127.0.0.1:0", ""
 		}
-		l, config, err := listenAPI("page", cfg.Page, s.dir, cfg, s.log)
+		l, config, err := s.listenAPI(ctx, group, metrics, "page", cfg.Page, cfg)
 		if err != nil {
 			return "", err
 		}
-		group.Go(func() error { return api.ServePage(ctx, l, service.Page(s.api.Hosts), config, s.log) })
+		group.Go(func() error { return service.ServePage(ctx, l, s.api.Hosts, config) })
 		page = pageURL(l.Addr().(*net.TCPAddr), config != nil)
 		return page, nil
 	}
@@ -80,37 +79,46 @@ func serve(ctx context.Context, group *errgroup.Group, s services) error {
 		if err != nil {
 			return hint.Add(err, "check read_socket under [api] in config.toml")
 		}
-		group.Go(func() error { return keepSocket(ctx, l, 0o660, service.Reader(), s.log) })
+		group.Go(func() error { return keepSocket(ctx, l, 0o660, service.ServeReader, s.log) })
 	}
 	if s.api.Listen != "" {
-		l, config, err := listenAPI("listen", s.api.Listen, s.dir, s.api, s.log)
+		l, config, err := s.listenAPI(ctx, group, metrics, "listen", s.api.Listen, s.api)
 		if err != nil {
 			return err
 		}
-		group.Go(func() error { return api.ServeTCP(ctx, l, service.Remote(s.api.Hosts), config, s.log) })
+		group.Go(func() error { return service.ServeRemote(ctx, l, s.api.Hosts, config) })
 	}
-	if s.pool != "" {
-		l, err := listenOpen("the pool", s.pool, poolConns, s.log)
+	for _, pool := range []struct{ key, what, address string }{
+		{"pool.listen", "the pool", s.pool},
+		{"pool.public", "the pool to the public", s.public},
+	} {
+		if pool.address == "" {
+			continue
+		}
+		l, err := listenOpen(pool.what, pool.address, s.log)
 		if err != nil {
 			return err
 		}
-		group.Go(func() error { return serveOpen(ctx, l, api.PoolHandler(deps)) })
+		server := httpd.Server{Name: pool.key, Handler: api.PoolHandler(deps), Log: s.log, Metrics: metrics.limits}
+		group.Go(func() error { return server.Serve(ctx, l) })
 	}
 	if s.address != "" {
 		group.Go(func() error { api.KeepAddress(ctx, deps, s.address, s.log); return nil })
 	}
 	if s.metrics != "" {
-		l, err := listenOpen("metrics", s.metrics, metricsConns, s.log)
+		l, err := listenOpen("metrics", s.metrics, s.log)
 		if err != nil {
 			return err
 		}
-		group.Go(func() error { return serveMetrics(ctx, l, s.node.Registry, api.Readiness(s.node.Daemon)) })
+		ready := api.Readiness(s.node.Daemon)
+		group.Go(func() error { return serveMetrics(ctx, l, s.node.Registry, ready, metrics, s.log) })
 	}
 	l, err := api.Listen(s.dir.Socket(), 0o600)
 	if err != nil {
 		return err
 	}
-	group.Go(func() error { return keepSocket(ctx, l, 0o600, service.Operator(), s.log) })
+	serveOperator := func(ctx context.Context, l net.Listener) error { return api.Serve(ctx, l, service.Operator()) }
+	group.Go(func() error { return keepSocket(ctx, l, 0o600, serveOperator, s.log) })
 	return nil
 }
 
@@ -128,30 +136,33 @@ func pageURL(at *net.TCPAddr, tls bool) string {
 
 // listenAPI listens for callers with a token at the address that key names in the configuration: with TLS, unless
 // only this machine reaches the address and there is no certificate.
-func listenAPI(key, address string, dir node.Dir, cfg node.APIConfig, log *slog.Logger) (net.Listener, *tls.Config, error) {
+func (s services) listenAPI(
+	ctx context.Context, group *errgroup.Group, metrics httpMetrics, key, address string, cfg node.APIConfig,
+) (net.Listener, *tls.Config, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, nil, hint.Add(fmt.Errorf("serve the API: %w", err), "give another address as %s under [api] in config.toml, or none", key)
 	}
 	at := l.Addr().(*net.TCPAddr)
 	if at.IP.IsLoopback() && cfg.CertFile == "" {
-		log.Info("serving the API to callers with a token", "address", "http://"+at.String())
+		s.log.Info("serving the API to callers with a token", "address", "http://"+at.String())
 		return l, nil, nil
 	}
-	cert, key := cfg.CertFile, cfg.KeyFile
-	if cert == "" {
-		cert, key = dir.APICert()
-		err = api.SelfSigned(cert, key, cfg.Hosts, reachedAt(at.IP))
+	cert := &api.Certificate{
+		CertFile: cfg.CertFile, KeyFile: cfg.KeyFile, Hosts: cfg.Hosts,
+		Log: s.log, Expiry: metrics.expiry.WithLabelValues("api." + key),
 	}
-	var config *tls.Config
-	if err == nil {
-		config, err = api.LoadTLS(cert, key, cfg.Hosts)
+	if cert.CertFile == "" {
+		cert.CertFile, cert.KeyFile = s.dir.APICert()
+		cert.SelfSigned, cert.IPs = true, reachedAt(at.IP)
 	}
+	config, err := cert.Load()
 	if err != nil {
 		return nil, nil, errors.Join(err, l.Close())
 	}
-	log.Info("serving the API to callers with a token", "address", "https://"+at.String(), "certificate", cert,
-		"sha256", fmt.Sprintf("%x", sha256.Sum256(config.Certificates[0].Leaf.Raw)))
+	group.Go(func() error { cert.Watch(ctx); return nil })
+	s.log.Info("serving the API to callers with a token", "address", "https://"+at.String(),
+		"certificate", cert.CertFile, "sha256", cert.Fingerprint())
 	return l, config, nil
 }
 
@@ -171,18 +182,29 @@ func reachedAt(ip net.IP) []net.IP {
 	return all
 }
 
-const (
-	openTimeout = 10 * time.Second
-	// Anybody on this machine can connect there, and a process without file descriptors
-	// signs nothing.
-	metricsConns = 16
-	poolConns    = 64
-)
+// httpMetrics are the metrics of the HTTP listeners of a process.
+type httpMetrics struct {
+	limits *httpd.Metrics
+	expiry *prometheus.GaugeVec
+}
+
+func newHTTPMetrics(registry prometheus.Registerer) httpMetrics {
+	m := httpMetrics{httpd.NewMetrics(), prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "frostfed_tls_expiry_timestamp_seconds",
+		Help: "Unix time at which the TLS certificate of a listener expires.",
+	}, []string{"listener"})}
+	registry.MustRegister(m.limits, m.expiry)
+	return m
+}
 
 // serveMetrics serves metrics and health until ctx ends.
-func serveMetrics(ctx context.Context, l net.Listener, registry *prometheus.Registry, ready func(context.Context) []api.Unready) error {
+func serveMetrics(
+	ctx context.Context, l net.Listener, registry *prometheus.Registry, ready func(context.Context) []api.Unready,
+	metrics httpMetrics, log *slog.Logger,
+) error {
 	registerMetrics(registry, ready)
-	return serveOpen(ctx, l, api.MetricsHandler(registry, ready))
+	handler := api.MetricsHandler(registry, ready)
+	return httpd.Server{Name: "metrics", Handler: handler, Log: log, Metrics: metrics.limits}.Serve(ctx, l)
 }
 
 // registerMetrics adds what the parts of a node do not register themselves.
@@ -191,24 +213,13 @@ func registerMetrics(registry *prometheus.Registry, ready func(context.Context) 
 }
 
 // listenOpen listens for whoever reaches the address.
-func listenOpen(what, address string, conns int, log *slog.Logger) (net.Listener, error) {
+func listenOpen(what, address string, log *slog.Logger) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("serve %s: %w", what, err), "give another address in config.toml, or none")
 	}
 	log.Info("serving "+what, "address", l.Addr().String())
-	return netutil.LimitListener(l, conns), nil
-}
-
-// serveOpen serves a listener of listenOpen until ctx ends.
-func serveOpen(ctx context.Context, l net.Listener, handler http.Handler) error {
-	server := &http.Server{Handler: handler, ReadTimeout: openTimeout, WriteTimeout: openTimeout}
-	stop := context.AfterFunc(ctx, func() { server.Close() }) // a scrape cut short harms nobody
-	defer stop()
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve %s: %w", l.Addr(), err)
-	}
-	return nil
+	return l, nil
 }
 
 // joinAnswers are what members said to the application of this node, by member.

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"time"
 
@@ -14,9 +13,12 @@ import (
 	"github.com/frostfed/frostfed/internal/repeat"
 )
 
-// keepSocket serves handler on l, a listener of api.Listen with this mode, until ctx ends. If the socket's file is
+// keepSocket runs serve on l, a listener of api.Listen with this mode, until ctx ends. If the socket's file is
 // deleted, for example by a cleaner of temporary files, it makes the socket again.
-func keepSocket(ctx context.Context, l net.Listener, mode fs.FileMode, handler http.Handler, log *slog.Logger) error {
+func keepSocket(
+	ctx context.Context, l net.Listener, mode fs.FileMode, serve func(context.Context, net.Listener) error,
+	log *slog.Logger,
+) error {
 	path := l.Addr().String()
 	for {
 		serving, deleted := context.WithCancel(ctx)
@@ -28,7 +30,7 @@ func keepSocket(ctx context.Context, l net.Listener, mode fs.FileMode, handler h
 				}
 			}
 		}()
-		err := api.Serve(serving, l, handler)
+		err := serve(serving, l)
 		wasDeleted := serving.Err() != nil && ctx.Err() == nil
 		deleted()
 		if !wasDeleted {

@@ -77,8 +77,10 @@ func day(unix int64) string { return time.Unix(unix, 0).Format(time.RFC3339) }
 func (a *app) tokenListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List tokens, also those that are over",
+		Short: "List tokens and sessions of the page",
 		Long: `List tokens with their rights and when they expire. The tokens themselves are not kept.
+Sessions of 'frostfed open' are listed too; their names begin with "session:". Expired and
+revoked entries stay in the list for a while.
 
 JSON: ListTokensResponse of the API.`,
 		Example: "  frostfed token list",
@@ -95,6 +97,9 @@ func rightsText(r *v1.Rights) string {
 	if r.Pay {
 		words = append(words, "pay")
 	}
+	if r.Admin {
+		words = append(words, "admin")
+	}
 	for _, key := range r.Sign {
 		words = append(words, "sign:"+short(key))
 	}
@@ -104,11 +109,12 @@ func rightsText(r *v1.Rights) string {
 func (a *app) tokenRevokeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End a token at once",
-		Long: `End a token at once, and the calls that it is used for.
+		Short: "End a token or session at once",
+		Long: `End a token or session at once, and the calls that it is used for. Its earlier calls
+stay in force; the member's log lists them under its name.
 
 JSON: an empty object.`,
-		Example: "  frostfed token revoke dashboard",
+		Example: "  frostfed token revoke dashboard\n  frostfed token revoke session:k3v7qd2m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return ask(cmd, a, client.RevokeToken, &v1.RevokeTokenRequest{Name: args[0]}, func(w io.Writer, res *v1.RevokeTokenResponse) { fmt.Fprintf(w, "%s is revoked\n", clean(args[0])) })
 		},

@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -27,10 +27,15 @@ const (
 	rightPay               // payout lists and addresses
 	rightSign              // messages, with the keys of the token
 	rightAdmin
+	// rightIssue makes credentials. Only the operator's socket has it, so no credential can outlive its own end by
+	// making another.
+	rightIssue
 )
 
 func (r right) String() string {
-	return [...]string{rightRead: "read", rightPay: "pay", rightSign: "sign", rightAdmin: "admin"}[r]
+	return [...]string{
+		rightRead: "read", rightPay: "pay", rightSign: "sign", rightAdmin: "admin", rightIssue: "issue",
+	}[r]
 }
 
 // needs is the only place that says who may call what. A test holds that no method is missing.
@@ -80,10 +85,10 @@ var needs = map[string]right{
 	frostfedv1connect.MemberServiceCopyStateProcedure:       rightAdmin, // it changes nothing, but takes as much of the disk again until it is read
 	frostfedv1connect.MemberServiceStopProcedure:            rightAdmin,
 	frostfedv1connect.MemberServiceReloadProcedure:          rightAdmin,
-	frostfedv1connect.MemberServiceNewTokenProcedure:        rightAdmin,
+	frostfedv1connect.MemberServiceNewTokenProcedure:        rightIssue,
 	frostfedv1connect.MemberServiceListTokensProcedure:      rightAdmin,
 	frostfedv1connect.MemberServiceRevokeTokenProcedure:     rightAdmin,
-	frostfedv1connect.MemberServiceNewSessionProcedure:      rightAdmin,
+	frostfedv1connect.MemberServiceNewSessionProcedure:      rightIssue,
 }
 
 // denial is an error about who calls, not about what was asked. Callers get it as the detail
@@ -109,6 +114,10 @@ var (
 	errOrigin  = &denial{connect.CodePermissionDenied, "origin", hint.New("a page of another site made this call", "serve the page from the address that it calls. A proxy in between must pass on the header Host")}
 )
 
+var errIssue = &denial{connect.CodePermissionDenied, "right", hint.New(
+	"a token or session cannot make tokens or sessions",
+	"call over the socket in the member's data folder, without a token")}
+
 func errRight(need right) error {
 	next := "call over the socket in the member's data folder"
 	if need == rightPay || need == rightSign {
@@ -120,6 +129,9 @@ func errRight(need right) error {
 // may returns an error if a caller with these rights may not call the procedure.
 func (r rights) may(procedure string) error {
 	need := needs[procedure]
+	if need == rightIssue && !r.issue {
+		return errIssue
+	}
 	if r.Admin || need == rightNone || need == rightRead && r.Read || need == rightPay && r.Pay || need == rightSign && len(r.Sign) > 0 {
 		return nil
 	}
@@ -149,32 +161,41 @@ func (s *service) limit(ctx context.Context, r rights, request any) error {
 	return nil
 }
 
+// A caller is the sender of a call. It is a value of the call's context, under callerKey.
+type caller struct {
+	*grant
+	request *http.Request // for its addresses
+}
+
 type callerKey struct{}
 
-// guard holds every call, of whatever protocol, to the rights of its caller.
+// guard holds the content of every call to the rights of its caller, and logs the call. API.enter has already checked
+// the right to the method.
 type guard struct{ *service }
 
 func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		r, _ := ctx.Value(callerKey{}).(rights)
-		err := r.may(req.Spec().Procedure)
+		c := ctx.Value(callerKey{}).(caller)
+		if err := asError(g.limit(ctx, c.Rights, req.Any())); err != nil {
+			g.audit(c, req.Spec().Procedure, err, req.Any())
+			return nil, err
+		}
+		res, err := next(ctx, req)
+		messages := []any{req.Any()}
 		if err == nil {
-			err = g.limit(ctx, r, req.Any())
+			messages = append(messages, res.Any())
 		}
-		if err != nil {
-			return nil, asError(err)
-		}
-		return next(ctx, req)
+		g.audit(c, req.Spec().Procedure, err, messages...)
+		return res, err
 	}
 }
 
 func (g guard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		r, _ := ctx.Value(callerKey{}).(rights)
-		if err := r.may(conn.Spec().Procedure); err != nil {
-			return asError(err)
-		}
-		return next(ctx, conn)
+		c := ctx.Value(callerKey{}).(caller)
+		err := next(ctx, conn)
+		g.audit(c, conn.Spec().Procedure, err)
+		return err
 	}
 }
 
@@ -182,12 +203,18 @@ func (guard) WrapStreamingClient(next connect.StreamingClientFunc) connect.Strea
 	return next
 }
 
+// The grants of callers without a token. No token has a space in its name.
+var (
+	socketGrant     = &grant{Name: "operator socket", Rights: rights{Read: true, Admin: true, issue: true}}
+	readSocketGrant = &grant{Name: "read socket", Rights: rights{Read: true}}
+)
+
 // Operator serves callers with all rights, unless they send a token: then with those of the
 // token. It is for a socket that only the operator can open.
 func (a *API) Operator() http.Handler {
 	return a.enter(localHost, func(r *http.Request) (*grant, error) {
 		if r.Header.Get("Authorization") == "" {
-			return &grant{Rights: operator}, nil
+			return socketGrant, nil
 		}
 		return a.bearer(r)
 	})
@@ -195,7 +222,7 @@ func (a *API) Operator() http.Handler {
 
 // Reader serves callers that may only read, whatever they send.
 func (a *API) Reader() http.Handler {
-	return a.enter(localHost, func(*http.Request) (*grant, error) { return &grant{Rights: rights{Read: true}}, nil })
+	return a.enter(localHost, func(*http.Request) (*grant, error) { return readSocketGrant, nil })
 }
 
 // Remote serves callers with a token. Hosts are the names under which they may call, beside IP
@@ -228,7 +255,8 @@ func localHost(host string) error {
 }
 
 func errHost(host, next string) error {
-	return &denial{connect.CodePermissionDenied, "host", hint.New(fmt.Sprintf("the Host %q is not served here", host), next)}
+	text := fmt.Sprintf("the Host %q is not served here", clip(host, 256))
+	return &denial{connect.CodePermissionDenied, "host", hint.New(text, next)}
 }
 
 // bearer returns the grant of the token that a request has.
@@ -248,13 +276,6 @@ func hostOf(r *http.Request) string {
 	return strings.Trim(r.Host, "[]")
 }
 
-const (
-	strangerTime = 10 * time.Second
-	// smallBody bounds requests of callers that neither pay nor administer. The largest are
-	// messages to be signed.
-	smallBody = 16 << 10
-)
-
 // enter finds out who calls, before it reads what.
 //
 // No browser reaches a unix socket, but one may reach a port, also one that somebody forwards to
@@ -267,28 +288,29 @@ func (a *API) enter(host func(string) error, who func(*http.Request) (*grant, er
 		if err == nil && origin.Check(r) != nil {
 			err = errOrigin
 		}
-		var caller *grant
+		var g *grant
 		if err == nil {
-			caller, err = who(r)
+			g, err = who(r)
 		}
-		if stranger := err != nil; stranger {
-			// It gets little time: the server reads on to keep the connection.
-			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(strangerTime))
-			if d, ok := err.(*denial); !ok || d.code != connect.CodeUnauthenticated || needs[r.URL.Path] != rightNone {
+		if err != nil {
+			var denied *denial
+			lacksToken := errors.As(err, &denied) && denied.code == connect.CodeUnauthenticated
+			if !lacksToken || needs[r.URL.Path] != rightNone {
 				_ = a.errors.Write(w, r, asError(err)) // the caller may be gone
 				return
 			}
-			caller = &grant{}
+			g = &grant{}
 		}
 		if _, known := needs[r.URL.Path]; !known {
 			_ = a.errors.Write(w, r, asError(a.service.errMethod())) // the caller may be gone
 			return
 		}
-		if !caller.Rights.Pay && !caller.Rights.Admin {
-			r.Body = http.MaxBytesReader(w, r.Body, smallBody)
+		if err := g.Rights.may(r.URL.Path); err != nil { // before the request is decoded
+			_ = a.errors.Write(w, r, asError(err)) // the caller may be gone
+			return
 		}
-		ctx, end := caller.during(r.Context())
+		ctx, end := g.during(r.Context())
 		defer end()
-		a.rpc.ServeHTTP(w, r.WithContext(context.WithValue(ctx, callerKey{}, caller.Rights)))
+		a.rpc.ServeHTTP(w, r.WithContext(context.WithValue(ctx, callerKey{}, caller{g, r})))
 	})
 }

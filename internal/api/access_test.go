@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -23,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/policy"
 )
 
@@ -84,19 +84,11 @@ func procedure(m protoreflect.MethodDescriptor) string {
 	return "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
 }
 
-// serve serves a handler of the member until the test ends.
-func (m *member) serve(l net.Listener, handler http.Handler, config *tls.Config) {
-	m.t.Helper()
-	m.serveBy(ServeTCP, l, handler, config)
-}
-
-func (m *member) serveBy(serve func(context.Context, net.Listener, http.Handler, *tls.Config, *slog.Logger) error, l net.Listener, handler http.Handler, config *tls.Config) {
-	m.t.Helper()
-	ctx, stop := context.WithCancel(context.Background())
+// serve runs a server until the test ends.
+func (m *member) serve(serve func(context.Context) error) {
 	done := make(chan error)
-	go func() { done <- serve(ctx, l, handler, config, slog.New(slog.DiscardHandler)) }()
+	go func() { done <- serve(m.t.Context()) }()
 	m.t.Cleanup(func() {
-		stop()
 		if err := <-done; err != nil {
 			m.t.Error(err)
 		}
@@ -106,17 +98,16 @@ func (m *member) serveBy(serve func(context.Context, net.Listener, http.Handler,
 // remote serves callers with a token over TCP, and returns the address.
 func (m *member) remote(hosts ...string) string {
 	m.t.Helper()
-	return m.http(m.api.Remote(hosts))
+	l, api := listenTCP(m.t), m.api
+	m.serve(func(ctx context.Context) error { return api.ServeRemote(ctx, l, hosts, nil) })
+	return "http://" + l.Addr().String()
 }
 
-// http serves a handler over TCP, and returns the address.
-func (m *member) http(handler http.Handler) string {
+// page serves the page over TCP, and returns the address.
+func (m *member) page(hosts ...string) string {
 	m.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.serve(l, handler, nil)
+	l := listenTCP(m.t)
+	m.serve(func(ctx context.Context) error { return m.api.ServePage(ctx, l, hosts, nil) })
 	return "http://" + l.Addr().String()
 }
 
@@ -242,7 +233,7 @@ func TestReadSocket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.serve(l, m.api.Reader(), nil)
+	m.serve(func(ctx context.Context) error { return m.api.ServeReader(ctx, l) })
 	reader := client.Socket(path)
 	ok[v1.GetStatusResponse](t)(reader.GetStatus(t.Context(), ask(&v1.GetStatusRequest{})))
 	_, err = reader.Stop(t.Context(), ask(&v1.StopRequest{}))
@@ -332,9 +323,8 @@ func TestNewTokenRefuses(t *testing.T) {
 func TestForeign(t *testing.T) {
 	m := newMember(t, nil)
 	token := m.token("page", &v1.Rights{Read: true})
-	for _, handler := range []http.Handler{m.api.Remote([]string{"pool.example"}), m.api.Page([]string{"pool.example"})} {
-		m.foreign(token, m.http(handler))
-	}
+	m.foreign(token, m.remote("pool.example"))
+	m.foreign(token, m.page("pool.example"))
 }
 
 func (m *member) foreign(token, url string) {
@@ -409,7 +399,7 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.serve(l, m.api.Remote(nil), config)
+	m.serve(func(ctx context.Context) error { return m.api.ServeRemote(ctx, l, nil, config) })
 	target := client.Target{Address: "https://" + l.Addr().String(), Token: m.token("page", &v1.Rights{Read: true}), CertFile: cert}
 	ok[v1.GetStatusResponse](t)(dial(t, target).GetStatus(t.Context(), ask(&v1.GetStatusRequest{})))
 	target.CertFile = ""
@@ -461,7 +451,7 @@ func TestPageTakesLittle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.serveBy(ServePage, l, m.api.Page(nil), config)
+		m.serve(func(ctx context.Context) error { return m.api.ServePage(ctx, l, nil, config) })
 		for name, two := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
 			tr := &http.Transport{DisableKeepAlives: true, Protocols: new(http.Protocols), TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 			tr.Protocols.SetHTTP1(!two)
@@ -482,7 +472,7 @@ func TestPageTakesLittle(t *testing.T) {
 	}
 }
 
-// TestCallsAtOnce wants a connection to carry no more calls than remoteCalls: those of strangers take memory, too.
+// TestCallsAtOnce wants a connection to carry no more calls than httpd.MaxStreams: those of strangers take memory, too.
 func TestCallsAtOnce(t *testing.T) {
 	m := newMember(t, nil)
 	conn, err := net.Dial("tcp", strings.TrimPrefix(m.remote(), "http://"))
@@ -505,7 +495,7 @@ func TestCallsAtOnce(t *testing.T) {
 	if !ok {
 		t.Fatalf("the server begins with %v", frame)
 	}
-	if most, _ := settings.Value(http2.SettingMaxConcurrentStreams); most != remoteCalls {
+	if most, _ := settings.Value(http2.SettingMaxConcurrentStreams); most != httpd.MaxStreams {
 		t.Errorf("%d calls at once", most)
 	}
 }

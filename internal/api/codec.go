@@ -10,9 +10,9 @@ import (
 // strictJSON is the JSON codec of the server. Connect's own ignores unknown
 // fields, so that {"dryrun": true} would pay; this one refuses them. It writes
 // zeros and empty lists, so that scripts need not guess what is missing.
-type strictJSON struct{}
+type strictJSON struct{ name string }
 
-func (strictJSON) Name() string { return "json" }
+func (c strictJSON) Name() string { return c.name }
 
 func (strictJSON) Marshal(message any) ([]byte, error) {
 	m, ok := message.(proto.Message)
@@ -27,5 +27,5 @@ func (strictJSON) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return fmt.Errorf("%T is not a protobuf message", message)
 	}
-	return protojson.Unmarshal(data, m)
+	return shorten(protojson.Unmarshal(data, m)) // the error quotes the input
 }

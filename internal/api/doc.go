@@ -11,6 +11,8 @@
 // question: the user who runs the daemon, who can read its keys anyway. A second socket can only
 // read. Over TCP callers need a token. The table needs says which right each method asks for.
 //
+// Package httpd bounds what callers can cost; listeners.go tells it who calls.
+//
 // Metrics and health are apart (MetricsHandler), for a port of their own: they
 // change nothing and tell no secret.
 package api

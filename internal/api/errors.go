@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -111,12 +112,37 @@ func asError(err error) error {
 	if text := hint.Of(err); text != "" { // the message has both, for callers that do not look at details
 		return detailed(code, fmt.Errorf("%w; %s", err, text), &v1.Hint{Text: text})
 	}
-	return connect.NewError(code, err)
+	return connect.NewError(code, shorten(err))
+}
+
+// maxErrorText bounds the message of an error, which may quote the request. It fits the 8 KiB that gRPC clients
+// accept as trailers.
+const maxErrorText = 2 << 10
+
+// shorten returns err, or an error with the beginning and the end of its text if that is too long.
+func shorten(err error) error {
+	if err == nil || len(err.Error()) <= maxErrorText {
+		return err
+	}
+	return errors.New(clip(err.Error(), maxErrorText))
+}
+
+// clip leaves out the middle of a text that has more bytes than most.
+func clip(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	const gap = " ... "
+	half := (most - len(gap)) / 2
+	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
 }
 
 func detailed(code connect.Code, err error, details ...proto.Message) error {
-	e := connect.NewError(code, err)
+	e := connect.NewError(code, shorten(err))
 	for _, m := range details {
+		if h, ok := m.(*v1.Hint); ok {
+			h.Text = clip(h.Text, maxErrorText)
+		}
 		if d, err := connect.NewErrorDetail(m); err == nil { // our own messages encode
 			e.AddDetail(d)
 		}

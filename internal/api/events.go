@@ -26,6 +26,9 @@ var (
 	errBehind = hint.New("events were deleted before this reader had read them", "open the stream again, with the last cursor")
 )
 
+// keepAliveInterval is a third of the 60 seconds after which nginx and many load balancers close a quiet response.
+const keepAliveInterval = 20 * time.Second
+
 // EncodeEvent is for daemon.Config: it returns an event as StreamEvents sends it later.
 func EncodeEvent(charter *membership.Charter) func(*daemon.Daemon, daemon.Event) []byte {
 	return func(d *daemon.Daemon, e daemon.Event) []byte {
@@ -44,7 +47,11 @@ func (s *service) StreamEvents(ctx context.Context, req *connect.Request[v1.Stre
 	if err != nil {
 		return asError(err)
 	}
-	out := &eventStream{stream, s.Events, at}
+	// By default nginx holds a response back until its buffer is full.
+	stream.ResponseHeader().Set("X-Accel-Buffering", "no")
+	keepAlive := time.NewTicker(s.keepAlive)
+	defer keepAlive.Stop()
+	out := &eventStream{ctx, stream, s.Events, at}
 	if err := out.send(time.Now(), &v1.StreamEventsResponse{Event: &v1.StreamEventsResponse_Opened{Opened: &v1.Opened{Resumed: resumed}}}); err != nil {
 		return err
 	}
@@ -71,6 +78,11 @@ func (s *service) StreamEvents(ctx context.Context, req *connect.Request[v1.Stre
 				if err := out.catchUp(newest); err != nil {
 					return err
 				}
+			}
+		case now := <-keepAlive.C:
+			event := &v1.StreamEventsResponse_KeepAlive{KeepAlive: &v1.KeepAlive{}}
+			if err := out.send(now, &v1.StreamEventsResponse{Event: event}); err != nil {
+				return err
 			}
 		case <-ctx.Done():
 			return asError(context.Cause(ctx))
@@ -101,12 +113,16 @@ func (s *service) begin(req *v1.StreamEventsRequest, begun, newest store.Cursor)
 
 // eventStream is what one caller receives, and how far it is.
 type eventStream struct {
+	ctx    context.Context // of the call
 	stream *connect.ServerStream[v1.StreamEventsResponse]
 	read   func(after store.Cursor) ([]store.Event, error)
 	at     store.Cursor
 }
 
 func (o *eventStream) send(at time.Time, e *v1.StreamEventsResponse) error {
+	if o.ctx.Err() != nil { // a revoked token must not get the rest of a long backlog
+		return asError(context.Cause(o.ctx))
+	}
 	e.Time, e.Cursor = timestamppb.New(at), hex.EncodeToString(o.at[:])
 	return o.stream.Send(e)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/federation/treasury"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 )
@@ -29,6 +30,12 @@ import (
 // readyTimeout is how long the daemon's loop may take to answer. Its longest step
 // is a durable write.
 const readyTimeout = 2 * time.Second
+
+// The most time that a request is charged, see httpd.Paced.
+const (
+	maxMetricsCost = 100 * time.Millisecond
+	maxReadyCost   = 10 * time.Millisecond
+)
 
 // Unready is one reason why the member cannot sign now.
 type Unready struct {
@@ -173,16 +180,16 @@ func ChainAction(err error) string {
 // neither a loopback address nor localhost are refused, against DNS rebinding.
 func MetricsHandler(registry prometheus.Gatherer, ready func(context.Context) []Unready) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", httpd.Paced(maxMetricsCost, promhttp.HandlerFor(registry, promhttp.HandlerOpts{})))
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /readyz", httpd.Paced(maxReadyCost, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		failing := ready(r.Context())
 		w.Header().Set("Content-Type", "application/json")
 		if len(failing) > 0 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		_ = json.NewEncoder(w).Encode(failing) // the caller may have left
-	})
+	})))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 		host := hostOf(r)

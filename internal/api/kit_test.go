@@ -138,6 +138,7 @@ func newMemberWith(t *testing.T, change func(*policy.Config), earlier func(*memb
 	m := &member{t: t, registry: registry, log: log, chain: chain, socket: socketPath(t), stopped: make(chan struct{}), served: make(chan error, 1)}
 	ctx, stop := context.WithCancel(context.Background())
 	m.deps = Deps{Daemon: d, Host: network, Charter: charter, Network: bitcoin.Regtest, Version: "test", Started: time.Now(), CopyState: db.Copy, Events: db.Events, EventsBack: db.Back,
+		Log:  slog.New(slog.NewTextHandler(log, nil)),
 		Stop: func() { close(m.stopped); stop() }}
 	m.api, err = New(m.deps)
 	if err != nil {

@@ -16,8 +16,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -280,21 +278,4 @@ func TestPool(t *testing.T) {
 		t.Errorf("orphaned: %v", r)
 	}
 	diff("146", "alice", connect.CodeNotFound, "no such reward")
-}
-
-// After a second of work for a stranger the next one waits for three.
-func TestTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		wills, begin := make(turns, 1), time.Now()
-		done, _ := wills.take(t.Context())
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, err := wills.take(ctx); err == nil {
-			t.Error("two at once")
-		}
-		done()
-		if _, err := wills.take(t.Context()); err != nil || time.Since(begin) != 4*time.Second {
-			t.Errorf("after %v: %v", time.Since(begin), err)
-		}
-	})
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -20,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/web"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -37,11 +37,11 @@ import (
 //	/pool/balances.csv         address,sats of all miners
 //	/pool/wills/TXID:INDEX     as GetWill answers
 //	/pool/wills/TXID:INDEX/1   its cheapest transaction in hex, and those that follow it, each on a line; /2 and /3 are dearer
+//
+// Each call returns a handler with budgets of its own.
 func PoolHandler(deps Deps) http.Handler {
 	s := &service{Deps: deps}
 	mux := http.NewServeMux()
-	mux.Handle("GET /", web.Miner())
-	mux.HandleFunc("GET /pool/address", s.poolAddress)
 	mux.HandleFunc("GET /pool/balances.csv", s.balances)
 	coins := func(keep func(*v1.PoolCoin) bool) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
@@ -63,13 +63,7 @@ func PoolHandler(deps Deps) http.Handler {
 		res, err := s.GetMiner(r.Context(), connect.NewRequest(&v1.GetMinerRequest{Address: r.PathValue("address")}))
 		reply(w, res, err)
 	})
-	wills := make(turns, 1)
 	will := func(r *http.Request) (*connect.Response[v1.GetWillResponse], error) {
-		done, err := wills.take(r.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer done()
 		return s.GetWill(r.Context(), connect.NewRequest(&v1.GetWillRequest{Outpoint: r.PathValue("outpoint")}))
 	}
 	mux.HandleFunc("GET /pool/wills/{outpoint}", func(w http.ResponseWriter, r *http.Request) {
@@ -93,22 +87,21 @@ func PoolHandler(deps Deps) http.Handler {
 		rung := res.Msg.Rungs[n-1]
 		_, _ = fmt.Fprintln(w, strings.Join(append([]string{rung.Transaction}, rung.More...), "\n")) // the caller may be gone
 	})
-	return mux
+	// The address has a budget of its own, so that it never waits behind a last will.
+	data := httpd.Paced(maxDataCost, mux)
+	root := http.NewServeMux()
+	root.Handle("GET /", web.Miner())
+	root.Handle("GET /pool/address", httpd.Paced(maxAddressCost, http.HandlerFunc(s.poolAddress)))
+	root.Handle("GET /pool", data)
+	root.Handle("GET /pool/", data)
+	return root
 }
 
-// turns lets strangers have costly work done one after the other, and for a quarter of the time at most: the member does
-// nothing else meanwhile.
-type turns chan struct{}
-
-func (t turns) take(ctx context.Context) (done func(), _ error) {
-	select {
-	case t <- struct{}{}:
-		begin := time.Now()
-		return func() { time.AfterFunc(3*time.Since(begin), func() { <-t }) }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
+// The most time that a request is charged, see httpd.Paced. A last will for 100,000 miners takes two seconds.
+const (
+	maxAddressCost = 10 * time.Millisecond
+	maxDataCost    = 5 * time.Second
+)
 
 // reply writes a message of the API, or an error with its status.
 func reply[M any, P interface {
@@ -132,6 +125,7 @@ func reply[M any, P interface {
 		if text := hint.Of(err); text != "" {
 			said["hint"] = text
 		}
+		said["error"] = clip(said["error"], maxErrorText)
 		_ = json.NewEncoder(w).Encode(said) // the caller may be gone
 		return
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net/http"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -34,7 +36,7 @@ type Host interface {
 	Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.Duration, err error)
 }
 
-// Deps is what the service serves. All fields but Answers, Epochs, Tokens and Page are required.
+// Deps is what the service serves. All fields but Answers, Epochs, Tokens, Page, Log and Metrics are required.
 type Deps struct {
 	Daemon  *daemon.Daemon
 	Host    Host
@@ -62,12 +64,17 @@ type Deps struct {
 	// Stop asks the process to end and returns at once: the answer to the caller
 	// still has to leave.
 	Stop func()
+	// Log receives a line for each call that needs more than the right to read.
+	Log *slog.Logger
+	// Metrics counts the limits that callers reach.
+	Metrics *httpd.Metrics
 }
 
 type service struct {
 	Deps
-	answers *answers
-	tokens  *tokens
+	answers   *answers
+	tokens    *tokens
+	keepAlive time.Duration // between two KeepAlive messages of a stream of events
 }
 
 // API serves frostfed.v1.MemberService over Connect, gRPC and gRPC-Web. Each listener has a
@@ -84,8 +91,18 @@ func New(d Deps) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &service{Deps: d, answers: newAnswers(), tokens: tokens}
-	options := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxRequest), connect.WithCodec(strictJSON{}), connect.WithInterceptors(guard{s}))
+	if d.Log == nil {
+		d.Log = slog.New(slog.DiscardHandler)
+	}
+	s := &service{Deps: d, answers: newAnswers(), tokens: tokens, keepAlive: keepAliveInterval}
+	options := connect.WithHandlerOptions(
+		connect.WithReadMaxBytes(maxRequest),
+		// Without compression the size of a request on the wire bounds the memory that it takes.
+		connect.WithCompression("gzip", nil, nil),
+		connect.WithCodec(strictJSON{"json"}),
+		connect.WithCodec(strictJSON{"json; charset=utf-8"}),
+		connect.WithInterceptors(guard{s}),
+	)
 	mux := http.NewServeMux()
 	mux.Handle(frostfedv1connect.NewMemberServiceHandler(s, options))
 	return &API{s, mux, connect.NewErrorWriter(options)}, nil

@@ -138,7 +138,7 @@ func TestFromKeyToConfirmation(t *testing.T) {
 		t.Errorf("after a payment of %d sat: %v", one.Leaving, got)
 	}
 	for line, want := range map[string]int{`msg="new key is ready"`: 1, `msg="coin received"`: 1, `msg="payout list added`: 1, `msg="request approved"`: 1,
-		`msg="request signed"`: 1, `msg="payment confirmed"`: 1, txid: 3} {
+		`msg="request signed"`: 1, `msg="payment confirmed"`: 1, " txid=" + txid: 3} {
 		if n := strings.Count(m.log.String(), line); n != want {
 			t.Errorf("%d lines of the log have %q, want %d:\n%s", n, line, want, m.log)
 		}

@@ -34,7 +34,9 @@ func LoadTLS(certFile, keyFile string, hosts []string) (*tls.Config, error) {
 	}
 	for _, host := range hosts {
 		if err := cert.Leaf.VerifyHostname(host); err != nil {
-			return nil, hint.Add(fmt.Errorf("%w: %s: %w", ErrCertificate, certFile, err), "get a certificate for all hosts under [api] in config.toml. If the member made this one, delete it: a new one is made at the next start")
+			return nil, hint.Add(fmt.Errorf("%w: %s: %w", ErrCertificate, certFile, err),
+				"get a certificate for all hosts under [api] in config.toml. "+
+					"If the member made this one, delete it: the member then makes a new one")
 		}
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}}, nil
@@ -46,6 +48,11 @@ func SelfSigned(certFile, keyFile string, hosts []string, ips []net.IP) error {
 	if _, err := os.Stat(certFile); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	return selfSign(certFile, keyFile, hosts, ips)
+}
+
+// selfSign writes a new certificate and its key.
+func selfSign(certFile, keyFile string, hosts []string, ips []net.IP) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return fmt.Errorf("make a TLS key: %w", err)

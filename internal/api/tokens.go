@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 	// maxSessions bounds the memory of secrets, and of sessions. An operator has a few; beyond
 	// that the oldest ends.
 	maxSessions = 64
+	// sessionPrefix begins the name of a session. No token has a colon in its name.
+	sessionPrefix = "session:"
 
 	tokenTime    = 365 * 24 * time.Hour
 	maxTokenTime = 10 * tokenTime
@@ -40,7 +43,7 @@ var (
 	errTokenName    = hint.New("this name of a token is not 1 to 32 letters, digits, '-', '_' and '.'", "choose another name")
 	errTokenUsed    = hint.New("a token has this name and is still valid", "choose another name, or revoke it with 'frostfed token revoke'")
 	errTokenTime    = errors.New("a token is valid for at most ten years")
-	errTokenUnknown = hint.New("no token has this name", "'frostfed token list' shows them")
+	errTokenUnknown = hint.New("no token or session has this name", "'frostfed token list' shows them")
 	errTokenMany    = hint.New("there are 256 valid tokens", "revoke one that nobody needs with 'frostfed token revoke'")
 	errNoRights     = hint.New("a token needs a right", "give --read, --pay or --sign KEY")
 	errTokenAdmin   = hint.New("no token has all rights", "use the socket in the data folder, or a session, which ends by itself")
@@ -49,13 +52,12 @@ var (
 // rights are what a caller may do. Each includes Read; the zero value may nothing.
 type rights struct {
 	Read  bool     `json:"read,omitempty"`
-	Admin bool     `json:"admin,omitempty"` // everything
+	Admin bool     `json:"admin,omitempty"` // everything but rightIssue
 	Pay   bool     `json:"pay,omitempty"`
 	Sign  []string `json:"sign,omitempty"` // messages with these keys, by ID
-}
 
-// operator has all rights.
-var operator = rights{Read: true, Admin: true}
+	issue bool // see rightIssue
+}
 
 func (r rights) message() *v1.Rights {
 	return &v1.Rights{Read: r.Read, Pay: r.Pay, Sign: r.Sign, Admin: r.Admin}
@@ -198,10 +200,24 @@ func (t *tokens) create(name string, r rights, valid time.Duration) (token strin
 	return token, g.Expires, t.save(append(saved, g))
 }
 
-// revoke ends a token, and the calls it is used for.
+// end revokes a grant that is not saved, and ends its calls. The caller holds the lock of tokens.
+func (g *grant) end() {
+	if !g.Revoked {
+		g.Revoked = true
+		close(g.revoked)
+	}
+}
+
+// revoke ends a token or session, and the calls it is used for.
 func (t *tokens) revoke(name string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	for _, g := range slices.Concat(t.secrets, t.sessions) {
+		if g.Name == name {
+			g.end()
+			return nil
+		}
+	}
 	i := slices.IndexFunc(t.saved, func(g *grant) bool { return g.Name == name })
 	if i < 0 {
 		return errTokenUnknown
@@ -221,33 +237,34 @@ func (t *tokens) revoke(name string) error {
 	return nil
 }
 
-// open returns a secret that trade takes once, within a minute.
-func (t *tokens) open(r rights) string {
+// open returns the name of a new session, and a secret that trade takes once, within a minute.
+func (t *tokens) open(r rights) (name, secret string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	g, secret := newGrant("", r, t.now(), secretTime)
+	g, secret := newGrant(sessionPrefix+strings.ToLower(rand.Text()[:8]), r, t.now(), secretTime)
 	t.secrets = push(t.secrets, g)
-	return secret
+	return g.Name, secret
 }
 
-// trade returns a token with the rights of the secret, or errSecret.
-func (t *tokens) trade(secret string) (token string, expires time.Time, err error) {
+// trade returns a session with the name and the rights of the secret, and its token; or errSecret.
+func (t *tokens) trade(secret string) (session *grant, token string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
 	s := find(t.secrets, secret)
 	if s == nil || s.check(now) != nil {
-		return "", time.Time{}, errSecret
+		return nil, "", errSecret
 	}
 	t.secrets = slices.DeleteFunc(t.secrets, func(g *grant) bool { return g == s })
-	g, token := newGrant("", s.Rights, now, sessionTime)
-	t.sessions = push(t.sessions, g)
-	return token, g.Expires, nil
+	session, token = newGrant(s.Name, s.Rights, now, sessionTime)
+	t.sessions = push(t.sessions, session)
+	return session, token, nil
 }
 
 // push appends a grant. All of a list live equally long, so the first is the next to end.
 func push(grants []*grant, g *grant) []*grant {
 	if len(grants) == maxSessions {
+		grants[0].end() // it can no longer be listed or revoked
 		grants = slices.Delete(grants, 0, 1)
 	}
 	return append(grants, g)
@@ -310,8 +327,11 @@ func (s *service) ListTokens(context.Context, *connect.Request[v1.ListTokensRequ
 	s.tokens.mu.Lock()
 	defer s.tokens.mu.Unlock()
 	reply := &v1.ListTokensResponse{}
-	for _, g := range s.tokens.saved {
+	for _, g := range slices.Concat(s.tokens.saved, s.tokens.sessions, s.tokens.secrets) {
 		state := "valid"
+		if slices.Contains(s.tokens.secrets, g) {
+			state = "pending"
+		}
 		if over := (*denial)(nil); errors.As(g.check(s.tokens.now()), &over) {
 			state = over.reason
 		}
@@ -325,7 +345,7 @@ func (s *service) RevokeToken(_ context.Context, req *connect.Request[v1.RevokeT
 }
 
 func (s *service) NewSession(ctx context.Context, req *connect.Request[v1.NewSessionRequest]) (*connect.Response[v1.NewSessionResponse], error) {
-	r, err := operator, error(nil)
+	r, err := rights{Read: true, Admin: true}, error(nil)
 	if req.Msg.Rights != nil {
 		r, err = s.rights(ctx, req.Msg.Rights)
 	}
@@ -338,11 +358,17 @@ func (s *service) NewSession(ctx context.Context, req *connect.Request[v1.NewSes
 			return nil, asError(err)
 		}
 	}
-	reply.Secret = s.tokens.open(r)
+	reply.Name, reply.Secret = s.tokens.open(r)
 	return connect.NewResponse(reply), nil
 }
 
-func (s *service) TradeSession(_ context.Context, req *connect.Request[v1.TradeSessionRequest]) (*connect.Response[v1.TradeSessionResponse], error) {
-	token, expires, err := s.tokens.trade(req.Msg.Secret)
-	return answered(&v1.TradeSessionResponse{Token: token, Expires: expires.Unix()}, err)
+func (s *service) TradeSession(
+	ctx context.Context, req *connect.Request[v1.TradeSessionRequest],
+) (*connect.Response[v1.TradeSessionResponse], error) {
+	session, token, err := s.tokens.trade(req.Msg.Secret)
+	if err != nil {
+		return nil, asError(err)
+	}
+	s.logCall(caller{session, ctx.Value(callerKey{}).(caller).request}, req.Spec().Procedure, nil)
+	return connect.NewResponse(&v1.TradeSessionResponse{Token: token, Expires: session.Expires.Unix()}), nil
 }

@@ -31,12 +31,12 @@ func TestTradeSession(t *testing.T) {
 func TestSessionsEnd(t *testing.T) {
 	now := time.Now()
 	s := tokens{now: func() time.Time { return now }}
-	early := s.open(rights{})
+	_, early := s.open(rights{})
 	now = now.Add(secretTime)
 	if _, _, err := s.trade(early); err != errSecret {
 		t.Errorf("a secret after a minute: %v", err)
 	}
-	first := s.open(rights{})
+	_, first := s.open(rights{})
 	for range maxSessions {
 		s.open(rights{})
 	}

@@ -1,3 +1,4 @@
+//nolint:forbidigo // time.Sleep only moves the clock of synctest
 package httpd
 
 import (
@@ -18,8 +19,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/httpd/httpdtest"
 )
-
-// All tests here run on the clock of synctest: time.Sleep takes no real time.
 
 const (
 	alice    = "192.0.2.1"

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/frostfed/frostfed/internal/repeat"
 )
 
 // A listener is a running Server: it accepts connections and holds all that they share.
@@ -55,7 +57,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	c := &conn{Conn: raw, listener: l, client: client, class: l.classOf(client)}
 	c.credit, c.release = readPortion, func() {}
 	if since, full := c.class.conns.fullSince(); full {
-		time.Sleep(time.Until(since.Add(minTurnover)))
+		repeat.Pause(l.stopping, time.Until(since.Add(minTurnover)))
 	}
 	c.anonymous, c.endAnonymous = context.WithCancel(context.Background())
 	c.mu.Lock()

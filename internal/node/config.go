@@ -90,7 +90,8 @@ type PoolConfig struct {
 	Command     string  `toml:"command" comment:"Program that gets a block hash as its argument and prints who worked for the block, as JSON or CSV. Exit code 75: not known yet."`
 	Folder      string  `toml:"folder" comment:"Folder with one file for each block: HASH.json or HASH.csv."`
 	Multiplier  float64 `toml:"difficulty_multiplier" comment:"As in the configuration of the pool's p2poolv2 nodes, which all have the same: how much work of the past counts for a block."`
-	Listen      string  `toml:"listen" comment:"IP address and port for pool nodes and miners, e.g. 127.0.0.1:9480: the address to pay, balances, proofs, last wills. Anyone who reaches it can read them. Empty: off."`
+	Listen      string  `toml:"listen" comment:"IP address and port for your own pool nodes, e.g. 127.0.0.1:9480: the address to pay, balances, proofs, last wills. Do not make it public. Empty: off."`
+	Public      string  `toml:"public" comment:"As listen, for miners and everybody else, with separate limits. Empty: off."`
 	AddressFile string  `toml:"address_file" comment:"File that always has the address to pay, as JSON, for pool nodes that read files. Empty: none."`
 }
 

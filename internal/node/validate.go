@@ -40,6 +40,7 @@ func (c Config) Validate() error {
 	add(checkAddress("metrics", c.Metrics, "9471"))
 	add(c.API.check())
 	add(checkAddress("pool.listen", c.Pool.Listen, "9480"))
+	add(checkAddress("pool.public", c.Pool.Public, "9482"))
 	add(c.checkPortClashes())
 	_, err := logLevel(c.LogLevel)
 	add(err)
@@ -125,6 +126,7 @@ func (c Config) endpoints() (all []endpoint) {
 	add("api.listen", c.API.Listen, "tcp", c.API.Listen)
 	add("api.page", c.API.Page, "tcp", c.API.Page)
 	add("pool.listen", c.Pool.Listen, "tcp", c.Pool.Listen)
+	add("pool.public", c.Pool.Public, "tcp", c.Pool.Public)
 	return all
 }
 

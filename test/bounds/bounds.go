@@ -8,6 +8,9 @@ package bounds
 import (
 	"fmt"
 	"strings"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/httpd"
 )
 
 const (
@@ -24,6 +27,11 @@ const (
 	// federation of five.
 	StrangersMemory = 160 << 20
 	StrangersWork   = 20_000
+
+	// HTTPMemory is what the anonymous connections of one HTTP listener can hold, in bytes, apart from large responses.
+	HTTPMemory = 96 << 20
+	// HTTPConnectionWork is the processor time for one anonymous HTTP connection, apart from work that is paced.
+	HTTPConnectionWork = 2 * time.Millisecond
 )
 
 // Table returns the bounds in Markdown.
@@ -39,5 +47,25 @@ func Table() string {
 	row("one member", "work, with frames for others", MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
 	row("all strangers", "memory", StrangersMemory>>20, "MiB", "p2p: TestMemoryOfStrangers")
 	row("all strangers", "work", StrangersWork, "checks/s", "p2p: BenchmarkWorkOfStrangers")
+	return b.String()
+}
+
+// HTTPTable returns the bounds for the anonymous clients of one HTTP listener in Markdown.
+func HTTPTable() string {
+	var b strings.Builder
+	b.WriteString("| what | one address | all addresses | measured by |\n|---|--:|--:|---|\n")
+	row := func(what, one, all, test string) { fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", what, one, all, test) }
+	mib := func(n int) string { return fmt.Sprintf("%d MiB", n>>20) }
+	one, all := fmt.Sprintf("1/%d of a core", httpd.ClientDivisor), fmt.Sprintf("1/%d of a core", httpd.AllDivisor)
+	const fair = "what others leave free"
+	row("connections", fair, fmt.Sprintf("2 × %d", httpd.MaxAnonymous),
+		"internal/httpd: TestOneAddressOnlyDisplacesItsOwnConnections")
+	row("memory for connections and requests", fair, mib(HTTPMemory), "internal/api: TestMemoryOfAnonymousClients")
+	row("memory for unread responses, in each queue", fair, mib(httpd.MaxUnread),
+		"internal/httpd: TestUnreadResponsesAreBounded")
+	row("time for TLS handshakes and HTTP/2 frames", one, "2 × "+all, "internal/api: TestWorkOfAnonymousClients")
+	row("time for handlers, in each queue", one, all, "internal/httpd: TestPacedWorkKeepsToItsFractionOfTheTime")
+	each := fmt.Sprintf("%d ms each", HTTPConnectionWork.Milliseconds())
+	row("other time for a connection", each, each, "internal/api: TestWorkOfOneConnection")
 	return b.String()
 }

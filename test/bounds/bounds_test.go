@@ -11,4 +11,5 @@ var update = flag.Bool("update", false, "write the table in docs/trust/threat-mo
 
 func TestTable(t *testing.T) {
 	docblock.Check(t, "../../docs/trust/threat-model.md", "bounds", Table(), *update)
+	docblock.Check(t, "../../docs/trust/threat-model.md", "http bounds", HTTPTable(), *update)
 }

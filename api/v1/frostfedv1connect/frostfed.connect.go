@@ -288,14 +288,15 @@ type MemberServiceClient interface {
 	// Stop stops the daemon gracefully.
 	Stop(context.Context, *connect.Request[v1.StopRequest]) (*connect.Response[v1.StopResponse], error)
 	// NewToken returns a token for a program that calls over TCP. It is shown this once: the
-	// member keeps only its hash.
+	// member keeps only its hash. Only callers on the operator's socket without a token may call it.
 	NewToken(context.Context, *connect.Request[v1.NewTokenRequest]) (*connect.Response[v1.NewTokenResponse], error)
-	// ListTokens lists the tokens of NewToken, also those that are over, the oldest first.
+	// ListTokens lists the tokens of NewToken and then the sessions, also expired and revoked ones,
+	// each the oldest first.
 	ListTokens(context.Context, *connect.Request[v1.ListTokensRequest]) (*connect.Response[v1.ListTokensResponse], error)
-	// RevokeToken ends a token, and the calls that it is used for.
+	// RevokeToken ends a token or a session, and the calls that it is used for.
 	RevokeToken(context.Context, *connect.Request[v1.RevokeTokenRequest]) (*connect.Response[v1.RevokeTokenResponse], error)
 	// NewSession returns a secret that TradeSession takes once, within a minute: the way in for
-	// a page in a browser.
+	// a page in a browser. Only callers on the operator's socket without a token may call it.
 	NewSession(context.Context, *connect.Request[v1.NewSessionRequest]) (*connect.Response[v1.NewSessionResponse], error)
 	// TradeSession returns a token for a secret of NewSession. Callers need no other right. The
 	// token is valid for 12 hours, and until the daemon stops.
@@ -971,14 +972,15 @@ type MemberServiceHandler interface {
 	// Stop stops the daemon gracefully.
 	Stop(context.Context, *connect.Request[v1.StopRequest]) (*connect.Response[v1.StopResponse], error)
 	// NewToken returns a token for a program that calls over TCP. It is shown this once: the
-	// member keeps only its hash.
+	// member keeps only its hash. Only callers on the operator's socket without a token may call it.
 	NewToken(context.Context, *connect.Request[v1.NewTokenRequest]) (*connect.Response[v1.NewTokenResponse], error)
-	// ListTokens lists the tokens of NewToken, also those that are over, the oldest first.
+	// ListTokens lists the tokens of NewToken and then the sessions, also expired and revoked ones,
+	// each the oldest first.
 	ListTokens(context.Context, *connect.Request[v1.ListTokensRequest]) (*connect.Response[v1.ListTokensResponse], error)
-	// RevokeToken ends a token, and the calls that it is used for.
+	// RevokeToken ends a token or a session, and the calls that it is used for.
 	RevokeToken(context.Context, *connect.Request[v1.RevokeTokenRequest]) (*connect.Response[v1.RevokeTokenResponse], error)
 	// NewSession returns a secret that TradeSession takes once, within a minute: the way in for
-	// a page in a browser.
+	// a page in a browser. Only callers on the operator's socket without a token may call it.
 	NewSession(context.Context, *connect.Request[v1.NewSessionRequest]) (*connect.Response[v1.NewSessionResponse], error)
 	// TradeSession returns a token for a secret of NewSession. Callers need no other right. The
 	// token is valid for 12 hours, and until the daemon stops.

@@ -55,6 +55,7 @@ async function follow() {
     try {
       for await (const e of stream(since ? { since } : { recent: 200 })) {
         since = e.cursor;
+        if (e.keepAlive) continue;
         if (!e.opened) { a.events.push(e); a.events.splice(0, a.events.length - 200); }
         refresh();
       }
