@@ -1,8 +1,11 @@
 package api
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -90,6 +93,24 @@ func TestErrorsDoNotEchoLongInput(t *testing.T) {
 					body, kind, len(got), got, want)
 			}
 		}
+	}
+}
+
+func TestClientThatIsStillUploadingGetsItsRefusal(t *testing.T) {
+	m := newMember(t, nil)
+	c, err := net.Dial("tcp", strings.TrimPrefix(m.remote(), "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	_, _ = fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n%s",
+		frostfedv1connect.MemberServicePayProcedure, make([]byte, 10_000)) // an error shows below
+	res, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if body, err := io.ReadAll(res.Body); err != nil || res.StatusCode != http.StatusUnauthorized || !json.Valid(body) {
+		t.Errorf("got %s %q, %v; want a complete response with status 401", res.Status, body, err)
 	}
 }
 

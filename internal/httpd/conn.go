@@ -30,9 +30,23 @@ type conn struct {
 	written atomic.Bool  // something was sent, so drop must not send a response
 	streams atomic.Int32 // anonymous or refused requests in progress
 
-	mu      sync.Mutex
-	closed  bool
-	release func() // gives up the connection's place in its pool
+	mu          sync.Mutex
+	closed      bool
+	release     func()             // gives up the connection's place in its pool
+	endRequests context.CancelFunc // nil until net/http has asked for the connection's context
+}
+
+// context returns the parent of the contexts of the connection's requests. It ends when the connection is closed,
+// which net/http does not notice by itself while a body is unread.
+func (c *conn) context(parent context.Context) context.Context {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ctx, cancel := context.WithCancel(context.WithValue(parent, connKey{}, c))
+	c.endRequests = cancel
+	if c.closed {
+		cancel()
+	}
+	return ctx
 }
 
 // Read makes an anonymous client wait for a turn after each readPortion bytes. That bounds the work for HTTP/2 frames
@@ -77,6 +91,9 @@ func (c *conn) Close() error {
 	c.lifetime.Stop()
 	c.detach()
 	c.release()
+	if c.endRequests != nil {
+		c.endRequests()
+	}
 	c.mu.Unlock()
 	err := c.Conn.Close()
 	c.endAnonymous()

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -373,5 +374,31 @@ func TestOnlyNearPeersMayNameTheClient(t *testing.T) {
 		if got := ClientAddr(r).String(); got != c.want {
 			t.Errorf("peer %s forwards for %q: the client is %s, want %s", c.peer, c.forwarded, got, c.want)
 		}
+	}
+}
+
+// net/http does not watch a connection while the body of its request is unread, and it lingers after a large one.
+func TestDisplacedConnectionsLeaveNothingBehind(t *testing.T) {
+	for path, length := range map[string]int{"/work": 1, "/": 4 << 20} {
+		synctest.Test(t, func(t *testing.T) {
+			mux := http.NewServeMux()
+			mux.Handle("/", http.NotFoundHandler())
+			mux.Handle("/work", Paced(time.Second, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				<-r.Context().Done()
+			})))
+			l := httpdtest.Start(t, Server{Handler: mux}.Serve)
+			before := runtime.NumGoroutine()
+			for i := range 8 * MaxAnonymous {
+				c := l.Dial(httpdtest.Address(i))
+				writeHead(c, path, fmt.Sprint("Content-Length: ", length))
+				synctest.Wait()
+				_ = c.Close()
+			}
+			synctest.Wait()
+			// An open connection has one goroutine in the server, and up to two in the network.
+			if got := runtime.NumGoroutine() - before; got > 4*MaxAnonymous {
+				t.Errorf("%s: %d goroutines are left, want at most %d", path, got, 4*MaxAnonymous)
+			}
+		})
 	}
 }

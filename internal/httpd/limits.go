@@ -51,7 +51,9 @@ const (
 	writeTimeout = time.Minute
 	writeChunk   = 64 << 10
 	// turnTimeout is how long a request waits for its turn in a Paced handler, and how long the turn may last.
-	turnTimeout     = 20 * time.Second
+	turnTimeout = 20 * time.Second
+	// lingerTime lets a client that is still sending a body read the response, before the connection is reset.
+	lingerTime      = 500 * time.Millisecond
 	shutdownTimeout = 5 * time.Second
 )
 

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"time"
 )
 
 // usage is what the requests in progress of one caller hold.
@@ -24,10 +23,17 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r = r.WithContext(r.Context()) // a copy, because net/http still needs the original body
 	out := &response{ResponseWriter: w, control: http.NewResponseController(w), conn: c}
-	defer out.setDeadline() // for what net/http writes after the handler
+	l.serve(out, r, caller)
+	out.setDeadline() // for what net/http writes after the handler
+	if out.lingers {
+		out.linger(r.Context())
+	}
+}
+
+func (l *listener) serve(out *response, r *http.Request, caller Caller) {
 	if caller.Name == "" {
 		l.serveAnonymous(out, r, func() {
-			if limit := l.readBody(r, caller); limit != nil {
+			if limit := l.readBody(out, r, caller); limit != nil {
 				l.refuse(out, r, limit)
 				return
 			}
@@ -36,11 +42,13 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	c.authenticate(caller.Name)
+	out.conn.authenticate(caller.Name)
 	limit := l.reserve(caller.Name, usage{calls: 1})
 	if limit == nil {
 		defer l.free(caller.Name, usage{calls: 1})
-		limit = l.readBody(r, caller)
+		limit = l.readBody(out, r, caller)
+	} else {
+		out.ignoreBody(r)
 	}
 	if limit != nil {
 		l.serveAnonymous(out, r, func() { l.refuse(out, r, limit) })
@@ -72,12 +80,14 @@ func (l *listener) serveAnonymous(w *response, r *http.Request, serve func()) {
 
 // readBody replaces the body of r with a copy in memory, and sets r.ContentLength. After success the bytes of an
 // authenticated caller remain reserved.
-func (l *listener) readBody(r *http.Request, caller Caller) *Limit {
+func (l *listener) readBody(w *response, r *http.Request, caller Caller) *Limit {
 	if caller.MaxBody == 0 {
+		w.ignoreBody(r)
 		r.Body, r.ContentLength = http.NoBody, 0
 		return nil
 	}
 	if r.ContentLength > caller.MaxBody {
+		w.ignoreBody(r)
 		return limitBody(caller.MaxBody)
 	}
 	in := &upload{body: r.Body, listener: l, caller: caller}
@@ -87,6 +97,7 @@ func (l *listener) readBody(r *http.Request, caller Caller) *Limit {
 		return nil
 	}
 	l.free(caller.Name, usage{upload: in.size})
+	w.ignoreBody(r)
 	var limit *Limit
 	switch {
 	case errors.As(err, &limit):
@@ -146,48 +157,4 @@ func (l *listener) reserve(caller string, more usage) *Limit {
 
 func (l *listener) free(caller string, less usage) {
 	_ = l.reserve(caller, usage{-less.calls, -less.upload}) // less usage exceeds no limit
-}
-
-// A response is a ResponseWriter that gives up on a client that does not read. Deadlines hold only while it writes, so
-// a stream may be silent for as long as it likes.
-type response struct {
-	http.ResponseWriter
-	control   *http.ResponseController
-	conn      *conn
-	caller    string // whose unread bytes these are; empty: they are not counted here
-	wroteBody bool
-	deadline  time.Time // of the latest write
-}
-
-func (w *response) Write(p []byte) (written int, err error) {
-	w.wroteBody = true
-	if w.caller != "" && len(p) > 0 {
-		defer w.conn.listener.unread.add(w.caller, cap(p), func() { w.conn.drop(limitUnread) })()
-	}
-	for len(p) > 0 && err == nil {
-		var n int
-		w.setDeadline()
-		n, err = w.ResponseWriter.Write(p[:min(len(p), writeChunk)])
-		written, p = written+n, p[n:]
-	}
-	w.finishWrite(err)
-	return written, err
-}
-
-// Flush implements http.Flusher. After an error the next Write fails.
-func (w *response) Flush() {
-	w.setDeadline()
-	w.finishWrite(w.control.Flush())
-}
-
-func (w *response) setDeadline() {
-	w.deadline = time.Now().Add(writeTimeout)
-	_ = w.control.SetWriteDeadline(w.deadline) // fails only if the connection is closed
-}
-
-func (w *response) finishWrite(err error) {
-	if err != nil && !time.Now().Before(w.deadline) { // HTTP/2 has no particular error for this
-		w.conn.listener.report(limitSlowReader, w.conn.client)
-	}
-	_ = w.control.SetWriteDeadline(time.Time{}) // fails only if the connection is closed
 }

@@ -80,7 +80,9 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 		// Any client can cause this by not reading, so it must not change the exit code of the process.
 		_ = server.Close()
 	}
-	<-served
+	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve %s: %w", s.Name, err)
+	}
 	return nil
 }
 
@@ -112,7 +114,7 @@ func (s Server) httpServer() *http.Server {
 		if secure, ok := c.(*tls.Conn); ok {
 			c = secure.NetConn()
 		}
-		return context.WithValue(ctx, connKey{}, c)
+		return c.(*conn).context(ctx)
 	}
 	if s.TLS != nil {
 		// This runs after the ClientHello has arrived, and before any costly cryptography.
