@@ -25,7 +25,7 @@ import (
 // quota that they share with strangers would let strangers keep them out.
 //
 // Such a host has a lobby instead (Config.Lobby). Every inbound connection gets a place in the lobby, with streams and
-// bytes of its own. When the lobby is full, the oldest connection of the network that holds the most places is closed.
+// bytes of its own. When the lobby is full, the IP range with the most places loses its oldest connection.
 // A founder needs its place for a few round trips; then Host.Admit moves it to the quota of members.
 const (
 	lobbyPlaces  = 256

@@ -19,8 +19,8 @@ var (
 )
 
 // Locate searches the DHT once for the peer that has a fingerprint and Config.Findable, admits it (see Admit), and
-// connects to it. It returns the peer and the addresses that led to it. No peer with another fingerprint is dialed
-// on the word of a record. The error is ErrNotAnnounced, or that of the first dial.
+// connects to it. It returns the peer and the addresses that led to it. A DHT record that names a peer with another
+// fingerprint is ignored. The error is ErrNotAnnounced, or that of the first dial.
 func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.NodeID, []ma.Multiaddr, error) {
 	var first error
 	for hint := range h.find.Locate(ctx, fp) {

@@ -13,9 +13,9 @@ import (
 // Wanted is an output to locate.
 type Wanted struct {
 	OutPoint wire.OutPoint
-	Script   []byte // that it pays to; nil: not known, then filters are of no use
-	First    int32  // height of the block that made it, or below
-	Unspent  bool   // whether it matters only while it is unspent: if not, it may count as not there
+	Script   []byte // the output's script, or nil if it is unknown; compact filters need it
+	First    int32  // a height at or below that of the block that created the output
+	Unspent  bool   // if true, a spent output may be reported as not found
 }
 
 // excludes reports whether an output is neither as recent as w says nor pays to its script. It
@@ -35,11 +35,11 @@ type Located struct {
 	SpentBy  chainhash.Hash
 }
 
-// Locate says what the best chain up to the block at says of outputs, in the same
-// order. It returns ErrFork if at is not in the best chain.
+// Locate looks up outputs in the best chain up to the block at, and returns the results in the
+// order of wanted. It returns ErrFork if at is not in the best chain.
 //
-// Where the backend has Outputs, an unspent output is found without a scan. That it is
-// unspent is then the node's word; its value, script and height come from its block.
+// If the backend has the capability Outputs, an unspent output is found without a scan. The node
+// is then trusted that the output is unspent; value, script and height are read from its block.
 func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Located, error) {
 	if err := holds(ctx, b, at); err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ const (
 	// hours that nodes allow.
 	clockSkew = 10 * time.Minute
 
-	// verifyTries is how often a question is repeated when a reorganisation came between two answers.
+	// verifyTries bounds the attempts at one lookup. An attempt fails if the node reorganises between two RPC calls.
 	verifyTries = 3
 )
 

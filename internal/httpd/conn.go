@@ -23,9 +23,9 @@ type conn struct {
 	anonymous    context.Context
 	endAnonymous context.CancelFunc
 	lifetime     *time.Timer // closes the connection while it is anonymous
-	detach       func() bool // keeps the end of the server from closing the connection
+	detach       func() bool // after a call, stopping the server no longer closes the connection
 
-	credit  int          // bytes that Read may return before it pays again; only the reader uses it
+	credit  int          // bytes that Read may return before it calls pay again; only the reader uses it
 	charged atomic.Int64 // nanoseconds charged to class.queue
 	written atomic.Bool  // something was sent, so drop must not send a response
 	streams atomic.Int32 // anonymous or refused requests in progress

@@ -8,14 +8,15 @@ import (
 
 // Connections of one listener.
 const (
-	// MaxAnonymous bounds the anonymous connections from unknown addresses, and again those from known addresses.
+	// MaxAnonymous bounds the anonymous connections from unknown addresses. The same bound holds separately for known
+	// addresses, which are those that sent a valid credential before.
 	MaxAnonymous = 128
 	// MaxAuthenticated bounds the connections that have carried a valid credential.
 	MaxAuthenticated = 256
 	// maxKnown bounds the addresses that are remembered for having sent a valid credential.
 	maxKnown = 1024
-	// minTurnover is the least time in which new connections can displace all others. Without it a burst of
-	// connections could displace a connection whose goroutine has not run yet.
+	// minTurnover is the age that the oldest connection of a full pool must reach before Accept adds another. Without
+	// it a burst of connections could displace a connection whose goroutine has not run yet.
 	minTurnover = 10 * time.Millisecond
 	// sendBuffer bounds what the kernel holds for a TCP client that does not read. By default that grows to megabytes.
 	sendBuffer = 128 << 10
@@ -62,7 +63,7 @@ const (
 	// A queue works for 1/AllDivisor of the time, and for 1/ClientDivisor of the time for one client address.
 	AllDivisor    = 4
 	ClientDivisor = 8
-	// Window is for how long unused time is saved up for a burst.
+	// Window bounds bursts: an idle queue saves up its share of at most this much time, and may spend it at once.
 	Window = 8 * time.Second
 
 	// An anonymous connection is charged FlatCost for a TLS handshake, and for each readPortion bytes after the first

@@ -44,7 +44,8 @@ func newListener(ctx context.Context, l net.Listener, s Server) *listener {
 	}
 }
 
-// Accept never waits for a free place, because the kernel's backlog would then fill up for all clients alike.
+// Accept evicts a connection instead of waiting for a free place, because the kernel's backlog would otherwise fill up
+// for all clients alike. It pauses for at most minTurnover.
 func (l *listener) Accept() (net.Conn, error) {
 	raw, err := l.Listener.Accept()
 	if err != nil {

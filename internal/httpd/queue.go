@@ -17,8 +17,9 @@ type queue struct {
 	mu      sync.Mutex
 	busy    bool      // a client has the turn
 	waiting []*waiter // in the order of their turns
-	// ready is the earliest time of the next turn, and clientReady the same for each client. Work moves these times
-	// forward. They lag at most Window behind the clock; a client that lags so far has no entry.
+	// ready is the earliest time of the next turn, and clientReady the same for each client. Each turn moves these
+	// times forward in proportion to its cost. A time more than Window in the past counts as Window in the past, and
+	// is deleted from clientReady.
 	ready       time.Time
 	clientReady map[string]time.Time
 	timer       *time.Timer // calls dispatch when a pause ends
@@ -75,7 +76,7 @@ func (q *queue) enqueue(w *waiter) *Limit {
 	return nil
 }
 
-// release ends the client's turn, which took this much time.
+// release ends the client's turn, and charges the client cost for it.
 func (q *queue) release(client string, cost time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

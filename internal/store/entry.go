@@ -124,7 +124,7 @@ func checkEntries(tx *bolt.Tx) error {
 		return err
 	}
 	// If the disk lost the write of the root page, an older tree that is consistent in itself may be in its place.
-	// The difference of one is the empty transaction of file.commit.
+	// The IDs may differ by one, because file.commit ends with an empty transaction.
 	if newest := uint64(tx.ID()); newest != txID && newest != txID+1 {
 		return fmt.Errorf("%w: it has the content of transaction %d instead of %d: the disk lost a write, "+
 			"or another program wrote to the file", ErrCorrupt, txID, newest)

@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// maxEvents bounds the events that are kept, in bytes: about 80,000. Nothing that a peer does fills the disk.
+	// maxEvents bounds the bytes of the events that are kept, so that no peer can fill the disk. It holds about 80,000
+	// events.
 	maxEvents = 16 << 20
-	// eventCost is what an event takes beside its body.
+	// eventCost is the number of bytes counted for an event in addition to its body.
 	eventCost = 32
-	// eventPage is how much Events returns at once, in bytes, or one event.
+	// eventPage bounds the bytes that one call of Events returns. A larger event is still returned.
 	eventPage = 64 << 10
 )
 

@@ -41,7 +41,7 @@ const (
 	codeInternal     = -32603
 )
 
-// errSilent means that the node may answer the next time.
+// errSilent means that the node did not answer or is busy. A retry may succeed.
 var errSilent = errors.New("no answer from the node")
 
 var (
@@ -49,7 +49,7 @@ var (
 	errAddress     = errors.New("node refuses requests from this address (HTTP 403): check its rpcallowip")
 )
 
-// rpcError is the node's answer that it will not or cannot.
+// rpcError is a JSON-RPC error that the node returned.
 type rpcError struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"` // to branch on; it may repeat secrets
@@ -61,7 +61,7 @@ func (e *rpcError) Error() string {
 	return fmt.Sprintf("node answers %q (code %d)", e.shown, e.Code)
 }
 
-// Is makes an answer that no method understands count as none.
+// Is makes an error that the caller does not handle match chain.ErrUnavailable, as if the node had not answered.
 func (e *rpcError) Is(target error) bool { return target == chain.ErrUnavailable }
 
 // isMissing reports whether the node does not have the method. btcd knows the
@@ -158,7 +158,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	defer resp.Body.Close()
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusInternalServerError, http.StatusNotFound, http.StatusBadRequest:
-		// Core puts its JSON-RPC errors under the latter three.
+		// Core also uses these error statuses for answers that hold a JSON-RPC error.
 	case http.StatusUnauthorized:
 		return nil, errCredentials
 	case http.StatusForbidden:
