@@ -15,14 +15,13 @@ type unit struct {
 }
 
 var (
-	unitBTC  = unit{"BTC", 8}
-	unitMBTC = unit{"mBTC", 5}
-	unitSat  = unit{"satoshi", 0}
+	unitBTC = unit{"BTC", 8}
+	unitSat = unit{"satoshi", 0}
 )
 
 // columnUnits are the names that the amount column of a CSV file may have: the units that Electrum offers.
 var columnUnits = map[string]unit{
-	"btc": unitBTC, "mbtc": unitMBTC, "bits": {"bits", 2}, "sats": unitSat, "sat": unitSat,
+	"btc": unitBTC, "mbtc": {"mBTC", 5}, "bits": {"bits", 2}, "sats": unitSat, "sat": unitSat,
 }
 
 // parse reads digits with at most the decimals of the unit, without floating point. The error is ErrAmount.

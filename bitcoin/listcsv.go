@@ -16,6 +16,7 @@ type csvList struct {
 	*listParser
 	sawReference bool
 	columns      int  // 0 before the header or the first payee
+	cells        int  // of the header or the first payee, with empty cells at the end
 	unit         unit // zero if the file has no header
 }
 
@@ -52,17 +53,30 @@ func (c *csvList) row(line int, row []string) {
 	for len(row) > 0 && row[len(row)-1] == "" {
 		row = row[:len(row)-1]
 	}
-	if len(row) == 0 || c.columns == 0 && c.preamble(line, row) {
+	if len(row) == 0 {
 		return
 	}
-	if cells < c.columns || len(row) > c.columns {
+	if c.columns == 0 {
+		c.cells = cells
+		if c.preamble(line, row) {
+			return
+		}
+	}
+	// Empty cells count against the header too. Otherwise the amount 600,000 before an empty label would be read as 600
+	// with the label 000.
+	if cells < c.columns || cells > c.cells || len(row) > c.columns {
 		err := fmt.Errorf("%w: %s has %d columns instead of %d",
-			ErrFormat, quote(strings.Join(row, ",")), max(len(row), min(cells, c.columns)), c.columns)
+			ErrFormat, quote(strings.Join(row, ",")), cells, c.columns)
 		c.fail(line, hint.Add(err, "separate columns by commas, and write no comma inside an amount"))
 		return
 	}
 	row = append(row, make([]string, c.columns-len(row))...)
-	c.add(line, row[0], c.rowAmount(line, row[1]), strings.Join(row[2:], ""))
+	label := strings.Join(row[2:], "")
+	if strings.Contains(label, "\n") { // two stray quotation marks would turn the payees between them into a label
+		err := fmt.Errorf("%w: the label %s has several lines", ErrFormat, quote(label))
+		c.fail(line, hint.Add(err, "close its quotation mark on the same line"))
+	}
+	c.add(line, row[0], c.rowAmount(line, row[1]), label)
 }
 
 // preamble reads a row that comes before the first payee. It returns false if the row is the first payee.
@@ -88,12 +102,13 @@ func (c *csvList) preamble(line int, row []string) bool {
 }
 
 // rowAmount reads an amount in the unit of the header. Electrum's lists have no header, and count in whichever unit
-// the wallet shows, by default mBTC. Only an amount with more decimals than mBTC has is certain to be in BTC.
+// the wallet shows, by default mBTC. Electrum accepts any number of decimals in any unit, and printf's %f writes 6, so
+// only the 8 decimals with which Bitcoin programs print BTC are taken as a sign of the unit.
 func (c *csvList) rowAmount(line int, text string) Sat {
 	if c.unit != (unit{}) {
 		return c.amount(line, c.unit, text)
 	}
-	if whole, decimals, _ := strings.Cut(text, "."); isDigits(whole+decimals) && len(decimals) <= unitMBTC.decimals {
+	if whole, decimals, _ := strings.Cut(text, "."); isDigits(whole+decimals) && len(decimals) < unitBTC.decimals {
 		err := fmt.Errorf("%w: the list names no unit, and %s could be BTC or a smaller unit", ErrAmount, quote(text))
 		c.failUnit(line, hint.Add(err, `put one of the lines "address,btc", "address,mbtc", "address,bits" or `+
 			`"address,sats" above the payees; Electrum counts in the unit that it shows, by default mBTC`))

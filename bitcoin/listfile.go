@@ -12,8 +12,8 @@ import (
 // error is a *ListError with all problems of the file, up to MaxListProblems.
 //
 // CSV has the header address,UNIT or address,UNIT,label, where UNIT is sats, btc, mbtc or bits. A row reference,TEXT
-// may precede it. Without a header, as in Electrum's pay-to-many, every amount must have 6 to 8 decimals, which shows
-// that it is in BTC. JSON has one of these forms, in which reference and label are optional:
+// may precede it. Without a header, as in Electrum's pay-to-many, every amount must have 8 decimals, and is read as
+// BTC. JSON has one of these forms, in which reference and label are optional:
 //
 //	{"reference": "week 47", "payouts": [{"address": "bc1...", "sats": 1000, "label": "alice"}]}
 //	{"reference": "week 47", "bc1...": 0.25}    Bitcoin Core's sendmany, in BTC

@@ -29,7 +29,7 @@ func TestListsOfOtherWalletsAreTheSameList(t *testing.T) {
 	for reference, files := range map[string][]string{
 		"": {
 			"<a>, 0.00001500\n<b>, 2.00000000\n",
-			"<a>,0.000015\r\n\r\n<b>,2.000000",
+			"<a>,0.00001500\r\n\r\n<b>,2.00000000",
 			"address,mBTC\n<a>, 0.015\n<b>, 2000\n",
 			"Address, bits\n<a>, 15\n<b>, 2000000.00\n",
 			"address,sat\n<a>, 1500\n<b>, 200000000\n",
@@ -60,6 +60,7 @@ func TestUnitIsNeverGuessed(t *testing.T) {
 		"<a>, 1000\n<b>, 2000\n":        `"address,sats"`,
 		"<a>, 1.5\n<b>, 0.25\n":         "by default mBTC",
 		"<a>, 0.00001500\n<b>, 1.50000": `"address,btc"`,
+		"<a>, 1.500000\n<b>, 0.3333333": "by default mBTC", // %f prints 6 decimals in any unit
 		`{"<a>": 1000, "<b>": 2000}`:    `"address,sats"`,
 		`{"<a>": 0.5, "<b>": "2"}`:      "as in 2.0",
 		`[["<a>", 1000]]`:               `"address,sats"`,
@@ -67,6 +68,19 @@ func TestUnitIsNeverGuessed(t *testing.T) {
 		got := problemsOf(t, withPayees(t, file))
 		if len(got) != 1 || !errors.Is(got[0].Err, ErrAmount) || !strings.Contains(got[0].Fix, fix) {
 			t.Errorf("problems of %q = %v, want one ErrAmount whose fix has %q", file, got, fix)
+		}
+	}
+}
+
+func TestLabelTakesNoPartOfAnAmountAndNoPayee(t *testing.T) {
+	for _, file := range []string{
+		"address,sats,label\n<a>,600,000,\n<b>,1000,\n",
+		"address,btc,label,\n<a>,1,5,,\n<b>,2,bob,\n",
+		"address,sats,label\n<a>,1000,\"alice\n<b>,2000,bob\"\n",
+	} {
+		if got := problemsOf(t, withPayees(t, file)); len(got) != 1 || got[0].Line != 2 ||
+			!errors.Is(got[0].Err, ErrFormat) {
+			t.Errorf("problems of %q = %v, want one ErrFormat in line 2", file, got)
 		}
 	}
 }
