@@ -32,8 +32,8 @@ func URL(address string) string {
 		return ""
 	}
 	u, err := url.Parse(address)
-	// A password with a slash, question mark or hash in it is parsed as a port.
-	if err != nil || u.Host == "" || u.User == nil && strings.Contains(address, "@") {
+	// Part of a password with a slash, question mark or hash in it is parsed as the port, or after an @ as the host.
+	if ats := strings.Count(address, "@"); err != nil || u.Host == "" || ats > 1 || ats == 1 && u.User == nil {
 		return hidden
 	}
 	origin := u.Scheme + "://" + u.Host

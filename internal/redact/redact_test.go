@@ -18,6 +18,7 @@ func TestURLShowsOnlyTheOrigin(t *testing.T) {
 		"https://node.example#KEY":    "https://node.example/[hidden]",
 		"https://me:KEY@node.example": "https://node.example/[hidden]",
 		"https://me:12/34@node":       "[hidden]",
+		"https://me:a@KEY/b@node":     "[hidden]",
 		"me:KEY@node.example":         "[hidden]",
 		"https://node.example/%zzKEY": "[hidden]",
 	} {
