@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// The valid addresses of BIP 350.
+// The valid addresses of BIP 350, except the one with a program of 40 bytes: see maxProgram.
 func TestAddressesOfAllWitnessVersionsAreAccepted(t *testing.T) {
 	const hash = "751e76e8199196d454941c45d1b3a323f1433bd6"
 	const key = "000000c4a5cad46221b2a187905e5266362b99d5e91c6ce24d165dab93e86433"
@@ -24,8 +24,6 @@ func TestAddressesOfAllWitnessVersionsAreAccepted(t *testing.T) {
 		{Mainnet, "BC1QW508D6QEJXTDG4Y5R3ZARVARY0C5XW7KV8F3T4", "0014" + hash, false},
 		{Testnet, "tb1qqqqqp399et2xygdj5xreqhjjvcmzhxw4aywxecjdzew6hylgvsesrxh6hy", "0020" + key, false},
 		{Testnet, "tb1pqqqqp399et2xygdj5xreqhjjvcmzhxw4aywxecjdzew6hylgvsesf3hn0c", "5120" + key, false},
-		{Mainnet, "bc1pw508d6qejxtdg4y5r3zarvary0c5xw7kw508d6qejxtdg4y5r3zarvary0c5xw7kt5nd6y",
-			"5128" + hash + hash, true},
 		{Mainnet, "BC1SW50QGDZ25J", "6002751e", true},
 		{Mainnet, "bc1zw508d6qejxtdg4y5r3zarvaryvaxxpcs", "5210" + hash[:32], true},
 		// Not in the BIP: btcd reads this one as a version 0 key hash.
@@ -70,6 +68,7 @@ func TestRefusalOfAnAddressNamesValueAndCause(t *testing.T) {
 		"bc1gmk9yu": "no witness version",
 
 		"bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7v8n0nx0muaewav253zgeav": "program of 41 bytes",
+		"bc1pw508d6qejxtdg4y5r3zarvary0c5xw7kw508d6qejxtdg4y5r3zarvary0c5xw7kt5nd6y":   "not all nodes relay",
 
 		"":                              "is empty",
 		"bc1pfeessrawgf":                "pay-to-anchor",

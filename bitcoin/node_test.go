@@ -257,8 +257,7 @@ func TestBitcoindTakesFutureWitnessVersions(t *testing.T) {
 		p.Coins = []Coin{coin}
 	}
 	var payees []Payee
-	// No program of more than 32 bytes: the node may be Bitcoin Knots, which refuses such outputs (BIP 110).
-	for _, c := range [][2]int{{1, 20}, {2, 32}, {16, 2}} {
+	for _, c := range [][2]int{{1, 20}, {2, maxProgram}, {16, 2}} {
 		script := futureScript(c[0], c[1])
 		dust, err := DustLimit(script)
 		if err != nil {

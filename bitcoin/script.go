@@ -40,21 +40,31 @@ func (t ScriptType) Dust() Sat {
 	return [...]Sat{0, 3 * (34 + 148), 3 * (32 + 148), 3 * (31 + 67), 3 * (43 + 67), 3 * (43 + 67)}[t]
 }
 
+// maxProgram is the longest witness program that is paid, in bytes. BIP 350 allows 40, but Bitcoin Knots refuses an
+// output with more than 32. A signed payout cannot be taken back and later payouts spend its change, so one payee
+// whose output the members' nodes refuse would hold up all payments.
+const maxProgram = 32
+
 // DustLimit returns the smallest amount that nodes relay to a scriptPubKey. It accepts the scripts that TypeOf
-// accepts, and those of future witness versions (BIP 350). The error is ErrAddress.
+// accepts, and those of future witness versions (BIP 350) with a program of at most 32 bytes. The error is ErrAddress.
 func DustLimit(script []byte) (Sat, error) {
-	if isFutureWitness(script) {
-		return 3 * Sat(8+1+len(script)+67), nil // as in ScriptType.Dust
+	if !isFutureWitness(script) {
+		t, err := TypeOf(script)
+		return t.Dust(), err
 	}
-	t, err := TypeOf(script)
-	return t.Dust(), err
+	if size := len(script) - 2; size > maxProgram {
+		err := fmt.Errorf("%w: it has a witness program of %d bytes, and not all nodes relay more than %d",
+			ErrAddress, size, maxProgram)
+		return 0, hint.Add(err, askForAddress)
+	}
+	return 3 * Sat(8+1+len(script)+67), nil // as in ScriptType.Dust
 }
 
 // anchorScript is the pay-to-anchor script of BIP 433, which anybody can spend by design.
 const anchorScript = "\x51\x02\x4e\x73"
 
-// isFutureWitness reports whether a script is a witness program that is reserved for a future soft fork. Nodes relay
-// payments to such a script. Until the soft fork, any miner can spend them.
+// isFutureWitness reports whether a script is a witness program that is reserved for a future soft fork. Bitcoin Core
+// relays payments to such a script. Until the soft fork, any miner can spend them.
 func isFutureWitness(script []byte) bool {
 	if !txscript.IsWitnessProgram(script) || script[0] == txscript.OP_0 || string(script) == anchorScript {
 		return false

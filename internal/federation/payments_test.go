@@ -707,7 +707,7 @@ func TestScarceCoins(t *testing.T) {
 func TestFutureWitnessVersionsArePaid(t *testing.T) {
 	t.Parallel()
 	var payees []bitcoin.Payee
-	for _, size := range []byte{2, 40} { // the shortest and the longest program
+	for _, size := range []byte{2, 32} { // the shortest and the longest program
 		script := append([]byte{0x52, size}, make([]byte, size)...)
 		payees = append(payees, bitcoin.Payee{Script: script, Amount: 10_000})
 	}

@@ -188,7 +188,7 @@ func TestTransactionAllows(t *testing.T) {
 
 func TestAllowListTakesFutureWitnessVersions(t *testing.T) {
 	f := newForeign(t)
-	script := append([]byte{txscript.OP_2, 40}, make([]byte, 40)...)
+	script := append([]byte{txscript.OP_2, 32}, make([]byte, 32)...)
 	f.packet.UnsignedTx.TxOut[0].PkScript = script
 	if v, _ := f.decide(t); v.Rule != NotAllowListed {
 		t.Errorf("verdict on an output to witness version 2 = %+v, want %s", v, NotAllowListed)
