@@ -61,23 +61,43 @@ func CheckWriters(path string) error {
 		err := fmt.Errorf("%w: %s", ErrWriters, describe(path, info))
 		problems = append(problems, hint.Add(err, "run: chmod go-w %s", path))
 	}
-	if uid, _, ok := Owner(info); ok && uid != 0 && uid != os.Geteuid() {
-		err := fmt.Errorf("%w: %s belongs to user %d, and this is user %d", ErrWriters, path, uid, os.Geteuid())
-		problems = append(problems, hint.Add(err, "run: chown %d %s", os.Geteuid(), path))
+	return hint.Join(append(problems, checkOwner(path, info))...)
+}
+
+// checkOwner returns ErrWriters if an untrusted user owns the file or folder.
+func checkOwner(path string, info fs.FileInfo) error {
+	uid, _, ok := Owner(info)
+	if !ok || uid == 0 || uid == os.Geteuid() {
+		return nil
+	}
+	err := fmt.Errorf("%w: %s belongs to user %d, and this is user %d", ErrWriters, path, uid, os.Geteuid())
+	return hint.Add(err, "run: chown %d %s", os.Geteuid(), path)
+}
+
+// CheckProgram is CheckWriters for a program. It also refuses a program that untrusted users can replace, because
+// they own its folder or everybody can write to it. If path is a link, both its folder and that of its target count.
+// Any group is trusted with a folder, since Debian has one for /usr/local. Folders further up are not checked.
+func CheckProgram(path string) error {
+	problems := []error{CheckWriters(path), checkFolderOf(path)}
+	if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if target, err := filepath.EvalSymlinks(path); err == nil && filepath.Dir(target) != filepath.Dir(path) {
+			problems = append(problems, checkFolderOf(target))
+		}
 	}
 	return hint.Join(problems...)
 }
 
-// CheckProgram is CheckWriters for a program. It also refuses a program that everybody can replace, because
-// everybody can write to its folder. Any group is trusted with the folder, since Debian has one for /usr/local.
-func CheckProgram(path string) error {
-	var replace error
-	folder := filepath.Dir(path)
-	if info, err := os.Stat(folder); err == nil && info.Mode()&fs.ModeSticky == 0 && info.Mode()&0o002 != 0 {
-		err := fmt.Errorf("%w: they can replace %s, since %s", ErrWriters, path, describe(folder, info))
-		replace = hint.Add(err, "run: chmod o-w %s", folder)
+func checkFolderOf(program string) error {
+	folder := filepath.Dir(program)
+	info, err := stat(folder)
+	if info == nil {
+		return err
 	}
-	return hint.Join(CheckWriters(path), replace)
+	if info.Mode()&fs.ModeSticky == 0 && info.Mode()&0o002 != 0 {
+		err := fmt.Errorf("%w: they can replace %s, since %s", ErrWriters, program, describe(folder, info))
+		return hint.Add(err, "run: chmod o-w %s", folder)
+	}
+	return checkOwner(folder, info)
 }
 
 // stat returns neither information nor an error if path does not exist.

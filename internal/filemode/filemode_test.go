@@ -46,3 +46,35 @@ func TestOwnGroupsAreTrustedAndOtherUsersAreNot(t *testing.T) {
 		}
 	}
 }
+
+func TestProgramThatOthersCanReplaceIsRefused(t *testing.T) {
+	const stranger = 54321
+	for _, c := range []struct {
+		mode fs.FileMode // of the program's folder
+		uid  int         // of the program's folder; -1 is this user
+		want error
+	}{
+		{0o755, -1, nil},
+		{0o777 | fs.ModeSticky, -1, nil},
+		{0o777, -1, ErrWriters},
+		{0o755, stranger, ErrWriters},
+	} {
+		if c.uid == stranger && os.Geteuid() != 0 {
+			t.Log("a folder of another user is not tried: only root can give files away")
+			continue
+		}
+		folder := t.TempDir()
+		program, link := filepath.Join(folder, "program"), filepath.Join(t.TempDir(), "link")
+		err := errors.Join(os.WriteFile(program, nil, 0o700), os.Symlink(program, link), os.Chown(folder, c.uid, -1),
+			os.Chmod(folder, c.mode))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range []string{program, link} {
+			if err := CheckProgram(path); !errors.Is(err, c.want) {
+				t.Errorf("CheckProgram(%s) with a folder of mode %v and user %d = %v, want %v",
+					path, c.mode, c.uid, err, c.want)
+			}
+		}
+	}
+}

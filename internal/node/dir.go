@@ -160,12 +160,12 @@ func (d Dir) ChangePassphrase(old, passphrase []byte) error {
 	return keystore.ChangePassphrase(d.keys(), old, passphrase, keystore.WorkDefault)
 }
 
-// CheckWriters returns an ErrWriters for each of the folder, the configuration, the charter and the programs that
-// untrusted users can change (see package filemode). Such users could choose the commands that this member runs, and
-// the members that it trusts.
+// CheckWriters returns an ErrWriters for each of the folder, the configuration, the charter, the database's folder and
+// the programs that untrusted users can change (see package filemode). Such users could choose the commands that this
+// member runs and the members that it trusts, or make it forget its votes by moving the database.
 func (d Dir) CheckWriters(programs ...string) error {
 	var problems []error
-	for _, path := range []string{string(d), d.ConfigPath(), d.CharterPath()} {
+	for _, path := range []string{string(d), d.ConfigPath(), d.CharterPath(), d.StatePath()} {
 		problems = append(problems, filemode.CheckWriters(path))
 	}
 	for _, path := range programs {

@@ -328,7 +328,11 @@ func TestOthersCanWrite(t *testing.T) {
 	if len(programs) != 3 {
 		t.Fatalf("the programs are %v", programs)
 	}
-	for _, path := range append([]string{string(dir), dir.ConfigPath(), dir.CharterPath()}, programs...) {
+	if err := os.MkdirAll(dir.StatePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	paths := append([]string{dir.ConfigPath(), dir.CharterPath(), dir.StatePath()}, programs...)
+	for _, path := range append(paths, string(dir)) {
 		if err := dir.CheckWriters(programs...); err != nil {
 			t.Fatal(err)
 		}
@@ -365,7 +369,7 @@ func TestOthersCanWrite(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files to others")
 	}
-	for _, path := range append([]string{string(dir), dir.ConfigPath(), dir.CharterPath()}, programs...) {
+	for _, path := range append(paths, string(dir)) {
 		if err := os.Chown(path, 12345, -1); err != nil {
 			t.Fatal(err)
 		}
