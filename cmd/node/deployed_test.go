@@ -47,7 +47,8 @@ func deploy(t *testing.T) *deployed {
 	must(t, err)
 	t.Cleanup(func() { must(t, d.systemd.Close()) })
 	d.env = []string{"FROSTFED_DIR=" + d.dir, "FROSTFED_PASSPHRASE_FILE=" + d.path("passphrase"),
-		"NOTIFY_SOCKET=" + filepath.Join(root, "notify"), "PATH=" + os.Getenv("PATH")}
+		"NOTIFY_SOCKET=" + filepath.Join(root, "notify"), "PATH=" + os.Getenv("PATH"),
+		"GOCOVERDIR=" + root} // without it, a program built with -cover adds a warning to its log
 	return d
 }
 
