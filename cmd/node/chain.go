@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,13 +38,23 @@ func (c *chainFlags) apply(cfg *node.ChainConfig) {
 	for _, f := range []struct {
 		flag string
 		key  *string
-	}{{c.URL, &cfg.URL}, {c.Backend, &cfg.Backend}, {c.CookieFile, &cfg.CookieFile},
-		{c.User, &cfg.User}, {c.PasswordFile, &cfg.PasswordFile}, {c.CertFile, &cfg.CertFile}} {
+	}{{c.URL, &cfg.URL}, {c.Backend, &cfg.Backend}, {absolute(c.CookieFile), &cfg.CookieFile},
+		{c.User, &cfg.User}, {absolute(c.PasswordFile), &cfg.PasswordFile}, {absolute(c.CertFile), &cfg.CertFile}} {
 		if f.flag != "" {
 			*f.key = f.flag
 		}
 	}
 	cfg.Peers = append(cfg.Peers, c.Peers...)
+}
+
+// absolute resolves the path in a flag against the working folder: init writes it to config.toml, and the daemon may
+// start in another folder. A path that begins with ~ is kept, so that the check of the configuration explains it.
+func absolute(path string) string {
+	abs, err := filepath.Abs(path)
+	if err != nil || path == "" || strings.HasPrefix(path, "~") {
+		return path
+	}
+	return abs
 }
 
 // begin is apply for a configuration that was just made. If no flag says which node to ask, and how, the one of this machine's

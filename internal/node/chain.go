@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,21 +29,34 @@ const maxTipAge = 2 * time.Hour
 // fewer are configured: one can hide blocks unnoticed.
 const enoughPeers = 2
 
-// check names the key that is wrong and what would be right.
+// check returns all values that make the backend unusable, joined by hint.Join. Each problem names its key and what
+// would be right.
 func (c ChainConfig) check(network string) error {
+	var problems []error
+	add := func(err error) { problems = append(problems, err) }
 	if c.PollSeconds < 1 || c.PollSeconds > 600 {
-		return fmt.Errorf("chain.poll_seconds: %d is not within 1 and 600", c.PollSeconds)
+		add(fmt.Errorf("chain.poll_seconds: %d is not within 1 and 600", c.PollSeconds))
 	}
-	names := []string{backendRPC, backendNeutrino}
-	if !slices.Contains(names, c.Backend) {
-		return hint.Add(fmt.Errorf("chain.backend: %q is unknown", c.Backend), "use one of %s", strings.Join(names, ", "))
-	}
-	light := c.Light()
-	switch {
-	case len(c.Peers) > 0 && !light:
-		return hint.New("chain.peers: only neutrino has peers", "set chain.backend = \"neutrino\", or leave them out")
-	case len(c.Peers) == 0 && light && network == "regtest":
-		return hint.New("chain.peers: on regtest none can be found", "name one, e.g. 127.0.0.1:18444")
+	switch c.Backend {
+	case backendRPC:
+		if c.URL != "" || defaultURL[network] != "" { // an unknown network has no default, and is reported itself
+			add(hint.Wrap(rpc.CheckURL(c.URL), func(err error) error { return fmt.Errorf("chain.url: %w", err) }))
+		}
+		if len(c.Peers) > 0 {
+			add(hint.New("chain.peers: only neutrino has peers", `set chain.backend = "neutrino", or leave them out`))
+		}
+	case backendNeutrino:
+		if len(c.Peers) == 0 && network == "regtest" {
+			add(hint.New("chain.peers: on regtest none can be found", "name one, e.g. 127.0.0.1:18444"))
+		}
+		if network == "mainnet" && !c.LightSigner {
+			add(hint.New("chain.backend: neutrino believes whatever its peers show with enough work, "+
+				"which is not safe for signing on mainnet",
+				"run a node and use rpc, or set chain.light_signer = true to take the risk"))
+		}
+	default:
+		err := fmt.Errorf("chain.backend: %q is unknown", c.Backend)
+		add(hint.Add(err, "use one of %s, %s", backendRPC, backendNeutrino))
 	}
 	for _, peer := range c.Peers {
 		host, port, err := net.SplitHostPort(peer)
@@ -53,14 +65,27 @@ func (c ChainConfig) check(network string) error {
 		}
 		_, badPort := strconv.ParseUint(port, 10, 16)
 		if host == "" || badPort != nil || strings.ContainsAny(host, " /:[]") && net.ParseIP(host) == nil {
-			return fmt.Errorf("chain.peers: %q is not HOST or HOST:PORT, e.g. 192.0.2.1:8333", peer)
+			add(fmt.Errorf("chain.peers: %q is not HOST or HOST:PORT, e.g. 192.0.2.1:8333", peer))
 		}
 	}
-	if network == "mainnet" && light && !c.LightSigner {
-		return hint.New("chain.backend: neutrino believes whatever its peers show with enough work, which is not enough to sign on mainnet by",
-			"run a node and use rpc, or set chain.light_signer = true to take the risk")
+	return hint.Join(problems...)
+}
+
+// checkLogin returns the keys about credentials and TLS that would silently have no effect.
+func (c ChainConfig) checkLogin() error {
+	if c.Light() {
+		return nil
 	}
-	return nil
+	var problems []error
+	if c.CookieFile == "" && (c.User == "") != (c.PasswordFile == "") {
+		problems = append(problems, hint.New("chain.user and chain.password_file belong together",
+			"give both, or chain.cookie_file"))
+	}
+	if c.CertFile != "" && strings.HasPrefix(strings.ToLower(c.URL), "http:") {
+		problems = append(problems, hint.New("chain.cert_file is set, but chain.url uses http, which is not encrypted",
+			"use https in chain.url, or leave chain.cert_file out"))
+	}
+	return hint.Join(problems...)
 }
 
 // A ChainSource is the chain backend that a configuration names, checked but not yet opened.
@@ -117,7 +142,7 @@ func (s ChainSource) OpenUnverified() (chain.Backend, func() error, error) {
 func OpenChain(dir Dir, cfg ChainConfig, network bitcoin.Network, log *slog.Logger) (backend chain.Backend, closeAll func() error, err error) {
 	cfg.LightSigner = true
 	if err := cfg.check(network.String()); err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", ErrConfig, err)
+		return nil, nil, InvalidConfig(err)
 	}
 	source, err := newChainSource(dir, cfg, network, log)
 	if err != nil {

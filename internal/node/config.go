@@ -294,6 +294,9 @@ func explainTOML(err error) error {
 	var decode *toml.DecodeError
 	if errors.As(err, &decode) {
 		row, col := decode.Position()
+		if key := decode.Key(); len(key) > 0 {
+			err = fmt.Errorf("key %q: %w", strings.Join(key, "."), err)
+		}
 		return fmt.Errorf("line %d, column %d: %w", row, col, err)
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/durable"
@@ -128,9 +129,14 @@ func (d Dir) checkFit(cfg Config, charter *membership.Charter) error {
 func (d Dir) checkServices(cfg Config) error {
 	var problems []error
 	if network, err := bitcoin.ParseNetwork(cfg.Network); err == nil { // Validate reports it otherwise
-		_, chainErr := cfg.ChainSource("")
-		_, poolErr := newPoolNode(cfg.Pool, network)
-		problems = append(problems, chainErr, poolErr)
+		_, err := newPoolNode(cfg.Pool, network)
+		problems = append(problems, err)
+	}
+	if chain := cfg.Chain; !chain.Light() && chain.CertFile != "" {
+		if err := rpc.CheckCertFile(chain.CertFile); err != nil {
+			err = fmt.Errorf("%w: chain.cert_file: %w", ErrConfig, err)
+			problems = append(problems, hint.Add(err, "give the whole path of the node's certificate, e.g. rpc.cert"))
+		}
 	}
 	if path := d.ReadSocket(cfg.API); path != "" {
 		if err := checkSocket(path); err != nil {
@@ -218,7 +224,25 @@ func (c Config) missingFiles() (warnings []error) {
 				"install the program or correct its path; every call of it fails until then"))
 		}
 	}
+	key, login := "chain.cookie_file", c.Chain.CookieFile
+	if login == "" {
+		key, login = "chain.password_file", c.Chain.PasswordFile
+	}
+	if login != "" && !c.Chain.Light() {
+		if err := readable(login); err != nil {
+			warnings = append(warnings, hint.Add(fmt.Errorf("%s: %w", key, err),
+				"give the whole path, and let this user read the file; a cookie exists only while the node runs"))
+		}
+	}
 	return warnings
+}
+
+func readable(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // checkSocket returns an error if no socket can be made at path. A socket that is there already is no problem.

@@ -45,6 +45,7 @@ func (c Config) Validate() error {
 	_, err := logLevel(c.LogLevel)
 	add(err)
 	add(c.Chain.check(c.Network))
+	add(c.Chain.checkLogin())
 	for _, file := range [][2]string{
 		{"chain.cookie_file", c.Chain.CookieFile}, {"chain.password_file", c.Chain.PasswordFile},
 		{"chain.cert_file", c.Chain.CertFile}, {"api.cert_file", c.API.CertFile}, {"api.key_file", c.API.KeyFile},

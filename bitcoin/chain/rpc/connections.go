@@ -57,9 +57,9 @@ func (c *Client) connections() (*http.Client, error) {
 		IdleConnTimeout:        20 * time.Second, // below Core's -rpcservertimeout of 30 s
 	}
 	if c.cfg.CertFile != "" {
-		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(cert) {
-			return nil, fmt.Errorf("read node certificate: %s holds no PEM certificate", c.cfg.CertFile)
+		roots, err := parseRoots(c.cfg.CertFile, cert)
+		if err != nil {
+			return nil, err
 		}
 		transport.TLSClientConfig = &tls.Config{
 			RootCAs:    roots,
@@ -77,6 +77,24 @@ func (c *Client) connections() (*http.Client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	return c.http.Client, nil
+}
+
+// CheckCertFile returns the error that New would give for a Config.CertFile that is not empty.
+func CheckCertFile(path string) error {
+	cert, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("read node certificate: %w", err)
+	}
+	_, err = parseRoots(path, cert)
+	return err
+}
+
+func parseRoots(path string, cert []byte) (*x509.CertPool, error) {
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(cert) {
+		return nil, fmt.Errorf("read node certificate: %s holds no PEM certificate", path)
+	}
+	return roots, nil
 }
 
 // forget makes the next call connect anew, identify the node and check its permissions

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -89,12 +90,9 @@ type identity struct{ smartFee bool }
 
 // New checks the configuration and returns a client.
 func New(cfg Config) (*Client, error) {
-	u, err := url.Parse(cfg.URL)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, errors.New("node address must look like http://127.0.0.1:8332") // without echoing it
-	}
-	if strings.Contains(cfg.URL, "@") { // u.User misses a password with a slash in it
-		return nil, hint.New("node address contains credentials", "give them as a cookie or password file")
+	u, err := parseURL(cfg.URL)
+	if err != nil {
+		return nil, err
 	}
 	if cfg.Params == nil {
 		return nil, errors.New("node has no network")
@@ -110,6 +108,26 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// CheckURL returns the error that New would give for Config.URL. It does not quote the URL, which may hold a key.
+func CheckURL(text string) error {
+	_, err := parseURL(text)
+	return err
+}
+
+func parseURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("node address must look like http://127.0.0.1:8332")
+	}
+	if strings.Contains(text, "@") { // u.User misses a password with a slash in it
+		return nil, hint.New("node address contains credentials", "give them as a cookie or password file")
+	}
+	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {
+		return nil, errors.New("port of the node address is not within 1 and 65535")
+	}
+	return u, nil
 }
 
 // identify makes sure that the node is on our network, once per contact. Every
