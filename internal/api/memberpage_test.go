@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/policy"
 	"github.com/frostfed/frostfed/test/browser"
 	"github.com/frostfed/frostfed/test/kit"
 )
@@ -342,4 +343,22 @@ func TestRestartedMembersPage(t *testing.T) {
 	running.Store(restarted)
 	b.Says("This page has no access.", "This member does not know the token.", "Sessions end after 12 hours, and when the member restarts. Run frostfed open")
 	b.Look("member-restarted")
+}
+
+// A list that the operator added and the policy refused is not a proposal of other members.
+func TestRefusedListIsExplainedOnMembersPage(t *testing.T) {
+	m := newMember(t, func(cfg *policy.Config) { cfg.DailyLimit = 1000 })
+	server := httptest.NewServer(m.api.Page(nil))
+	t.Cleanup(server.Close) // after the browser
+	b := startBrowser(t)
+	m.fund(m.newKey("main"))
+	_, err := m.client.AddPayoutList(t.Context(), ask(&v1.AddPayoutListRequest{File: payees(t, "week", 3)}))
+	if err == nil {
+		t.Fatal("adding a list above daily_limit succeeded, want a refusal")
+	}
+	session := ok[v1.NewSessionResponse](t)(m.client.NewSession(t.Context(), ask(&v1.NewSessionRequest{})))
+	b.Open(server.URL + "/#t=" + session.Secret)
+	b.Says("policy does not allow week", "daily_limit", "frostfed payouts remove")
+	b.Silent("Other members want", "You have not added")
+	b.Look("member-refused")
 }

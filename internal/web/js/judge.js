@@ -14,7 +14,10 @@ export function judge(a) {
 
   for (const l of a.lists) {
     if (l.own || !is(l, 'WAITING', 'REFUSED') || a.kept.has(l.id) || isOutdone(l, a.lists)) continue;
-    decisions.push({ kind: 'list', l, mine: a.lists.find(m => m.own && m.reference === l.reference) });
+    // This member's policy judges only the lists that its operator added.
+    const refusal = l.against.find(v => v.member.peerId === self && v.verdict.rule !== 'list_differs')?.verdict;
+    if (refusal) decisions.push({ kind: 'refused', l, refusal });
+    else decisions.push({ kind: 'list', l, mine: a.lists.find(m => m.own && m.reference === l.reference) });
   }
   for (const p of membership?.proposals ?? [])
     if (p.open && ![...p.approved, ...p.rejected].some(m => m.peerId === self)) decisions.push({ kind: 'proposal', p });

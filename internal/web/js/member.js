@@ -95,7 +95,8 @@ function view() {
         <div ?inert=${quiet}>
         ${j.wrong.length ? html`<ul class="wrong">${j.wrong.map(w => problem(w, j.wrong.length > 1))}</ul>` : ''}
         <section id="waits" tabindex="-1" aria-label="Waits for you">
-          ${j.decisions.map(d => d.kind === 'list' ? proposed(d, j) : d.kind === 'reward' ? reward(d) : d.kind === 'bond' ? bond(d.f) : proposal(d.p))}
+          ${j.decisions.map(d => d.kind === 'list' ? proposed(d, j) : d.kind === 'refused' ? refused(d)
+            : d.kind === 'reward' ? reward(d) : d.kind === 'bond' ? bond(d.f) : proposal(d.p))}
         </section>
         ${payouts(j)}
         </div>
@@ -141,6 +142,19 @@ function proposed({ l, mine }, j) {
     </table>${rows.length > shown.length ? html`<p class="soft">And ${plural(rows.length - shown.length, 'more row', 'more rows')}.</p>` : ''}` : ''}
     <p>${pips(l.consents, 0, a.members.length, l.needed)} ${agreed(l)}. ${l.consents + 1 === l.needed ? j.spare < 0 ? `Yours is enough, once ${word(l.needed)} are here.` : 'With yours it is paid.' : `${capital(word(l.needed))} must.`}</p>
     <div class="row"><button ?disabled=${!theirs?.length} @click=${() => consent(l, mine)}>Read the list and consent…</button><button class="plain" @click=${() => { a.kept.add(l.id); decided(); }}>${mine ? 'Keep mine' : 'Not now'}</button></div>
+  </article>`;
+}
+
+function refused({ l, refusal }) {
+  return html`<article class="card">
+    <h2>Your member’s policy does not allow ${l.reference || 'a list'}</h2>
+    <p class="soft">You added this list to pay ${plural(l.payees, 'address', 'addresses')} ${btc(l.total)}.
+      The member keeps it, and consents if the reason passes.
+      <code>frostfed payouts remove ${l.id.slice(0, 12)}</code> takes it back.</p>
+    <p><code>${refusal.rule}</code> ${refusal.reason}</p>
+    <div class="row">
+      <button class="plain" @click=${() => { a.kept.add(l.id); decided(); }}>Not now</button>
+    </div>
   </article>`;
 }
 
