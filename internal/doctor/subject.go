@@ -116,7 +116,7 @@ func (s *subject) lookCharter() {
 func (s *subject) lookState() {
 	const name = "database"
 	if s.status != nil {
-		s.say(skipped(name, "the daemon has it open, and stops by itself when it is damaged"))
+		s.say(skipped(name, "the daemon has it open, and checked it at its start; 'doctor --rehearse' checks a copy"))
 		return
 	}
 	begin := time.Now()
@@ -219,7 +219,7 @@ func (s *subject) lookSeed() {
 		s.say(explained("seed", err, "put back keys/seed.age from the backup; without it this member is lost"))
 		return
 	}
-	s.say(ok("seed", "keys/seed.age is there, private, and whole by its form; it was not opened"))
+	s.say(ok("seed", "keys/seed.age exists, is private and parses; it was not decrypted"))
 }
 
 // explained is a problem whose error may say itself what to do; otherwise it is what is given here.
