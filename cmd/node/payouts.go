@@ -105,7 +105,8 @@ nothing. To correct a list, add the new one with the same reference: it replaces
 ` + listFormat + `
 
 If this member's policy refuses the list, the exit code is 4. The list is kept, and judged
-again with each block.
+again with each block. The command does not wait for the policy's external command:
+'frostfed payouts list' shows its answer, and 'frostfed pay --wait' waits for it.
 
 JSON: AddPayoutListResponse of the API.`,
 		Example: "  frostfed payouts add payouts.csv\n  frostfed payouts add payouts.csv --key pool --fee-rate 12.5",
