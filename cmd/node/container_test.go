@@ -67,7 +67,8 @@ func TestMemberRunsAsProcess1OfAKubernetesPod(t *testing.T) {
 	d.logs("other users can read the passphrase file")
 	d.logs("the limit of open files is 256")
 
-	d.ok("sign", "--key", "pool", "--message", "hello") // fails if the reaper takes the command's exit status
+	// This fails if the reaper takes the command's exit status.
+	d.ok("sign", "--key", "pool", "--message", "hello", "--wait")
 	orphan, err := os.ReadFile(d.path("orphan"))
 	must(t, err)
 	entry := fmt.Sprintf("/proc/%d/root/proc/%s", p.Cmd.Process.Pid, strings.TrimSpace(string(orphan)))
