@@ -18,6 +18,7 @@ import (
 )
 
 var (
+	small  = flag.Bool("small", false, "search the small state spaces, which takes about two minutes")
 	full   = flag.Bool("full", false, "search the large state spaces too")
 	heavy  = flag.Bool("heavy", false, "with -full: also what needs 4.5 GB and a quarter of an hour")
 	update = flag.Bool("update", false, "with -full: write the tables of docs/multi-hop.md instead of comparing them")
@@ -208,6 +209,9 @@ func TestQuorums(t *testing.T) {
 
 func needSpin(t *testing.T) {
 	t.Helper()
+	if !*small && !*full {
+		t.Skip("takes minutes; -small or -full runs it")
+	}
 	for tool, pkg := range map[string]string{"spin": "spin", "cc": "gcc"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed, so the model is NOT checked (Debian: apt install %s)", tool, pkg)
