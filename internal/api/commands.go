@@ -156,6 +156,9 @@ func (s *service) WithdrawRequest(ctx context.Context, req *connect.Request[v1.W
 }
 
 func (s *service) Pay(ctx context.Context, req *connect.Request[v1.PayRequest]) (*connect.Response[v1.PayResponse], error) {
+	if req.Msg.DryRun { // it changes nothing, and its answer holds a whole PSBT, which is too large to remember
+		return answered(s.pay(ctx, req.Msg))
+	}
 	return answered(once(ctx, s.answers, req.Spec().Procedure, req.Msg.IdempotencyKey, req.Msg, func() (*v1.PayResponse, error) {
 		return s.pay(ctx, req.Msg)
 	}))

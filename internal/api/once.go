@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/sha256"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -18,13 +19,16 @@ const (
 // repeated after a lost answer does not propose a second time. It lives as long
 // as the daemon: after a restart a caller looks at ListRequests first. The daemon
 // answers one call at a time anyway, so a single lock is held throughout.
+//
+// Each caller has its own keys. When there are too many, the caller with the most loses
+// its oldest key, so that one token cannot make another token's call run twice.
 type answers struct {
 	lock  chan struct{} // holds one token while free
 	known map[answerKey]answer
 	order []answerKey // oldest first
 }
 
-type answerKey struct{ procedure, key string }
+type answerKey struct{ caller, procedure, key string }
 
 type answer struct {
 	request [32]byte // hash of the request
@@ -58,7 +62,7 @@ func once[R proto.Message](ctx context.Context, a *answers, procedure, key strin
 	case <-ctx.Done():
 		return none, ctx.Err()
 	}
-	id := answerKey{procedure, key}
+	id := answerKey{ctx.Value(callerKey{}).(caller).Name, procedure, key}
 	if earlier, ok := a.known[id]; ok {
 		if earlier.request != hash {
 			return none, errKeyReused
@@ -69,11 +73,22 @@ func once[R proto.Message](ctx context.Context, a *answers, procedure, key strin
 	if err != nil {
 		return none, err
 	}
-	if len(a.order) == maxAnswers {
-		delete(a.known, a.order[0])
-		a.order = a.order[1:]
-	}
 	a.known[id] = answer{hash, reply}
 	a.order = append(a.order, id)
+	if len(a.order) > maxAnswers {
+		a.forgetOne()
+	}
 	return reply, nil
+}
+
+// forgetOne drops the oldest key of the caller that has the most.
+func (a *answers) forgetOne() {
+	count, most := make(map[string]int), 0
+	for _, id := range a.order {
+		count[id.caller]++
+		most = max(most, count[id.caller])
+	}
+	i := slices.IndexFunc(a.order, func(id answerKey) bool { return count[id.caller] == most })
+	delete(a.known, a.order[i])
+	a.order = slices.Delete(a.order, i, i+1)
 }

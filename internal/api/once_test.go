@@ -9,10 +9,39 @@ import (
 	v1 "github.com/frostfed/frostfed/api/v1"
 )
 
+// callOf returns the context of a call with a token.
+func callOf(t *testing.T, token string) context.Context {
+	return context.WithValue(t.Context(), callerKey{}, caller{grant: &grant{Name: token}})
+}
+
+func TestOneTokenCannotTakeOrDisplaceTheIdempotencyKeysOfAnother(t *testing.T) {
+	a, runs := newAnswers(), make(map[string]int)
+	call := func(token, key string) {
+		request := &v1.SignMessageRequest{Message: []byte(token)}
+		_, err := once(callOf(t, token), a, "sign", key, request, func() (*v1.SignMessageResponse, error) {
+			runs[token]++
+			return new(v1.SignMessageResponse), nil
+		})
+		if err != nil {
+			t.Fatalf("%s calls with the key %q: %v, want no error", token, key, err)
+		}
+	}
+	call("thief", "order-1")
+	call("shop", "order-1")
+	for i := range 2 * maxAnswers {
+		call("thief", fmt.Sprint(i))
+	}
+	call("shop", "order-1")
+	if runs["shop"] != 1 {
+		t.Errorf("a repeated call ran %d times after another token used many keys, want 1", runs["shop"])
+	}
+}
+
 func TestOnce(t *testing.T) {
 	a, runs := newAnswers(), 0
 	call := func(procedure, key, label string, fail error) (string, error) {
-		reply, err := once(t.Context(), a, procedure, key, &v1.NewKeyRequest{Label: label}, func() (*v1.NewKeyResponse, error) {
+		request := &v1.NewKeyRequest{Label: label}
+		reply, err := once(callOf(t, "app"), a, procedure, key, request, func() (*v1.NewKeyResponse, error) {
 			runs++
 			return &v1.NewKeyResponse{Ceremony: fmt.Sprint(runs)}, fail
 		})
@@ -58,7 +87,7 @@ func TestOnceWaitsForTheFirstCall(t *testing.T) {
 	begun, finish := make(chan struct{}), make(chan struct{})
 	first := make(chan error)
 	go func() {
-		_, err := once(t.Context(), a, "new", "k", request, func() (*v1.NewKeyResponse, error) {
+		_, err := once(callOf(t, "app"), a, "new", "k", request, func() (*v1.NewKeyResponse, error) {
 			close(begun)
 			<-finish
 			return &v1.NewKeyResponse{Ceremony: "1"}, nil
@@ -66,7 +95,7 @@ func TestOnceWaitsForTheFirstCall(t *testing.T) {
 		first <- err
 	}()
 	<-begun
-	gone, leave := context.WithCancel(t.Context())
+	gone, leave := context.WithCancel(callOf(t, "app"))
 	leave()
 	second := func(ctx context.Context) (*v1.NewKeyResponse, error) {
 		return once(ctx, a, "new", "k", request, func() (*v1.NewKeyResponse, error) { return nil, errors.New("ran twice") })
@@ -78,7 +107,7 @@ func TestOnceWaitsForTheFirstCall(t *testing.T) {
 	if err := <-first; err != nil {
 		t.Fatal(err)
 	}
-	if got, err := second(t.Context()); err != nil || got.Ceremony != "1" {
+	if got, err := second(callOf(t, "app")); err != nil || got.Ceremony != "1" {
 		t.Fatalf("got %v, %v", got, err)
 	}
 }
