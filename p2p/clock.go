@@ -34,6 +34,9 @@ var ErrStranger = errors.New("not a member")
 // Probe asks a member for its clock now. ahead is by how much it is ahead of ours,
 // by its own account and as exactly as half of rtt. A member that is not connected
 // is not dialed.
+//
+// Concurrent calls for one member share a probe. Otherwise callers could take all streams
+// to that member, which frames and heartbeats need too.
 func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.Duration, err error) {
 	l := h.link(peer.ID(id))
 	if l == nil {
@@ -42,6 +45,20 @@ func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.
 	if !h.ways.Connected(l.id) {
 		return 0, 0, errDown
 	}
+	select {
+	case result := <-h.probes.DoChan(string(id), func() (any, error) {
+		rtt, ahead, err := h.askClock(h.running, l)
+		return [2]time.Duration{rtt, ahead}, err
+	}):
+		times := result.Val.([2]time.Duration)
+		return times[0], times[1], result.Err
+	case <-ctx.Done():
+		return 0, 0, fmt.Errorf("ask for the clock: %w", ctx.Err())
+	}
+}
+
+// askClock makes one probe.
+func (h *Host) askClock(ctx context.Context, l *link) (rtt, ahead time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(network.WithNoDial(ctx, "probe"), "frostfed"), clockTimeout)
 	defer cancel()
 	begin := h.clock()

@@ -2,7 +2,9 @@ package p2p
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -74,6 +76,44 @@ func TestProbeHostile(t *testing.T) {
 		answer <- []byte{1, 2, 3}
 		if _, _, err := alice.Probe(deadline(t), protocols.NodeID(ids[1])); err == nil {
 			t.Error("half an answer was taken")
+		}
+	})
+}
+
+// Any token that can read may ask for probes, so they must not use up the streams to a member.
+func TestConcurrentProbesTakeOneStream(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		bob, addrs := puppet(t, "bob", true)
+		var streams atomic.Int32
+		answer := make(chan struct{})
+		bob.SetStreamHandler(clockID, func(s network.Stream) {
+			streams.Add(1)
+			<-answer
+			_, _ = s.Write(encodeClock(time.Now()))
+			_ = s.Close()
+		})
+		alice := start(t, config(t, "alice", ids, addrs...))
+		alice.awaitUp(ids...)
+		const calls = 128
+		results := make(chan error, calls)
+		for range calls {
+			go func() {
+				_, _, err := alice.Probe(t.Context(), protocols.NodeID(bob.ID()))
+				results <- err
+			}()
+		}
+		synctest.Wait()
+		close(answer)
+		var failed []error
+		for range calls {
+			if err := <-results; err != nil {
+				failed = append(failed, err)
+			}
+		}
+		if len(failed) > 0 || streams.Load() != 1 {
+			t.Errorf("%d probes at once took %d streams, and %d failed (%v); want 1 stream and no failure",
+				calls, streams.Load(), len(failed), failed[:min(1, len(failed))])
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/reach"
@@ -37,7 +38,8 @@ type Host struct {
 	gate      gater
 	lobby     *lobby // nil without Config.Lobby
 
-	probeConfig Config // of the probers that LocateAt makes
+	probeConfig Config             // of the probers that LocateAt makes
+	probes      singleflight.Group // of Probe, by member
 
 	self      peer.ID
 	mode      Reachability
