@@ -95,7 +95,7 @@ func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichos
 func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) {
 	a := new(assembled)
 	defer a.closeUnless(&err)
-	conns, err := newConnManager(h.capacity)
+	conns, err := newConnManager(h.capacity, cfg.Seed)
 	if err != nil {
 		return nil, fmt.Errorf("set connection limits: %w", err)
 	}
@@ -111,6 +111,10 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 			return nil, fmt.Errorf("set resource limits: %w", err)
 		}
 		h.lobby = limits.lobby
+	} else if cfg.Seed {
+		if err := limits.openSeedLobby(); err != nil {
+			return nil, fmt.Errorf("set resource limits: %w", err)
+		}
 	}
 
 	opts := &basichost.HostOpts{

@@ -67,6 +67,9 @@ type Config struct {
 	// Lobby is for a node whose peers are unknown until they have proved themselves: see Host.Admit. Strangers
 	// cannot use up what such a peer needs. The node does not serve the DHT and does not listen on QUIC addresses.
 	Lobby bool
+	// Seed is for a node whose purpose is to serve strangers. When it is full, it closes connections of the network
+	// that holds the most, and does not refuse the newcomer. Do not set it together with Lobby.
+	Seed bool
 
 	Reachability Reachability
 	QUIC         bool      // allow /quic-v1 addresses: TLS 1.3 in place of Noise, except through relays

@@ -35,7 +35,8 @@
 // StreamGated before one byte of them is read. Anyone may ask what the federation
 // publishes, and apply to join it, under limits of their own (strangers.go).
 // Members and seeds have connections, streams and memory that strangers cannot use up
-// (quotas.go). Founders, who do not know each other yet, have a lobby instead (lobby.go).
+// (quotas.go). Founders, who do not know each other yet, have a lobby instead (lobby.go),
+// and so has a seed, to which everybody is a stranger (seed.go).
 //
 // # Not guaranteed
 //

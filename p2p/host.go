@@ -155,7 +155,13 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 }
 
 func (h *Host) newWays(cfg Config) *reach.Ways {
+	slots := 0
+	if cfg.Seed {
+		slots = seedPlaces // a slot ends with its connection, so the lobby shares out the slots too
+	}
 	return reach.New(reach.Config{
+		StrangerSlots: slots,
+
 		Host: h.host.BasicHost, Log: h.log, Go: h.wg.Go, Timing: h.timing.reach,
 		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Seen: h.host.seen, Witness: h.find.Witness(),
 		Members:  h.capacity + len(cfg.RelayFor),

@@ -188,9 +188,14 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 }
 
 // newConnManager closes connections of strangers above 16 once there are more
-// than 2n+48 in all. Those of members and seeds are protected.
-func newConnManager(n int) (connmgr.ConnManager, error) {
-	return libp2pconnmgr.NewConnManager(16, 2*n+48,
+// than 2n+48 in all. Those of members and seeds are protected. On a seed the connections in the lobby
+// come on top of that, or strangers could have all others closed by connecting often enough.
+func newConnManager(n int, seed bool) (connmgr.ConnManager, error) {
+	most := 2*n + 48
+	if seed {
+		most += seedPlaces
+	}
+	return libp2pconnmgr.NewConnManager(16, most,
 		libp2pconnmgr.WithGracePeriod(30*time.Second),
 		libp2pconnmgr.WithSilencePeriod(10*time.Second))
 }

@@ -47,8 +47,9 @@ var errLobbyBytes = errors.New("a peer in the lobby sent too many bytes")
 
 // A lobby holds the inbound connections of a host that does not know its peers yet.
 type lobby struct {
-	own   *rate.Limiter
-	spare *xrate.Limiter
+	own    *rate.Limiter
+	spare  *xrate.Limiter
+	places int
 
 	mu       sync.Mutex
 	visitors []visitor // oldest first; those of admitted peers take no place
@@ -62,24 +63,37 @@ type visitor struct {
 	network netip.Prefix // IPv4 /24 or IPv6 /48; of the relay, for a circuit
 	relay   peer.ID      // empty for a direct connection
 	peer    peer.ID      // empty until the handshake is complete
+	memory  int          // bytes that are reserved for its streams; only a seed counts them
+}
+
+// places returns how many places the visitor takes: one, and one more for each stream window.
+func (v visitor) places() int { return 1 + v.memory/window }
+
+func newLobby(places int, spare rate.Limit) *lobby {
+	return &lobby{
+		own:      &rate.Limiter{SubnetRateLimiter: peers.Rate(lobbyOwnRate)},
+		spare:    xrate.NewLimiter(xrate.Limit(spare.RPS), spare.Burst),
+		places:   places,
+		admitted: make(map[peer.ID]bool),
+	}
+}
+
+// limitEachPeer returns a resource manager in which peers share no limit. The places of the lobby bound the sum.
+func limitEachPeer(streams int, opts ...rcmgr.Option) (network.ResourceManager, error) {
+	limits := rcmgr.PartialLimitConfig{PeerDefault: peerLimits(4, streams, 2*streams*window)}
+	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.Build(rcmgr.InfiniteLimits)),
+		append(opts, rcmgr.WithMetricsDisabled(), rcmgr.WithConnRateLimiters(new(rate.Limiter)))...)
 }
 
 // openLobby replaces the quota of strangers by a lobby. It is called before the host listens.
 func (q *quotas) openLobby() error {
-	// Only each peer has limits. The places of the lobby bound the sum.
-	limits := rcmgr.PartialLimitConfig{PeerDefault: peerLimits(4, lobbyStreams, 2*lobbyStreams*window)}
-	each, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.Build(rcmgr.InfiniteLimits)),
-		rcmgr.WithMetricsDisabled(), rcmgr.WithConnRateLimiters(new(rate.Limiter)))
+	each, err := limitEachPeer(lobbyStreams)
 	if err != nil {
 		return err
 	}
 	shared := q.strangers.peers
 	q.strangers.peers = each
-	q.lobby = &lobby{
-		own:      &rate.Limiter{SubnetRateLimiter: peers.Rate(lobbyOwnRate)},
-		spare:    xrate.NewLimiter(xrate.Limit(lobbySpareRate.RPS), lobbySpareRate.Burst),
-		admitted: make(map[peer.ID]bool),
-	}
+	q.lobby = newLobby(lobbyPlaces, lobbySpareRate)
 	return shared.Close()
 }
 
@@ -110,13 +124,21 @@ func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
 	relay, _ := peers.RelayOf(from)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i := l.victim(relay); i >= 0 {
-		evicted = l.visitors[i].conn
-		l.visitors = slices.Delete(l.visitors, i, i+1)
-	}
+	evicted = l.evict(relay)
 	v := visitor{scope: scope, conn: conn, network: peers.Subnet(from, 24, 48), relay: relay}
 	l.visitors = append(l.visitors, v)
 	return evicted
+}
+
+// evict removes the visitor that victim names, and returns its connection for the caller to close, or nil.
+func (l *lobby) evict(relay peer.ID) io.Closer {
+	i := l.victim(relay)
+	if i < 0 {
+		return nil
+	}
+	conn := l.visitors[i].conn
+	l.visitors = slices.Delete(l.visitors, i, i+1)
+	return conn
 }
 
 // victim returns the index of the visitor that must make room for a connection through relay, or -1.
@@ -128,8 +150,8 @@ func (l *lobby) victim(relay peer.ID) int {
 			circuits++
 		}
 		if !l.admitted[v.peer] {
-			taken++
-			places[v.network]++
+			taken += v.places()
+			places[v.network] += v.places()
 			most = max(most, places[v.network])
 		}
 	}
@@ -142,7 +164,7 @@ func (l *lobby) victim(relay peer.ID) int {
 			return i
 		}
 	}
-	if taken < lobbyPlaces {
+	if taken < l.places {
 		return -1
 	}
 	return oldest(func(v visitor) bool { return places[v.network] == most })
@@ -157,7 +179,7 @@ func (l *lobby) identify(scope *connScope, id peer.ID) {
 	}
 }
 
-// leave frees the place of a connection that has ended.
+// leave frees the places of a connection that has ended, or needs none.
 func (l *lobby) leave(scope *connScope) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -187,8 +209,10 @@ func (l lobbyListener) Accept() (manet.Conn, network.ConnManagementScope, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	if evicted := l.lobby.enter(conn, scope.(*connScope)); evicted != nil {
-		_ = evicted.Close() // whoever reads the connection reports its end
+	if c := scope.(*connScope); c.visitor {
+		if evicted := l.lobby.enter(conn, c); evicted != nil {
+			_ = evicted.Close() // whoever reads the connection reports its end
+		}
 	}
 	return conn, scope, nil
 }

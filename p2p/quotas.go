@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -36,6 +37,9 @@ type quotas struct {
 
 	bytes *rate.Limiter // that strangers send
 	lobby *lobby        // if not nil, it limits inbound connections in place of the two quotas for handshakes
+
+	// shared is nil except on a seed. There it limits the strangers' connections that are not in the lobby.
+	shared network.ResourceManager
 }
 
 func (q *quotas) of(id peer.ID) network.ResourceManager {
@@ -52,7 +56,10 @@ func (q *quotas) OpenConnection(dir network.Direction, usefd bool, remote ma.Mul
 	if dir == network.DirOutbound {
 		return c, nil // when we dial, the peer is named at once
 	}
-	if c.visitor = q.lobby != nil; c.visitor {
+	// The lobby of a seed takes only TCP sockets, and leaves members their own quota for handshakes.
+	c.visitor = q.lobby != nil && (!q.isSeed() || usefd && !q.isHome(remote))
+	if c.visitor {
+		c.own = rate.NewLimiter(seedOwnBytes, lobbyBytes)
 		return c, nil
 	}
 	from := q.strangers
@@ -83,7 +90,11 @@ func (q *quotas) VerifySourceAddress(from net.Addr) bool {
 
 // Close implements network.ResourceManager.
 func (q *quotas) Close() error {
-	return errors.Join(q.members.close(), q.strangers.close())
+	err := errors.Join(q.members.close(), q.strangers.close())
+	if q.isSeed() {
+		err = errors.Join(err, q.shared.Close())
+	}
+	return err
 }
 
 func (q quota) close() error { return errors.Join(q.handshakes.Close(), q.peers.Close()) }
@@ -100,23 +111,35 @@ type connScope struct {
 	streams *rate.Limiter // that a stranger opens
 	bytes   *rate.Limiter // that a member sends
 
-	visitor  bool // it came in through the lobby
-	received int  // bytes, while it is in the lobby; only the reader of the socket uses it
+	visitor  bool          // it came in through the lobby
+	received int           // bytes, while it is in a founder's lobby; only the reader of the socket uses it
+	own      *rate.Limiter // bytes that a visitor of a seed may send whatever other strangers do
 
 	mu          sync.Mutex // a connection may end while its peer is identified
 	named, done bool
 }
 
+// limits returns the resource manager that counts the connection and its memory.
+func (c *connScope) limits(id peer.ID) network.ResourceManager {
+	if c.q.isSeed() && !c.visitor && !c.q.isMember(id) {
+		return c.q.shared
+	}
+	return c.q.of(id)
+}
+
 // SetPeer moves the connection to the quota of its peer.
 func (c *connScope) SetPeer(id peer.ID) error {
 	remote := c.remote
-	if c.visitor {
+	switch {
+	case c.visitor && c.q.isSeed() && c.q.isMember(id):
+		c.q.lobby.leave(c)
+	case c.visitor:
 		c.q.lobby.identify(c, id)
 	}
-	if c.q.isMember(id) || c.q.lobby != nil {
+	if c.q.isMember(id) || c.q.lobby != nil && !c.q.isSeed() {
 		remote = nil // members may share an address, also with strangers: the limits per peer are enough
 	}
-	scope, err := c.q.of(id).OpenConnection(c.dir, c.usefd, remote)
+	scope, err := c.limits(id).OpenConnection(c.dir, c.usefd, remote)
 	if err != nil {
 		return err
 	}
@@ -169,10 +192,13 @@ func (p peerOfConn) BeginSpan() (span network.ResourceScopeSpan, err error) {
 	if !p.conn.q.isMember(id) && !p.conn.streams.Allow() {
 		return nil, network.ErrResourceLimitExceeded
 	}
-	err = p.conn.q.of(id).ViewPeer(id, func(s network.PeerScope) error {
+	err = p.conn.limits(id).ViewPeer(id, func(s network.PeerScope) error {
 		span, err = s.BeginSpan()
 		return err
 	})
+	if err == nil && p.conn.visitor && p.conn.q.isSeed() {
+		span = &visitorSpan{ResourceScopeSpan: span, conn: p.conn}
+	}
 	return span, err
 }
 
@@ -214,6 +240,11 @@ func (s socket) Read(b []byte) (int, error) {
 	limit := c.bytes
 	switch {
 	case c.q.isMember(s.peer.Peer()):
+	case c.visitor && c.q.isSeed():
+		if c.own.AllowN(time.Now(), max(n, readCost)) {
+			return n, err
+		}
+		limit = c.q.bytes
 	case c.visitor:
 		if c.received += max(n, readCost); c.received > lobbyBytes {
 			return 0, errLobbyBytes

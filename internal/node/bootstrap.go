@@ -73,6 +73,7 @@ func StartBootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrap, error)
 		Identity: identity, Agent: "frostfed-bootstrap/" + o.Version, Listen: o.Listen, Announce: o.Announce, Seeds: o.Seeds,
 		Capacity: bootstrapCapacity, AddrBook: addrBook{db}, Reachability: p2p.ReachPublic, QUIC: o.QUIC, NoRelay: o.NoRelay,
 		Logger: logging.Limit(o.Log), Registerer: b.Registry, AllowLoopback: slices.ContainsFunc(o.Listen, loopback),
+		Seed: true,
 	}
 	for _, charter := range o.For {
 		for _, card := range charter.Cards {

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -50,6 +51,7 @@ type service struct {
 	members  int
 	isMember func(peer.ID) bool
 	local    bool // also addresses that are not public go into reservations
+	slots    int  // see Config.StrangerSlots
 
 	mu     sync.Mutex
 	closed bool
@@ -68,7 +70,8 @@ func (r *service) limits() (members, strangers relay.Resources) {
 	}
 	strangers = relay.DefaultResources()
 	strangers.Limit = &relay.RelayLimit{Duration: strangerTime, Data: strangerBytes}
-	strangers.MaxReservations, strangers.MaxCircuits, strangers.BufferSize = strangerSlots, StrangerCircuits, relayBuffer
+	strangers.MaxReservations = cmp.Or(r.slots, strangerSlots)
+	strangers.MaxCircuits, strangers.BufferSize = StrangerCircuits, relayBuffer
 	return members, strangers
 }
 

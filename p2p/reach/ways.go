@@ -50,6 +50,8 @@ type Config struct {
 	NoRelay  bool               // relay for nobody, even when public
 	Local    bool               // relay also at addresses that are not public
 
+	StrangerSlots int // that the relay keeps for all strangers together; 0 means 128
+
 	Punches    *prometheus.CounterVec // by method and outcome
 	BadRelays  *prometheus.CounterVec // by reason
 	Registerer prometheus.Registerer  // of libp2p's own metrics; may be nil
@@ -107,7 +109,9 @@ type Ways struct {
 func New(cfg Config) *Ways {
 	return &Ways{
 		cfg: cfg, started: time.Now(), public: cfg.Public, news: make(chan struct{}, 1),
-		service: service{host: cfg.Host, members: cfg.Members, isMember: cfg.IsMember, local: cfg.Local},
+		service: service{
+			host: cfg.Host, members: cfg.Members, isMember: cfg.IsMember, local: cfg.Local, slots: cfg.StrangerSlots,
+		},
 		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults), circuits: make(map[peer.ID]*rate.Limiter),
 	}
 }

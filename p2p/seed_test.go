@@ -1,0 +1,144 @@
+package p2p
+
+import (
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	pbv2 "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/pb"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
+	"github.com/libp2p/go-msgio/pbio"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
+	wild "github.com/frostfed/frostfed/test/stranger"
+)
+
+// configOfSeed is the configuration of a seed, with the limits and the timing of production.
+func configOfSeed(t *testing.T) Config {
+	cfg := config(t, "seed", nil)
+	cfg.Seed, cfg.Capacity, cfg.timing = true, protocols.MaxMembers, defaultTiming
+	return cfg
+}
+
+// holdDHTStreams opens as many streams as a stranger may, and asks nothing.
+func (c *crowd) holdDHTStreams(conn *wild.Conn) {
+	for range strangerStreams - 1 { // the seed opens a stream too
+		_, _ = conn.Open(c.ctx, find.Protocol)
+	}
+}
+
+// reserveSlot asks for a slot on the relay.
+func (c *crowd) reserveSlot(conn *wild.Conn) {
+	if s, err := conn.Open(c.ctx, proto.ProtoIDv2Hop); err == nil {
+		_ = pbio.NewDelimitedWriter(s).WriteMsg(&pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()})
+	}
+}
+
+// Each attack would use up a quota that all strangers share. The meeting announces itself and gets a slot on the
+// relay, and a founder finds it at its first attempt.
+func TestStrangersCannotKeepFoundersFromTheSeed(t *testing.T) {
+	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
+		"handshakes from 3 addresses": func(c *crowd, to peer.AddrInfo) {
+			c.add(600, 3, c.halfOpen(to))
+			time.Sleep(11 * time.Second) // virtual time, which they need at the rate for all strangers
+		},
+		"streams from 6 addresses": func(c *crowd, to peer.AddrInfo) {
+			c.add(6*strangersPerIP, 6, c.connected(to, c.holdDHTStreams))
+		},
+		"relay slots from 17 addresses": func(c *crowd, to peer.AddrInfo) {
+			c.add(17*8, 17, c.connected(to, c.reserveSlot))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtually(t, func(t *testing.T) {
+				seed := start(t, configOfSeed(t))
+				attack(newCrowd(t), info(t, seed))
+				time.Sleep(250 * time.Millisecond) // virtual time
+				meeting := hostMeeting(t, founderConfig(t, 0, seed.Addrs()[0]))
+				founder := start(t, founderConfig(t, 1, seed.Addrs()[0]))
+				time.Sleep(time.Second) // in which the meeting announces itself
+				if _, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint()); err != nil {
+					t.Errorf("a founder looks for the meeting through a crowded seed: %v, want no error", err)
+				}
+				if _, err := client.Reserve(t.Context(), meeting.host, info(t, seed)); err != nil {
+					t.Errorf("the meeting asks a crowded seed for a relay slot: %v, want no error", err)
+				}
+			})
+		})
+	}
+}
+
+// The streams are counted in the seed's libp2p host, so that the test does not rely on the books of the lobby.
+func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		identity, member := key(t, "member")
+		cfg := configOfSeed(t)
+		cfg.RelayFor = []peer.ID{member}
+		seed := start(t, cfg)
+		c := newCrowd(t)
+		for i := range 6*strangersPerIP + 1 {
+			options := wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, byte(1 + i%7)}))}
+			if i == 0 { // the oldest connection of the only network
+				options.Identity = identity
+			}
+			conn, err := wild.Dial(t.Context(), info(t, seed), options)
+			if err != nil {
+				t.Fatalf("connection %d: %v, want no error", i, err)
+			}
+			defer func() { _ = conn.Close() }()
+			c.holdDHTStreams(conn)
+			synctest.Wait()
+		}
+		streams := 0
+		for _, conn := range seed.host.Network().Conns() {
+			if conn.RemotePeer() != member {
+				streams += len(conn.GetStreams())
+			}
+		}
+		if streams > seedPlaces || streams < seedPlaces/2 {
+			t.Errorf("strangers hold %d streams, want %d to %d", streams, seedPlaces/2, seedPlaces)
+		}
+		if !seed.ways.Connected(member) {
+			t.Error("strangers filled the seed, and a member lost its connection; want it kept")
+		}
+	})
+}
+
+func TestVisitorOfASeedHasBytesOfItsOwn(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nobody, nowhere := func(peer.ID) bool { return false }, func(ma.Multiaddr) bool { return false }
+		q, err := newQuotas(5, nil, false, nobody, nowhere)
+		if err == nil {
+			err = q.openSeedLobby()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = q.Close() }()
+		c, err := q.OpenConnection(network.DirInbound, true, ma.StringCast("/ip4/192.0.2.1/tcp/1"))
+		if err == nil {
+			err = c.SetPeer("founder")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Done()
+		for range 10 { // other strangers have sent the bytes of the next seconds
+			q.bytes.ReserveN(time.Now(), strangersBytes)
+		}
+		s := socket{endless{}, c.PeerScope().(peerOfConn)}
+		for i, wantWait := range []bool{false, true} {
+			begin := time.Now()
+			if _, err := s.Read(make([]byte, lobbyBytes)); err != nil || (time.Since(begin) > 0) != wantWait {
+				t.Errorf("read %d of %d bytes: %v after %v; want no error, and a wait: %t",
+					i+1, lobbyBytes, err, time.Since(begin), wantWait)
+			}
+		}
+	})
+}
