@@ -61,7 +61,8 @@ func TestMemberRunsAsProcess1OfAKubernetesPod(t *testing.T) {
 
 	// The policy command leaves an orphan, which ends when the test opens the pipe.
 	must(t, syscall.Mkfifo(d.path("pipe"), 0o600))
-	d.edit("external = []", `external = ['/bin/sh', '-c', 'cd member; : >/dev/null <pipe & echo $! >orphan']`)
+	d.edit("external = []",
+		`external = ['/bin/sh', '-c', 'cd member; (exec >/dev/null 2>&1; : <pipe) & echo $! >orphan']`)
 	p = d.start(start)
 	d.notified("READY=1")
 	d.logs("other users can read the passphrase file")
