@@ -190,7 +190,7 @@ linters:
       - path: (_test\.go$|^test/|/chaintest/)
         linters: [exhaustive]
       # These tests sleep on the virtual clock of testing/synctest, which takes no real time.
-      - path: ^p2p/(hostile|lobby)_test\.go
+      - path: ^p2p/(hostile|lobby|seed)_test\.go
         linters: [forbidigo]
       # The old core is frozen and will be deleted, so its style stays as it is.
       - path: ^internal/federation/
