@@ -15,9 +15,9 @@ import (
 	apiclient "github.com/frostfed/frostfed/api/client"
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/federation"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/federation"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/protocols"
 )
 

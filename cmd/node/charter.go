@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // maxCardFile bounds a file of cards: 128 of at most 1.8 kB, and comments.

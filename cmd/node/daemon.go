@@ -10,10 +10,10 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/internal/logging"
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/internal/store"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/frostfed/frostfed/internal/demo"
-	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/legacy/demo"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 )
 
 const firstExample = "  frostfed demo                         # see all of it on this machine, in seconds\n\n"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/doctor"
+	"github.com/frostfed/frostfed/internal/legacy/doctor"
 	"github.com/frostfed/frostfed/protocols"
 )
 

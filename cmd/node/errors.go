@@ -14,15 +14,15 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/archive"
-	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/internal/federation"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/archive"
+	"github.com/frostfed/frostfed/internal/legacy/daemon"
+	"github.com/frostfed/frostfed/internal/legacy/federation"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/internal/store"
-	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // failure is an error with an exit code and a hint of its own.

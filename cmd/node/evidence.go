@@ -11,8 +11,8 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/epoch"
-	"github.com/frostfed/frostfed/protocols/evidence"
-	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/legacy/evidence"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
 )
 
 func (a *app) evidenceCmd() *cobra.Command {

@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/legacy/archive"
 )
 
 // exitResult is the JSON of an exit.

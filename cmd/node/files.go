@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 )
 
 // readFile reads a file of at most limit bytes; "-" is standard input.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/keystore"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/internal/redact"
-	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Bounds of --work-factor: below, a stolen seed file is soon guessed; above, no

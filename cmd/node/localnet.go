@@ -13,9 +13,9 @@ import (
 
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 func (a *app) localnetCmd() *cobra.Command {

@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	apiclient "github.com/frostfed/frostfed/api/client"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 )
 
 func main() {

@@ -14,10 +14,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/keystore"
-	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 )
 
 const metricsPage = "../../docs/run/metrics.md"

@@ -16,9 +16,9 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 )

@@ -15,8 +15,8 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/federation"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/internal/redact"
 	"github.com/frostfed/frostfed/pool"
 )

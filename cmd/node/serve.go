@@ -19,11 +19,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/httpd"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/archive"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 )
 
 // services of a running member, for its operator.

@@ -17,7 +17,7 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/legacy/api"
 	"github.com/frostfed/frostfed/internal/policy"
 )
 

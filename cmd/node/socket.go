@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/legacy/api"
 	"github.com/frostfed/frostfed/internal/repeat"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/legacy/api"
 	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/protocols"
 )

@@ -29,7 +29,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"

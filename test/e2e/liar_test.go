@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/archive"
-	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/puppet"
+	"github.com/frostfed/frostfed/internal/legacy/api"
+	"github.com/frostfed/frostfed/internal/legacy/archive"
+	"github.com/frostfed/frostfed/internal/legacy/node"
+	"github.com/frostfed/frostfed/internal/legacy/puppet"
 )
 
 // lieCommand makes this test program, run with it, the daemon of a liar: the program that

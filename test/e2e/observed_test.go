@@ -18,12 +18,12 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/daemon"
-	fed "github.com/frostfed/frostfed/internal/federation"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/legacy/daemon"
+	fed "github.com/frostfed/frostfed/internal/legacy/federation"
+	"github.com/frostfed/frostfed/internal/legacy/membership"
+	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/kit"
 	"github.com/frostfed/frostfed/test/wiretap"
 )

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	v1 "github.com/frostfed/frostfed/api/v1"
-	fed "github.com/frostfed/frostfed/internal/federation"
+	fed "github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/kit"
 	"github.com/frostfed/frostfed/test/wiretap"
