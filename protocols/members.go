@@ -53,6 +53,9 @@ func DeliveryQuorum(n int) int { return 2*MaxFaulty(n) + 1 }
 // thirds of the members.
 func DefaultThreshold(n int) int { return 2*n/3 + 1 }
 
+// Threshold is t = ⌈2n/3⌉, the number of members that decide and sign among n. It equals EchoQuorum.
+func Threshold(n int) int { return (2*n + 2) / 3 }
+
 // MaxNodeID is the longest NodeID in bytes: a peer ID has 34 to 42.
 const MaxNodeID = 64
 

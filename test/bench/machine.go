@@ -3,8 +3,8 @@ package bench
 import (
 	"crypto/sha256"
 
-	"github.com/frostfed/frostfed/internal/legacy/dkg"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
 )
 
 // replay measures the machine of one member. A ceremony of all members runs once,

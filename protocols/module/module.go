@@ -1,0 +1,157 @@
+package module
+
+import (
+	"errors"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A Module is a deterministic state machine. It must not use a clock, a disk, the network, randomness or the iteration
+// order of a map, and it must not panic: that would stop every member at the same entry.
+//
+// Statements and proposals come from other members, so a module must handle arbitrary bytes. It must not modify them.
+// A method that returns an error must leave the state unchanged and emit no event.
+type Module interface {
+	// Name identifies the module in the log. It is 1 to 255 bytes long and never changes.
+	Name() string
+
+	// Apply executes a statement of one member. The same statement may be delivered more than once, so it should set
+	// a value ("my estimate is 5") rather than change a value ("add 5").
+	Apply(env Env, from MemberID, statement []byte) error
+
+	// Check returns the error that Decide would return in the current state, without changing the state.
+	// Members vote only for proposals that pass Check.
+	Check(view View, p Proposal) error
+
+	// Decide executes a proposal that has reached the threshold.
+	Decide(env Env, p Proposal) error
+
+	// EndEntry is called after the statements and decisions of each log entry, for all modules in order.
+	EndEntry(env Env)
+
+	// Snapshot returns the whole state in a canonical encoding. The log hashes it after each entry, so a module should
+	// keep large values in blobs; see [BlobOwner]. The caller does not modify the result.
+	Snapshot() []byte
+
+	// Restore replaces the state in place, so that references to the module stay valid. The caller has verified that
+	// Snapshot returned these bytes at an honest member. Blobs may not be available yet.
+	Restore(snapshot []byte) error
+}
+
+// ErrForged is wrapped by the error that [Module.Apply] returns for a false signature or proof. The rest of that
+// command is then skipped, so that a single command cannot cost thousands of failed verifications (R3).
+var ErrForged = errors.New("invalid signature or proof")
+
+// A Proposal is something that members vote on.
+type Proposal struct {
+	Kind Kind
+	Body []byte
+
+	// ID is the number of a request. It is 0 for a finding, and while a request is being opened.
+	ID RequestID
+
+	// Author is the member that opened a request. It is empty for a finding and for a draft; see [Env].
+	Author MemberID
+}
+
+// A Kind tells how a proposal came to the vote. A module must refuse a proposal of the wrong kind.
+type Kind uint8
+
+const (
+	// A Request is something that a member asks for, such as an admission or a payout. The member puts it into the log,
+	// where it gets a number. Policies and operators answer yes or no, and it ends once (R4).
+	Request Kind = iota + 1
+
+	// A Finding is a fact that each member works out for itself, such as the next block. It must name the state that it
+	// applies to, so that it no longer passes Check once it has been decided (R5).
+	Finding
+)
+
+// A RequestID is the number of a request. Numbers start at 1 and are never reused, not even by a later committee.
+type RequestID uint64
+
+// An Event reports something to the application. Each package documents the types that it emits.
+type Event any
+
+// MaxBlobSize is the size in bytes of the largest finding and of the largest blob.
+const MaxBlobSize = 512 << 10
+
+// A View gives read access to the replicated state outside the module. It belongs to one module, and is valid only
+// during the call that it was passed to.
+type View interface {
+	// Committee returns the current committee. The caller must not modify it.
+	Committee() Committee
+
+	// Version returns the version of this module that is in force (U1).
+	Version() uint32
+
+	// IsOpen reports whether a request has been opened and has not ended.
+	IsOpen(id RequestID) bool
+
+	// Blob returns the content of a blob that this module lists in [BlobOwner.Blobs], and nil for any other hash.
+	// The caller must not modify it.
+	Blob(hash Hash) []byte
+}
+
+// An Env lets a module act on the log while an entry is applied.
+type Env interface {
+	View
+
+	// Emit publishes an event. All members emit the same events in the same order.
+	Emit(Event)
+
+	// PutBlob stores up to MaxBlobSize bytes and returns their hash. The blob is kept for as long as the module lists
+	// that hash in [BlobOwner.Blobs]. The module must not modify the content afterwards.
+	PutBlob(content []byte) Hash
+
+	// Draft opens a request in the name of this module. Members review it like any other request.
+	Draft(request []byte) RequestID
+
+	// Withdraw ends a draft of this module. It does nothing for any other request.
+	Withdraw(id RequestID)
+}
+
+// A Switcher is a Module whose state refers to members.
+type Switcher interface {
+	// Switch is called when env.Committee has taken over, before anything is decided under it. The module must forget
+	// what departed members have reported (M6).
+	Switch(env Env)
+}
+
+// A Governor is the Module that chooses the next committee. A log has at most one.
+type Governor interface {
+	// NextMembers returns the members of the next committee once they are ready to take over, and nil until then.
+	NextMembers() []MemberID
+}
+
+// A Host is a Module that also accepts statements of guests, which follow the log but are not in the committee.
+// Members relay these statements, and can replay them until the next switch. So each statement must name what it
+// belongs to, such as the number of a ceremony.
+type Host interface {
+	// IsGuest reports whether Apply accepts statements of a node that is not in the committee.
+	IsGuest(id MemberID) bool
+}
+
+// A BlobOwner is a Module that keeps large values outside its snapshot, so that they are hashed only once.
+type BlobOwner interface {
+	// Blobs returns the hashes of all blobs that the state refers to. Every member holds their content.
+	Blobs() []Hash
+}
+
+// A Versioned is a Module whose rules can change while the federation runs. Any other module has version 1.
+type Versioned interface {
+	// Versions returns the range of versions that this release can run, with 1 <= oldest <= newest (U2).
+	Versions() (oldest, newest uint32)
+
+	// Upgrade is called once when a newer version has taken effect, which env.Version already reports.
+	Upgrade(env Env)
+}
+
+// An Instance is a module together with one member's reactor for it.
+type Instance struct {
+	Module  Module
+	Reactor Reactor
+}
+
+// A MemberID is the libp2p peer ID of a member in binary form. It contains the member's Ed25519 identity key.
+type MemberID = protocols.NodeID

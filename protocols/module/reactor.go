@@ -1,0 +1,134 @@
+package module
+
+import (
+	"errors"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A Reactor is one member's private half of a module. It may read the module's state but must not modify it.
+//
+// A reactor tracks no progress. It is asked again whenever something has changed, and the caller sends whatever the
+// log does not yet reflect. The caller retains the returned bytes.
+//
+// A reactor must not remember what the operator did, because an old disk would then do it again (R6).
+type Reactor interface {
+	// Desired returns the statements that the state does not yet reflect, and this member's present findings, most
+	// important first.
+	Desired(local Local) (statements, findings [][]byte)
+
+	// Review is this member's policy for a request that has passed Module.Check. It returns nil to vote yes,
+	// ErrUndecided to be asked again, or any other error to vote no. Only the operator can change a vote.
+	Review(local Local, request Proposal) error
+}
+
+// ErrUndecided is returned by [Reactor.Review], possibly wrapped, for a request that it neither approves nor refuses.
+var ErrUndecided = errors.New("waiting for the operator")
+
+// A Local is what a reactor knows beyond its module's state. It is valid only during the call that it was passed to.
+type Local interface {
+	View
+
+	// Self returns this node, which need not be in the committee.
+	Self() MemberID
+
+	// Now returns the time on this process's monotonic clock. Use it for time-outs.
+	Now() protocols.Time
+
+	// Date returns the wall clock in Unix milliseconds. It survives a restart, but it can jump and differs between
+	// members. Use it only for deadlines that users have set.
+	Date() int64
+
+	// LastCommand returns when the log last applied a command of this process, or protocols.Never if it has applied
+	// none. A recent command shows that this member is connected and that the log is moving (M3).
+	LastCommand() protocols.Time
+
+	// Requests returns this module's open requests, oldest first.
+	Requests() []OpenRequest
+}
+
+// An OpenRequest is a request with the votes that the log has applied.
+type OpenRequest struct {
+	Proposal
+	Yes, No []MemberID // in the order of the committee
+}
+
+// A Timer is a Reactor whose answers depend on time.
+type Timer interface {
+	// Tick is called before Desired and Review. It returns when the reactor must be asked again even if nothing else
+	// has changed, or protocols.Never.
+	Tick(local Local) (deadline protocols.Time)
+}
+
+// Effects is what a [Service] asks its driver to do. The driver keeps the records, messages and jobs of different
+// modules apart. An envelope without a protocol travels on [protocols.Module]. Events are local to this member.
+type Effects = protocols.Effects[Event]
+
+// A Service is a Reactor that stores records, exchanges messages with the same reactor at other nodes, or runs slow
+// computations. Messages arrive once and in order, until PeerUp reports that some may have been lost.
+type Service interface {
+	// Start is called once before any other method, with the records that earlier processes have persisted. An error
+	// keeps the member from starting.
+	Start(records []protocols.Record) error
+
+	// Handle takes an input: a [Message], [PeerUp], [PeerDown] or [JobDone]. The log may be behind or ahead of the
+	// sender's at that moment.
+	Handle(local Local, input Input) Effects
+
+	// Advance does what is due. It is called after each batch of inputs and entries, and at the deadline that it last
+	// returned, which is protocols.Never if the service waits for nothing. If it reports that the results of Desired
+	// or Review may have changed, these methods are called again.
+	Advance(local Local) (effects Effects, changed bool, deadline protocols.Time)
+}
+
+// An Input is a [Message], [PeerUp], [PeerDown] or [JobDone].
+type Input interface{ isInput() }
+
+// A Message comes from the same service at a member, an applicant or a member that has just departed. The sender is
+// authenticated, and the receiver owns the body.
+type Message struct {
+	From MemberID
+	Body []byte
+}
+
+// PeerUp reports that a peer has become reachable, or that messages between the two nodes were lost. The service
+// should send again what that peer still needs.
+type PeerUp struct{ Peer MemberID }
+
+// PeerDown reports that a peer has become unreachable. Messages to it are lost until PeerUp.
+type PeerDown struct{ Peer MemberID }
+
+// JobDone brings the result of a [protocols.Job].
+type JobDone struct {
+	ID     string
+	Result any
+}
+
+func (Message) isInput()  {}
+func (PeerUp) isInput()   {}
+func (PeerDown) isInput() {}
+func (JobDone) isInput()  {}
+
+// A Describer is a Reactor that can show its requests to people.
+type Describer interface {
+	// Describe returns one line about a request that has passed Module.Check, such as "remove carol".
+	Describe(request []byte) string
+}
+
+// A Waiter is a Reactor that can explain what its module is waiting for (R10).
+type Waiter interface {
+	// Waits returns everything that is waiting at present, or nil if the module is idle.
+	Waits(local Local) []Wait
+}
+
+// A Wait explains why something has not happened yet.
+type Wait struct {
+	// Reason names the kind of wait in snake_case. Each package exports its reasons as constants.
+	Reason string
+
+	// Until describes the event that will end the wait, such as "all members acknowledge ceremony 3".
+	Until string
+
+	// Members lists the nodes that must act, if the wait depends on particular nodes.
+	Members []MemberID
+}

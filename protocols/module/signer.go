@@ -1,0 +1,44 @@
+package module
+
+// A Signer is a Reactor that uses the federation's keys. A signature comes into being when a threshold of members list
+// the same task. Tasks are declared rather than started, so they survive a restart and a switch of committees.
+type Signer interface {
+	// Signing returns all that this member should be signing now. A task that is no longer listed is cancelled. The
+	// caller retains the tasks.
+	Signing(local Local) []SigningTask
+
+	// Signed delivers the verified signatures of a task, one for each item. They are in the format of BIP 340 for a
+	// Bitcoin key, and of RFC 9591 otherwise. The reactor should stop listing the task.
+	Signed(local Local, task Hash, signatures [][]byte) Effects
+
+	// Signatures returns the signatures of a finished task for a member that has missed them, or nil if the reactor
+	// does not have them.
+	Signatures(task Hash) [][]byte
+}
+
+// A SigningTask asks for signatures by one key. Each member must compute the whole task itself.
+type SigningTask struct {
+	// ID is the same at all members and unique across modules, so it should be a tagged hash. The key and the items of
+	// an ID never change.
+	ID Hash
+
+	// Key is the public key before any tweaks, in the encoding of its suite: 33 bytes for a Bitcoin key.
+	Key []byte
+
+	// Items holds at least one item.
+	Items []SigningItem
+
+	// Coordinator is the member that coordinates first, which is also the first to learn the signatures. If it is
+	// empty, the ID determines that member.
+	Coordinator MemberID
+}
+
+// A SigningItem asks for one signature.
+type SigningItem struct {
+	// Message is signed as it is. For a Bitcoin key it has 32 bytes.
+	Message []byte
+
+	// Tweaks are applied to a Bitcoin key in order, as in ApplyTweak of BIP 445. XOnly has one mode for each tweak.
+	Tweaks [][32]byte
+	XOnly  []bool
+}
