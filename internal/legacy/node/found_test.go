@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -14,21 +13,19 @@ import (
 
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/kit"
 	"github.com/frostfed/frostfed/test/stranger"
 )
 
 // newFounder returns a founder on a free port that confirms every check.
 func newFounder(t *testing.T, name string) Founder {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	_, port, err := net.SplitHostPort(kit.FreeAddress(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg := testConfig(name)
-	cfg.Listen = []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", l.Addr().(*net.TCPAddr).Port)}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	cfg.Listen = []string{"/ip4/127.0.0.1/tcp/" + port}
 	dir := initDir(t, name)
 	return Founder{
 		Keys: openKeys(t, dir), Config: cfg, Adopt: dir.Adopt, Changed: func(*membership.Founder) {},
