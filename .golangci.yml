@@ -34,7 +34,7 @@ linters:
             - "${base-path}/protocols/**"
             - "${base-path}/pool/**"
             - "${base-path}/bitcoin/**"
-            - "${base-path}/internal/federation/**"
+            - "${base-path}/internal/legacy/federation/**"
             - "${base-path}/internal/policy/**"
             - "${base-path}/internal/codec/**"
             - "!${base-path}/bitcoin/chain/**"
@@ -193,7 +193,7 @@ linters:
       - path: ^p2p/(hostile|lobby|seed)_test\.go
         linters: [forbidigo]
       # The old core is frozen and will be deleted, so its style stays as it is.
-      - path: ^internal/federation/
+      - path: ^internal/legacy/federation/
         linters: [lll, errorlint, unconvert]
       # A struct tag cannot be wrapped.
       - source: '`[a-z]+:".*"`$'

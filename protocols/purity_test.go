@@ -18,13 +18,13 @@ const module = "github.com/frostfed/frostfed/"
 // The core is pure: what the simulator proves is what the daemon runs only if no
 // machine has a clock, a goroutine or a disk of its own.
 var (
-	pureFolders = []string{"internal/codec", "crypto", "protocols", "internal/federation", "bitcoin", "internal/policy", "pool"}
+	pureFolders = []string{"internal/codec", "crypto", "protocols", "internal/legacy/federation", "bitcoin", "internal/policy", "pool"}
 	// Below bitcoin/chain lies the shell: it talks to nodes. Package memcheck is a test that talks to Valgrind.
 	shellFolders = []string{"bitcoin/chain", "crypto/internal/memcheck"}
 
 	impureImports = []string{
 		"time", "os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "unsafe", "runtime",
-		"github.com/libp2p", "go.etcd.io", module + "p2p", module + "cmd", module + "test/sim",
+		"github.com/libp2p", "go.etcd.io", module + "p2p", module + "cmd", module + "internal/legacy/sim",
 	}
 )
 
@@ -106,7 +106,7 @@ func TestCoreIsPure(t *testing.T) {
 
 // Members of a demonstration, of the simulator and of tests lie. What a signer runs holds no code for that.
 func TestOnlyDemonstrationsLie(t *testing.T) {
-	liars := []string{"internal/puppet", "crypto/chilldkg/cheat"}
+	liars := []string{"internal/legacy/puppet", "crypto/chilldkg/cheat"}
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
@@ -115,8 +115,8 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 			switch {
 			case slices.Contains(liars, target):
 				found++
-				allowed = isBelow(dir, append([]string{"internal/demo", "test"}, liars...))
-			case target == "internal/demo":
+				allowed = isBelow(dir, append([]string{"internal/legacy/demo", "test"}, liars...))
+			case target == "internal/legacy/demo":
 				allowed = dir == "cmd/node"
 			}
 			if !allowed {
@@ -139,7 +139,7 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	all, release := packages(""), packages("release")
-	for _, name := range []string{"test/lab", "internal/demo", "internal/puppet", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
+	for _, name := range []string{"test/lab", "internal/legacy/demo", "internal/legacy/puppet", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)
 		}
@@ -162,7 +162,7 @@ func TestImportDirection(t *testing.T) {
 			switch {
 			case isBelow(dir, []string{"crypto"}):
 				bad = !isBelow(target, []string{"crypto"})
-			case dir == "protocols/evidence":
+			case dir == "internal/legacy/evidence":
 				bad = !isBelow(target, []string{"crypto", "protocols", "bitcoin/epoch"})
 			case isBelow(dir, []string{"protocols"}):
 				bad = target != "protocols" && !isBelow(target, []string{"crypto", "bitcoin", dir})
@@ -171,8 +171,8 @@ func TestImportDirection(t *testing.T) {
 			case dir == "internal/policy":
 				bad = !isBelow(target, []string{"bitcoin", "crypto"})
 			case target == "internal/drive":
-				bad = !isBelow(dir, []string{"internal/daemon", "test"})
-			case isBelow(target, []string{"cmd", "test/sim", "test/drivetest"}):
+				bad = !isBelow(dir, []string{"internal/legacy/daemon", "test"})
+			case isBelow(target, []string{"cmd", "internal/legacy/sim", "test/drivetest"}):
 				bad = !isBelow(dir, []string{"cmd", "test"})
 			}
 			if bad {

@@ -47,7 +47,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("FROSTFED_PASSPHRASE_FILE", env.WorkDir+"/pass")
 			env.Values[bondsKey{}] = new(*archivetest.Federation)
 			return errors.Join(os.WriteFile(env.WorkDir+"/pass", []byte("correct horse battery\n"), 0o600),
-				os.CopyFS(env.WorkDir+"/evidence", os.DirFS("../../protocols/evidence/testdata")))
+				os.CopyFS(env.WorkDir+"/evidence", os.DirFS("../../internal/legacy/evidence/testdata")))
 		},
 		Cmds: commands,
 		Condition: func(name string) (bool, error) {

@@ -43,15 +43,15 @@ func TestNamedTests(t *testing.T) {
 
 // TestNamedFiles wants the files to exist that the comment of a package names. That of federation names all.
 func TestNamedFiles(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join(root, "internal/federation/doc.go"))
+	doc, err := os.ReadFile(filepath.Join(root, "internal/legacy/federation/doc.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	walk(t, func(path, source string) {
 		dir, name := filepath.Split(path)
 		if name != "doc.go" {
-			if dir == "internal/federation/" && !strings.HasSuffix(name, "_test.go") && find(string(doc), name) == nil {
-				t.Errorf("internal/federation/doc.go does not say what %s is for", name)
+			if dir == "internal/legacy/federation/" && !strings.HasSuffix(name, "_test.go") && find(string(doc), name) == nil {
+				t.Errorf("internal/legacy/federation/doc.go does not say what %s is for", name)
 			}
 			return
 		}

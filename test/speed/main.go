@@ -2,7 +2,7 @@
 //
 //	go run ./test/speed [-rounds 5]
 //
-// It runs the benchmarks of internal/demo, five daemons in one process, and test/e2e, five processes with a Bitcoin node. What the cryptography alone costs on this machine
+// It runs the benchmarks of internal/legacy/demo, five daemons in one process, and test/e2e, five processes with a Bitcoin node. What the cryptography alone costs on this machine
 // (the floor) is measured in between, so ratios hold on a busy machine, where times do not. A round takes about a
 // minute. Figures are medians over the rounds.
 package main
@@ -40,8 +40,8 @@ func run(args []string, out io.Writer) error {
 	}
 	results := make(results)
 	for _, test := range [][]string{
-		{"./internal/demo", "-run=^$", "-bench=^Benchmark(Message|Pay)$", "-benchtime=100x"},
-		{"./internal/demo", "-run=^$", "-bench=^Benchmark(Signatures|Start)$", "-benchtime=5x"},
+		{"./internal/legacy/demo", "-run=^$", "-bench=^Benchmark(Message|Pay)$", "-benchtime=100x"},
+		{"./internal/legacy/demo", "-run=^$", "-bench=^Benchmark(Signatures|Start)$", "-benchtime=5x"},
 		{"./test/e2e", "-run=^TestPaymentTime$", "-payments=11", "-v"},
 	} {
 		cmd := exec.Command("go", append([]string{"test", "-timeout=1h", fmt.Sprint("-count=", *rounds)}, test...)...)

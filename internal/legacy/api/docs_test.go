@@ -15,7 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "write the tables in docs/run/reference.md instead of comparing them")
 
-const reference = "../../docs/run/reference.md"
+const reference = "../../../docs/run/reference.md"
 
 // TestReadinessPage compares the readiness checks with the docs.
 func TestReadinessPage(t *testing.T) {
@@ -40,8 +40,8 @@ func TestRulesPage(t *testing.T) {
 	docblock.Check(t, reference, "rules", table, *update)
 
 	declared := 0
-	for _, dir := range []string{"internal/policy", "internal/federation", "internal/daemon"} {
-		files, err := filepath.Glob(filepath.Join("../..", dir, "*.go"))
+	for _, dir := range []string{"internal/policy", "internal/legacy/federation", "internal/legacy/daemon"} {
+		files, err := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,12 +53,12 @@ func TestRulesPage(t *testing.T) {
 			for _, m := range ruleConstant.FindAllStringSubmatch(string(source), -1) {
 				declared++
 				if m[1] != "allowed" && !slices.Contains(known, m[1]) {
-					t.Errorf("%s: say in internal/api/rules.go what %q means, and what to do", strings.TrimPrefix(file, "../../"), m[1])
+					t.Errorf("%s: say in internal/legacy/api/rules.go what %q means, and what to do", strings.TrimPrefix(file, "../../../"), m[1])
 				}
 			}
 		}
 	}
 	if declared != len(refusals)+1 {
-		t.Errorf("the code declares %d rules, internal/api/rules.go has %d and 'allowed'", declared, len(refusals))
+		t.Errorf("the code declares %d rules, internal/legacy/api/rules.go has %d and 'allowed'", declared, len(refusals))
 	}
 }

@@ -43,7 +43,7 @@ func (m *member) startNginx() (port string) {
 	servers := strings.NewReplacer(
 		"```nginx", "", "```", "", "/etc/ssl/example.org.", dir+"/", "example.org", "localhost", "443", address,
 		"http://127.0.0.1:9472", m.remote(), "http://127.0.0.1:9473", m.page(), "127.0.0.1:9482", pool.Addr().String(),
-	).Replace(docblock.Read(t, "../../docs/run/proxy.md", "nginx"))
+	).Replace(docblock.Read(t, "../../../docs/run/proxy.md", "nginx"))
 	// Apart from the docs, the configuration only keeps nginx in one process and its files in one folder.
 	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {

@@ -392,7 +392,7 @@ func TestExpulsion(t *testing.T) {
 	if v, err := parsed.Verify(); err != nil || v.Peer != liar.cfg.Self {
 		t.Fatalf("%+v %v", v, err)
 	}
-	foreign, err := os.ReadFile("../../protocols/evidence/testdata/equivocation.pem")
+	foreign, err := os.ReadFile("../evidence/testdata/equivocation.pem")
 	w.must(err)
 	parsed.Proof[len(parsed.Proof)-1] ^= 1
 	core := w.people[1].core

@@ -567,7 +567,7 @@ var manyMiners = flag.Int("miners", 10_000, "how many miners TestPoolPaysMany ha
 
 // A transaction has room for some 3,000 miners. The others are paid in the next blocks, and have last wills until then.
 //
-//	go test ./internal/federation -run TestPoolPaysMany -full -miners=100000 -v -timeout=0
+//	go test ./internal/legacy/federation -run TestPoolPaysMany -full -miners=100000 -v -timeout=0
 func TestPoolPaysMany(t *testing.T) {
 	if !*full {
 		t.Skip("takes seconds; -full runs it")

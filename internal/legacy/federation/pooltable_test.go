@@ -249,7 +249,7 @@ func TestLiarPaysForTables(t *testing.T) {
 // BenchmarkReward is a block that pays a pool, from the shares that pool nodes name to the signed last wills. It reports the
 // processor time of one of five members.
 //
-//	go test ./internal/federation -run '^$' -bench Reward -benchtime 3x
+//	go test ./internal/legacy/federation -run '^$' -bench Reward -benchtime 3x
 func BenchmarkReward(b *testing.B) {
 	for _, n := range []int{1_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

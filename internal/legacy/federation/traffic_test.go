@@ -44,7 +44,7 @@ func (tr *traffic) report(b *testing.B, what string) {
 // how many messages follow one another until the first member has the signature, and until all have it that
 // consent. Time is that of all members on one thread.
 //
-//	go test ./internal/federation -run '^$' -bench Traffic -benchtime 1x -v -timeout 1h
+//	go test ./internal/legacy/federation -run '^$' -bench Traffic -benchtime 1x -v -timeout 1h
 func BenchmarkTraffic(b *testing.B) {
 	for _, n := range []int{4, 7, 16, 50, 100} {
 		b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) {

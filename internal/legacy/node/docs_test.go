@@ -38,7 +38,7 @@ func TestConfigPage(t *testing.T) {
 		}
 	}
 	rows("", reflect.ValueOf(DefaultConfig("", "mainnet")), reflect.ValueOf(DefaultConfig("", "regtest")))
-	docblock.Check(t, "../../docs/run/reference.md", "configuration", table, *update)
+	docblock.Check(t, "../../../docs/run/reference.md", "configuration", table, *update)
 }
 
 // tomlValue writes a value as config.toml has it, and nothing for an empty one.

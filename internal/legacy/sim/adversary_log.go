@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// What faulty members do to the log. Messages are those of protocols/agree and internal/federation/exchange.go,
+// What faulty members do to the log. Messages are those of protocols/agree and internal/legacy/federation/exchange.go,
 // from their documents.
 
 const (

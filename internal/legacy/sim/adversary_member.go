@@ -19,7 +19,7 @@ var changers = []string{
 	"laggard",   // signs blocks later
 }
 
-// Kinds of words, and where they have what, from the documents of protocols/membership.
+// Kinds of words, and where they have what, from the documents of internal/legacy/membership.
 const (
 	wordHost, wordProposal, wordVote, wordReport = 1, 2, 3, 4
 

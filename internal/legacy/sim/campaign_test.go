@@ -18,7 +18,7 @@ var budget = flag.Duration("for", 0, "how long TestCampaign runs")
 // TestSeeds runs a range of seeds on all processors. A campaign that was
 // interrupted goes on with the -start that its last line of progress names.
 //
-//	go test ./test/sim -run '^TestSeeds$' -seeds=100000 -start=1 -timeout=0 -v
+//	go test ./internal/legacy/sim -run '^TestSeeds$' -seeds=100000 -start=1 -timeout=0 -v
 func TestSeeds(t *testing.T) {
 	campaign(t, *seeds, time.Time{}, *twice, func(uint64) string { return *knobs })
 }
@@ -26,7 +26,7 @@ func TestSeeds(t *testing.T) {
 // TestCampaign runs as many worlds as there is time for, from -start on. In every other one the members
 // change. Most are small; one of 32 is as large as its seed says.
 //
-//	go test ./test/sim -tags exponents -run '^TestCampaign$' -for=80m -start=1 -timeout=0 -v
+//	go test ./internal/legacy/sim -tags exponents -run '^TestCampaign$' -for=80m -start=1 -timeout=0 -v
 func TestCampaign(t *testing.T) {
 	if *budget == 0 {
 		t.Skip("it takes as long as -for says")

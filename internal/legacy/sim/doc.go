@@ -3,9 +3,9 @@
 // two effects, the chain reorganises, operators make mistakes, members lie. Everything follows
 // from one number, the seed.
 //
-//	go test ./test/sim -run '^TestSeeds$' -seeds=500 -start=1 -v
-//	go test ./test/sim -run '^TestSeed$' -seed=7 -v
-//	go test ./test/sim -tags exponents -run '^TestCampaign$' -for=80m -start=1 -timeout=0 -v
+//	go test ./internal/legacy/sim -run '^TestSeeds$' -seeds=500 -start=1 -v
+//	go test ./internal/legacy/sim -run '^TestSeed$' -seed=7 -v
+//	go test ./internal/legacy/sim -tags exponents -run '^TestCampaign$' -for=80m -start=1 -timeout=0 -v
 //
 // The first command is a campaign on all processors. It reports progress, counts what was drawn,
 // and lists the seeds that failed, each with a command like the second one. That one prints the

@@ -335,7 +335,7 @@ func (c *epochCheck) promised(m *member, id federation.RequestID) bool {
 	return c.pledged[m.index][id]
 }
 
-// readState reads what protocols/membership writes down of an epoch.
+// readState reads what internal/legacy/membership writes down of an epoch.
 func readState(record []byte) *epoch.State {
 	state := new(epoch.State)
 	s := cryptobyte.String(record)

@@ -17,7 +17,7 @@ import (
 )
 
 // A member that was off for so long that the others forgot how its epoch ended continues with
-// the proofs that they published, as in internal/daemon: each honest member that can prove
+// the proofs that they published, as in internal/legacy/daemon: each honest member that can prove
 // an epoch does, when it is deep enough, and again when a reorganisation moved it.
 
 // truant is a member that goes away when the next epoch comes to some stage, and comes back
@@ -93,7 +93,7 @@ func (e *epochs) prove(number uint32, height, depth bitcoin.Height, proof func(*
 
 // begin is what the operator of a member does whose disk was lost, or is from before the founding.
 // While the first epoch is the only one, the other founders repeat what they said. Later it begins
-// with the last epoch that is proved, as in internal/node: the others forget the founding when the
+// with the last epoch that is proved, as in internal/legacy/node: the others forget the founding when the
 // second one is final, maybe before they have repeated it.
 func (e *epochs) begin(m *member) {
 	founded := slices.ContainsFunc(slices.Collect(maps.Keys(m.disk.records)), func(key string) bool { return strings.HasPrefix(key, "n/") })

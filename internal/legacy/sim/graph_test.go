@@ -13,7 +13,7 @@ var graphSeeds = flag.Int("graphseeds", 0, "how many seeds TestGraphs runs on ea
 // TestGraphs runs worlds in which most members have no connection with each other, and
 // faulty ones forward wrongly: all that holds otherwise holds there.
 //
-//	go test ./test/sim -run '^TestGraphs$' -graphseeds=200 -timeout=0 -v
+//	go test ./internal/legacy/sim -run '^TestGraphs$' -graphseeds=200 -timeout=0 -v
 func TestGraphs(t *testing.T) {
 	if *graphSeeds == 0 {
 		t.Skip("no -graphseeds")

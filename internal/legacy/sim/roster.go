@@ -75,7 +75,7 @@ func (m *member) hostOf(r *roster) *memberkey.HostKey {
 	}
 }
 
-// readEra takes note of an era that a member opens, as internal/federation/succession.go writes
+// readEra takes note of an era that a member opens, as internal/legacy/federation/succession.go writes
 // it down.
 func (w *world) readEra(record []byte) {
 	if len(record) < 2 || record[1] == 0 {

@@ -27,7 +27,7 @@ func command(seed uint64, knobs string) string {
 	if knobs != "" {
 		knobs = " -knobs='" + knobs + "'"
 	}
-	return fmt.Sprintf("go test ./test/sim%s -run '^TestSeed$' -seed=%d%s -v", tags(), seed, knobs)
+	return fmt.Sprintf("go test ./internal/legacy/sim%s -run '^TestSeed$' -seed=%d%s -v", tags(), seed, knobs)
 }
 
 // tags are those that this program was built with: another group gives other worlds.

@@ -21,5 +21,5 @@ func TestMutants(t *testing.T) {
 	if !*long {
 		t.Skip("builds this package again; -full runs it")
 	}
-	mutant.Try(t, "../../..", "internal/federation/treasury", mutants)
+	mutant.Try(t, "../../../..", "internal/legacy/federation/treasury", mutants)
 }
