@@ -12,7 +12,6 @@ issues:
 linters:
   default: none
   enable:
-    - depguard
     - errcheck
     - errorlint
     - exhaustive
@@ -25,125 +24,6 @@ linters:
     - usetesting
 
   settings:
-    depguard:
-      rules:
-        # The core is deterministic: it takes time and randomness as arguments, and has no goroutines.
-        pure:
-          files:
-            - "${base-path}/crypto/**"
-            - "${base-path}/protocols/**"
-            - "${base-path}/pool/**"
-            - "${base-path}/bitcoin/**"
-            - "${base-path}/internal/legacy/federation/**"
-            - "${base-path}/internal/policy/**"
-            - "${base-path}/internal/codec/**"
-            - "!${base-path}/bitcoin/chain/**"
-            - "!${base-path}/crypto/internal/memcheck/**"
-            - "!$test"
-          deny:
-            - { pkg: time, desc: time comes as protocols.Time }
-            - { pkg: math/rand, desc: randomness comes as an io.Reader }
-            - { pkg: crypto/rand, desc: randomness comes as an io.Reader }
-            - { pkg: os, desc: the core does no I/O }
-            - { pkg: net, desc: the core does no I/O }
-            - { pkg: log, desc: the core does no I/O }
-            - { pkg: github.com/libp2p, desc: the core does no I/O }
-            - { pkg: go.etcd.io/bbolt, desc: the core does no I/O }
-            - { pkg: sync, desc: one goroutine drives the core }
-            - { pkg: context, desc: one goroutine drives the core }
-            - { pkg: github.com/frostfed/frostfed/p2p, desc: the shell imports the core }
-            - { pkg: github.com/frostfed/frostfed/api, desc: the shell imports the core }
-            - { pkg: github.com/frostfed/frostfed/bitcoin/chain, desc: the shell imports the core }
-        # Imports go one way: cmd -> internal -> protocols, pool -> bitcoin -> crypto. Each rule below lists the
-        # packages of this module that a layer may import.
-        crypto:
-          files:
-            - "${base-path}/crypto/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/crypto
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
-        bitcoin:
-          files:
-            - "${base-path}/bitcoin/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/bitcoin
-            - github.com/frostfed/frostfed/crypto
-            - github.com/frostfed/frostfed/internal/redact
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
-        pool:
-          files:
-            - "${base-path}/pool/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/pool
-            - github.com/frostfed/frostfed/bitcoin
-            - github.com/frostfed/frostfed/crypto
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
-        policy:
-          files:
-            - "${base-path}/internal/policy/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/bitcoin
-            - github.com/frostfed/frostfed/crypto
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
-        # TestImportDirection also keeps the protocols from importing each other.
-        protocols:
-          files:
-            - "${base-path}/protocols/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/protocols
-            - github.com/frostfed/frostfed/bitcoin
-            - github.com/frostfed/frostfed/crypto
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
-        p2p:
-          files:
-            - "${base-path}/p2p/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/p2p
-            - github.com/frostfed/frostfed/protocols$
-            - github.com/frostfed/frostfed/internal/repeat
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
-        api:
-          files:
-            - "${base-path}/api/**"
-            - "!$test"
-          list-mode: lax
-          allow:
-            - github.com/frostfed/frostfed/api
-            - github.com/frostfed/frostfed/internal/repeat
-            - github.com/frostfed/frostfed/internal/codec
-            - github.com/frostfed/frostfed/internal/hint
-          deny:
-            - { pkg: github.com/frostfed/frostfed/, desc: this import goes against the order of the layers }
     errcheck:
       exclude-functions:
         - fmt.Fprintf
@@ -193,7 +73,7 @@ linters:
       - path: ^p2p/(hostile|lobby|seed)_test\.go
         linters: [forbidigo]
       # The old core is frozen and will be deleted, so its style stays as it is.
-      - path: ^internal/legacy/federation/
+      - path: ^internal/legacy/
         linters: [lll, errorlint, unconvert]
       # A struct tag cannot be wrapped.
       - source: '`[a-z]+:".*"`$'

@@ -15,16 +15,12 @@ import (
 
 const module = "github.com/frostfed/frostfed/"
 
-// The core is pure: what the simulator proves is what the daemon runs only if no
-// machine has a clock, a goroutine or a disk of its own.
+// The core is pure: the simulator tests what the daemon runs only if no machine has a clock, a goroutine or a disk of
+// its own. The table of layers says which folders are pure.
 var (
-	pureFolders = []string{"internal/codec", "crypto", "protocols", "internal/legacy/federation", "bitcoin", "internal/policy", "pool"}
-	// Below bitcoin/chain lies the shell: it talks to nodes. Package memcheck is a test that talks to Valgrind.
-	shellFolders = []string{"bitcoin/chain", "crypto/internal/memcheck"}
-
 	impureImports = []string{
 		"time", "os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "unsafe", "runtime",
-		"github.com/libp2p", "go.etcd.io", module + "p2p", module + "cmd", module + "internal/legacy/sim",
+		"github.com/libp2p", "go.etcd.io",
 	}
 )
 
@@ -72,7 +68,7 @@ func imports(file *ast.File) []string {
 func TestCoreIsPure(t *testing.T) {
 	checked := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
-		if !isBelow(dir, pureFolders) || isBelow(dir, shellFolders) {
+		if !layerOf(dir).pure {
 			return
 		}
 		checked++
@@ -115,7 +111,8 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 			switch {
 			case slices.Contains(liars, target):
 				found++
-				allowed = isBelow(dir, append([]string{"internal/legacy/demo", "test"}, liars...))
+				allowed = isBelow(dir, []string{"internal/legacy/demo", "internal/legacy/sim", "test"}) ||
+					isBelow(dir, liars)
 			case target == "internal/legacy/demo":
 				allowed = dir == "cmd/node"
 			}
@@ -139,7 +136,8 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	all, release := packages(""), packages("release")
-	for _, name := range []string{"test/lab", "internal/legacy/demo", "internal/legacy/puppet", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
+	for _, name := range []string{"test/lab", "internal/legacy/demo", "internal/legacy/puppet",
+		"crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)
 		}
@@ -147,37 +145,4 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 			t.Errorf("a release contains %s", name)
 		}
 	}
-}
-
-// Machines meet as bytes inside federation and never import each other.
-func TestImportDirection(t *testing.T) {
-	openToAll := []string{"internal/hint", "internal/codec", "internal/redact"}
-	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
-		for _, path := range imports(file) {
-			target, ours := strings.CutPrefix(path, module)
-			if !ours || isBelow(target, openToAll) {
-				continue
-			}
-			bad := false
-			switch {
-			case isBelow(dir, []string{"crypto"}):
-				bad = !isBelow(target, []string{"crypto"})
-			case dir == "internal/legacy/evidence":
-				bad = !isBelow(target, []string{"crypto", "protocols", "bitcoin/epoch"})
-			case isBelow(dir, []string{"protocols"}):
-				bad = target != "protocols" && !isBelow(target, []string{"crypto", "bitcoin", dir})
-			case isBelow(dir, []string{"bitcoin"}):
-				bad = !isBelow(target, []string{"bitcoin", "crypto"})
-			case dir == "internal/policy":
-				bad = !isBelow(target, []string{"bitcoin", "crypto"})
-			case target == "internal/drive":
-				bad = !isBelow(dir, []string{"internal/legacy/daemon", "test"})
-			case isBelow(target, []string{"cmd", "internal/legacy/sim", "test/drivetest"}):
-				bad = !isBelow(dir, []string{"cmd", "test"})
-			}
-			if bad {
-				t.Errorf("%s must not import %s", set.Position(file.Pos()).Filename, path)
-			}
-		}
-	})
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync" //nolint:depguard // a lock around a library that shares state between calls
+	"sync"
 
 	"github.com/bytemare/ecc"
 	"github.com/bytemare/frost"

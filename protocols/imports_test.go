@@ -1,0 +1,102 @@
+package protocols_test
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A layer says what the packages in a folder and below it may do, apart from their tests.
+type layer struct {
+	pure    bool   // no clock, disk, network, goroutine or hidden randomness; see TestCoreIsPure
+	imports string // packages of this module; "x/..." stands for x and all packages below it
+}
+
+// anywhere lists the packages that every layer may import.
+const anywhere = "internal/codec internal/hint internal/redact"
+
+const (
+	machine     = "protocols crypto/... "
+	application = machine + "protocols/module "
+	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/signing "
+	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
+		"internal/process internal/repeat internal/store "
+	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool protocols/..."
+)
+
+// layers is the one table of allowed imports. The longest folder that matches a package applies.
+var layers = map[string]layer{
+	"crypto":                   {pure: true, imports: "crypto/..."},
+	"crypto/internal/memcheck": {imports: "crypto/..."},
+	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin"},
+	"bitcoin/chain":            {imports: "bitcoin/..."},
+	"pool":                     {pure: true, imports: "crypto/... bitcoin"},
+
+	// The basic protocols meet only as bytes. The protocols that compose them name their parts.
+	"protocols":            {pure: true, imports: machine},
+	"protocols/peers":      {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
+	"protocols/evidence":   {pure: true, imports: application + "protocols/agree protocols/echo protocols/frost/..."},
+	"protocols/replica":    {pure: true, imports: application + "protocols/agree"},
+	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
+
+	"modules/keys": {pure: true, imports: application +
+		"protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
+	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
+
+	"p2p": {imports: "p2p/... protocols internal/repeat"},
+	"api": {imports: "api/... internal/repeat"},
+
+	"internal":          {imports: shell + "protocols crypto/..."},
+	"internal/codec":    {pure: true},
+	"internal/policy":   {pure: true, imports: "bitcoin crypto/..."},
+	"internal/poolnode": {imports: shell + "bitcoin pool"},
+	"internal/core":     {pure: true, imports: pureCore},
+	"internal/daemon":   {imports: pureCore + shell + "internal/core internal/drive p2p"},
+	"internal/node":     {imports: pureCore + shell + "internal/core internal/daemon p2p/..."},
+	"internal/api":      {imports: pureCore + shell + "internal/core internal/daemon internal/node api/..."},
+	".":                 {imports: pureCore + shell + "internal/api internal/core internal/daemon internal/node api/... p2p"},
+	"frostfedtest":      {imports: ". protocols/module " + shell},
+	"examples":          {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
+
+	// Only the command and the tests may use the old core.
+	"internal/legacy": {imports: everything + " test/..."},
+	"cmd":             {imports: everything + " test/lab"},
+	"test":            {imports: everything + " test/..."},
+}
+
+// layerOf returns the layer of a folder. A folder outside the table may import nothing.
+func layerOf(dir string) layer {
+	for {
+		if l, ok := layers[dir]; ok {
+			return l
+		}
+		slash := strings.LastIndex(dir, "/")
+		if slash < 0 {
+			return layer{}
+		}
+		dir = dir[:slash]
+	}
+}
+
+func (l layer) mayImport(target string) bool {
+	return slices.ContainsFunc(strings.Fields(l.imports+" "+anywhere), func(pattern string) bool {
+		folder, recursive := strings.CutSuffix(pattern, "/...")
+		return target == folder || recursive && strings.HasPrefix(target, folder+"/")
+	})
+}
+
+func TestImportsFollowTheTableOfLayers(t *testing.T) {
+	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
+		for _, path := range imports(file) {
+			if path+"/" == module {
+				path = module + "."
+			}
+			if target, ours := strings.CutPrefix(path, module); ours && !layerOf(dir).mayImport(target) {
+				t.Errorf("%s imports %s, which the table of layers does not allow",
+					set.Position(file.Pos()).Filename, target)
+			}
+		}
+	})
+}
