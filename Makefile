@@ -21,10 +21,10 @@ race: ## the race detector, on what has goroutines
 	go run ./test/report -race -short -cpu=1 ./p2p/... # with more, the detector itself crashes in virtual time
 
 sim: ## simulated federations: make sim SEEDS=100000 START=1
-	go test ./internal/legacy/sim -run '^TestSeeds$$' -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
+	go test -tags legacy ./internal/legacy/sim -run '^TestSeeds$$' -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
 
 campaign: ## small federations of all kinds over a group without security: make campaign FOR=80m START=1
-	nice -n 19 go test -tags exponents ./internal/legacy/sim -run '^TestCampaign$$' -for=$(FOR) -start=$(START) -count=1 -timeout=0 -v
+	nice -n 19 go test -tags legacy,exponents ./internal/legacy/sim -run '^TestCampaign$$' -for=$(FOR) -start=$(START) -count=1 -timeout=0 -v
 
 exhaust: ## the cryptography over a group of 13 elements: every share, nonce and lie
 	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
