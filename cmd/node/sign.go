@@ -159,7 +159,7 @@ JSON: suite, publicKey, valid.`,
 				return err
 			}
 			sig, err := hex.DecodeString(strings.TrimSpace(string(text)))
-			if err != nil || !rfc9591.Verify(s, key, body, sig) {
+			if err != nil || !rfc9591.Verify(s, key, rfc9591.SignedBytes(body), sig) {
 				return hinted(errors.New("the signature is not valid for this message and key"), "compare message, key and suite with what was signed")
 			}
 			return a.show(signatureResult{suite, public, true}, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })

@@ -32,7 +32,7 @@
 //
 // # What is signed
 //
-// Only tagged messages: SignedBytes. An Ed25519 signature verifies by
+// The message, exactly as given. An Ed25519 signature verifies by
 // crypto/ed25519, or openssl, under the key's 32 bytes. In the other suites a
 // signature is the encoded R and z, 64 or 65 bytes, and verifies by RFC 9591's
 // equation. A signature for Secp256k1 is not a BIP 340 signature.

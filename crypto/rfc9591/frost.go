@@ -208,14 +208,10 @@ func (e *CommitmentError) Error() string { return fmt.Sprintf("commitments %d ar
 // that can sign, each with its commitments.
 var ErrSigners = errors.New("invalid set of signers")
 
-// NewSession returns the session in which the participants ids sign message, with
-// a tag in front (see SignedBytes). commitments are theirs, in the same order. It
-// returns ErrSigners or *CommitmentError.
+// NewSession returns the session in which the participants ids sign message, exactly
+// as it is given. commitments are theirs, in the same order. It returns ErrSigners or
+// *CommitmentError.
 func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Session, error) {
-	return k.newSession(ids, commitments, SignedBytes(message))
-}
-
-func (k *Key) newSession(ids []int, commitments [][]byte, message []byte) (*Session, error) {
 	if len(ids) < k.t || len(ids) > k.N() || len(commitments) != len(ids) {
 		return nil, ErrSigners
 	}
@@ -322,7 +318,7 @@ func (s *Session) Aggregate(shares [][]byte) ([]byte, error) {
 		}
 	}
 	sig, err := s.aggregate(decoded)
-	if err != nil || !verify(s.key.suite, s.key.encoded, s.message, sig) {
+	if err != nil || !Verify(s.key.suite, s.key.encoded, s.message, sig) {
 		return nil, ErrAggregate
 	}
 	return sig, nil

@@ -78,8 +78,7 @@ func TestSign(t *testing.T) {
 				}
 			}
 			if suite == Ed25519 {
-				stranger := append([]byte("frostfed/v1/message\n"), message...)
-				if !ed25519.Verify(key.PublicKey(), stranger, sig) {
+				if !ed25519.Verify(key.PublicKey(), message, sig) {
 					t.Error("crypto/ed25519 refuses the signature")
 				}
 			}

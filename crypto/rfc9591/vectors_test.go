@@ -131,7 +131,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 		same("binding commitment", com[size:], o.BindingCom)
 		ids, nonces, coms = append(ids, id), append(nonces, nonce), append(coms, com)
 	}
-	session, err := key.newSession(ids, coms, v.Inputs.Message)
+	session, err := key.NewSession(ids, coms, v.Inputs.Message)
 	must(t, err)
 	var sigs [][]byte
 	for i, o := range v.RoundTwo.Outputs {
@@ -146,7 +146,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 	sig, err := session.Aggregate(sigs)
 	must(t, err)
 	same("signature", sig, v.Final.Sig)
-	if cases++; !verify(suite, v.Inputs.Public, v.Inputs.Message, v.Final.Sig) {
+	if cases++; !Verify(suite, v.Inputs.Public, v.Inputs.Message, v.Final.Sig) {
 		t.Error("signature does not verify")
 	}
 	return cases

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/policy"
@@ -218,6 +219,8 @@ func (c *Core) signMessage(now protocols.Time, out *Effects, m *message) {
 	if k.public == nil {
 		hash := bitcoin.MessageHash(c.id, body)
 		body = hash[:]
+	} else {
+		body = rfc9591.SignedBytes(body)
 	}
 	c.approve(now, out, k, m.id, sign.Item{Message: body})
 }

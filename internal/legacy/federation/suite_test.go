@@ -64,7 +64,7 @@ func (w *world) wantMessage(i int, id RequestID, suite dkg.Suite, text string) [
 	if err != nil || v.State != StateSigned || len(v.Signatures) != 1 || v.Suite != suite {
 		w.Fatalf("member %d: %s, %d signatures, %v", i, v.State, len(v.Signatures), err)
 	}
-	if !rfc9591.Verify(suite, v.PublicKey, []byte(text), v.Signatures[0]) {
+	if !rfc9591.Verify(suite, v.PublicKey, rfc9591.SignedBytes([]byte(text)), v.Signatures[0]) {
 		w.Fatalf("member %d: signature does not verify", i)
 	}
 	return v.PublicKey

@@ -107,7 +107,7 @@ func (c *checker) messageSigned(m *member, id federation.RequestID) {
 	if err != nil || r.Kind != federation.KindMessage {
 		return
 	}
-	if !rfc9591.Verify(r.Suite, r.PublicKey, r.Message, r.Signatures[0]) {
+	if !rfc9591.Verify(r.Suite, r.PublicKey, rfc9591.SignedBytes(r.Message), r.Signatures[0]) {
 		c.w.fail("I3", "member %d holds a signature of %q that does not verify", m.index, r.Message)
 	}
 }

@@ -41,8 +41,7 @@ const (
 type Event interface{ event() }
 
 // Signed says that a request is complete. There is one signature per item, and each was verified under the key
-// and the message that this member approved. They are BIP 340's for a Bitcoin key, else those of
-// rfc9591.SignedBytes.
+// and the message that this member approved. They are BIP 340's for a Bitcoin key, else those of RFC 9591.
 type Signed struct {
 	Request    [32]byte
 	Signatures [][]byte

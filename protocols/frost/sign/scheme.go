@@ -79,7 +79,7 @@ func parseScheme(b []byte) (scheme, error) {
 
 // Item asks for one signature. Everything in it must come from this member's own computation, never from a peer.
 type Item struct {
-	Message []byte // of a Bitcoin key: 32 bytes
+	Message []byte // signed exactly as given; 32 bytes for a Bitcoin key
 	// Tweaks are applied in order to a Bitcoin key, as BIP 445 ApplyTweak; XOnly has one mode per tweak.
 	Tweaks [][32]byte
 	XOnly  []bool
