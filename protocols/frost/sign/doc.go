@@ -40,7 +40,10 @@
 //
 // # Coordinators
 //
-// Members coordinate in the order of a hash over request and member. A signer tells the next one that it approves when
+// Members coordinate in the order of a hash over request and member. The caller can put one member in front, such as
+// the member that asked for the signature: see ApproveWithCoordinator.
+//
+// A signer tells the next one that it approves when
 // the one before it has had two seconds, and tells all in the end. So the first honest member that approved hears of all
 // others that do, and can always coordinate. Members known to be away, or to lie, are told and not waited for. Several
 // coordinators at once are safe: their nonces are different.

@@ -58,17 +58,43 @@ func (l *lot) size() int { return l.end - l.name.first }
 // finished is answered Signed again. The caller bounds how many requests it approves. Members that are known not to
 // approve are the last ones to coordinate.
 func (m *Machine) Approve(now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID) protocols.Effects[Event] {
-	return m.begin(now, id, keyID, items, without, true)
+	return m.begin(now, id, keyID, items, preference{last: without}, true)
+}
+
+// ApproveWithCoordinator is Approve with a chosen first coordinator for all lots, which is then the first member to
+// have the signatures. All members should name the same coordinator; otherwise signing is slower, but no less safe.
+// If coordinator is empty or has no share of the key, the order is that of Approve.
+func (m *Machine) ApproveWithCoordinator(
+	now protocols.Time, id, keyID [32]byte, items []Item, coordinator protocols.NodeID,
+) protocols.Effects[Event] {
+	return m.begin(now, id, keyID, items, preference{first: coordinator}, true)
+}
+
+// A preference moves members to the front or the back of the order of coordinators.
+type preference struct {
+	first protocols.NodeID
+	last  []protocols.NodeID
+}
+
+// rank is lower for a member that should coordinate earlier.
+func (p preference) rank(member protocols.NodeID) int {
+	switch {
+	case member == p.first:
+		return -1
+	case slices.Contains(p.last, member):
+		return 1
+	}
+	return 0
 }
 
 // Prepare is for a request that this member expects to approve soon. The members exchange nonces and a coordinator opens
 // the first session, but this member signs nothing before Approve, and Cancel wipes its nonces. It reports no failure:
 // Approve does.
 func (m *Machine) Prepare(now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID) protocols.Effects[Event] {
-	return m.begin(now, id, keyID, items, without, false)
+	return m.begin(now, id, keyID, items, preference{last: without}, false)
 }
 
-func (m *Machine) begin(now protocols.Time, id, keyID [32]byte, items []Item, without []protocols.NodeID, approved bool) effects {
+func (m *Machine) begin(now protocols.Time, id, keyID [32]byte, items []Item, prefer preference, approved bool) effects {
 	return m.input(now, func(fx *effects) {
 		if r := m.requests[id]; r != nil && (r.approved || r.asks(m.keys[keyID], items)) {
 			if approved && !r.approved {
@@ -94,9 +120,9 @@ func (m *Machine) begin(now protocols.Time, id, keyID [32]byte, items []Item, wi
 		}
 		r.approved = approved
 		m.requests[id] = r
-		willing := func(place int) bool { return !slices.Contains(without, m.peers[r.key.members[place]].id) }
+		rank := func(place int) int { return prefer.rank(m.peers[r.key.members[place]].id) }
 		for _, l := range r.lots {
-			slices.SortStableFunc(l.ranks, func(a, b int) int { return protocols.TrueFirst(willing(a), willing(b)) })
+			slices.SortStableFunc(l.ranks, func(a, b int) int { return rank(a) - rank(b) })
 			if !l.over {
 				m.open = append(m.open, l)
 			}
