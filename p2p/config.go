@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/crypto/pb"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
@@ -36,6 +37,10 @@ var (
 type Config struct {
 	Identity crypto.PrivKey // Ed25519
 	Agent    string         // name and version shown to peers, e.g. "frostfed/0.1.0"
+
+	// Host is the application's own libp2p host, which must have Identity. If it is nil, New makes a host. The package
+	// documentation lists what the application must then provide itself.
+	Host host.Host
 
 	Listen   []string // multiaddrs; every one must bind
 	Announce []string // multiaddrs published in addition to those listened on

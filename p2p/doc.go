@@ -38,6 +38,21 @@
 // (quotas.go). Founders, who do not know each other yet, have a lobby instead (lobby.go),
 // and so has a seed, to which everybody is a stranger (seed.go).
 //
+// # On the application's own host
+//
+// With Config.Host this package adds its stream handlers to that host, all under /frostfed/, and protects the
+// connections to members and seeds in the host's connection manager. Close undoes both and leaves the host running.
+// A connection is closed only if the member at its other end has stopped answering or has restarted.
+//
+// These protections still hold: streams of non-members are refused, each member has a bounded rate and queue, and
+// questions of strangers are limited. These are the application's job:
+//
+//   - Listening, transports and encryption. Members that use our host speak TCP, Noise and yamux.
+//   - Limits on connections, streams and memory. Under libp2p's default resource manager, strangers can use up the
+//     limits and keep members out. Put the members on its allow list. Each member needs about 16 streams.
+//   - Refusing expensive identities, such as large RSA keys, and refusing to dial private addresses that the DHT names.
+//   - Getting through NATs: port mapping, AutoNAT, relays and hole punching.
+//
 // # Not guaranteed
 //
 // That PeerUp precedes the first Frame of a peer, that a peer which is up for less

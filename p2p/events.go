@@ -20,7 +20,7 @@ type Frame struct {
 // PeerUp says that a member can be reached and accepts us as a member.
 type PeerUp struct{ ID protocols.NodeID }
 
-// PeerDown says that the last connection to a member is gone.
+// PeerDown says that the last connection to a member is gone, or that the member no longer accepts us.
 type PeerDown struct{ ID protocols.NodeID }
 
 // PeerFault reports bytes that no correct member sends. The stream they came on

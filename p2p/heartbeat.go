@@ -64,6 +64,11 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 				}
 				continue
 			}
+			// A peer can also stop serving us and keep the connection: it has removed us, or it ran on the host of
+			// an application that goes on.
+			if failures > 0 && isUnwelcome(err) {
+				l.setDown()
+			}
 			// Most often the stream was lost with a connection that a better one
 			// replaced, and the member is not up without an answer.
 			wait = min(wait, h.ways.Delay(failures))

@@ -12,9 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 	"golang.org/x/sync/singleflight"
@@ -29,7 +31,7 @@ const Prefix = "/frostfed/"
 
 // A Host is a running node. Its methods are safe for concurrent use.
 type Host struct {
-	host      *assembled
+	host      host.Host // an *assembled, or a *borrowed if the application gave its own
 	log       *slog.Logger
 	metrics   *metrics
 	find      *find.Finder
@@ -122,7 +124,12 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if h.find, err = h.newFinder(cfg, addrs); err != nil {
 		return nil, err
 	}
-	if h.host, err = h.newLibp2p(cfg, addrs); err != nil {
+	if cfg.Host != nil {
+		h.host, err = borrow(cfg, self)
+	} else {
+		h.host, err = h.newLibp2p(cfg, addrs)
+	}
+	if err != nil {
 		return nil, err
 	}
 	h.ways = h.newWays(cfg)
@@ -159,16 +166,23 @@ func (h *Host) newWays(cfg Config) *reach.Ways {
 	if cfg.Seed {
 		slots = seedPlaces // a slot ends with its connection, so the lobby shares out the slots too
 	}
-	return reach.New(reach.Config{
+	ways := reach.Config{
 		StrangerSlots: slots,
 
-		Host: h.host.BasicHost, Log: h.log, Go: h.wg.Go, Timing: h.timing.reach,
-		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Seen: h.host.seen, Witness: h.find.Witness(),
+		Host: h.host, Log: h.log, Go: h.wg.Go, Timing: h.timing.reach,
+		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Witness: h.find.Witness(),
 		Members:  h.capacity + len(cfg.RelayFor),
 		IsMember: func(id peer.ID) bool { return h.link(id) != nil || slices.Contains(cfg.RelayFor, id) },
 		Relays:   func() []peer.ID { return append(h.memberIDs(), h.find.SeedNodes()...) }, NoRelay: cfg.NoRelay, Local: cfg.AllowLoopback,
 		Punches: h.metrics.punches, BadRelays: h.metrics.relays, Registerer: cfg.Registerer,
-	})
+	}
+	if s, ok := cmp.Or(cfg.Host, h.host).Network().(*swarm.Swarm); ok {
+		ways.Backoff = s.Backoff()
+	}
+	if own, ok := h.host.(*assembled); ok {
+		ways.Own, ways.Seen = own.BasicHost, own.seen
+	}
+	return reach.New(ways)
 }
 
 // start puts everything that peers may call in place before the first socket is
@@ -200,7 +214,9 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 		return err
 	}
 
-	h.forgetStrangers(ctx)
+	if cfg.Host == nil {
+		h.forgetStrangers(ctx)
+	}
 
 	if err := h.ways.Start(ctx); err != nil {
 		return err
@@ -247,7 +263,7 @@ const drainTimeout = 2 * time.Second
 
 // Close stops the node: it refuses new frames, gives queued ones drainTimeout to
 // leave, stops its own goroutines, then the DHT, then libp2p. Frames of members
-// arriving meanwhile are dropped. A second call returns the result of the first.
+// arriving meanwhile are dropped. It leaves Config.Host and its connections open. A second call returns the result of the first.
 func (h *Host) Close() error {
 	h.closeOnce.Do(func() {
 		h.closing.Store(true)
@@ -260,6 +276,9 @@ func (h *Host) Close() error {
 		h.mu.Unlock()
 		h.closeErr = errors.Join(h.find.Close(), h.ways.Close(), h.host.Close())
 		h.wg.Wait()
+		if _, ok := h.host.(*borrowed); ok {
+			h.unprotect()
+		}
 		h.metrics.close()
 		close(h.events)
 	})

@@ -180,8 +180,8 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	for _, id := range []protocol.ID{heartbeatID, gossipID, clockID} {
 		set(id, all, own)
 	}
-	for _, id := range []protocol.ID{wireID(InfoProtocol), wireID(JoinProtocol), wireID(FoundProtocol)} {
-		set(id, rcmgr.BaseLimit{StreamsInbound: maxQuestions, StreamsOutbound: maxQuestions, Streams: 2 * maxQuestions, Memory: questionsMemory},
+	for _, p := range []protocols.Protocol{InfoProtocol, JoinProtocol, FoundProtocol, HistoryProtocol} {
+		set(wireID(p), rcmgr.BaseLimit{StreamsInbound: maxQuestions, StreamsOutbound: maxQuestions, Streams: 2 * maxQuestions, Memory: questionsMemory},
 			rcmgr.BaseLimit{StreamsInbound: questionsPerIP, StreamsOutbound: questionsPerIP, Streams: 2 * questionsPerIP, Memory: questionsMemory})
 	}
 	return scaling.Scale(memoryLimit, 8*n+192)

@@ -111,6 +111,13 @@ func (l *link) news() (down, up bool) {
 	return down, up
 }
 
+// setDown notes that the member no longer accepts us. Only the keeper calls it.
+func (l *link) setDown() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.up = false
+}
+
 func (l *link) isUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

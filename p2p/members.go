@@ -111,7 +111,7 @@ func (h *Host) SetMembers(members []Member) error {
 		if old.links[l.id] == nil {
 			h.host.ConnManager().Protect(l.id, memberTag)
 			wait := time.Duration(0)
-			if cmp.Compare(h.self, l.id) > 0 {
+			if cmp.Compare(h.self, l.id) > 0 && !h.ways.Connected(l.id) {
 				wait = h.timing.yield // both hear of each other at the same time
 			}
 			h.serve(l, wait)
@@ -121,10 +121,19 @@ func (h *Host) SetMembers(members []Member) error {
 		if now.links[l.id] == nil {
 			close(l.gone)
 			h.host.ConnManager().Unprotect(l.id, memberTag)
-			h.wg.Go(func() { h.host.Network().ClosePeer(l.id) }) // it may wait for a last write
+			h.wg.Go(func() { h.disconnect(l.id) }) // it may wait for a last write
 		}
 	}
 	return nil
+}
+
+// disconnect ends the streams of a former member. The application's own host keeps the connection.
+func (h *Host) disconnect(id peer.ID) {
+	if b, ok := h.host.(*borrowed); ok {
+		b.resetStreams(b.Network().ConnsToPeer(id))
+		return
+	}
+	h.host.Network().ClosePeer(id)
 }
 
 // serve starts what keeps up the way to a member, until it is gone or the host stops. It first dials after wait.

@@ -30,6 +30,10 @@ const (
 	// FoundProtocol is for founders of a federation that is not there yet: see membership.Meeting.
 	FoundProtocol protocols.Protocol = "found/1"
 
+	// HistoryProtocol is for a node that has missed changes of members. Its former peers may no longer list it, and
+	// it does not list the new members, so it cannot catch up over the protocols of members.
+	HistoryProtocol protocols.Protocol = "history/1"
+
 	// MaxQuestion is the longest body of a question: an application with its card.
 	MaxQuestion = 4 << 10
 	// MaxAnswer is the longest body of an answer: a page of a proof.
@@ -84,6 +88,17 @@ func (h *Host) AnswerStrangers(p protocols.Protocol, answer Answer) {
 		handle = h.strangers.rate.Limit(handle)
 	}
 	h.host.SetStreamHandler(wireID(p), handle)
+}
+
+// Answerers returns the connected peers, members or not, that claim to answer questions on a protocol.
+func (h *Host) Answerers(p protocols.Protocol) []protocols.NodeID {
+	var ids []protocols.NodeID
+	for _, id := range h.host.Network().Peers() {
+		if supported, _ := h.host.Peerstore().SupportsProtocols(id, wireID(p)); len(supported) > 0 {
+			ids = append(ids, protocols.NodeID(id))
+		}
+	}
+	return ids
 }
 
 func newStrangers() strangers {

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
@@ -195,6 +196,11 @@ func (o *outbound) reset() {
 func refused(err error) bool {
 	var reset *network.StreamError
 	return errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamGated
+}
+
+// isUnwelcome reports whether a heartbeat failed because the peer does not list us, or no longer runs this package.
+func isUnwelcome(err error) bool {
+	return errors.Is(err, errRefused) || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{})
 }
 
 // drain lets queued frames leave, within drainTimeout. libp2p closes dialed

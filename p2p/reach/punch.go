@@ -21,7 +21,7 @@ func (w *Ways) startPunching() (err error) {
 	if reg := w.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)), tracer(w.traced))
 	}
-	w.holes, err = holepunch.NewService(w.cfg.Host, w.cfg.Host.IDService(), w.cfg.Seen, trace, holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
+	w.holes, err = holepunch.NewService(w.cfg.Own, w.cfg.Own.IDService(), w.cfg.Seen, trace, holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
 	return err
 }
 
@@ -74,6 +74,9 @@ type Upkeep struct {
 // took, and addrs are those of the member. libp2p tries to punch a hole once, when a relayed
 // connection begins, and closes none that is no longer needed.
 func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
+	if w.cfg.Own == nil {
+		return
+	}
 	c, relay, _ := w.Path(member)
 	if relay == "" || rtt <= w.cfg.Timing.Slow {
 		u.slow = 0

@@ -56,7 +56,7 @@ func (w *Ways) startSlots(ctx context.Context) error {
 	if reg := w.cfg.Registerer; reg != nil {
 		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
 	}
-	if w.slots, err = autorelay.NewAutoRelay(w.cfg.Host, opts...); err != nil {
+	if w.slots, err = autorelay.NewAutoRelay(w.cfg.Own, opts...); err != nil {
 		return err
 	}
 	w.slots.Start()

@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
@@ -34,7 +35,12 @@ import (
 
 // Config says what is there to reach others, and for whom to relay.
 type Config struct {
-	Host   *basichost.BasicHost
+	Host host.Host
+	// Own is Host if this program made it. It is nil if Host belongs to the application, which then sees to hole
+	// punching, relays and reachability itself.
+	Own     *basichost.BasicHost
+	Backoff *swarm.DialBackoff // of Host; nil if its network is not libp2p's swarm
+
 	Log    *slog.Logger
 	Go     func(func()) // runs a goroutine, which ends with the context of Start
 	Timing Timing
@@ -119,6 +125,9 @@ func New(cfg Config) *Ways {
 // Start is called before the host listens. Its goroutines end with ctx.
 func (w *Ways) Start(ctx context.Context) error {
 	w.cfg.Host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { w.lost(c) }})
+	if w.cfg.Own == nil {
+		return nil
+	}
 	if err := w.startPunching(); err != nil {
 		return fmt.Errorf("punch holes: %w", err)
 	}
@@ -196,7 +205,7 @@ func (w *Ways) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 	w.leaveBadSlots()
 	var first error
 	for i, addrs := range w.rounds(member, addrs) {
-		if !w.Connected(member) {
+		if w.cfg.Own != nil && !w.Connected(member) {
 			w.cfg.Host.Peerstore().ClearAddrs(member) // else libp2p tries those of the last round too
 		}
 		err := w.Dial(ctx, peer.AddrInfo{ID: member, Addrs: addrs})
@@ -233,7 +242,9 @@ func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 // forgetBackoff has libp2p dial at once. It has a back-off of its own, per address and up
 // to 5 minutes; ours is the one that counts, and the error must be the real one.
 func (w *Ways) forgetBackoff(id peer.ID) {
-	w.cfg.Host.Network().(*swarm.Swarm).Backoff().Clear(id)
+	if w.cfg.Backoff != nil {
+		w.cfg.Backoff.Clear(id)
+	}
 }
 
 // Witnessed leaves out all but the TCP addresses of the witness, if it has any. A hole can

@@ -1,0 +1,101 @@
+package p2p
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/frostfed/frostfed/p2p/find"
+)
+
+// ErrHost means that Config.Host cannot be used. The error says why.
+var ErrHost = errors.New("cannot run on the application's libp2p host")
+
+// borrowed is the application's own libp2p host. Its Close removes only what this package has added.
+type borrowed struct {
+	host.Host
+	network *borrowedNetwork
+}
+
+// borrow checks that Config.Host can serve the node self.
+func borrow(cfg Config, self peer.ID) (*borrowed, error) {
+	switch {
+	case cfg.Host.ID() != self:
+		return nil, fmt.Errorf("%w: its identity is %s, and the member's is %s", ErrHost, cfg.Host.ID(), self)
+	case slices.Contains(cfg.Host.Mux().Protocols(), heartbeatID):
+		return nil, fmt.Errorf("%w: a member already runs on it", ErrHost)
+	case len(cfg.Listen)+len(cfg.Announce) > 0 || cfg.QUIC || cfg.PortMapping:
+		return nil, fmt.Errorf("%w: addresses and transports must be configured on that host", ErrHost)
+	case cfg.Lobby || cfg.Seed || cfg.Neighbours != nil:
+		return nil, fmt.Errorf("%w: lobbies and lists of neighbours need control of its connections", ErrHost)
+	}
+	return &borrowed{Host: cfg.Host, network: &borrowedNetwork{Network: cfg.Host.Network()}}, nil
+}
+
+// Network implements host.Host.
+func (b *borrowed) Network() network.Network { return b.network }
+
+// Close implements host.Host.
+func (b *borrowed) Close() error {
+	for _, id := range b.Mux().Protocols() {
+		if isOurs(id) {
+			b.RemoveStreamHandler(id)
+		}
+	}
+	b.network.stopNotifying()
+	b.resetStreams(b.network.Conns())
+	return nil
+}
+
+// resetStreams ends the streams of this package on conns.
+func (b *borrowed) resetStreams(conns []network.Conn) {
+	for _, conn := range conns {
+		for _, s := range conn.GetStreams() {
+			if isOurs(s.Protocol()) {
+				_ = s.ResetWithError(network.StreamGated) // an error means that the stream has ended already
+			}
+		}
+	}
+}
+
+func isOurs(id protocol.ID) bool { return strings.HasPrefix(string(id), Prefix) }
+
+// borrowedNetwork remembers our subscriptions to the application's network, so that they can be ended.
+type borrowedNetwork struct {
+	network.Network
+
+	mu        sync.Mutex
+	notifiees []network.Notifiee
+}
+
+// Notify implements network.Network.
+func (n *borrowedNetwork) Notify(notifiee network.Notifiee) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.notifiees = append(n.notifiees, notifiee)
+	n.Network.Notify(notifiee)
+}
+
+func (n *borrowedNetwork) stopNotifying() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, notifiee := range n.notifiees {
+		n.StopNotify(notifiee)
+	}
+	n.notifiees = nil
+}
+
+// unprotect lets the connection manager close connections to members and seeds again.
+func (h *Host) unprotect() {
+	for _, id := range slices.Concat(h.host.Peerstore().Peers(), h.memberIDs()) {
+		h.host.ConnManager().Unprotect(id, memberTag)
+		h.host.ConnManager().Unprotect(id, find.SeedTag)
+	}
+}
