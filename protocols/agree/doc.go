@@ -1,98 +1,49 @@
-// Package agree decides the entries of the log, one slot after the other: every honest
-// member gets the same entry for each slot.
+// Package agree is the Byzantine fault tolerant consensus of one committee. It decides the entries of the log, one slot
+// after the other, so that every honest member gets the same entry for each slot. docs/spec/agreement.md has the rules
+// that comments cite as A1, A2 and so on.
+//
+// The package keeps only the open slot and the last decision. Its caller stores the log, fetches missing entries when
+// the machine reports [Ahead], and starts a new [Machine] for each committee.
 //
 // # Model
 //
-// There are n members, and up to f = (n-1)/3 of them are malicious. A quorum is
-// Q = (n+f)/2 + 1 members. Channels are authenticated. They keep order and lose nothing
-// until one of the two ends restarts (package acked); then the driver calls PeerUp.
-// Honest members may crash and restart at any moment with their disk intact.
+// Of n members at most f = (n-1)/3 are faulty. A quorum is t = ⌈2n/3⌉ members, so any two quorums share an honest
+// member. Channels are authenticated, keep order, and lose nothing until one end restarts; then the caller reports
+// [Machine.PeerUp]. Honest members may crash and restart at any moment.
 //
-//   - Agreement: no two honest members decide different entries for one slot, whatever
-//     the delays are.
-//   - Validity: Q-f honest members found the entry valid before it was decided.
-//   - Progress: while Q honest members reach each other in time, a slot takes at most
-//     f+1 rounds. This does not hold for a member that is behind and catches up from a
-//     malicious one: slow answers can keep it behind.
-//
-// The protocol is our own, and has no formal model or proof.
+//   - Agreement: no two honest members decide different entries for one slot, whatever the delays are.
+//   - Validity: at least t-f honest members validated each decided entry.
+//   - Progress: while the honest members reach each other in time, a slot takes at most f+1 rounds.
 //
 // # A slot
 //
-// In round r of slot s, member (s+r) mod n leads. It proposes as soon as it has work.
+// Member (s+r) mod n leads round r of slot s, and proposes as soon as it has work.
 //
-//	PREVOTE    "this entry is valid"; the leader's own one carries the entry
-//	PRECOMMIT  "Q members prevoted it": from now on this member is locked on it
-//	WISH       "this round takes too long"; it ends the sender's part in the round
+//	PREVOTE       "this entry is valid"; the leader's prevote carries the entry and is the proposal
+//	PRECOMMIT     "a quorum prevoted this entry"; the sender is now locked on it
+//	ROUND-CHANGE  "I take no more part in rounds before r"
 //
-//	proposed --Q prevotes--> locked --Q precommits--> decided
-//	proposed, locked --Q wishes--> the next round
+//	proposed --t prevotes--> locked --t precommits--> decided
+//	proposed, locked --t round changes--> a later round
 //
-// Q signatures for one entry are a certificate. A locked member prevotes another entry
-// only if the leader shows a certificate of prevotes for it, from the round of the lock
-// or a later one. Such a certificate cannot exist if the locked entry was decided, since
-// any two quorums share an honest member.
+// The signatures of a quorum under one vote are a certificate. A locked member prevotes another entry only if the
+// leader shows a prevote certificate for that entry from the round of the lock or later. No such certificate exists
+// if the locked entry was decided.
 //
-// A wish carries the sender's latest certificate to the next leader, which must propose
-// that entry. Since nobody precommits after its wish, that leader knows every lock. Wishes
-// are not signed: they only count between the two members.
-//
-// The clock of a round runs only while there is something to decide. Without work there
-// are no messages and no timers. A member that has work which the leader does not know
-// of starts its own clock; the composer sends the work itself to everybody.
+// A member leaves a round when its timer expires, or at once if it has no connection to the leader. The timer runs only
+// while there is something to decide, so an idle committee sends nothing.
 //
 // # Cost
 //
-// An entry takes three message delays, 2n(n-1) messages, and at most 2Q signature checks
-// at each member: votes are checked when a quorum needs them. TestCost prints a table.
+// An entry takes three message delays, 2n(n-1) messages, and at most 2t signature checks at each member. Any number of
+// unreachable leaders in a row adds one message delay and n(n-1) small messages.
 //
-// A precommit does not repeat the hash of the entry that its sender prevoted in the same round (CONFIRM in wire.go).
+// For each member the machine holds the latest votes in three slots, each slot with at most one proposal: 812 kB in
+// all. A faulty member that names distant slots or rounds replaces only its own votes.
 //
-// Votes need no acknowledgements (protocols.Envelope.Quiet). A member that has voted and
-// misses votes of others wishes for the next round. Members that sent no vote for a slot get a
-// greeting a second after its decision. Both are acknowledged, and package acked then sends lost
-// votes again.
+// # Sources
 //
-// # Members that are behind
-//
-//	GREETING  after PeerUp, and after a decision to members that wished for another round or did
-//	          not vote: the open slot, the entry before it, and the receiver's newest vote
-//	ASK       for the entry of a slot, or a part of a snapshot
-//	DECISION  an entry with its certificate
-//	PART      a part of a snapshot
-//
-// A member that sees votes for a later slot asks for the entries in between, one member
-// and one entry at a time. If they are forgotten it gets the newest entry and the state
-// after it, which the entry certifies.
-//
-// # What is persisted, and why
-//
-// Before a message leaves: this member's own votes and wish, or it could vote twice; the
-// entry that it is locked on, or a decided entry could vanish; decided entries, and the
-// newest vote of each other member. After a restart stored votes count as if they had
-// just been cast. restore.go has the exact forms.
-//
-// A database that was put back to an older copy has forgotten votes, and its member could
-// vote again. So members show each other the newest vote that they hold of the other, and
-// a member votes only after Q-1 others have done so since its start. If a vote is unknown
-// to it, it abstains until that slot is decided. If the vote was cast after its start, a
-// second process runs with the same identity: it abstains until its operator calls Vouch,
-// and the other process goes on alone.
-//
-// # Bounds
-//
-// For each member the machine holds its last votes in three slots, each with one entry and
-// its certificate: at most 812 kB. A liar that names far slots and rounds only replaces
-// its own votes. In addition there are the entries since Forget, and at most one snapshot
-// (MaxSnapshot) that is being fetched and one that is being served.
-//
-// # What is not guaranteed
-//
-// Anything if more than f members lie: then two entries may be decided for one slot, and
-// members that see both certificates report Forked. A member with an older database counts
-// as one more liar in one slot if its last votes reached only members that lie or are away.
-//
-// Sources: E. Buchman, J. Kwon, Z. Milosevic, The latest gossip on BFT consensus (2018),
-// for prevotes, precommits and locks. M. Castro, B. Liskov, Practical Byzantine fault
-// tolerance (1999), for changes of the leader that carry certificates.
+// Prevotes, precommits and locks: E. Buchman, J. Kwon, Z. Milosevic, The latest gossip on BFT consensus (2018). Round
+// changes that carry certificates: M. Castro, B. Liskov, Practical Byzantine fault tolerance (1999). The combination is
+// our own, and has no proof.
 package agree

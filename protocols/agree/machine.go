@@ -2,203 +2,126 @@ package agree
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// ErrConfig is returned by New and Restore for a configuration that contradicts itself.
-var ErrConfig = errors.New("invalid configuration")
-
-// Config of a Machine.
-type Config struct {
-	Self    protocols.NodeID
-	Members []protocols.NodeID // 1 to protocols.MaxMembers, with Self, in the same order everywhere
-	Log     [32]byte           // name of the log: a vote in one log means nothing in another
-
-	// Sign signs preimage with the key that Verify checks. Both get the whole preimage,
-	// not a hash of it.
-	Sign   func(preimage []byte) ([SignatureSize]byte, error)
-	Verify protocols.Verify
-
-	Host Host
-
-	// Restored tells that the operator put back an older database. The member then
-	// abstains up to the slot that the others have open. Restore returns a record of
-	// this, so set it for one start only.
-	Restored bool
-}
-
-// Host is the state that entries fold into. The machine calls it only after the last
-// decided entry was folded and before the next one is decided. It keeps the bytes that
-// Propose and Snapshot return: do not change them.
-type Host interface {
-	// Propose returns the entry that this member wants to be decided next, 1 to
-	// MaxEntry bytes, or nil if there is nothing to decide. To gather more work, return
-	// nil and call Tick a little later.
-	Propose(now protocols.Time) []byte
-	// Valid judges an entry by rules that give the same answer at every member. An
-	// entry from Propose that is not valid is not proposed.
-	Valid(now protocols.Time, entry []byte) Validity
-	// Snapshot returns the state after the last decided entry, at most MaxSnapshot
-	// bytes, for a member that is far behind.
-	Snapshot() []byte
-	// Certifies reports whether entry states the hash of snapshot.
-	Certifies(entry, snapshot []byte) bool
-}
-
-// Validity is a Host's judgement of an entry.
-type Validity int
-
-const (
-	Never  Validity = iota // the entry breaks the rules; this is a fault of the leader
-	NotYet                 // this member lacks something; the machine asks again with every Tick
-	Yes
-)
-
-// Event is Decided, Installed, Older or Forked.
-type Event interface{ event() }
-
-// Decided reports the entry of a slot. Every honest member gets the same one. Fold it
-// before the next call of the machine.
-type Decided struct {
-	Slot  uint64
-	Entry []byte // shared with the machine: do not change it
-}
-
-// Installed reports that this member was too far behind for single entries. Replace the
-// state by Snapshot, the state after Entry, and store it in the same write: the machine
-// no longer keeps earlier entries.
-type Installed struct {
-	Slot            uint64 // of Entry
-	Entry, Snapshot []byte
-}
-
-// Older reports that another member holds a vote of this member that is not on its disk.
-// If Copied is false the database is probably an older copy, and the member abstains up
-// to Slot. If Copied is true a second process runs with the same identity, and the member
-// abstains until Vouch.
-type Older struct {
-	Slot   uint64 // of the vote
-	Copied bool
-}
-
-// Forked reports that two entries were decided for Slot, so more than f members lied. The
-// machine never votes again, and nothing repairs the log.
-type Forked struct{ Slot uint64 }
-
-func (Decided) event()   {}
-func (Installed) event() {}
-func (Older) event()     {}
-func (Forked) event()    {}
-
-// Effects of this machine. Work is always empty.
-type Effects = protocols.Effects[Event]
-
-// Faults a member can commit. None carries a proof: a member that was restored from an older
-// database, or runs twice by mistake, may vote twice in one slot.
-const (
-	FaultNotMember      = "not_member"          // a message from a stranger
-	FaultMalformed      = "malformed_message"   // does not decode, or contradicts itself
-	FaultBadSignature   = "bad_signature"       // a vote that its voter did not sign
-	FaultBadCertificate = "bad_certificate"     // an entry without the signatures of a quorum
-	FaultNotLeader      = "not_leader"          // a proposal in another member's round
-	FaultInvalidEntry   = "invalid_entry"       // a proposal that Host.Valid refuses
-	FaultBadSnapshot    = "bad_snapshot"        // not the state that the entry certifies
-	FaultTwoVotes       = "two_votes_one_round" // votes for two entries in one round
-)
-
-// Machine is one member's part in the log. It is not safe for concurrent use.
+// A Machine is one member's part in the agreement of one committee. It is not safe for concurrent use.
 type Machine struct {
-	cfg                  Config
-	index                map[protocols.NodeID]int
-	self, quorum, faulty int
+	cfg       Config
+	index     map[protocols.NodeID]int // of each member in cfg.Members
+	self      int                      // index[cfg.Self]
+	quorum    int                      // t
+	maxFaulty int                      // f
+	peers     []peer                   // by member; the element for this member stays zero
 
-	peers []peer         // by member; the place of Self is not used
-	now   protocols.Time // of the last input
-	wake  protocols.Time // the Deadline
+	now  protocols.Time // of the latest input
+	wake protocols.Time // the Deadline: each input sets it to now, and Tick to the earliest timer
 
-	slot uint64  // the open slot: the first one that is not decided
-	kept []entry // the decided entries before it, without gaps; empty only in slot 0
+	slot uint64 // the open slot, which is the first undecided one; only advance changes it
+	last *entry // the entry of slot-1 with its precommits, or nil if this committee did not decide that slot
 
-	// State of the open slot. Votes are kept for the next slots, too.
-	seats   [window][]seat // by slot and member
-	round   uint32
-	entered protocols.Time // when this round began
-	due     protocols.Time // when it ends; Never while there is nothing to decide
-	high    *entry         // the entry with the latest certificate of prevotes, or nil
+	// ballots holds what each member has sent in the open slot and the next slots: ballots[s-slot][member].
+	ballots [window][]ballot
 
-	remindAt protocols.Time // when members that did not vote in the last slot are greeted; Never if all know of it
-	doubt    doubt
-	catching catching
-	serving  snapshot
-	failed   error // of Config.Sign, for the last vote
+	// The state of the open slot. advance resets it.
+	round        uint32         // never decreases
+	roundStart   protocols.Time // when this member entered the round
+	roundEnd     protocols.Time // when the round times out, or Never while its timer does not run
+	failedRounds int            // rounds in which this member waited in vain for a reachable leader
+	prepared     *entry         // the entry with the latest known prevote certificate, or nil; never older than the lock
+
+	remindAt protocols.Time // when to greet the peers that may have missed the last decision, or Never
+	askAt    protocols.Time // when to greet the peers that are one slot ahead, or Never
+
+	guard   guard
+	signErr error // the result of the latest call of Config.Sign
 }
 
-// peer is what this member knows of another one, across slots.
+// A peer is what this member knows of another member across slots.
 type peer struct {
-	up    bool
-	anew  bool   // since PeerUp no wish of it was answered: with an older database it repeats one that is known here
-	slot  uint64 // the open slot that it claims
-	began uint64 // one more than the slot that it claimed in its first greeting since this process started; 0: none
+	up   bool   // between PeerUp and PeerDown
+	slot uint64 // the open slot that the peer claims
 
-	newest vote // the last vote that it cast, to be shown to it
-	stored bool // newest is on disk
+	// firstUnopened is one more than the slot in the peer's first greeting to this process, or 0 before that greeting.
+	firstUnopened uint64
 
-	asked *message       // its last ASK, until it is answered
-	free  protocols.Time // when it may be answered
+	latest       vote // the peer's latest vote, unverified; greetings show it to the peer (A10)
+	latestStored bool // latest is in the records
+
+	doubleVote *doubleVote // the peer's first verified double vote, or nil (A12)
+
+	// These flags keep a faulty peer from having the same thing sent again and again. PeerUp clears all of them, and
+	// advance the first two.
+	asked             bool // this member has asked the peer for the decision of the open slot
+	sentDecision      bool // the peer has been sent the last decision
+	resentRoundChange bool // a ROUND-CHANGE of the peer has been answered
 }
 
-// New returns the machine of a member without records. It returns ErrConfig if cfg
-// contradicts itself.
-func New(cfg Config) (*Machine, error) {
+// New returns the machine of a member whose open slot is slot. last is the proof of slot-1 if this committee decided
+// that slot, and otherwise nil; New does not verify it. records are all that earlier machines of this committee have
+// persisted, in any order. The error wraps [ErrConfig] or [ErrRecord].
+//
+// All peers count as unreachable until [Machine.PeerUp]. New repeats no events; [Machine.View] says whether the member
+// abstains.
+func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Machine, Effects, error) {
 	if cfg.Sign == nil || cfg.Verify == nil || cfg.Host == nil {
-		return nil, fmt.Errorf("agree: %w: no signatures or no host", ErrConfig)
+		return nil, Effects{}, fmt.Errorf("agree: %w: Sign, Verify and Host are required", ErrConfig)
 	}
 	index, self, err := protocols.Index(cfg.Members, cfg.Self)
 	if err != nil {
-		return nil, fmt.Errorf("agree: %w: %w", ErrConfig, err)
+		return nil, Effects{}, fmt.Errorf("agree: %w: %w", ErrConfig, err)
 	}
 	n := len(cfg.Members)
 	cfg.Members = slices.Clone(cfg.Members)
 	m := &Machine{
-		cfg:      cfg,
-		index:    index,
-		self:     self,
-		quorum:   protocols.EchoQuorum(n),
-		faulty:   protocols.MaxFaulty(n),
-		peers:    make([]peer, n),
-		due:      protocols.Never,
-		remindAt: protocols.Never,
-		catching: catching{at: protocols.Never},
-		doubt:    doubt{restored: cfg.Restored},
+		cfg:       cfg,
+		index:     index,
+		self:      self,
+		quorum:    protocols.Threshold(n),
+		maxFaulty: protocols.MaxFaulty(n),
+		peers:     make([]peer, n),
+		slot:      slot,
+		roundEnd:  protocols.Never,
+		remindAt:  protocols.Never,
+		askAt:     protocols.Never,
 	}
-	for i := range m.seats {
-		m.seats[i] = make([]seat, n)
+	for i := range m.ballots {
+		m.ballots[i] = make([]ballot, n)
 	}
-	return m, nil
-}
-
-// PeerUp reports that id can be reached, or that messages between the two were lost. It
-// returns a greeting and this member's last votes. Strangers are ignored.
-func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
-	m.now, m.wake = now, now
-	var e Effects
-	if i, ok := m.index[id]; ok && i != m.self {
-		p := &m.peers[i]
-		p.up, p.anew = true, true
-		m.greet(i, p.newest, &e)
-		m.repeat(i, &e)
-		if m.catching.waiting && m.catching.from == i {
-			m.catching.stop() // the request may be lost; its greeting tells whether to ask again
+	if last != nil {
+		if m.last = decodeProof(last); m.last == nil || slot == 0 {
+			return nil, Effects{}, fmt.Errorf("agree: %w: no proof of the slot before %d", ErrConfig, slot)
 		}
 	}
-	return e
+	if err := m.restore(records); err != nil {
+		return nil, Effects{}, fmt.Errorf("agree: %w", err)
+	}
+	var out Effects
+	if cfg.Restored {
+		m.guard.restored = true
+		m.saveGuard(&out)
+	}
+	return m, out, nil
 }
 
-// PeerDown reports that id cannot be reached. Nothing is sent to it until PeerUp.
+// PeerUp reports that a peer is reachable, or that messages between it and this member were lost. The machine sends a
+// greeting and repeats its messages of the open slot. It ignores peers outside the committee.
+func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
+	m.now, m.wake = now, now
+	var out Effects
+	if i, ok := m.index[id]; ok && i != m.self {
+		p := &m.peers[i]
+		p.up, p.asked, p.sentDecision, p.resentRoundChange = true, false, false, false
+		m.greet(i, &out)
+		m.resend(i, &out)
+	}
+	return out
+}
+
+// PeerDown reports that a peer is unreachable. Until PeerUp the machine sends it nothing, and skips its rounds.
 func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 	m.now, m.wake = now, now
 	if i, ok := m.index[id]; ok {
@@ -206,108 +129,97 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 	}
 }
 
-// Step takes a message from a member and owns its bytes from now on. Votes that follow
-// from it leave with the next Tick, so that messages which arrive together are counted
-// together.
+// Step handles a message from a peer, and takes ownership of its bytes. It decides at most one slot. The votes that
+// follow from the message are cast by the next Tick, so that messages which arrive together are counted together.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	m.now, m.wake = now, now
-	var e Effects
+	var out Effects
 	i, ok := m.index[from]
 	if !ok {
-		e.Blame(from, FaultNotMember, "")
-		return e
+		out.Blame(from, FaultNotMember, "")
+		return out
 	}
 	if i == m.self {
-		return e
+		return out
 	}
 	msg, err := decode(raw)
 	if err != nil {
-		e.Blame(from, FaultMalformed, err.Error())
-		return e
+		out.Blame(from, FaultMalformed, err.Error())
+		return out
 	}
 	switch msg.kind {
-	case kindPrevote, kindPrecommit, kindConfirm:
-		m.onVote(i, msg, &e)
-	case kindWish:
-		m.onWish(i, msg, &e)
+	case kindPrevote, kindPrecommit:
+		m.handleVote(i, msg, &out)
+	case kindRoundChange:
+		m.handleRoundChange(i, msg, &out)
 	case kindGreeting:
-		m.onGreeting(i, msg, &e)
-	case kindAsk:
-		m.peers[i].asked = msg
+		m.handleGreeting(i, msg, &out)
 	case kindDecision:
-		m.onDecision(i, msg, &e)
-	case kindPart:
-		m.onPart(i, msg, &e)
+		m.handleDecision(i, msg, &out)
 	}
-	m.saveNewest(&e)
-	return e
+	m.saveLatestVotes(&out)
+	return out
 }
 
-// Tick votes, answers requests and decides at most one slot. Call it after each batch of
-// inputs, when the clock reaches Deadline, and when Host has new work.
+// Tick casts votes, runs the timers and decides at most one slot. Call it when the clock reaches Deadline, and when the
+// host has new work.
 func (m *Machine) Tick(now protocols.Time) Effects {
 	m.now, m.wake = now, protocols.Never
-	var e Effects
-	m.answer(&e)
-	m.catchUp(&e)
-	m.remind(&e)
-	for m.act(&e) {
+	var out Effects
+	for m.act(&out) {
 	}
-	m.saveNewest(&e)
-	return e
+	m.askForDecision(&out)
+	m.remind(&out)
+	m.saveLatestVotes(&out)
+	return out
 }
 
-// Deadline returns when Tick must be called next: at once after a message or a decision,
-// protocols.Never if there is nothing to decide.
+// Deadline returns when Tick must be called next: at once after an input or a decision, and protocols.Never while there
+// is nothing to decide.
 func (m *Machine) Deadline() protocols.Time { return m.wake }
 
-// at makes sure that Tick is called at t.
-func (m *Machine) at(t protocols.Time) { m.wake = min(m.wake, t) }
-
-// Entries returns the decided entries that are kept, oldest first. After Restore, fold
-// those that the stored state does not include.
-func (m *Machine) Entries() []Decided {
-	out := make([]Decided, len(m.kept))
-	for i := range m.kept {
-		out[i] = Decided{m.first() + uint64(i), m.kept[i].data}
+// Learn moves the open slot to slot+1. The caller has obtained the proof elsewhere, has checked it with [VerifyProof]
+// for this committee, and stores it no later than the machine's next records. Learn emits no [Decided] and keeps the
+// bytes. It does nothing if the slot is already decided.
+func (m *Machine) Learn(now protocols.Time, slot uint64, proof []byte) Effects {
+	m.now, m.wake = now, now
+	var out Effects
+	if x := decodeProof(proof); x != nil && slot >= m.slot {
+		m.advance(slot, x, &out)
 	}
 	return out
 }
 
-// first returns the slot of the oldest entry that is kept.
-func (m *Machine) first() uint64 { return m.slot - uint64(len(m.kept)) }
-
-// Forget drops the entries below slot, except the last one. Members that still need them
-// get a snapshot.
-func (m *Machine) Forget(slot uint64) Effects {
-	var e Effects
-	for len(m.kept) > 1 && m.first() < slot {
-		deleteEntry(m.first(), &e)
-		m.kept[0] = entry{} // for the garbage collector
-		m.kept = m.kept[1:]
-	}
-	if m.serving.data != nil && m.serving.slot < m.first() {
-		m.serving = snapshot{}
-	}
-	return e
-}
-
-// View describes the machine, for status pages.
+// A View describes a machine, for status pages.
 type View struct {
-	Round    uint32
-	Leader   protocols.NodeID // of this round
-	Abstains error            // why this member casts no votes; nil if it votes
-	Since    uint64           // the first slot that was not open yet when this process started; 0 until the others have said so
-	Restored bool             // Config.Restored was set at this start or an earlier one, and this member has not voted since
+	Slot     uint64           // the open slot
+	Round    uint32           // of the open slot
+	Leader   protocols.NodeID // of that round
+	Abstains error            // why this member casts no votes, or nil
+	Restored bool             // from Config.Restored, at this start or an earlier one, until Recovered or Vouch
 }
 
 // View returns the present state.
 func (m *Machine) View() View {
-	return View{m.round, m.cfg.Members[m.leader(m.slot, m.round)], cmp.Or(m.abstains(), m.failed), m.began(), m.doubt.restored}
+	return View{
+		Slot:     m.slot,
+		Round:    m.round,
+		Leader:   m.cfg.Members[m.leader(m.slot, m.round)],
+		Abstains: cmp.Or(m.abstains(), m.signErr),
+		Restored: m.guard.restored,
+	}
 }
 
-func (m *Machine) send(e *Effects, to int, body []byte) {
+// wakeAt makes sure that Tick is called no later than t.
+func (m *Machine) wakeAt(t protocols.Time) { m.wake = min(m.wake, t) }
+
+// send sends a message to a peer, if the peer is reachable.
+func (m *Machine) send(to int, msg *message, out *Effects) {
 	if m.peers[to].up {
-		e.Send = append(e.Send, protocols.Envelope{To: m.cfg.Members[to], Protocol: protocols.Log, Body: body})
+		out.Send = append(out.Send, m.envelope(to, msg.encode()))
 	}
+}
+
+func (m *Machine) envelope(to int, body []byte) protocols.Envelope {
+	return protocols.Envelope{To: m.cfg.Members[to], Protocol: protocols.Log, Body: body}
 }

@@ -1,160 +1,148 @@
 package agree
 
-import (
-	"bytes"
-	"cmp"
-	"fmt"
+import "github.com/frostfed/frostfed/protocols"
 
-	"github.com/frostfed/frostfed/protocols"
-)
-
-// window is the number of slots of which votes are kept: the open one and the next two,
-// because other members may decide a moment earlier.
+// window is the number of slots whose votes are kept: the open slot and the next two, because peers may decide a moment
+// earlier than this member.
 const window = 3
 
-// seat holds the newest votes of one member in one slot. Honest members never return to
-// an earlier round, and a liar that names a far round replaces only its own votes.
-type seat struct {
-	votes [2]cast // prevote and precommit
-	offer *entry  // what the member proposed with its prevote
-	wish  uint32  // the latest round that it asked for
-	lied  bool    // it was caught lying: no more signatures are checked for it
+// A ballot holds the latest messages of one member in one slot. Earlier messages are not needed, because an honest
+// member never returns to an earlier round.
+type ballot struct {
+	prevote     heldVote
+	precommit   heldVote // in this member's own ballot, the lock
+	proposal    *entry   // the entry that came with the prevote, if the member led that round
+	roundChange uint32   // the latest round that the member asked for, or 0
+	convicted   bool     // the member was caught in a fault, so its certificates and second votes are ignored
 }
 
-// cast is a vote, and whether its signature was checked. That happens when a quorum needs
-// it, so a third of the votes costs no check.
-type cast struct {
+// A heldVote is verified only when a quorum needs it, so a third of all votes cost no signature check.
+type heldVote struct {
 	vote
-	checked bool
+	verified bool
 }
 
-func (s *seat) last(kind byte) *cast { return &s.votes[kind-kindPrevote] }
-
-// voted reports whether the member voted in round or a later one.
-func (s *seat) voted(kind byte, round uint32) bool {
-	c := s.last(kind)
-	return c.kind != 0 && c.round >= round
+// vote returns the prevote or the precommit.
+func (b *ballot) vote(kind kind) *heldVote {
+	if kind == kindPrevote {
+		return &b.prevote
+	}
+	return &b.precommit
 }
 
-// seat returns nil for a slot of which no votes are kept.
-func (m *Machine) seat(i int, slot uint64) *seat {
+// voted reports whether the member has cast a vote of this kind in round or later.
+func (b *ballot) voted(kind kind, round uint32) bool {
+	v := b.vote(kind)
+	return v.exists() && v.round >= round
+}
+
+// message returns the message that carries the prevote or the precommit.
+func (b *ballot) message(kind kind) *message {
+	if kind == kindPrevote {
+		return &message{vote: b.prevote.vote, entry: b.proposal}
+	}
+	return &message{vote: b.precommit.vote}
+}
+
+// ballot returns a member's ballot, or nil if the slot is outside the window.
+func (m *Machine) ballot(member int, slot uint64) *ballot {
 	if slot < m.slot || slot-m.slot >= window {
 		return nil
 	}
-	return &m.seats[slot-m.slot][i]
+	return &m.ballots[slot-m.slot][member]
 }
 
-func (m *Machine) own() *seat { return &m.seats[0][m.self] }
+// own returns this member's ballot in the open slot.
+func (m *Machine) own() *ballot { return &m.ballots[0][m.self] }
 
-func (m *Machine) onVote(i int, b *message, e *Effects) {
-	if x := b.entry; x != nil && m.leader(b.slot, b.round) != i {
-		e.Blame(m.cfg.Members[i], FaultNotLeader, "")
+// convict reports a fault, after which the member can cause no more checks of certificates in the open slot.
+func (m *Machine) convict(member int, fault string, out *Effects) {
+	m.ballots[0][member].convicted = true
+	out.Blame(m.cfg.Members[member], fault, "")
+}
+
+func (m *Machine) handleVote(from int, msg *message, out *Effects) {
+	switch x := msg.entry; {
+	case x != nil && m.leader(msg.slot, msg.round) != from:
+		out.Blame(m.cfg.Members[from], FaultNotLeader, "")
 		return
-	} else if x != nil && x.certified() && x.round >= b.round {
-		e.Blame(m.cfg.Members[i], FaultMalformed, "certificate of a later round")
+	case x != nil && x.certified() && x.round >= msg.round:
+		out.Blame(m.cfg.Members[from], FaultMalformed, "proposal with a certificate that is not of an earlier round")
 		return
 	}
-	p := &m.peers[i]
-	p.slot = max(p.slot, b.slot)
-	if b.kind == kindConfirm && !m.complete(i, &b.vote) {
+	m.noteSlot(from, msg.slot, out)
+	if p := &m.peers[from]; !msg.before(&p.latest) {
+		p.latest, p.latestStored = msg.vote, false
+	}
+	b := m.ballot(from, msg.slot)
+	if b == nil {
 		return
 	}
-	if !b.before(&p.newest) {
-		p.newest, p.stored = b.vote, false
-	}
-	s := m.seat(i, b.slot)
-	if s == nil {
-		return // a late vote is no sign that its sender needs help
-	}
-	old := s.last(b.kind)
-	switch {
-	case old.kind == 0 || b.round > old.round:
-		*old = cast{vote: b.vote}
-		if b.kind == kindPrevote {
-			s.offer = b.entry
+	switch held := b.vote(msg.kind); {
+	case !held.exists() || msg.round > held.round:
+		*held = heldVote{vote: msg.vote}
+		if msg.kind == kindPrevote {
+			b.proposal = msg.entry
 		}
-	case b.round < old.round || s.lied:
-	case b.hash == old.hash:
-		if b.entry != nil {
-			s.offer = b.entry
+	case msg.round < held.round || b.convicted:
+	case msg.hash == held.hash:
+		if msg.entry != nil {
+			b.proposal = msg.entry
 		}
 	default:
-		// Two processes may run with one identity: this one learns of the other's vote.
-		m.greet(i, old.vote, e)
-		if !m.genuine(i, b.vote, e) {
-			s.lied = true
-			e.Blame(m.cfg.Members[i], FaultBadSignature, "")
+		// If two processes run with the peer's identity, this greeting shows the sender the other's vote (A10).
+		m.greetWith(from, held.vote, out)
+		if !m.checkVote(from, msg.vote, out) {
+			b.convicted = true
+			out.Blame(m.cfg.Members[from], FaultBadSignature, "")
 		}
 	}
 }
 
-// complete makes a CONFIRM of member i the precommit that it stands for. It returns false if the last prevote that came
-// from the member is for something else: then a second process of it sent that one.
-func (m *Machine) complete(i int, v *vote) bool {
-	prevote := &m.peers[i].newest
-	if s := m.seat(i, v.slot); s != nil && s.voted(kindPrevote, v.round) {
-		prevote = &s.last(kindPrevote).vote
+// quorumVote returns a vote that a quorum has cast in the open slot, or nil. It checks no signatures.
+func (m *Machine) quorumVote(kind kind) *vote {
+	if protocols.Count(m.ballots[0], func(b ballot) bool { return b.voted(kind, 0) }) < m.quorum {
+		return nil
 	}
-	if prevote.slot != v.slot || prevote.round != v.round || !bytes.Equal(prevote.hash[:nameSize], v.hash[:nameSize]) {
-		return false
-	}
-	v.kind, v.hash = kindPrecommit, prevote.hash
-	return true
-}
-
-// before reports whether a member cast v before o.
-func (v *vote) before(o *vote) bool {
-	return cmp.Or(cmp.Compare(v.slot, o.slot), cmp.Compare(v.round, o.round), cmp.Compare(v.kind, o.kind)) < 0
-}
-
-// same reports whether v and o are for the same entry in the same round.
-func (v *vote) same(o *vote) bool {
-	return v.kind == o.kind && v.round == o.round && v.hash == o.hash
-}
-
-// majority returns the vote that a quorum cast in the open slot, or nil. Signatures are not
-// checked yet.
-func (m *Machine) majority(kind byte) *vote {
 	type choice struct {
 		round uint32
 		hash  hash
 	}
-	if protocols.Count(m.seats[0], func(s seat) bool { return s.voted(kind, 0) }) < m.quorum {
-		return nil
-	}
-	count := make(map[choice]int)
-	for i := range m.seats[0] {
-		v := &m.seats[0][i].last(kind).vote
-		if v.kind == 0 {
+	counts := make(map[choice]int)
+	for i := range m.ballots[0] {
+		v := &m.ballots[0][i].vote(kind).vote
+		if !v.exists() {
 			continue
 		}
-		if count[choice{v.round, v.hash}]++; count[choice{v.round, v.hash}] == m.quorum {
+		c := choice{v.round, v.hash}
+		counts[c]++
+		if counts[c] == m.quorum {
 			return v
 		}
 	}
 	return nil
 }
 
-// certify returns the entry of a majority with the signatures of a quorum. It returns nil
-// if this member does not have the entry, or if signatures are wrong.
-func (m *Machine) certify(v vote, e *Effects) *entry {
-	data := m.find(v.hash)
+// certify returns the entry that v names, with the signatures of a quorum under v. It returns nil if this member lacks
+// the entry, or if too few signatures are valid.
+func (m *Machine) certify(v vote, out *Effects) *entry {
+	data := m.findEntry(v.hash)
 	if data == nil {
 		return nil
 	}
 	x := &entry{round: v.round, data: data, hash: v.hash, sigs: make([]byte, 0, m.quorum*SignatureSize)}
-	for i := range m.seats[0] {
-		c := m.seats[0][i].last(v.kind)
-		if !c.same(&v) {
+	for i := range m.ballots[0] {
+		held := m.ballots[0][i].vote(v.kind)
+		if !held.matches(&v) {
 			continue
 		}
-		if !m.genuine(i, c.vote, e) {
-			e.Blame(m.cfg.Members[i], FaultBadSignature, "")
-			*c = cast{}
+		if !m.checkVote(i, held.vote, out) {
+			out.Blame(m.cfg.Members[i], FaultBadSignature, "")
+			*held = heldVote{}
 			continue
 		}
-		x.members.Add(i)
-		x.sigs = append(x.sigs, c.sig[:]...)
+		x.signers.Add(i)
+		x.sigs = append(x.sigs, held.sig[:]...)
 		if len(x.sigs) == m.quorum*SignatureSize {
 			return x
 		}
@@ -162,74 +150,62 @@ func (m *Machine) certify(v vote, e *Effects) *entry {
 	return nil
 }
 
-// find returns the entry with this hash if somebody proposed it in the open slot.
-func (m *Machine) find(h hash) []byte {
-	if m.high != nil && m.high.hash == h {
-		return m.high.data
+// findEntry returns the entry with this hash if it was proposed in the open slot, and otherwise nil.
+func (m *Machine) findEntry(h hash) []byte {
+	if m.prepared != nil && m.prepared.hash == h {
+		return m.prepared.data
 	}
-	for i := range m.seats[0] {
-		if x := m.seats[0][i].offer; x != nil && x.hash == h {
+	for i := range m.ballots[0] {
+		if x := m.ballots[0][i].proposal; x != nil && x.hash == h {
 			return x.data
 		}
 	}
 	return nil
 }
 
-// proves reports whether x carries the votes of a quorum, of this kind and for this slot.
-func (m *Machine) proves(kind byte, slot uint64, x *entry, e *Effects) bool {
-	if x.members.Len() != m.quorum {
+// checkCertificate reports whether x, which came from a peer, has a quorum's votes of this kind for this slot.
+func (m *Machine) checkCertificate(from int, kind kind, slot uint64, x *entry, out *Effects) bool {
+	if m.ballots[0][from].convicted {
 		return false
 	}
-	sigs := x.sigs
-	for i := range protocols.MaxMembers {
-		if !x.members.Has(i) {
-			continue
-		}
-		v := vote{kind: kind, slot: slot, round: x.round, hash: x.hash, sig: [SignatureSize]byte(sigs)}
-		if i >= len(m.peers) || !m.genuine(i, v, e) {
-			return false
-		}
-		sigs = sigs[SignatureSize:]
+	if !x.hasQuorum(len(m.peers), kind, slot, func(i int, v vote) bool { return m.checkVote(i, v, out) }) {
+		m.convict(from, FaultBadCertificate, out)
+		return false
 	}
 	return true
 }
 
-// genuine reports whether member i signed v. It checks no vote twice, and reports i if it
-// voted for two entries in one round.
-func (m *Machine) genuine(i int, v vote, e *Effects) bool {
-	s, held := m.seat(i, v.slot), new(cast)
-	if s != nil {
-		held = s.last(v.kind)
+// checkVote reports whether a member signed v. It verifies no held vote twice. It also compares a valid vote with what
+// this member knows, to find double votes of peers and forgotten votes of its own.
+func (m *Machine) checkVote(member int, v vote, out *Effects) bool {
+	b, held := m.ballot(member, v.slot), new(heldVote)
+	if b != nil {
+		held = b.vote(v.kind)
 	}
-	if held.checked && held.vote == v {
+	if held.verified && held.vote == v {
 		return true
 	}
-	if !m.verify(i, &v) {
+	if !m.verify(member, &v) {
 		return false
 	}
 	switch {
-	case i == m.self:
-		// A member that catches up finds its forgotten precommits in each decision, but
-		// then their slot is decided.
-		if since := v.slot >= m.began(); since || v.kind == kindPrevote {
-			m.shown(v, since, e)
-		}
+	case member == m.self:
+		m.foundInCertificate(v, out)
 	case held.vote == v:
-		held.checked = true
-	case held.kind != 0 && held.round == v.round && held.hash != v.hash && !s.lied:
-		s.lied = true
-		if !held.checked && !m.verify(i, &held.vote) {
-			e.Blame(m.cfg.Members[i], FaultBadSignature, "")
-			*held = cast{v, true}
-			break
+		held.verified = true
+	case held.conflicts(&v) && !b.convicted:
+		b.convicted = true
+		if held.verified || m.verify(member, &held.vote) {
+			held.verified = true
+			m.reportDoubleVote(member, doubleVote{held.vote, v}, out)
+		} else {
+			out.Blame(m.cfg.Members[member], FaultBadSignature, "")
+			*held = heldVote{vote: v, verified: true}
 		}
-		held.checked = true
-		e.Blame(m.cfg.Members[i], FaultTwoVotes, fmt.Sprintf("in slot %d", v.slot))
 	}
 	return true
 }
 
-func (m *Machine) verify(i int, v *vote) bool {
-	id := m.cfg.Members[i]
-	return m.cfg.Verify(id, v.preimage(m.cfg.Log, id), v.sig[:])
+func (m *Machine) verify(member int, v *vote) bool {
+	return v.signedBy(m.cfg.Log, m.cfg.Members[member], m.cfg.Verify)
 }

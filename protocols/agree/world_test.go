@@ -7,127 +7,149 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/drivetest"
 )
 
-var logName = [32]byte{1, 2, 3}
-
-var sign, verify = drivetest.Sign, drivetest.Verify
+var logID = [32]byte{1, 2, 3}
 
 func name(i int) protocols.NodeID { return protocols.NodeID(fmt.Sprintf("member %d", i)) }
 
-// signed is a vote by member i.
-func signed(i int, kind byte, slot uint64, round uint32, h hash) vote {
+// signed returns a vote by member i.
+func signed(i int, kind kind, slot uint64, round uint32, h hash) vote {
 	v := vote{kind: kind, slot: slot, round: round, hash: h}
-	v.sig = [SignatureSize]byte(sign(name(i), v.preimage(logName, name(i))))
+	v.sig = [SignatureSize]byte(drivetest.Sign(name(i), v.preimage(logID, name(i))))
 	return v
 }
 
-// state is what entries fold into: the commands so far, and a sum over all entries. An
-// entry is the sum before it, the one after it, and commands.
+// withCertificate returns a copy of x with the votes of the signers, who are in ascending order.
+func withCertificate(x *entry, kind kind, slot uint64, round uint32, signers ...int) *entry {
+	certified := &entry{round: round, data: x.data, hash: x.hash}
+	for _, i := range signers {
+		v := signed(i, kind, slot, round, x.hash)
+		certified.signers.Add(i)
+		certified.sigs = append(certified.sigs, v.sig[:]...)
+	}
+	return certified
+}
+
+// forged returns a copy of x with a certificate whose signatures are all zero.
+func forged(x *entry, quorum int) *entry {
+	certified := &entry{data: x.data, hash: x.hash, sigs: make([]byte, quorum*SignatureSize)}
+	for i := range quorum {
+		certified.signers.Add(i)
+	}
+	return certified
+}
+
+func voteMessage(i int, kind kind, slot uint64, round uint32, x *entry) *message {
+	return &message{vote: signed(i, kind, slot, round, x.hash)}
+}
+
+func proposal(i int, slot uint64, round uint32, x *entry) *message {
+	return &message{vote: signed(i, kindPrevote, slot, round, x.hash), entry: x}
+}
+
+func roundChange(slot uint64, round uint32, x *entry) *message {
+	return &message{vote: vote{kind: kindRoundChange, slot: slot, round: round}, entry: x}
+}
+
+func greeting(slot uint64, last hash, shown vote) *message {
+	return &message{vote: vote{kind: kindGreeting, slot: slot}, last: last, shown: shown}
+}
+
+func decision(slot uint64, x *entry) *message {
+	return &message{vote: vote{kind: kindDecision, slot: slot}, entry: x}
+}
+
+// A state is a toy application. Its entries are: checksum of all earlier entries u64 | salt u32 | commands u32 each.
 type state struct {
-	next uint64 // slot
-	sum  uint64
-	done []uint32 // sorted
-	pad  int      // bytes by which a snapshot is larger
+	slot     uint64
+	checksum uint64
+	applied  []uint32 // sorted
 }
 
-func (s *state) entry(commands []uint32, salt uint32) []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, 20+4*len(commands)), s.sum)
-	b = append(b, make([]byte, 8)...)
-	b = binary.BigEndian.AppendUint32(b, salt)
+func (s *state) entry(salt uint32, commands ...uint32) *entry {
+	data := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.checksum), salt)
 	for _, c := range commands {
-		b = binary.BigEndian.AppendUint32(b, c)
+		data = binary.BigEndian.AppendUint32(data, c)
 	}
-	binary.BigEndian.PutUint64(b[8:], after(b))
-	return b
+	return newEntry(data)
 }
 
-func after(entry []byte) uint64 {
-	h := fnv.New64a()
-	h.Write(entry[:8])
-	h.Write(entry[16:])
-	return h.Sum64()
-}
-
-func commandsOf(entry []byte) (out []uint32) {
-	for b := entry[20:]; len(b) > 0; b = b[4:] {
-		out = append(out, binary.BigEndian.Uint32(b))
+func commandsOf(entry []byte) (commands []uint32) {
+	for c := range slices.Chunk(entry[12:], 4) {
+		commands = append(commands, binary.BigEndian.Uint32(c))
 	}
-	return out
+	return commands
 }
 
 func (s *state) valid(entry []byte) bool {
-	if len(entry) < 24 || len(entry)%4 != 0 || binary.BigEndian.Uint64(entry) != s.sum || binary.BigEndian.Uint64(entry[8:]) != after(entry) {
-		return false
-	}
-	return !slices.ContainsFunc(commandsOf(entry), s.has)
+	return len(entry) > 12 && len(entry)%4 == 0 && binary.BigEndian.Uint64(entry) == s.checksum &&
+		!slices.ContainsFunc(commandsOf(entry), s.has)
 }
 
-func (s *state) has(c uint32) bool { _, ok := slices.BinarySearch(s.done, c); return ok }
-
-func (s *state) fold(entry []byte) {
-	s.next, s.sum = s.next+1, binary.BigEndian.Uint64(entry[8:])
-	s.done = slices.Concat(s.done, commandsOf(entry))
-	slices.Sort(s.done)
+func (s *state) has(command uint32) bool {
+	_, ok := slices.BinarySearch(s.applied, command)
+	return ok
 }
 
-func (s *state) snapshot() []byte {
-	b := binary.BigEndian.AppendUint64(nil, s.sum)
-	for _, c := range s.done {
-		b = binary.BigEndian.AppendUint32(b, c)
-	}
-	return append(b, make([]byte, s.pad)...)
+func (s *state) apply(entry []byte) {
+	h := fnv.New64a()
+	h.Write(entry)
+	s.slot, s.checksum = s.slot+1, h.Sum64()
+	s.applied = append(s.applied, commandsOf(entry)...)
+	slices.Sort(s.applied)
 }
 
-func (s *state) load(next uint64, b []byte) {
-	*s = state{next: next, sum: binary.BigEndian.Uint64(b), pad: s.pad}
-	for b = b[8 : len(b)-s.pad]; len(b) > 0; b = b[4:] {
-		s.done = append(s.done, binary.BigEndian.Uint32(b))
-	}
-}
+// A crashPoint says where a member dies in its next batch that writes something.
+type crashPoint int
 
-// ballot is where a member votes once.
-type ballot struct {
-	kind  byte
-	slot  uint64
-	round uint32
-}
+const (
+	noCrash crashPoint = iota
+	beforeWrite
+	afterWrite
+	whileSending
+)
 
-// node is a member and the state above its machine.
+// A node is a member: its machine, and a minimal caller that stores the log and fetches missing proofs.
 type node struct {
 	*drivetest.Node[*Machine]
-	w     *world
-	i     int
-	base  state // on disk, too: the state from which kept entries are folded
-	state state
-	known []uint32 // commands
-	crash int      // 1: before the next write, 2: after it, 3: in the middle of sending
-	lie   func(to int, body []byte)
+	w *world
+	i int
 
-	restored  bool             // its operator put back an older disk, and says so
-	forgetful bool             // it was put back to an older disk, or runs twice
-	votes     map[ballot]hash  // that it sent
-	missed    map[int][][]byte // quiet messages that the network lost, by receiver
-	events    []Event
-	checks    int // of signatures
+	state    state
+	log      [][]byte // the proofs of all decided slots; also on disk
+	known    []uint32 // the commands that have reached this member
+	restored bool     // Config.Restored at this start
+	fresh    uint32   // commands from this number on were made after this process started
+
+	crash     crashPoint
+	byzantine func(to int, body []byte) // sends in place of a Byzantine member; nil if the member is honest
+	forgetful bool                      // the member was put back to an older disk, or runs twice
+
+	sent   map[vote]hash    // by kind, slot and round: what the member has voted for
+	missed map[int][][]byte // by receiver: the quiet messages that the network has lost
+	events []Event
+	checks int // of signatures
 }
 
 func (n *node) Propose(protocols.Time) []byte {
-	todo := slices.DeleteFunc(slices.Clone(n.known), n.state.has)
-	if len(todo) == 0 {
+	pending := slices.DeleteFunc(slices.Clone(n.known), n.state.has)
+	if len(pending) == 0 {
 		return nil
 	}
-	return n.state.entry(todo, uint32(n.i))
+	return n.state.entry(uint32(n.i), pending...).data
 }
 
 func (n *node) Valid(_ protocols.Time, entry []byte) Validity {
 	switch {
-	case n.state.next != n.M.slot:
-		n.w.Fatalf("asked in slot %d with the state of %d", n.M.slot, n.state.next)
+	case n.state.slot != n.M.slot:
+		n.w.Fatalf("%s validates in slot %d, want slot %d", n.ID, n.M.slot, n.state.slot)
 	case !n.state.valid(entry):
 		return Never
 	case slices.ContainsFunc(commandsOf(entry), func(c uint32) bool { return !slices.Contains(n.known, c) }):
@@ -136,171 +158,243 @@ func (n *node) Valid(_ protocols.Time, entry []byte) Validity {
 	return Yes
 }
 
-func (n *node) Snapshot() []byte { return n.state.snapshot() }
-
-func (n *node) Certifies(entry, snapshot []byte) bool {
-	return len(snapshot) >= 8+n.state.pad && bytes.Equal(entry[8:16], snapshot[:8])
-}
-
 func (n *node) config() Config {
-	cfg := Config{
-		Self: name(n.i), Log: logName, Host: n,
-		Sign:   func(p []byte) ([64]byte, error) { return [64]byte(sign(name(n.i), p)), nil },
-		Verify: func(id protocols.NodeID, p, sig []byte) bool { n.checks++; return verify(id, p, sig) },
+	return Config{
+		Self:     n.ID,
+		Members:  n.w.members(),
+		Log:      logID,
+		Host:     n,
+		Restored: n.restored,
+		Sign:     func(p []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.ID, p)), nil },
+		Verify: func(id protocols.NodeID, p, sig []byte) bool {
+			n.checks++
+			return drivetest.Verify(id, p, sig)
+		},
 	}
-	for i := range n.w.nodes {
-		cfg.Members = append(cfg.Members, name(i))
-	}
-	return cfg
 }
 
 // start runs the member from its disk, and connects it.
-func (n *node) start(restored bool) {
-	n.crash, n.known, n.restored = 0, nil, restored
-	gone := func(from, to int) bool { return from == n.i || to == n.i }
-	n.w.Lose(gone)
-	n.w.held = slices.DeleteFunc(n.w.held, func(e drivetest.Event) bool { return gone(e.From, e.To) })
-	n.w.Start(n.i)
+func (n *node) start() { n.startAs(false) }
+
+func (n *node) startAs(restored bool) {
+	w := n.w
+	n.crash, n.known, n.restored, n.fresh = noCrash, nil, restored, uint32(len(w.commands)+1)
+	involved := func(from, to int) bool { return from == n.i || to == n.i }
+	w.Lose(involved)
+	w.held = slices.DeleteFunc(w.held, func(e drivetest.Event) bool { return involved(e.From, e.To) })
+	w.Start(n.i)
 	clear(n.missed)
-	for _, o := range n.w.nodes {
-		delete(o.missed, n.i)
-		if o != n && o.M != nil && !n.w.cut[n.i][o.i] {
-			n.w.connect(n, o)
+	for _, other := range w.nodes {
+		delete(other.missed, n.i)
+		if other != n && other.M != nil && !w.cut[n.i][other.i] {
+			w.connect(n, other)
 		}
 	}
-	for _, c := range n.w.commands {
-		n.w.tell(n, c)
+	for _, c := range w.commands {
+		w.deliver(n, c)
 	}
+}
+
+const logPrefix = "log/"
+
+func logRecord(slot uint64, proof []byte) protocols.Record {
+	return protocols.Record{Key: logPrefix + strconv.FormatUint(slot, 10), Value: proof, Deferred: true}
+}
+
+// machineRecords returns the records that are not the caller's.
+func machineRecords(records []protocols.Record) []protocols.Record {
+	return slices.DeleteFunc(records, func(r protocols.Record) bool { return strings.HasPrefix(r.Key, logPrefix) })
 }
 
 func (n *node) boot(records []protocols.Record) (*Machine, Effects) {
-	cfg := n.config()
-	cfg.Restored = n.restored
-	m, e, err := Restore(cfg, records)
+	n.state, n.log = state{}, nil
+	var last []byte
+	for n.Disk[logRecord(n.state.slot, nil).Key] != nil {
+		last = n.Disk[logRecord(n.state.slot, nil).Key]
+		n.apply(last)
+	}
+	m, out, err := New(n.config(), n.state.slot, last, machineRecords(records))
 	if err != nil {
-		n.w.Fatal(err)
+		n.w.Fatalf("starting %s: %v", n.ID, err)
 	}
-	n.state = n.base
-	for _, d := range m.Entries() {
-		if d.Slot == n.state.next {
-			n.state.fold(d.Entry)
-		}
-	}
-	return m, e
+	return m, out
 }
 
-func (n *node) stop()          { n.w.Stop(n.i) }
-func (n *node) take(e Effects) { n.w.Do(n.i, e) }
-func (n *node) tick()          { n.take(n.M.Tick(n.w.Now)) }
+// apply applies the next entry, and checks the rule that matters most: one entry for each slot.
+func (n *node) apply(proof []byte) {
+	w, slot := n.w, n.state.slot
+	entry, ok := VerifyProof(logID, w.members(), drivetest.Verify, slot, proof)
+	if !ok {
+		w.Fatalf("%s has no valid proof for slot %d", n.ID, slot)
+	}
+	if other, ok := w.decided[slot]; ok && !bytes.Equal(other, entry) {
+		w.Fatalf("%s decides %x in slot %d, and another member %x", n.ID, entry, slot, other)
+	}
+	w.decided[slot] = entry
+	n.log = append(n.log, proof)
+	n.state.apply(entry)
+}
 
-// dies is how much of a batch the member lives to see. The state above is on disk with the batch.
-func (n *node) dies(e Effects) int {
-	if len(e.Persist) == 0 || n.crash == 3 && len(e.Send) == 0 {
+// stop ends the process without the peers noticing, so they still take the member for reachable.
+func (n *node) stop() { n.w.Stop(n.i) }
+
+// kill ends the process and closes its connections.
+func (n *node) kill() {
+	n.stop()
+	for _, other := range n.w.nodes {
+		if other.M != nil {
+			other.M.PeerDown(n.w.Now, n.ID)
+		}
+	}
+}
+
+// rollBack stops the member and puts back an earlier copy of its disk.
+func (n *node) rollBack(disk map[string][]byte) {
+	n.stop()
+	n.Disk, n.forgetful = maps.Clone(disk), true
+}
+
+func (n *node) do(out Effects) { n.w.Do(n.i, out) }
+func (n *node) tick()          { n.do(n.M.Tick(n.w.Now)) }
+
+// decidedRound returns the round in which a slot was decided.
+func (n *node) decidedRound(slot uint64) uint32 { return decodeProof(n.log[slot]).round }
+
+// survives implements drivetest.World.Crash.
+func (n *node) survives(out Effects) int {
+	if len(out.Persist) == 0 || n.crash == whileSending && len(out.Send) == 0 {
 		return -1
 	}
-	if n.crash > 1 {
-		for _, ev := range e.Out {
-			n.event(ev)
-		}
-	}
-	return []int{-1, 0, 1, 1 + len(e.Send)/2}[n.crash]
+	return [...]int{noCrash: -1, beforeWrite: 0, afterWrite: 1, whileSending: 1 + len(out.Send)/2}[n.crash]
 }
 
-// say lets a message out, if it is no second vote.
-func (n *node) say(to int, s protocols.Envelope) {
-	if s.Protocol != protocols.Log {
-		n.w.Fatalf("envelope %+v", s)
-	}
-	msg, err := decode(s.Body)
+// send puts a message on the network, and fails the test if it is an honest member's second vote.
+func (n *node) send(to int, envelope protocols.Envelope) {
+	w := n.w
+	msg, err := decode(envelope.Body)
 	if err != nil {
-		n.w.Fatal(err)
+		w.Fatalf("%s sends: %v", n.ID, err)
 	}
-	if v := &msg.vote; v.kind <= kindPrecommit || v.kind == kindConfirm {
-		if v.kind == kindConfirm {
-			v.kind, v.hash = kindPrecommit, n.votes[ballot{kindPrevote, v.slot, v.round}]
+	if msg.kind == kindPrevote || msg.kind == kindPrecommit {
+		step := vote{kind: msg.kind, slot: msg.slot, round: msg.round}
+		if h, ok := n.sent[step]; ok && h != msg.hash && n.byzantine == nil && (!n.forgetful || n.restored) {
+			w.Fatalf("%s votes twice in slot %d, round %d", n.ID, msg.slot, msg.round)
 		}
-		if n.w.pass != nil {
-			s.Body = msg.encode() // a script may lose a prevote and deliver what follows; no channel does
-		}
-		place := ballot{v.kind, v.slot, v.round}
-		if old, ok := n.votes[place]; ok && old != v.hash && n.lie == nil && !n.forgetful {
-			n.w.Fatalf("%s votes twice in %v", name(n.i), place)
-		}
-		n.votes[place] = v.hash
+		n.sent[step] = msg.hash
 	}
 	switch {
-	case n.lie != nil:
-		n.lie(to, s.Body)
-	case s.Quiet && n.w.loss > 0 && n.w.Rand.IntN(n.w.loss) == 0:
-		n.missed[to] = append(n.missed[to], s.Body)
+	case n.byzantine != nil:
+		n.byzantine(to, envelope.Body)
+	case envelope.Quiet && w.lossOneIn > 0 && w.Rand.IntN(w.lossOneIn) == 0:
+		n.missed[to] = append(n.missed[to], envelope.Body)
 	default:
-		n.repeat(to)
-		n.w.send(n, to, s.Body)
+		n.retransmit(to)
+		w.send(n, to, envelope.Body)
 	}
 }
 
-// repeat sends lost messages again, as package acked does with the next one that arrives.
-func (n *node) repeat(to int) {
+// retransmit sends lost quiet messages again, as package acked does when a later message arrives.
+func (n *node) retransmit(to int) {
 	for _, body := range n.missed[to] {
 		n.w.send(n, to, body)
 	}
 	delete(n.missed, to)
 }
 
-func (n *node) event(ev Event) {
-	n.events = append(n.events, ev)
-	switch ev := ev.(type) {
+func (n *node) handle(event Event) {
+	n.events = append(n.events, event)
+	switch event := event.(type) {
 	case Decided:
-		n.w.check(n, ev.Slot, ev.Entry)
-		n.state.fold(ev.Entry)
-	case Installed:
-		n.w.check(n, ev.Slot, ev.Entry)
-		n.state.load(ev.Slot+1, ev.Snapshot)
-		n.base = n.state
+		if event.Slot != n.state.slot {
+			n.w.Fatalf("%s decides slot %d, want slot %d", n.ID, event.Slot, n.state.slot)
+		}
+		n.apply(event.Proof)
+		n.checkRecovered()
+	case Ahead:
+		n.fetchFrom(n.w.nodes[n.w.Index(event.Peer)])
 	}
 }
 
-// world is a network of members whose messages keep their order, and are lost when one of
-// the two ends restarts. One seed is one history.
+// fetchFrom takes the proofs that an honest peer has and this member lacks, after a round trip.
+func (n *node) fetchFrom(peer *node) {
+	w := n.w
+	w.After(w.Delay(n.i, peer.i)+w.Delay(peer.i, n.i), n.i, func() {
+		if w.nodes[n.i] != n || peer.byzantine != nil || len(peer.log) <= len(n.log) {
+			return
+		}
+		var out Effects
+		for _, proof := range peer.log[len(n.log):] {
+			out.Persist = append(out.Persist, logRecord(n.state.slot, proof))
+			n.apply(proof)
+		}
+		out.Append(n.M.Learn(w.Now, n.state.slot-1, n.log[len(n.log)-1]))
+		n.do(out)
+		n.checkRecovered()
+	})
+}
+
+// checkRecovered calls Recovered once a command is applied that is younger than the process.
+func (n *node) checkRecovered() {
+	if n.M != nil && n.M.View().Restored && slices.Max(n.state.applied) >= n.fresh {
+		n.w.After(0, n.i, func() { n.do(n.M.Recovered(n.w.Now)) })
+	}
+}
+
+// A world is a committee on a network that keeps the order of messages, and loses them when an end restarts. The seed
+// determines the whole run.
 type world struct {
 	*drivetest.World[*Machine, Event]
 	nodes    []*node
-	cut      [][]bool
-	held     []drivetest.Event // messages that wait for the end of a partition
-	delay    int               // of messages, at most, in milliseconds
-	loss     int               // one of so many quiet messages is lost; 0: none
 	commands []uint32
 	decided  map[uint64][]byte
-	fault    func(by *node, f protocols.Fault)
-	pass     func(from, to int, msg *message) bool // loses what it refuses; nil: nothing
 
-	frames, bytes int
+	maxDelay  int                                   // of a message, in milliseconds
+	lossOneIn int                                   // how rarely a quiet message is lost; 0 for never
+	cut       [][]bool                              // the links that are down
+	held      []drivetest.Event                     // the messages that wait for their link
+	filter    func(from, to int, msg *message) bool // if set, the network loses what this refuses
+	onFault   func(by *node, f protocols.Fault)
+
+	messages, bytes int // sent so far
 }
 
-func newWorld(t testing.TB, seed uint64, n int) *world {
-	var ids []protocols.NodeID
+func newWorld(tb testing.TB, seed uint64, n int) *world {
+	w := &world{World: drivetest.New[*Machine, Event](tb, seed), maxDelay: 5, decided: map[uint64][]byte{}}
 	for i := range n {
-		ids = append(ids, name(i))
-	}
-	w := &world{World: drivetest.New[*Machine, Event](t, seed, ids...), delay: 50, decided: map[uint64][]byte{}}
-	w.fault = func(by *node, f protocols.Fault) { t.Errorf("%s blames %+v", name(by.i), f) }
-	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(w.delay)) }
-	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) { return w.nodes[i].boot(records) }
-	w.Crash = func(i int, e Effects) int { return w.nodes[i].dies(e) }
-	w.Send = func(i, to int, e protocols.Envelope) { w.nodes[i].say(to, e) }
-	w.Out = func(i int, ev Event) { w.nodes[i].event(ev) }
-	w.Fault = func(i int, f protocols.Fault) { w.fault(w.nodes[i], f) }
-	for i := range n {
-		w.nodes = append(w.nodes, &node{Node: w.Nodes[i], w: w, i: i, votes: map[ballot]hash{}, missed: map[int][][]byte{}})
+		w.nodes = append(w.nodes, newNode(w, i, w.Join(name(i))))
 		w.cut = append(w.cut, make([]bool, n))
+	}
+	w.onFault = func(by *node, f protocols.Fault) { tb.Errorf("%s reports %+v, want no fault", by.ID, f) }
+	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(w.maxDelay)) }
+	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) { return w.nodes[i].boot(records) }
+	w.Crash = func(i int, out Effects) int { return w.nodes[i].survives(out) }
+	w.Send = func(i, to int, envelope protocols.Envelope) { w.nodes[i].send(to, envelope) }
+	w.Out = func(i int, event Event) { w.nodes[i].handle(event) }
+	w.Fault = func(i int, f protocols.Fault) { w.onFault(w.nodes[i], f) }
+	w.Alter = func(_ int, out *Effects) {
+		for _, event := range out.Out {
+			if d, ok := event.(Decided); ok {
+				out.Persist = append(out.Persist, logRecord(d.Slot, d.Proof))
+			}
+		}
 	}
 	return w
 }
 
+func newNode(w *world, i int, process *drivetest.Node[*Machine]) *node {
+	return &node{Node: process, w: w, i: i, sent: map[vote]hash{}, missed: map[int][][]byte{}}
+}
+
+func (w *world) members() []protocols.NodeID {
+	return protocols.Map(w.nodes, func(n *node) protocols.NodeID { return n.ID })
+}
+
+// start starts all members and lets them greet each other.
 func (w *world) start() *world {
 	for _, n := range w.nodes {
-		n.start(false)
+		n.start()
 	}
+	w.Run(1000)
 	return w
 }
 
@@ -308,20 +402,20 @@ func (w *world) connect(a, b *node) {
 	x, y := a.M, b.M
 	w.After(5, a.i, func() {
 		if a.M == x && b.M == y && !w.cut[a.i][b.i] {
-			a.repeat(b.i)
-			b.repeat(a.i)
-			e, f := x.PeerUp(w.Now, name(b.i)), y.PeerUp(w.Now, name(a.i))
-			a.take(e)
-			b.take(f)
+			a.retransmit(b.i)
+			b.retransmit(a.i)
+			outA, outB := x.PeerUp(w.Now, b.ID), y.PeerUp(w.Now, a.ID)
+			a.do(outA)
+			b.do(outB)
 		}
 	})
 }
 
 func (w *world) send(from *node, to int, body []byte) {
-	w.frames++
+	w.messages++
 	w.bytes += len(body)
-	if w.pass != nil {
-		if msg, err := decode(body); err != nil || !w.pass(from.i, to, msg) {
+	if w.filter != nil {
+		if msg, err := decode(body); err != nil || !w.filter(from.i, to, msg) {
 			return
 		}
 	}
@@ -336,90 +430,84 @@ func (w *world) carry(from, to int, body []byte) {
 	}
 }
 
-// part cuts or heals the connection between two members.
-func (w *world) part(a, b *node, cut bool) {
-	if w.cut[a.i][b.i] == cut {
-		return
-	}
-	w.cut[a.i][b.i], w.cut[b.i][a.i] = cut, cut
-	if !cut {
-		held := w.held
-		w.held = nil
-		for _, e := range held {
-			w.carry(e.From, e.To, e.Body)
-		}
-		if a.M != nil && b.M != nil {
-			w.connect(a, b)
-		}
-		return
-	}
+// cutLink takes the link between two members down, and tells both.
+func (w *world) cutLink(a, b *node) {
+	w.cut[a.i][b.i], w.cut[b.i][a.i] = true, true
 	w.held = append(w.held, w.Lose(func(from, to int) bool { return w.cut[from][to] })...)
 	if a.M != nil && b.M != nil {
-		a.M.PeerDown(w.Now, name(b.i))
-		b.M.PeerDown(w.Now, name(a.i))
+		a.M.PeerDown(w.Now, b.ID)
+		b.M.PeerDown(w.Now, a.ID)
 	}
 }
 
-// command gives everybody something to decide, each at its own time.
-func (w *world) command() {
+func (w *world) healLink(a, b *node) {
+	if !w.cut[a.i][b.i] {
+		return
+	}
+	w.cut[a.i][b.i], w.cut[b.i][a.i] = false, false
+	held := w.held
+	w.held = nil
+	for _, e := range held {
+		w.carry(e.From, e.To, e.Body)
+	}
+	if a.M != nil && b.M != nil {
+		w.connect(a, b)
+	}
+}
+
+// submit makes a new command and sends it to all running members.
+func (w *world) submit() { w.submitTo(w.nodes...) }
+
+func (w *world) submitTo(nodes ...*node) {
 	c := uint32(len(w.commands) + 1)
 	w.commands = append(w.commands, c)
-	for _, n := range w.nodes {
+	for _, n := range nodes {
 		if n.M != nil {
-			w.tell(n, c)
+			w.deliver(n, c)
 		}
 	}
 }
 
-func (w *world) tell(n *node, c uint32) {
-	w.After(protocols.Time(w.Rand.IntN(2*w.delay)), n.i, func() {
-		n.known = append(n.known, c)
-		if w.nodes[n.i] == n { // else another process has taken its place
+// deliver gives a command to a member after one message delay.
+func (w *world) deliver(n *node, command uint32) {
+	w.After(w.Delay(n.i, n.i), n.i, func() {
+		n.known = append(n.known, command)
+		if w.nodes[n.i] == n { // Otherwise a second process has taken its place.
 			n.tick()
 		}
 	})
 }
 
-func (w *world) honest() []*node {
-	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.lie != nil })
-}
-
-// check holds the one rule that matters: one entry for each slot.
-func (w *world) check(n *node, slot uint64, entry []byte) {
-	if n.lie != nil {
-		return
-	}
-	if slot != n.state.next && n.events != nil {
-		if _, ok := n.events[len(n.events)-1].(Decided); ok {
-			w.Fatalf("%s decides slot %d in slot %d", name(n.i), slot, n.state.next)
-		}
-	}
-	if old, ok := w.decided[slot]; ok && !bytes.Equal(old, entry) {
-		w.Fatalf("%s decides %x in slot %d, another member %x", name(n.i), entry, slot, old)
-	}
-	w.decided[slot] = entry
-}
-
-// wantAll fails the test unless each honest member that runs has decided all commands,
-// and all have the same state.
-func (w *world) wantAll() {
+// decide submits commands one by one, and gives each some milliseconds.
+func (w *world) decide(commands int, each protocols.Time) {
 	w.Helper()
-	var first *node
+	for range commands {
+		w.submit()
+		w.Run(each)
+	}
+}
+
+// honest returns the honest members that are running.
+func (w *world) honest() []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.byzantine != nil || n.M == nil })
+}
+
+// wantAllApplied fails the test unless every running honest member has applied all commands.
+func (w *world) wantAllApplied() {
+	w.Helper()
 	for _, n := range w.honest() {
-		if n.M == nil {
-			continue
-		}
-		if first == nil {
-			first = n
-		}
-		if len(n.state.done) != len(w.commands) || n.state.sum != first.state.sum {
-			w.Errorf("%s: %d of %d commands, %+v", name(n.i), len(n.state.done), len(w.commands), n.M.View())
+		if len(n.state.applied) != len(w.commands) {
+			w.Errorf("%s applied %d of %d commands: %+v", n.ID, len(n.state.applied), len(w.commands), n.M.View())
 		}
 	}
 }
 
-// olderDisk puts the member back to what its disk held earlier.
-func (n *node) olderDisk(disk map[string][]byte, base state) {
-	n.stop()
-	n.Disk, n.base, n.forgetful = maps.Clone(disk), base, true
+// eventsOf returns the events of one type.
+func eventsOf[E Event](events []Event) (found []E) {
+	for _, event := range events {
+		if e, ok := event.(E); ok {
+			found = append(found, e)
+		}
+	}
+	return found
 }

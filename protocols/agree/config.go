@@ -1,0 +1,48 @@
+package agree
+
+import (
+	"errors"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// ErrConfig means that the arguments of [New] are incomplete or contradict each other.
+var ErrConfig = errors.New("invalid configuration")
+
+// Config describes a member and its committee.
+type Config struct {
+	Self    protocols.NodeID
+	Members []protocols.NodeID // 1 to protocols.MaxMembers, including Self, in the same order everywhere
+	Log     [32]byte           // the committee's ID; every vote signs it, and means nothing in another committee
+
+	// Sign signs with the key that Verify checks for Self. Both get the whole preimage, not its hash.
+	Sign   func(preimage []byte) ([SignatureSize]byte, error)
+	Verify protocols.Verify
+
+	Host Host
+
+	// Restored says that the operator has put back an older database, which may lack votes. The member then abstains,
+	// also after restarts, until the caller calls [Machine.Recovered] or Vouch. A caller that starts the machine of a
+	// later committee before that must set Restored again (A11).
+	Restored bool
+}
+
+// A Host makes and validates entries for the open slot. A host that has not yet applied all earlier entries returns nil
+// and [NotYet].
+type Host interface {
+	// Propose returns the entry that this member would propose, 1 to MaxEntry bytes, or nil if there is nothing to
+	// decide. Followers call it too, to find out whether the leader is late. The machine keeps the bytes.
+	Propose(now protocols.Time) []byte
+
+	// Valid validates an entry by rules that give the same answer at every member.
+	Valid(now protocols.Time, entry []byte) Validity
+}
+
+// Validity is the answer of [Host.Valid].
+type Validity int
+
+const (
+	Never  Validity = iota // the entry breaks the rules, which is a fault of the leader
+	NotYet                 // this member cannot tell yet; the machine asks again at every Tick
+	Yes                    // the entry is valid
+)

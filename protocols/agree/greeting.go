@@ -1,0 +1,133 @@
+package agree
+
+import "github.com/frostfed/frostfed/protocols"
+
+// lag is how long a member waits for the remaining precommits when a peer is already in the next slot, in milliseconds.
+const lag = 500
+
+// greet tells a peer which slot is open here, and shows the peer its own latest vote.
+func (m *Machine) greet(to int, out *Effects) { m.greetWith(to, m.peers[to].latest, out) }
+
+func (m *Machine) greetWith(to int, shown vote, out *Effects) {
+	msg := &message{vote: vote{kind: kindGreeting, slot: m.slot}, shown: shown}
+	if m.last != nil {
+		msg.last = m.last.hash
+	}
+	m.send(to, msg, out)
+}
+
+// resend sends a peer this member's latest votes and ROUND-CHANGE of the open slot.
+func (m *Machine) resend(to int, out *Effects) {
+	own := m.own()
+	for _, kind := range []kind{kindPrevote, kindPrecommit} {
+		if own.vote(kind).exists() {
+			m.send(to, own.message(kind), out)
+		}
+	}
+	if own.roundChange > 0 {
+		m.sendRoundChange(to, out)
+	}
+}
+
+// handleGreeting helps whichever of the two members is behind (A8). No exchange is endless: a member that is ahead
+// answers with a greeting only across a gap of several slots, and a member that is behind only across a gap of one.
+func (m *Machine) handleGreeting(from int, msg *message, out *Effects) {
+	if !m.foundInGreeting(from, msg.shown, out) {
+		return
+	}
+	p := &m.peers[from]
+	if p.firstUnopened == 0 {
+		p.firstUnopened = msg.slot + 1
+	}
+	p.slot = 0 // A peer that has lost records goes back to an earlier slot.
+	m.noteSlot(from, msg.slot, out)
+	switch {
+	case msg.slot == m.slot+1:
+		m.ask(from, out)
+	case msg.slot == m.slot:
+		if m.last != nil && msg.last != m.last.hash && msg.last != (hash{}) {
+			m.sendDecision(from, out) // If the peer has decided another entry, this proves the fork to it.
+		}
+	case msg.slot > m.slot: // noteSlot has emitted Ahead.
+	case msg.slot == m.slot-1:
+		m.sendDecision(from, out)
+	default:
+		m.greet(from, out)
+	}
+}
+
+// noteSlot records that a peer claims to have reached a slot.
+func (m *Machine) noteSlot(from int, slot uint64, out *Effects) {
+	p := &m.peers[from]
+	if slot <= p.slot {
+		return
+	}
+	p.slot = slot
+	if slot > m.slot+1 {
+		out.Out = append(out.Out, Ahead{Peer: m.cfg.Members[from], Slot: slot})
+	}
+}
+
+// askForDecision asks the peers that have been one slot ahead for longer than lag.
+func (m *Machine) askForDecision(out *Effects) {
+	for i, p := range m.peers {
+		if !p.up || p.asked || p.slot != m.slot+1 {
+			continue
+		}
+		m.askAt = min(m.askAt, m.now+lag)
+		if m.now < m.askAt {
+			m.wakeAt(m.askAt)
+			return
+		}
+		m.ask(i, out)
+	}
+}
+
+// ask greets a peer that is one slot ahead, which answers with its last decision.
+func (m *Machine) ask(to int, out *Effects) {
+	if p := &m.peers[to]; !p.asked {
+		p.asked = true
+		m.greet(to, out)
+	}
+}
+
+// remind greets the peers that cast no vote in the round of the last decision, and so may know nothing of it. A peer
+// that did vote runs a timer, and notices by itself.
+func (m *Machine) remind(out *Effects) {
+	if m.now < m.remindAt {
+		m.wakeAt(m.remindAt)
+		return
+	}
+	m.remindAt = protocols.Never
+	deciding := vote{kind: kindPrevote, slot: m.slot - 1, round: m.last.round}
+	for i, p := range m.peers {
+		if p.slot < m.slot && p.latest.before(&deciding) {
+			m.greet(i, out)
+		}
+	}
+}
+
+// sendDecision sends the last decision, at most once for each slot and connection: a greeting is small, and a decision
+// is large.
+func (m *Machine) sendDecision(to int, out *Effects) {
+	if p := &m.peers[to]; m.last != nil && !p.sentDecision {
+		p.sentDecision = true
+		m.send(to, &message{vote: vote{kind: kindDecision, slot: m.slot - 1}, entry: m.last}, out)
+	}
+}
+
+// handleDecision takes the decision of the open slot, or a decision of the last slot that shows a fork.
+func (m *Machine) handleDecision(from int, msg *message, out *Effects) {
+	isOpen := msg.slot == m.slot
+	isFork := m.last != nil && msg.slot == m.slot-1 && msg.entry.hash != m.last.hash && !m.guard.forked
+	switch {
+	case !isOpen && !isFork:
+	case !m.checkCertificate(from, kindPrecommit, msg.slot, msg.entry, out):
+	case isOpen:
+		m.decide(msg.entry, out)
+	default:
+		m.guard.forked = true
+		m.saveGuard(out)
+		out.Out = append(out.Out, Forked{Slot: msg.slot})
+	}
+}

@@ -1,0 +1,123 @@
+package agree
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// The reasons to abstain, in [View].
+var (
+	ErrListening = errors.New("too few members have shown yet which votes of this member they hold")
+	ErrOlder     = errors.New("this database lacks a vote that the member has cast; it votes again in a later slot")
+	ErrRestored  = errors.New("this database was restored; the member votes again once its next command is decided")
+	ErrCopied    = errors.New("a second process runs with the same identity; stop one process and vouch for the other")
+	ErrForked    = errors.New("two entries were decided for one slot, so too many members are faulty")
+)
+
+// A guard is the state of the double-sign guard. A member that has forgotten a vote or a lock could contradict it, and
+// would then be one more faulty member. So it abstains wherever its records may be incomplete. Every change is stored.
+type guard struct {
+	abstainBelow uint64 // a peer has shown a forgotten vote in the slot before this one (A10)
+	vouchedBelow uint64 // the operator accepts forgotten votes in earlier slots
+	restored     bool   // from Config.Restored until Recovered or Vouch (A11)
+	copied       bool   // a second process has voted; until Vouch (A10)
+	forked       bool   // for ever (A13)
+}
+
+// abstains returns why this member casts no votes, or nil.
+func (m *Machine) abstains() error {
+	switch {
+	case m.guard.forked:
+		return ErrForked
+	case m.guard.copied:
+		return ErrCopied
+	case 1+protocols.Count(m.peers, func(p peer) bool { return p.firstUnopened > 0 }) < m.quorum:
+		return ErrListening
+	case m.slot < m.guard.abstainBelow:
+		return ErrOlder
+	case m.guard.restored && m.quorum < len(m.peers):
+		// A committee of one or two is exempt: it decides nothing without this member, and has no faulty member.
+		return ErrRestored
+	}
+	return nil
+}
+
+// firstUnopened estimates the first slot that was not yet open when this process started. It takes f+1 peers to name a
+// slot, so faulty members alone cannot name a distant one.
+func (m *Machine) firstUnopened() uint64 {
+	slots := protocols.Map(m.peers, func(p peer) uint64 { return p.firstUnopened })
+	slices.Sort(slots)
+	return slots[len(slots)-1-m.maxFaulty]
+}
+
+// remembers reports whether v, a vote of this member, is in its records or no longer matters: the slot is decided, or
+// this member has voted in a later round.
+func (m *Machine) remembers(v *vote) bool {
+	if !v.exists() || v.slot < m.slot {
+		return true
+	}
+	own := m.own().vote(v.kind)
+	return v.slot == m.slot && own.exists() && (own.round > v.round || own.matches(v))
+}
+
+// foundInGreeting handles the vote of this member that a peer shows. It returns false if the vote is forged.
+func (m *Machine) foundInGreeting(from int, v vote, out *Effects) bool {
+	if m.remembers(&v) {
+		return true
+	}
+	if !m.verify(m.self, &v) {
+		out.Blame(m.cfg.Members[from], FaultBadSignature, "vote in a greeting")
+		return false
+	}
+	// The vote in a peer's first greeting was cast before this process started. A vote that is new in a later greeting
+	// was cast since, by another process.
+	m.foundOwnVote(v, m.peers[from].firstUnopened > 0, out)
+	return true
+}
+
+// foundInCertificate handles a genuine vote of this member in a certificate.
+func (m *Machine) foundInCertificate(v vote, out *Effects) {
+	// A forgotten precommit from before this process is harmless here, because its certificate decides the slot.
+	if sinceStart := v.slot >= m.firstUnopened(); sinceStart || v.kind == kindPrevote {
+		m.foundOwnVote(v, sinceStart, out)
+	}
+}
+
+// foundOwnVote makes this member abstain if v, a genuine vote of its own, is missing from its records.
+func (m *Machine) foundOwnVote(v vote, sinceStart bool, out *Effects) {
+	g := &m.guard
+	if m.remembers(&v) || v.slot < max(g.abstainBelow, g.vouchedBelow) {
+		return
+	}
+	g.abstainBelow = v.slot + 1
+	if !g.copied {
+		g.copied = sinceStart
+		out.Out = append(out.Out, Older{Slot: v.slot, Copied: sinceStart})
+	}
+	m.saveGuard(out)
+}
+
+// Recovered ends the abstention that [Config].Restored began, and does nothing if there is none. Call it when a decided
+// entry contains something that did not exist before this process started, such as a command with its random nonce.
+// Every forgotten vote is then in a decided slot (A11).
+func (m *Machine) Recovered(now protocols.Time) Effects {
+	m.now, m.wake = now, now
+	var out Effects
+	if m.guard.restored {
+		m.guard.restored = false
+		m.saveGuard(&out)
+	}
+	return out
+}
+
+// Vouch records that the operator has made sure that no other process runs with this identity, and accepts the risk of
+// forgotten votes. The member votes again, unless the log has forked.
+func (m *Machine) Vouch(now protocols.Time) Effects {
+	m.now, m.wake = now, now
+	m.guard = guard{vouchedBelow: max(m.guard.abstainBelow, m.slot+1), forked: m.guard.forked}
+	var out Effects
+	m.saveGuard(&out)
+	return out
+}
