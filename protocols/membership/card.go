@@ -1,0 +1,249 @@
+package membership
+
+import (
+	"crypto/ecdh"
+	"crypto/ed25519"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	cardPrefix  = "frostcard1:"
+	cardVersion = 1
+	tagCard     = "frostfed/v1/card"
+
+	maxNameSize = 32
+	maxAddrs    = 8
+	maxAddrSize = 128
+
+	// maxCardSize is the size of a card with the longest name and addresses.
+	maxCardSize = 1 + 1 + maxNameSize + 32 + 33 + 32 + 32 + 8 + 1 + maxAddrs*(1+maxAddrSize) + 3*64
+)
+
+// Errors about cards. They are wrapped with the name of the field that is wrong.
+var (
+	ErrCard          = errors.New("not a member card")
+	ErrCardSignature = errors.New("a signature on the card is invalid")
+	ErrNameTaken     = errors.New("the name is taken")
+	ErrKeyTaken      = errors.New("the key is taken")
+)
+
+// A Card introduces a node to a federation: it binds a name to the node's public keys and addresses. The identity, host
+// and bond keys each sign the card, so nobody can claim another node's key. A card contains no secret.
+//
+// Create a card with [NewCard], [ParseCard] or [DecodeCard], and do not modify it afterwards.
+type Card struct {
+	// Name has 1 to 32 printable ASCII characters and no space. It is unique within a federation.
+	Name string
+
+	// Identity is the Ed25519 key that authenticates libp2p connections and signs commands and votes.
+	Identity [32]byte
+
+	// Host is the compressed secp256k1 key to which shares are encrypted: the host key of ChillDKG.
+	Host [33]byte
+
+	// Overlay is the X25519 key that encrypts messages which other members forward.
+	Overlay [32]byte
+
+	// Bond is the x-only secp256k1 key that owns the member's bond, if the federation has bonds.
+	Bond [32]byte
+
+	// Issued is when the node made the card, in Unix seconds by its own clock.
+	Issued uint64
+
+	// Addrs holds up to 8 multiaddrs at which the node listened at that time.
+	Addrs []string
+
+	identitySig, hostSig, bondSig [64]byte
+}
+
+// NewCard returns the signed card of the node that owns keys. Each call of random must return 32 fresh random bytes,
+// which are the auxiliary data of BIP 340. An invalid name or address gives an error that wraps [ErrCard].
+func NewCard(keys *memberkey.Keys, name string, issued uint64, addrs []string, random func() [32]byte) (*Card, error) {
+	bond := keys.Bond.Public()
+	c := &Card{
+		Name:     name,
+		Identity: [32]byte(keys.Identity.Public().(ed25519.PublicKey)),
+		Host:     keys.Host.Public(),
+		Overlay:  keys.OverlayPublic(),
+		Bond:     [32]byte(bond[1:]),
+		Issued:   issued,
+		Addrs:    slices.Clone(addrs),
+	}
+	if err := c.checkFields(); err != nil {
+		return nil, err
+	}
+
+	digest := c.digest()
+	c.identitySig = [64]byte(ed25519.Sign(keys.Identity, digest[:]))
+	var err error
+	if c.hostSig, err = keys.Host.Sign(digest[:], random()); err != nil {
+		return nil, fmt.Errorf("sign card with host key: %w", err)
+	}
+	if c.bondSig, err = keys.Bond.Sign(digest[:], random()); err != nil {
+		return nil, fmt.Errorf("sign card with bond key: %w", err)
+	}
+	return c, nil
+}
+
+// NodeID returns the node's libp2p peer ID, which contains its identity key.
+func (c *Card) NodeID() module.MemberID { return protocols.IDOf(c.Identity[:]) }
+
+// Bytes returns the binary form of the card, which [DecodeCard] reads.
+func (c *Card) Bytes() []byte { return codec.Write(c.form) }
+
+// DecodeCard reads the binary form of a card and verifies its signatures. An error wraps [ErrCard] or
+// [ErrCardSignature].
+func DecodeCard(raw []byte) (*Card, error) {
+	c := new(Card)
+	if err := codec.Parse(raw, c.form); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCard, err)
+	}
+	if err := c.verify(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// String returns the text form of the card, which is one line that begins with "frostcard1:".
+func (c *Card) String() string { return cardPrefix + base64.RawURLEncoding.EncodeToString(c.Bytes()) }
+
+// ParseCard is [DecodeCard] for the text form. It ignores white space.
+func ParseCard(text string) (*Card, error) {
+	raw, err := unwrapText(text, cardPrefix, maxCardSize)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCard, err)
+	}
+	return DecodeCard(raw)
+}
+
+// CheckName returns an error that wraps [ErrCard] if no card may have this name.
+func CheckName(name string) error {
+	if !isWord(name, maxNameSize) {
+		return fmt.Errorf("%w: the name must have 1 to %d printable ASCII characters and no space", ErrCard, maxNameSize)
+	}
+	return nil
+}
+
+// CheckDistinct returns an error that wraps [ErrNameTaken] or [ErrKeyTaken] if the card has the name or a key of one
+// of the other cards. With a shared key, one node could speak for two members.
+func (c *Card) CheckDistinct(others []*Card) error {
+	for _, other := range others {
+		var key string
+		switch {
+		case c.Identity == other.Identity:
+			key = "identity"
+		case [32]byte(c.Host[1:]) == [32]byte(other.Host[1:]): // BIP 340 ignores the parity of a key
+			key = "host"
+		case c.Overlay == other.Overlay:
+			key = "overlay"
+		case c.Bond == other.Bond:
+			key = "bond"
+		case c.Name == other.Name:
+			return fmt.Errorf("%w: two cards have the name %s", ErrNameTaken, c.Name)
+		default:
+			continue
+		}
+		return fmt.Errorf("%w: the cards of %s and %s have the same %s key", ErrKeyTaken, other.Name, c.Name, key)
+	}
+	return nil
+}
+
+func (c *Card) equal(other *Card) bool {
+	return c.Identity == other.Identity && slices.Equal(c.Bytes(), other.Bytes())
+}
+
+// verifyAll verifies the cards of a committee, and checks that they are distinct.
+func verifyAll(cards []*Card) error {
+	for i, card := range cards {
+		if err := card.verify(); err != nil {
+			return fmt.Errorf("card %d: %w", i+1, err)
+		}
+		if err := card.CheckDistinct(cards[:i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// verify checks the fields and the signatures.
+func (c *Card) verify() error {
+	if err := c.checkFields(); err != nil {
+		return err
+	}
+	digest := c.digest()
+	switch {
+	case !ed25519.Verify(c.Identity[:], digest[:], c.identitySig[:]):
+		return fmt.Errorf("%w (identity key)", ErrCardSignature)
+	case !memberkey.Verify(c.Host[:], digest[:], c.hostSig[:]):
+		return fmt.Errorf("%w (host key)", ErrCardSignature)
+	case !memberkey.Verify(c.compressedBond(), digest[:], c.bondSig[:]):
+		return fmt.Errorf("%w (bond key)", ErrCardSignature)
+	}
+	return nil
+}
+
+func (c *Card) checkFields() error {
+	if err := CheckName(c.Name); err != nil {
+		return err
+	}
+	if len(c.Addrs) > maxAddrs {
+		return fmt.Errorf("%w: it has %d addresses, and the limit is %d", ErrCard, len(c.Addrs), maxAddrs)
+	}
+	for _, addr := range c.Addrs {
+		if !isMultiaddr(addr, maxAddrSize) {
+			return fmt.Errorf("%w: %.40q is not a multiaddr of at most %d bytes", ErrCard, addr, maxAddrSize)
+		}
+	}
+	if !memberkey.ValidPublic(c.Host[:]) || !memberkey.ValidPublic(c.compressedBond()) {
+		return fmt.Errorf("%w: the host key or the bond key is not on the curve", ErrCard)
+	}
+	if hasSmallOrder(c.Overlay) {
+		return fmt.Errorf("%w: the overlay key has a small order", ErrCard)
+	}
+	return nil
+}
+
+func (c *Card) compressedBond() []byte { return append([]byte{2}, c.Bond[:]...) }
+
+// hasSmallOrder reports whether X25519 fails with a public key (RFC 7748, section 6.1). The result is the same for
+// every private key, so any fixed key serves for the test.
+func hasSmallOrder(key [32]byte) bool {
+	// Both constructors fail only for a wrong length.
+	private, _ := ecdh.X25519().NewPrivateKey(make([]byte, 32))
+	public, _ := ecdh.X25519().NewPublicKey(key[:])
+	_, err := private.ECDH(public)
+	return err != nil
+}
+
+// digest returns what the three keys sign.
+func (c *Card) digest() module.Hash { return module.Sum(tagCard, codec.Write(c.signedForm)) }
+
+func (c *Card) signedForm(k *codec.Codec) {
+	k.Const(cardVersion)
+	codec.Bytes(k, 1, &c.Name)
+	k.Fixed(c.Identity[:], c.Host[:], c.Overlay[:], c.Bond[:])
+	codec.Int(k, 8, &c.Issued)
+	codec.List(k, 1, &c.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
+}
+
+// form verifies nothing when it reads.
+func (c *Card) form(k *codec.Codec) {
+	c.signedForm(k)
+	k.Fixed(c.identitySig[:], c.hostSig[:], c.bondSig[:])
+}
+
+func cardsForm(k *codec.Codec, cards *[]*Card) {
+	codec.List(k, 1, cards, func(card **Card) { codec.New(k, card).form(k) })
+}
+
+// isMultiaddr checks only the outline of an address. Package p2p parses it, and ignores it if that fails.
+func isMultiaddr(s string, maxSize int) bool { return strings.HasPrefix(s, "/") && isWord(s, maxSize) }

@@ -1,0 +1,164 @@
+package membership
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/test/alloc"
+)
+
+// keysOf returns the keys of test node i.
+func keysOf(i int) *memberkey.Keys {
+	keys, err := memberkey.Derive(bytes.Repeat([]byte{byte(i + 1)}, memberkey.SeedSize), 0)
+	if err != nil {
+		panic(err)
+	}
+	return keys
+}
+
+// namedCard returns a card with the keys of test node i.
+func namedCard(i int, name string) *Card {
+	card, err := NewCard(keysOf(i), name, 1, []string{"/ip4/127.0.0.1/tcp/4001"}, func() [32]byte { return [32]byte{} })
+	if err != nil {
+		panic(err)
+	}
+	return card
+}
+
+// cardCache saves the time that signing takes. Tests in this package do not run in parallel.
+var cardCache = map[int]*Card{}
+
+// cardOf returns the card of test node i, whose name is "node" and that number.
+func cardOf(i int) *Card {
+	if cardCache[i] == nil {
+		cardCache[i] = namedCard(i, fmt.Sprintf("node%d", i))
+	}
+	return cardCache[i]
+}
+
+// firstCards returns the cards of test nodes 0 to n-1.
+func firstCards(n int) []*Card {
+	cards := make([]*Card, n)
+	for i := range cards {
+		cards[i] = cardOf(i)
+	}
+	return cards
+}
+
+func TestCardSurvivesLineBreaks(t *testing.T) {
+	text := cardOf(0).String()
+	got, err := ParseCard(" " + text[:70] + "\r\n" + text[70:] + "\n")
+	if err != nil || got.String() != text || got.Name != "node0" {
+		t.Fatalf("ParseCard of a wrapped card = %v, %v; want %s", got, err, text)
+	}
+}
+
+func TestNodeIDIsTheLibp2pPeerID(t *testing.T) {
+	card := cardOf(0)
+	key, err := crypto.UnmarshalEd25519PublicKey(card.Identity[:])
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := peer.IDFromPublicKey(key)
+	if err != nil || string(card.NodeID()) != string(want) {
+		t.Fatalf("NodeID = %x, but libp2p returns %x, %v", card.NodeID(), string(want), err)
+	}
+}
+
+func TestNoByteOfACardCanBeChanged(t *testing.T) {
+	raw := cardOf(0).Bytes()
+	for i := range raw {
+		changed := bytes.Clone(raw)
+		changed[i] ^= 1
+		if _, err := DecodeCard(changed); err == nil {
+			t.Errorf("DecodeCard accepts a change of byte %d", i)
+		}
+		if _, err := DecodeCard(raw[:i]); !errors.Is(err, ErrCard) {
+			t.Errorf("DecodeCard of the first %d bytes: error %v, want ErrCard", i, err)
+		}
+	}
+	if _, err := DecodeCard(append(raw, 0)); !errors.Is(err, ErrCard) {
+		t.Errorf("DecodeCard with a trailing byte: error %v, want ErrCard", err)
+	}
+}
+
+// resigned returns the card of test node 0 after a change, with all the signatures that this node can make.
+func resigned(t *testing.T, change func(*Card)) *Card {
+	t.Helper()
+	card, keys := *cardOf(0), keysOf(0)
+	change(&card)
+	digest := card.digest()
+	identitySig := ed25519.Sign(keys.Identity, digest[:])
+	hostSig, hostErr := keys.Host.Sign(digest[:], [32]byte{})
+	bondSig, bondErr := keys.Bond.Sign(digest[:], [32]byte{})
+	if err := errors.Join(hostErr, bondErr); err != nil {
+		t.Fatal(err)
+	}
+	card.identitySig, card.hostSig, card.bondSig = [64]byte(identitySig), hostSig, bondSig
+	return &card
+}
+
+func TestSignedCardWithABadFieldIsRefused(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*Card)
+		want   error
+	}{
+		"no change":               {func(*Card) {}, nil},
+		"stolen identity key":     {func(c *Card) { c.Identity = cardOf(1).Identity }, ErrCardSignature},
+		"stolen host key":         {func(c *Card) { c.Host = cardOf(1).Host }, ErrCardSignature},
+		"stolen bond key":         {func(c *Card) { c.Bond = cardOf(1).Bond }, ErrCardSignature},
+		"host key off the curve":  {func(c *Card) { c.Host = [33]byte{} }, ErrCard},
+		"small overlay key":       {func(c *Card) { c.Overlay = [32]byte{1} }, ErrCard},
+		"no name":                 {func(c *Card) { c.Name = "" }, ErrCard},
+		"long name":               {func(c *Card) { c.Name = strings.Repeat("a", maxNameSize+1) }, ErrCard},
+		"escape sequence in name": {func(c *Card) { c.Name = "\x1b[2J" }, ErrCard},
+		"space in name":           {func(c *Card) { c.Name = "al ice" }, ErrCard},
+		"not a multiaddr":         {func(c *Card) { c.Addrs = []string{"example.org:4001"} }, ErrCard},
+		"too many addresses":      {func(c *Card) { c.Addrs = strings.Fields(strings.Repeat("/a ", 9)) }, ErrCard},
+	} {
+		if _, err := DecodeCard(resigned(t, test.change).Bytes()); !errors.Is(err, test.want) {
+			t.Errorf("DecodeCard with %s: error %v, want %v", name, err, test.want)
+		}
+	}
+}
+
+func TestCardsThatShareANameOrAKeyAreNotDistinct(t *testing.T) {
+	other := cardOf(1)
+	for name, test := range map[string]struct {
+		change func(*Card)
+		want   error
+	}{
+		"nothing":          {func(*Card) {}, nil},
+		"the name":         {func(c *Card) { c.Name = other.Name }, ErrNameTaken},
+		"the identity key": {func(c *Card) { c.Identity = other.Identity }, ErrKeyTaken},
+		"the host key":     {func(c *Card) { c.Host = other.Host }, ErrKeyTaken},
+		"a negated key":    {func(c *Card) { c.Host = other.Host; c.Host[0] ^= 1 }, ErrKeyTaken},
+		"the overlay key":  {func(c *Card) { c.Overlay = other.Overlay }, ErrKeyTaken},
+		"the bond key":     {func(c *Card) { c.Bond = other.Bond }, ErrKeyTaken},
+	} {
+		card := *cardOf(0)
+		test.change(&card)
+		if err := card.CheckDistinct([]*Card{cardOf(2), other}); !errors.Is(err, test.want) {
+			t.Errorf("CheckDistinct of cards that share %s: error %v, want %v", name, err, test.want)
+		}
+	}
+}
+
+func FuzzParseCard(f *testing.F) {
+	f.Add(cardOf(0).Bytes())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		_, ok := alloc.Canonical(t, raw, 64, DecodeCard, (*Card).Bytes, ErrCard, ErrCardSignature)
+		if _, err := ParseCard(cardPrefix + base64.RawURLEncoding.EncodeToString(raw)); (err == nil) != ok {
+			t.Errorf("DecodeCard succeeds: %t, but ParseCard of the same card returns %v", ok, err)
+		}
+	})
+}

@@ -1,0 +1,179 @@
+package membership
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// charterVersion begins the binary form and the file. Versions 1 to 4 described federations without modules.
+	charterVersion = 5
+	tagCharter     = "frostfed/v1/charter/5"
+
+	maxCharterNameSize = 64
+	maxModuleNameSize  = 64
+	maxModules         = 16
+	maxParamsSize      = 1024
+
+	maxPlanSize = 1 + maxCharterNameSize + 1 + 255 + 1 + maxModules*(1+maxModuleNameSize+4+2+maxParamsSize)
+
+	// MaxCharterSize is an upper bound for the size in bytes of a charter's binary form.
+	MaxCharterSize = 1 + maxPlanSize + 1 + protocols.MaxMembers*maxCardSize
+)
+
+// MinMembers is the size of the smallest federation. The largest has [protocols.MaxMembers] members.
+const MinMembers = 2
+
+// ErrCharter is wrapped by all errors about charters.
+var ErrCharter = errors.New("invalid charter")
+
+// Networks lists the Bitcoin networks that a charter may name.
+var Networks = []string{"regtest", "signet", "testnet4", "mainnet"}
+
+// A Charter is the founding document of a federation. It never changes, and its hash is the federation's ID.
+//
+// Create a charter with [NewCharter], [ParseCharter] or [DecodeCharter], and do not modify it afterwards.
+type Charter struct {
+	// Name has 1 to 64 printable ASCII characters. It is only a label: two federations may have the same name.
+	Name string
+
+	// Network is one of [Networks].
+	Network string
+
+	// Founders holds the cards of committee 0, sorted by host key.
+	Founders []*Card
+
+	// Modules holds 1 to 16 modules with distinct names, in the order in which the log calls them.
+	Modules []ModuleSpec
+}
+
+// A ModuleSpec names a module that a federation runs from its founding.
+type ModuleSpec struct {
+	// Name is the module's [module.Module.Name]. It has 1 to 64 printable ASCII characters and no space.
+	Name string
+
+	// Version is the version in force at the founding (U1). It is at least 1.
+	Version uint32
+
+	// Params holds up to 1,024 bytes of settings, which only the module interprets.
+	Params []byte
+}
+
+// NewCharter returns the charter with these contents. The order of the founders does not matter. An error wraps
+// [ErrCharter].
+func NewCharter(name, network string, founders []*Card, modules []ModuleSpec) (*Charter, error) {
+	c := &Charter{Name: name, Network: network, Founders: slices.Clone(founders), Modules: slices.Clone(modules)}
+	slices.SortFunc(c.Founders, compareHostKeys)
+	if err := c.verify(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// ID returns the ID of the federation, which is the tagged hash of the charter's binary form.
+func (c *Charter) ID() module.Hash { return module.Sum(tagCharter, c.Bytes()) }
+
+// Committee returns committee 0, which consists of the founders (M1).
+func (c *Charter) Committee() module.Committee {
+	return module.NewCommittee(c.ID(), 0, idsOf(c.Founders))
+}
+
+// Plan returns all of the charter except the founders' cards.
+func (c *Charter) Plan() Plan {
+	return Plan{Name: c.Name, Network: c.Network, Founders: len(c.Founders), Modules: c.Modules}
+}
+
+// Bytes returns the binary form of the charter, which [DecodeCharter] reads.
+func (c *Charter) Bytes() []byte { return codec.Write(c.form) }
+
+// DecodeCharter reads the binary form of a charter and verifies every card. It accepts exactly one encoding of each
+// charter. An error wraps [ErrCharter].
+func DecodeCharter(raw []byte) (*Charter, error) {
+	if len(raw) > MaxCharterSize {
+		return nil, charterErrorf("it has more than %d bytes", MaxCharterSize)
+	}
+	c := new(Charter)
+	if err := codec.Parse(raw, c.form); err != nil {
+		return nil, charterErrorf("%w", err)
+	}
+	if err := c.verify(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Charter) verify() error {
+	if err := c.Plan().Check(); err != nil {
+		return err
+	}
+	if !slices.IsSortedFunc(c.Founders, compareHostKeys) {
+		return charterErrorf("the cards are not sorted by host key")
+	}
+	if err := verifyAll(c.Founders); err != nil {
+		return charterErrorf("%w", err)
+	}
+	return nil
+}
+
+func (c *Charter) form(k *codec.Codec) {
+	k.Const(charterVersion)
+	codec.Bytes(k, 1, &c.Name)
+	codec.Bytes(k, 1, &c.Network)
+	cardsForm(k, &c.Founders)
+	codec.List(k, 1, &c.Modules, func(spec *ModuleSpec) {
+		codec.Bytes(k, 1, &spec.Name)
+		codec.Int(k, 4, &spec.Version)
+		codec.Bytes(k, 2, &spec.Params)
+	})
+}
+
+// A Plan is a charter whose founders are not known yet. Its fields have the limits that [Charter] describes.
+type Plan struct {
+	Name     string
+	Network  string
+	Founders int // how many there will be
+	Modules  []ModuleSpec
+}
+
+// Check returns an error that wraps [ErrCharter] if no charter can follow the plan.
+func (p Plan) Check() error {
+	switch {
+	case !isLine(p.Name, maxCharterNameSize):
+		return charterErrorf("the name must have 1 to %d printable ASCII characters", maxCharterNameSize)
+	case !slices.Contains(Networks, p.Network):
+		return charterErrorf("network %.40q is not one of %s", p.Network, strings.Join(Networks, ", "))
+	case p.Founders < MinMembers || p.Founders > protocols.MaxMembers:
+		return charterErrorf("a federation has %d to %d founders, not %d", MinMembers, protocols.MaxMembers, p.Founders)
+	case len(p.Modules) == 0 || len(p.Modules) > maxModules:
+		return charterErrorf("a federation has 1 to %d modules, not %d", maxModules, len(p.Modules))
+	}
+	for i, spec := range p.Modules {
+		switch {
+		case !isWord(spec.Name, maxModuleNameSize):
+			return charterErrorf("the name of module %d must have 1 to %d printable ASCII characters and no space",
+				i+1, maxModuleNameSize)
+		case slices.ContainsFunc(p.Modules[:i], func(other ModuleSpec) bool { return other.Name == spec.Name }):
+			return charterErrorf("module %s is listed twice", spec.Name)
+		case spec.Version == 0:
+			return charterErrorf("module %s has no version", spec.Name)
+		case len(spec.Params) > maxParamsSize:
+			return charterErrorf("module %s has more than %d bytes of parameters", spec.Name, maxParamsSize)
+		}
+	}
+	return nil
+}
+
+func charterErrorf(format string, args ...any) error {
+	return fmt.Errorf("%w: %w", ErrCharter, fmt.Errorf(format, args...))
+}
+
+func compareHostKeys(a, b *Card) int { return bytes.Compare(a.Host[:], b.Host[:]) }
+
+func idsOf(cards []*Card) []module.MemberID { return protocols.Map(cards, (*Card).NodeID) }

@@ -1,0 +1,145 @@
+package membership
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/alloc"
+)
+
+var testModules = []ModuleSpec{{Name: "membership", Version: 1}, {Name: "keys", Version: 2, Params: []byte{0xab, 0xcd}}}
+
+// charterOf returns a charter whose founders are test nodes 0 to n-1.
+func charterOf(t testing.TB, n int) *Charter {
+	t.Helper()
+	charter, err := NewCharter("test federation", "regtest", firstCards(n), testModules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return charter
+}
+
+func textOf(t testing.TB, charter *Charter) []byte {
+	t.Helper()
+	text, err := charter.Text()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestCharterKeepsItsIDInBothForms(t *testing.T) {
+	charter := charterOf(t, 4)
+	text := textOf(t, charter)
+	if !bytes.Contains(text, []byte(charter.ID().String())) {
+		t.Errorf("the file does not show the ID %s:\n%s", charter.ID(), text)
+	}
+	if got, err := ParseCharter(text); err != nil || got.ID() != charter.ID() {
+		t.Errorf("ParseCharter = %v, %v; want the same charter", got, err)
+	}
+	if got, err := DecodeCharter(charter.Bytes()); err != nil || got.ID() != charter.ID() {
+		t.Errorf("DecodeCharter = %v, %v; want the same charter", got, err)
+	}
+}
+
+func TestCharterIDCoversEverythingButTheOrderOfFounders(t *testing.T) {
+	id := charterOf(t, 4).ID()
+	for name, change := range map[string]func(*Charter){
+		"order of founders": func(c *Charter) { slices.Reverse(c.Founders) },
+		"name":              func(c *Charter) { c.Name = "other" },
+		"network":           func(c *Charter) { c.Network = "signet" },
+		"founders":          func(c *Charter) { c.Founders = c.Founders[1:] },
+		"order of modules":  func(c *Charter) { slices.Reverse(c.Modules) },
+		"version":           func(c *Charter) { c.Modules[0].Version++ },
+		"parameters":        func(c *Charter) { c.Modules[0].Params = []byte{0} },
+	} {
+		c := charterOf(t, 4)
+		change(c)
+		changed, err := NewCharter(c.Name, c.Network, c.Founders, c.Modules)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := changed.ID() == id, name == "order of founders"; got != want {
+			t.Errorf("the ID stays the same after a change of the %s: %t, want %t", name, got, want)
+		}
+	}
+}
+
+func TestInvalidCharterFileIsExplained(t *testing.T) {
+	charter := charterOf(t, 3)
+	text := string(textOf(t, charter))
+	edit := func(old, replacement string) string { return strings.Replace(text, old, replacement, 1) }
+	first, second := charter.Founders[0].String(), charter.Founders[1].String()
+	unsigned := *charter.Founders[0]
+	unsigned.hostSig = [64]byte{}
+
+	for want, text := range map[string]string{
+		`line 1: unknown key ["threshold"]`: "threshold = 3\n" + text,
+		"line 6, column":                    edit("'regtest'", ""),
+		`"moonnet" is not one of`:           edit("regtest", "moonnet"),
+		"it has version 1,":                 edit("version = 5", "version = 1\nthreshold = 2"),
+		"it has version 0,":                 edit("version = 5", ""),
+		"card 1: a signature":               edit(first, unsigned.String()),
+		"card 2: not a member card":         edit(second, second[:100]),
+		"the same identity key":             edit(first, second),
+		"two cards have the name":           edit(first, namedCard(9, charter.Founders[1].Name).String()),
+		"module keys is listed twice":       edit("'membership'", "'keys'"),
+		"module keys has no version":        edit("version = 2", ""),
+		"the name of module 2":              edit("'keys'", "''"),
+		"are not hexadecimal":               edit("'abcd'", "'xy'"),
+		"bytes of parameters":               edit("'abcd'", "'"+strings.Repeat("00", maxParamsSize+1)+"'"),
+		"1 to 16 modules, not 0":            text[:strings.Index(text, "[[module]]")],
+		"the file has more than":            strings.Repeat("#", maxCharterFileSize+1),
+	} {
+		_, err := ParseCharter([]byte(text))
+		if !errors.Is(err, ErrCharter) || !strings.Contains(err.Error(), want) {
+			t.Errorf("ParseCharter: error %v, want ErrCharter with %q", err, want)
+		}
+	}
+}
+
+func TestInvalidBinaryCharterIsRefused(t *testing.T) {
+	raw := charterOf(t, 3).Bytes()
+	unsorted, lonely := charterOf(t, 3), charterOf(t, 3)
+	slices.Reverse(unsorted.Founders)
+	lonely.Founders = lonely.Founders[:1]
+	for name, raw := range map[string][]byte{
+		"no bytes":          {},
+		"a missing byte":    raw[:len(raw)-1],
+		"a trailing byte":   append(bytes.Clone(raw), 0),
+		"an older version":  append([]byte{1}, raw[1:]...),
+		"unsorted founders": unsorted.Bytes(),
+		"one founder":       lonely.Bytes(),
+		"a changed card":    bytes.Replace(raw, []byte("node0"), []byte("node9"), 1),
+		"too many bytes":    make([]byte, MaxCharterSize+1),
+	} {
+		if _, err := DecodeCharter(raw); !errors.Is(err, ErrCharter) {
+			t.Errorf("DecodeCharter with %s: error %v, want ErrCharter", name, err)
+		}
+	}
+}
+
+func FuzzParseCharter(f *testing.F) {
+	f.Add(textOf(f, charterOf(f, 2)))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var charter *Charter
+		var err error
+		alloc.Limit(t, len(text), 256, 0, func() { charter, err = ParseCharter(text) })
+		if err != nil {
+			return
+		}
+		if again, err := ParseCharter(textOf(t, charter)); err != nil || again.ID() != charter.ID() {
+			t.Errorf("ParseCharter of the charter's own text = %v, %v; want the same charter", again, err)
+		}
+	})
+}
+
+func FuzzDecodeCharter(f *testing.F) {
+	f.Add(charterOf(f, 2).Bytes())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		alloc.Canonical(t, raw, 64, DecodeCharter, (*Charter).Bytes, ErrCharter)
+	})
+}

@@ -1,0 +1,95 @@
+package membership
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// maxCharterFileSize leaves room for comments beside the largest charter.
+const maxCharterFileSize = 512 << 10
+
+// charterFile is the text form of a charter, which is TOML.
+type charterFile struct {
+	Version  int           `toml:"version"`
+	Name     string        `toml:"name"`
+	Network  string        `toml:"network"`
+	Founders []string      `toml:"founders,multiline"`
+	Modules  []moduleTable `toml:"module"`
+}
+
+type moduleTable struct {
+	Name    string `toml:"name"`
+	Version uint32 `toml:"version"`
+	Params  string `toml:"params,omitempty"` // hexadecimal
+}
+
+// Text returns the charter as a TOML file, which [ParseCharter] reads. A comment in it shows the federation's ID.
+func (c *Charter) Text() ([]byte, error) {
+	body, err := toml.Marshal(charterFile{
+		Version:  charterVersion,
+		Name:     c.Name,
+		Network:  c.Network,
+		Founders: protocols.Map(c.Founders, (*Card).String),
+		Modules: protocols.Map(c.Modules, func(spec ModuleSpec) moduleTable {
+			return moduleTable{Name: spec.Name, Version: spec.Version, Params: hex.EncodeToString(spec.Params)}
+		}),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("write charter: %w", err)
+	}
+	const layout = "# Charter of the federation %q. All members use the same file.\n# Federation ID: %s\n\n%s"
+	return fmt.Appendf(nil, layout, c.Name, c.ID(), body), nil
+}
+
+// ParseCharter reads a charter from a TOML file and verifies every card. It refuses unknown keys. An error wraps
+// [ErrCharter].
+func ParseCharter(text []byte) (*Charter, error) {
+	if len(text) > maxCharterFileSize {
+		return nil, charterErrorf("the file has more than %d bytes", maxCharterFileSize)
+	}
+	var file charterFile
+	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&file)
+	switch {
+	case file.Version != charterVersion && (err == nil || file.Version != 0): // other versions have other keys
+		return nil, charterErrorf("it has version %d, and this program reads version %d", file.Version, charterVersion)
+	case err != nil:
+		return nil, charterErrorf("%w", withPosition(err))
+	case len(file.Founders) > protocols.MaxMembers:
+		return nil, charterErrorf("it has more than %d founders", protocols.MaxMembers)
+	}
+
+	founders := make([]*Card, len(file.Founders))
+	for i, line := range file.Founders {
+		if founders[i], err = ParseCard(line); err != nil {
+			return nil, charterErrorf("card %d: %w", i+1, err)
+		}
+	}
+	modules := make([]ModuleSpec, len(file.Modules))
+	for i, table := range file.Modules {
+		params, err := hex.DecodeString(table.Params)
+		if err != nil {
+			return nil, charterErrorf("the parameters of module %d are not hexadecimal", i+1)
+		}
+		modules[i] = ModuleSpec{Name: table.Name, Version: table.Version, Params: params}
+	}
+	return NewCharter(file.Name, file.Network, founders, modules)
+}
+
+// withPosition adds the line to an error of the TOML library, which leaves it out of the message.
+func withPosition(err error) error {
+	if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok && len(strict.Errors) > 0 {
+		line, _ := strict.Errors[0].Position()
+		return fmt.Errorf("line %d: unknown key %q", line, strict.Errors[0].Key())
+	}
+	if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, column := syntax.Position()
+		return fmt.Errorf("line %d, column %d: %w", line, column, err)
+	}
+	return err
+}

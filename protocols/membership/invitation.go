@@ -1,0 +1,140 @@
+package membership
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	invitationPrefix = "frostinvite1:"
+	tagInvitation    = "frostfed/v1/invitation/checksum"
+	checksumSize     = 4
+
+	// MaxInvitationAddrs is the largest number of addresses in an invitation, apart from those in its cards.
+	MaxInvitationAddrs    = 64
+	maxInvitationAddrSize = 255
+
+	maxInvitationSize = MaxCharterSize + 4 + 1 + protocols.MaxMembers*(1+maxCardSize) +
+		1 + MaxInvitationAddrs*(1+maxInvitationAddrSize) + checksumSize
+)
+
+// ErrInvitation is wrapped by all errors about invitations.
+var ErrInvitation = errors.New("not an invitation")
+
+// An Invitation holds all that a new node needs to follow a federation's log. It contains no secret and grants nothing:
+// the members still vote on the node's admission.
+//
+// The charter alone would not be enough. A threshold of former members can sign a false history that begins in their
+// own time, so the invitation names a recent committee, and the new node accepts only a history that includes it. The
+// operator must therefore get the invitation from a member that the operator trusts, over an authenticated channel.
+//
+// Create an invitation with [NewInvitation] or [ParseInvitation], and do not modify it afterwards.
+type Invitation struct {
+	Charter *Charter
+
+	// Number and Members describe the committee at the time of the invitation. Members is in the committee's order.
+	Number  uint32
+	Members []*Card
+
+	// Addrs holds multiaddrs of members, each ending in /p2p/ and a peer ID. They may be newer than those in the cards.
+	Addrs []string
+}
+
+// NewInvitation returns the invitation with these contents. An error wraps [ErrInvitation].
+func NewInvitation(charter *Charter, number uint32, members []*Card, addrs []string) (*Invitation, error) {
+	v := &Invitation{Charter: charter, Number: number, Members: slices.Clone(members), Addrs: slices.Clone(addrs)}
+	if err := v.verify(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvitation, err)
+	}
+	return v, nil
+}
+
+// Committee returns the committee that the invitation names.
+func (v *Invitation) Committee() module.Committee {
+	return module.NewCommittee(v.Charter.ID(), v.Number, idsOf(v.Members))
+}
+
+// String returns the text form of the invitation, which is one line that begins with "frostinvite1:". It has about 500
+// characters for each founder and for each later member.
+func (v *Invitation) String() string {
+	body := codec.Write(v.form)
+	return invitationPrefix + base64.RawURLEncoding.EncodeToString(append(body, checksum(body)...))
+}
+
+// ParseInvitation reads the text form of an invitation and verifies every card. It ignores white space. An error wraps
+// [ErrInvitation].
+func ParseInvitation(text string) (*Invitation, error) {
+	raw, err := unwrapText(text, invitationPrefix, maxInvitationSize)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvitation, err)
+	}
+	size := len(raw) - checksumSize
+	if size < 0 || !slices.Equal(raw[size:], checksum(raw[:size])) {
+		return nil, fmt.Errorf("%w: the text is damaged or incomplete", ErrInvitation)
+	}
+	v := new(Invitation)
+	if err := codec.Parse(raw[:size], v.form); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvitation, err)
+	}
+	if err := v.verify(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvitation, err)
+	}
+	return v, nil
+}
+
+// checksum detects a damaged copy. Without it, a changed committee number would look like a false history.
+func checksum(body []byte) []byte {
+	sum := module.Sum(tagInvitation, body)
+	return sum[:checksumSize]
+}
+
+func (v *Invitation) verify() error {
+	switch {
+	case len(v.Members) < MinMembers || len(v.Members) > protocols.MaxMembers:
+		return fmt.Errorf("its committee has %d members", len(v.Members))
+	case v.Number == 0 && !slices.Equal(idsOf(v.Members), idsOf(v.Charter.Founders)):
+		return errors.New("its committee 0 does not consist of the founders")
+	case len(v.Addrs) > MaxInvitationAddrs:
+		return fmt.Errorf("it has %d addresses, and the limit is %d", len(v.Addrs), MaxInvitationAddrs)
+	}
+	for _, addr := range v.Addrs {
+		if !isMultiaddr(addr, maxInvitationAddrSize) {
+			return fmt.Errorf("%.40q is not a multiaddr of at most %d bytes", addr, maxInvitationAddrSize)
+		}
+	}
+	if err := v.Charter.verify(); err != nil {
+		return err
+	}
+	return verifyAll(v.Members)
+}
+
+func (v *Invitation) form(k *codec.Codec) {
+	codec.New(k, &v.Charter).form(k)
+	codec.Int(k, 4, &v.Number)
+	codec.List(k, 1, &v.Members, func(card **Card) { v.memberForm(k, card) })
+	codec.List(k, 1, &v.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
+}
+
+// memberForm is a founder's position in the charter, counted from 1, or else 0 and a card. That halves the length of
+// most invitations.
+func (v *Invitation) memberForm(k *codec.Codec, card **Card) {
+	founders := v.Charter.Founders
+	var position int
+	if !k.Reading() {
+		position = 1 + slices.IndexFunc(founders, func(founder *Card) bool { return founder.equal(*card) })
+	}
+	codec.Int(k, 1, &position)
+	k.Check(position <= len(founders))
+	switch {
+	case position == 0:
+		codec.New(k, card).form(k)
+	case k.Reading() && position <= len(founders):
+		*card = founders[position-1]
+	}
+}
