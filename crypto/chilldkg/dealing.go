@@ -25,7 +25,10 @@ var (
 
 // noncePoKMessage returns session || b4(id) || SHA256(pmsg1).
 func noncePoKMessage(session SessionID, id int, pmsg1 []byte) []byte {
-	hash := sha256.Sum256(pmsg1)
+	return noncePoKMessageOfHash(session, id, sha256.Sum256(pmsg1))
+}
+
+func noncePoKMessageOfHash(session SessionID, id int, hash [sha256.Size]byte) []byte {
 	return append(append(session[:], b4(id)...), hash[:]...)
 }
 
@@ -216,6 +219,15 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 // EqInput returns what all participants sign in their CertEq signatures, for
 // VerifyCertSig (4+33*t+98*n bytes).
 func (r *Round1) EqInput() []byte { return r.aggregate.eqInput() }
+
+// UnusableShares returns the first participant whose public share is at infinity, or nil if there is none. Nobody signs
+// a round with such a share.
+func (r *Round1) UnusableShares() []int {
+	if r.keys != nil {
+		return nil
+	}
+	return []int{r.infinite}
+}
 
 // Certify decrypts and checks the participant's share and returns the CertEq signature to send to all. own is
 // the dealing the participant remembers having sent; auxRand is 32 bytes of

@@ -65,9 +65,8 @@ func (k *Key) PublicKey() []byte { return slices.Clone(k.encoded) }
 // cannot sign.
 func (k *Key) PublicShare(id int) []byte { return slices.Clone(k.shares[id]) }
 
-// Share is a secret share of a key. It comes from Recover alone and has no
-// encoder, so that no share of another suite, or of a Bitcoin key, can become
-// one, nor the reverse. It has one owner, who wipes it.
+// Share is a secret share of a key. It comes from Recover or Key.NewShare. Both check it against its public share, so
+// a share of another key or suite cannot become a Share. It has one owner, who wipes it.
 type Share struct {
 	suite  Suite
 	id     int
@@ -83,6 +82,9 @@ func (s *Share) Suite() Suite { return s.suite }
 
 // ID returns whose share it is: the place among the participants.
 func (s *Share) ID() int { return s.id }
+
+// Bytes returns a copy of the secret, 32 bytes in the suite's byte order, for resharing. The caller clears it.
+func (s *Share) Bytes() []byte { return slices.Clone(s.secret) }
 
 // Wipe overwrites the share. Copies that the library has made stay until their
 // memory is used again.

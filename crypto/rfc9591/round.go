@@ -155,6 +155,17 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 // EqInput returns what all participants sign in their certificate signatures.
 func (r *Round1) EqInput() []byte { return r.aggregate.eqInput() }
 
+// UnusableShares returns the participants whose public shares FROST cannot use: the identity, the generator, or the
+// same element as another share. Only cheating leads to such a share.
+func (r *Round1) UnusableShares() (participants []int) {
+	for id, usable := range r.keys.usable {
+		if !usable {
+			participants = append(participants, id)
+		}
+	}
+	return participants
+}
+
 // Certify decrypts and checks this participant's share and returns the 64-byte signature to
 // send to all: from then on the host secret key must never be erased. own is the
 // dealing that the participant remembers having sent; auxRand is 32 bytes of
