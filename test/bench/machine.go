@@ -36,7 +36,8 @@ func newReplay(size Size) (Round, error) {
 	r := &replay{}
 	for i, m := range members {
 		r.configs = append(r.configs, dkg.Config{
-			Self: m.ID, Members: members,
+			Params:     dkg.Params{Ceremony: [32]byte(bytes32("ceremony")), Threshold: size.T, Participants: members},
+			Self:       m.ID,
 			HostSecret: func() [32]byte { return [32]byte(hostSecret(i)) },
 			Notary: dkg.Notary{ // broadcast checks the signatures
 				Hash:   func(payload []byte) [32]byte { return sha256.Sum256(payload) },
@@ -44,14 +45,10 @@ func newReplay(size Size) (Round, error) {
 			},
 		})
 	}
-	if err := r.record(size.T); err != nil {
+	if err := r.record(); err != nil {
 		return nil, err
 	}
-	return repeat(func() error { return r.run(size.T) }), nil
-}
-
-func start(m *dkg.Machine, t int) effects {
-	return work(m, m.Start(dkg.Ceremony{ID: [32]byte(bytes32("ceremony")), T: t, Label: "bench"}))
+	return repeat(r.run), nil
 }
 
 func (in input) feed(m *dkg.Machine) effects {
@@ -60,16 +57,14 @@ func (in input) feed(m *dkg.Machine) effects {
 
 // work does what follows from an input, and runs the jobs.
 func work(m *dkg.Machine, e effects) effects {
-	e.Append(m.Tick(0))
 	for k := 0; k < len(e.Work); k++ {
-		e.Append(m.Done(0, e.Work[k].ID, e.Work[k].Run()))
-		e.Append(m.Tick(0))
+		e.Append(m.Done(e.Work[k].ID, e.Work[k].Run()))
 	}
 	return e
 }
 
 // record runs all members until nothing is on the way.
-func (r *replay) record(t int) error {
+func (r *replay) record() error {
 	machines := make(map[protocols.NodeID]*dkg.Machine)
 	last := r.configs[len(r.configs)-1].Self
 	var queue []input
@@ -83,12 +78,12 @@ func (r *replay) record(t int) error {
 		}
 	}
 	for _, c := range r.configs {
-		m, err := dkg.New(c)
+		m, e, err := dkg.New(c)
 		if err != nil {
 			return err
 		}
 		machines[c.Self] = m
-		send(c.Self, start(m, t))
+		send(c.Self, work(m, e))
 	}
 	for k := 0; k < len(queue); k++ {
 		in := queue[k]
@@ -102,16 +97,16 @@ func (r *replay) record(t int) error {
 }
 
 // run is the whole life of the last member's machine in one ceremony.
-func (r *replay) run(t int) error {
-	m, err := dkg.New(r.configs[len(r.configs)-1])
+func (r *replay) run() error {
+	m, e, err := dkg.New(r.configs[len(r.configs)-1])
 	if err != nil {
 		return err
 	}
-	start(m, t)
+	work(m, e)
 	for _, in := range r.inputs {
 		in.feed(m)
 	}
-	if s := m.Sessions(); len(s) != 1 || s[0].Phase != dkg.PhaseComplete {
+	if m.Record() == nil {
 		return errIncomplete
 	}
 	return nil

@@ -1,116 +1,93 @@
 package dkg
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
-// A complaint names dealers whose share for its author does not fit their
-// commitments, each with a proof from which everybody can tell who lies. It is
-// broadcast, once per member and session:
+// An accusation says that one dealer's share for the author does not match that dealer's commitments. It reveals the
+// key that decrypts the share, so it always convicts either the dealer or the author.
 //
-//	k * (complaint (105) | hash (32) | signature (64))
+// A complaint is a list of accusations, in ascending order of the accused. Each is encoded as:
 //
-// complaint is chilldkg's, by ascending accused. hash and signature are what the
-// accused signed of the first message that the complaint is about: an accused that
-// signed two could otherwise show strangers the other one, for which the complaint
-// is false. Every entry convicts: its accused, or the author.
-
-// accusation is one entry of a complaint.
+//	body [105] | hash of the dealing [32] | the dealer's signature on that broadcast [64]
 type accusation struct {
-	accused int
-	body    []byte
-	hash    [32]byte
-	sig     []byte
+	accused int    // as named in the body
+	body    []byte // from round.Complain
+
+	// dealing identifies the disputed dealing. Without it, a dealer could sign a second dealing with a correct share,
+	// and show that to outsiders as proof of a false complaint.
+	dealing receipt
 }
 
-const accusationSize = chilldkg.ComplaintSize + 32 + sigSize
+func (a *accusation) encoding(c *codec.Codec) {
+	c.Next(chilldkg.ComplaintSize, &a.body)
+	a.dealing.encoding(c)
+}
 
-// complain makes this member's complaint about the given dealers.
-func (h *hearing) complain(host []byte, round round, dealers []int, m1 []*said, aux []byte) (out []byte, err error) {
+// complain returns this node's complaint about the given dealers, whose shares round.Certify has found wrong. It
+// returns nil if the round refuses to accuse any of them.
+func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dealings []broadcast) []byte {
+	var complaint []byte
 	for _, dealer := range dealers {
-		c, err := round.Complain(host, dealer, aux)
-		if err != nil {
-			return nil, err
+		if body, err := r.Complain(hostSecret, dealer, aux); err == nil {
+			a := accusation{body: body, dealing: notary.receipt(dealings[dealer])}
+			complaint = codec.Append(complaint, a.encoding)
 		}
-		hash := h.notary.Hash(m1[dealer].payload)
-		out = slices.Concat(out, c, hash[:], m1[dealer].sig[:])
 	}
-	return out, nil
+	return complaint
 }
 
-// accusations returns those in the payload that participant author has broadcast; false if no correct member sends it.
-func (h *hearing) accusations(author int, payload []byte) (list []accusation, ok bool) {
-	if len(payload) == 0 || len(payload)%accusationSize != 0 || len(payload) >= len(h.ids)*accusationSize {
+// parseComplaint returns the accusations in a complaint, or false if no honest author would have sent it.
+func (s *session) parseComplaint(notary Notary, author int, complaint []byte) ([]accusation, bool) {
+	var list []accusation
+	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.encoding(c) }) })
+	if !ok || len(list) == 0 {
 		return nil, false
 	}
-	for c := range slices.Chunk(payload, accusationSize) {
-		body, rest := c[:chilldkg.ComplaintSize], c[chilldkg.ComplaintSize:]
-		by, about, err := chilldkg.ComplaintParties(h.params.Hosts(), body)
-		if err != nil || by != author || len(list) > 0 && about <= list[len(list)-1].accused {
+	previous := -1
+	for i, a := range list {
+		by, accused, err := chilldkg.ComplaintParties(s.hosts, a.body)
+		if err != nil || by != author || accused <= previous || !s.signed(notary, accused, partDealing, a.dealing) {
 			return nil, false
 		}
-		a := accusation{accused: about, body: body, hash: [32]byte(rest), sig: rest[32:]}
-		if !h.notary.Verify(h.ids[about], Topic(h.id, PartM1), a.hash, a.sig) {
-			return nil, false // the accused signed no such message
-		}
-		list = append(list, a)
+		list[i].accused, previous = accused, accused
 	}
 	return list, true
 }
 
-// verdict convicts a participant by a complaint.
+// A verdict convicts one participant. Its proof is nil if outsiders cannot be convinced.
 type verdict struct {
 	culprit int
-	kind    string // FaultShare or FaultComplaint
+	kind    string
 	proof   []byte
 }
 
-// judge starts the judgement of each complaint when all first messages are here.
-func (m *Machine) judge(s *session, e *effects) {
-	if len(s.missing(PartM1)) > 0 || s.made() {
-		return
-	}
-	for i, complaint := range s.heard[PartComplaint] {
-		if complaint == nil || s.judged[i] {
-			continue
-		}
-		s.judged[i] = true
-		h, m1 := s.hearing, slices.Clone(s.heard[PartM1])
-		work(m, fmt.Sprintf("%v/%d", s.id, i), e, func() []verdict { return h.judge(i, complaint, m1) }, func(verdicts []verdict, e *effects) {
-			for _, v := range verdicts {
-				s.convict(e, v.culprit, v.kind, "a complaint is false, or proves a bad share", v.proof)
-			}
-		})
-	}
-}
-
-// judge is the same at every honest member: it depends on broadcast messages
-// alone. A complaint about a first message that nobody delivered, though its
-// accused signed it, is false and cannot be proved so; its accused equivocated,
-// which can.
-func (h *hearing) judge(author int, complaint *said, m1 []*said) (verdicts []verdict) {
-	list, ok := h.accusations(author, complaint.payload)
+// judge returns at least one verdict for any complaint. It uses only delivered broadcasts, so all honest nodes agree.
+func (s *session) judge(notary Notary, author int, complaint broadcast, dealings []broadcast) []verdict {
+	p := proof{form: formComplaint, sender: author, broadcast: complaint}
+	accusations, ok := s.parseComplaint(notary, author, complaint.payload)
 	if !ok {
-		return []verdict{{author, FaultComplaint, h.proof(claim{kind: formMalformed, sender: author, broadcast: *complaint})}}
+		return []verdict{{author, FaultComplaint, s.encodeProof(p)}}
 	}
-	for _, a := range list {
-		dealing := m1[a.accused].payload
-		if a.hash != h.notary.Hash(dealing) {
+	var verdicts []verdict
+	for _, a := range accusations {
+		dealing := dealings[a.accused].payload
+		if a.dealing.hash != notary.Hash(dealing) {
+			// The author disputes a dealing that was never delivered. Outsiders cannot know that.
 			verdicts = append(verdicts, verdict{author, FaultComplaint, nil})
 			continue
 		}
-		culprit, kind := h.guilty(author, a, dealing)
-		verdicts = append(verdicts, verdict{culprit, kind, h.proof(claim{kind: formJudged, sender: author, broadcast: *complaint, accused: a.accused, dealing: dealing})})
+		p.form, p.accused, p.dealing = formAccusation, a.accused, dealing
+		culprit, kind := s.judgeAccusation(author, a, dealing)
+		verdicts = append(verdicts, verdict{culprit, kind, s.encodeProof(p)})
 	}
 	return verdicts
 }
 
-// guilty convicts the author of a complaint or its accused, whose first message dealing is.
-func (h *hearing) guilty(author int, a accusation, dealing []byte) (culprit int, kind string) {
-	guilty, err := h.params.Judge(chilldkg.SessionID(h.id), author, a.body, dealing)
+// judgeAccusation decrypts the disputed share, and convicts the dealer if it is wrong and the author otherwise.
+func (s *session) judgeAccusation(author int, a accusation, dealing []byte) (culprit int, kind string) {
+	guilty, err := s.scheme.Judge(s.id, author, a.body, dealing)
 	if err != nil || guilty == author {
 		return author, FaultComplaint
 	}

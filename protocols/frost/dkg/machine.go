@@ -1,237 +1,221 @@
 package dkg
 
 import (
-	"bytes"
-	"cmp"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// DefaultSilence is the time-out of Config.Silence: ten minutes.
-const DefaultSilence protocols.Time = 600_000
-
-// Member is one participant. Its place in Config.Members is its index.
-type Member struct {
-	ID      protocols.NodeID
-	HostKey [33]byte // compressed public key
-}
-
-// Config configures a Machine. All fields are required but Silence.
+// Config configures a [Machine].
 type Config struct {
-	Self    protocols.NodeID
-	Members []Member // in the order all members agreed on
-	// HostSecret returns a copy of the 32-byte secret of this member's host key; the
-	// machine wipes each copy. Jobs call it too, at the same time as others.
+	Params
+
+	// Self is this node. If it is not a participant, the machine observes and broadcasts nothing.
+	Self protocols.NodeID
+
+	// HostSecret returns a copy of the secret of this node's host key, which the machine wipes after use. Jobs call it,
+	// so it must be safe for concurrent use. An observer may leave it nil.
 	HostSecret func() [32]byte
-	Notary     Notary // of the broadcasts that Delivered takes
-	// Silence is the time in a phase after which this member accuses those from which it has received nothing; 0 means
-	// DefaultSilence. It affects only when a ceremony ends.
-	Silence protocols.Time
+
+	Notary Notary
 }
 
-// ErrConfig reports a Config that no session can be run with.
-var ErrConfig = errors.New("invalid dkg config")
+// Effects is what the machine asks its caller to do. Persist and Send are always empty.
+type Effects = protocols.Effects[Event]
 
-// MaxLabel is the longest label of a ceremony in bytes.
-const MaxLabel = 64
+// An Event is a [Broadcast] or [Completed].
+type Event interface{ isEvent() }
 
-// Ceremony says which key to make. All members of Config take part in the first
-// attempt. ID must commit to all that people agreed on, everything below and the
-// federation included: a session ID binds ID, T, the host keys of the
-// participants and their number, nothing else.
-type Ceremony struct {
-	ID    [32]byte
-	T     int    // signers needed, 1 <= T <= n; the same in every attempt
-	Label string // for people, at most MaxLabel bytes
-	Suite Suite  // Bitcoin, or outside
-	Least int    // participants of an attempt, if more than T; n: nobody is ever excluded
+// Broadcast asks the caller to broadcast a payload reliably, and to deliver it to this machine too. After a restart the
+// machine may ask again, with the same bytes.
+type Broadcast struct {
+	Topic   string
+	Payload []byte
 }
 
-// Machine runs key generation sessions for one member. Its inputs only note what happened; Tick acts.
+// Completed reports that all participants have signed. It is emitted once, and the record passes [VerifyRecord].
+type Completed struct{ Record []byte }
+
+func (Broadcast) isEvent() {}
+func (Completed) isEvent() {}
+
+// A Machine is one node's part in one ceremony. It is not safe for concurrent use.
 type Machine struct {
-	cfg      Config
-	self     int
-	index    map[protocols.NodeID]int
-	runs     map[[32]byte]*run // by ceremony
-	sessions map[SessionID]*session
-	jobs     map[string]func(result any, e *effects) // by ID
-	next     protocols.Time                          // of the next Tick; 0: something changed since the last one
+	session    *session
+	notary     Notary
+	hostSecret func() [32]byte
+	self       int // index among the participants, or -1 for an observer
+
+	// participants holds what is known about each participant, in the order of the parameters.
+	participants []participant
+
+	// jobs maps the ID of each running job to the function that takes its result.
+	jobs map[string]func(result any, e *Effects)
+
+	// ownDealing is the dealing that this node has computed. It is nil until then, and always for an observer.
+	ownDealing []byte
+
+	// sum is nil until all dealings have been found well formed and have been added up. Then it never changes.
+	sum *sum
+
+	// record is nil until all participants have signed.
+	record []byte
 }
 
-// effects is short for what every entry point returns.
-type effects = protocols.Effects[Event]
+// A participant holds the broadcasts of one participant and the verdicts on them. Each field is set at most once.
+type participant struct {
+	delivered [numParts]*broadcast
+	dealing   openedDealing // set when the dealing has been found well formed
+	signed    bool          // its signature on the sum is valid
+	convicted bool          // it has broken the protocol
+}
 
-// New returns a machine without sessions. It returns an error wrapping
-// ErrConfig if the members cannot form a session or this member's secret is not
-// theirs.
-func New(cfg Config) (*Machine, error) {
-	if cfg.HostSecret == nil || cfg.Notary.Hash == nil || cfg.Notary.Verify == nil {
-		return nil, fmt.Errorf("%w: HostSecret and Notary are required", ErrConfig)
-	}
-	index, self, err := protocols.Index(protocols.Map(cfg.Members, func(m Member) protocols.NodeID { return m.ID }), cfg.Self)
+// A broadcast is a delivered payload with its sender's signature, which a [Notary] can verify.
+type broadcast struct {
+	payload []byte
+	sig     [signatureSize]byte
+}
+
+// signatureSize is the length in bytes of a signature, whether on a broadcast or on the sum.
+const signatureSize = 64
+
+// New starts a ceremony. Its error wraps [ErrParams].
+func New(cfg Config) (*Machine, Effects, error) {
+	s, err := newSession(cfg.Params)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+		return nil, Effects{}, err
 	}
-	m := &Machine{cfg: cfg, self: self, index: index, runs: make(map[[32]byte]*run), sessions: make(map[SessionID]*session),
-		jobs: make(map[string]func(any, *effects)), next: protocols.Never}
-	m.cfg.Members = slices.Clone(cfg.Members)
-	m.cfg.Silence = cmp.Or(cfg.Silence, DefaultSilence)
-	// t = 1 is valid for every n: this checks the keys.
-	if _, err := newHearing(cfg.Members, cfg.Notary, Ceremony{T: 1}, nil); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	if cfg.Notary.Hash == nil || cfg.Notary.Verify == nil {
+		return nil, Effects{}, fmt.Errorf("%w: no notary", ErrParams)
 	}
-	secret := cfg.HostSecret()
+	m := &Machine{
+		session:      s,
+		notary:       cfg.Notary,
+		hostSecret:   cfg.HostSecret,
+		self:         s.index(cfg.Self),
+		participants: make([]participant, len(s.Participants)),
+		jobs:         make(map[string]func(any, *Effects)),
+	}
+	var e Effects
+	if m.isParticipant() {
+		if !ownsHostKey(cfg.HostSecret, s.Participants[m.self].HostKey) {
+			return nil, Effects{}, fmt.Errorf("%w: the host secret does not match this node's host key", ErrParams)
+		}
+		m.deal(&e)
+	}
+	return m, e, nil
+}
+
+func ownsHostKey(hostSecret func() [32]byte, hostKey [33]byte) bool {
+	if hostSecret == nil {
+		return false
+	}
+	secret := hostSecret()
 	defer clear(secret[:])
-	if public, err := chilldkg.HostPubkeyGen(secret[:]); err != nil || public != m.cfg.Members[m.self].HostKey {
-		return nil, fmt.Errorf("%w: host secret does not belong to this member's host key", ErrConfig)
-	}
-	return m, nil
+	public, err := chilldkg.HostPubkeyGen(secret[:])
+	return err == nil && public == hostKey
 }
 
-func (m *Machine) n() int { return len(m.cfg.Members) }
+func (m *Machine) isParticipant() bool { return m.self >= 0 }
 
-// Start begins ceremony c among all members. Every member must start it; starting it again has no
-// effect. The machine keeps all ceremonies, so the caller limits their number, alike at all members.
-func (m *Machine) Start(c Ceremony) protocols.Effects[Event] {
-	var e effects
-	if m.runs[c.ID] != nil {
+// Admits reports whether a broadcast belongs to this ceremony. Each participant has three topics. The answer is the
+// same at all nodes and never changes, so reliable broadcast can use it to refuse everything else.
+func (m *Machine) Admits(sender protocols.NodeID, topic string) bool {
+	return m.session.index(sender) >= 0 && slices.Contains(m.session.topics[:], topic)
+}
+
+// Delivered takes a payload that reliable broadcast has delivered, with the sender's signature, which the caller has
+// verified. Broadcasts may come in any order. The machine ignores a repeated broadcast, and any that it does not admit.
+// It retains the payload, which the caller must not modify.
+func (m *Machine) Delivered(sender protocols.NodeID, topic string, payload []byte, sig [64]byte) Effects {
+	var e Effects
+	if !m.Admits(sender, topic) {
 		return e
 	}
-	if err := m.attempt(&run{ceremony: c}, nil, &e); err != nil {
-		e.Out = append(e.Out, Failed{CeremonyID: c.ID, Reason: ReasonInvalid})
+	i, p := m.session.index(sender), part(slices.Index(m.session.topics[:], topic))
+	if m.participants[i].delivered[p] != nil {
+		return e
+	}
+	m.participants[i].delivered[p] = &broadcast{payload: payload, sig: sig}
+	if p == partDealing {
+		m.openDealing(i, &e)
+		return e
+	}
+	m.checkSingleResponse(i, &e)
+	if m.sum != nil {
+		m.checkResponse(i, p, &e)
 	}
 	return e
 }
 
-// Exclude begins the next attempt at a ceremony without the given members, in addition to those that were
-// excluded before. The ceremony fails if too few members are left. All members must exclude the same
-// ones, in the same order. It returns no effects if nothing changes.
-func (m *Machine) Exclude(ceremony [32]byte, members ...protocols.NodeID) protocols.Effects[Event] {
-	var e effects
-	r := m.runs[ceremony]
-	if r == nil {
-		return e
-	}
-	out := slices.Clone(r.out)
-	for _, id := range members {
-		if i, ok := m.index[id]; ok && !slices.Contains(out, i) {
-			out = append(out, i)
-		}
-	}
-	if slices.Sort(out); len(out) > len(r.out) {
-		if err := m.attempt(r, out, &e); err != nil {
-			panic("dkg: parameters of an attempt: " + err.Error()) // the members were checked, and at least t are left
-		}
-	}
-	return e
-}
-
-// attempt goes on with a ceremony without the members out, if they are not too many and this one is not among them.
-func (m *Machine) attempt(r *run, out []int, e *effects) error {
-	c := r.ceremony
-	if len(c.Label) > MaxLabel || c.Least < 0 || c.Least > m.n() {
-		return ErrConfig
-	}
-	if len(out) == 0 || len(out) <= m.spare(r) && !slices.Contains(out, m.self) {
-		h, err := newHearing(m.cfg.Members, m.cfg.Notary, c, out)
-		if err != nil {
-			return err
-		}
-		s := newSession(h, r, m.self)
-		m.sessions[s.id] = s
-		r.sessions = append(r.sessions, s)
-	}
-	r.out, m.runs[c.ID], m.next = out, r, 0
-	e.Persist = append(e.Persist, record(c, out))
-	return nil
-}
-
-// Delivered takes a message that reliable broadcast delivered from sender, and the
-// signature it came with, which Config.Notary verifies. The machine keeps payload: do not change it. Broadcasts
-// about a session count when it runs here (Knows).
-func (m *Machine) Delivered(sender protocols.NodeID, topic string, payload []byte, sig [64]byte) protocols.Effects[Event] {
-	var e effects
-	id, part, ok := ParseTopic(topic)
-	s := m.sessions[id]
-	if !ok || s == nil {
-		return e
-	}
-	i := slices.Index(s.ids, sender)
-	if i < 0 {
-		return e // it did not know yet that it was excluded
-	}
-	s.heard[part][i] = &said{sig, payload}
-	if complaint, signed := s.heard[PartComplaint][i], s.heard[PartSignature][i]; complaint != nil && signed != nil {
-		s.convict(&e, i, FaultSigned, "complains about a session and signs for it",
-			s.proof(claim{kind: formSigned, sender: i, broadcast: *complaint, hash: s.notary.Hash(signed.payload), sig: signed.sig}))
-	}
-	m.next = 0
-	return e
-}
-
-// Done takes the result of a job.
-func (m *Machine) Done(_ protocols.Time, jobID string, result any) protocols.Effects[Event] {
-	var e effects
-	if then := m.jobs[jobID]; then != nil {
+// Done takes the result of a job. It ignores the jobs of other ceremonies.
+func (m *Machine) Done(jobID string, result any) Effects {
+	var e Effects
+	if then, ok := m.jobs[jobID]; ok {
 		delete(m.jobs, jobID)
 		then(result, &e)
-		m.next = 0
 	}
 	return e
 }
 
-// Tick takes the next step of each session for which everything is here. It accuses members that lied or stay silent.
-func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
-	var e effects
-	if now < m.next {
-		return e // the rule, since each input of a member asks all machines
+// Record returns the record, or nil until all participants have signed. The caller must not modify it.
+func (m *Machine) Record() []byte { return m.record }
+
+// Waiting returns the participants that owe a step now, in order. A step is owed from when all that it needs is there
+// until it is done right, so a convicted participant keeps owing. Nobody owes anything once the record exists.
+func (m *Machine) Waiting() []protocols.NodeID {
+	if m.record != nil {
+		return nil
 	}
-	m.next = protocols.Never
-	for _, s := range m.sorted() {
-		m.proceed(s, &e)
-		m.watch(now, s, &e)
+	// A cheat can make it impossible for an honest participant to respond, so a conviction suspends that duty.
+	anyConvicted := slices.ContainsFunc(m.participants, func(p participant) bool { return p.convicted })
+	responsesDue := m.sum != nil && !anyConvicted
+	var waiting []protocols.NodeID
+	for i, p := range m.participants {
+		if p.convicted || p.delivered[partDealing] == nil || responsesDue && m.owesResponse(i) {
+			waiting = append(waiting, m.session.Participants[i].ID)
+		}
 	}
-	for _, id := range protocols.SortedIDs(m.runs) {
-		m.report(m.runs[id], &e)
+	return waiting
+}
+
+// owesResponse reports whether participant i has yet to respond to the sum. Any complaint counts as a response, because
+// every complaint ends in a conviction.
+func (m *Machine) owesResponse(i int) bool {
+	p := &m.participants[i]
+	switch {
+	case p.delivered[partComplaint] != nil:
+		return false
+	case len(m.sum.unusable) > 0:
+		// Nobody signs such a sum. The owner of an unusable share has either caused it or has reason to complain.
+		return slices.Contains(m.sum.unusable, i)
+	default:
+		return !p.signed
 	}
-	return e
 }
 
-// Deadline returns when to call Tick: at once if anything changed, protocols.Never if nothing is missing.
-func (m *Machine) Deadline() protocols.Time { return m.next }
-
-// sorted returns the sessions, by ceremony and attempt.
-func (m *Machine) sorted() []*session {
-	return slices.SortedFunc(maps.Values(m.sessions), func(a, b *session) int {
-		return cmp.Or(bytes.Compare(a.ceremony.ID[:], b.ceremony.ID[:]), cmp.Compare(len(a.out), len(b.out)))
-	})
+// convict records that participant i has broken the protocol. It reports a fault for the first offence, unless the
+// culprit is this node.
+func (m *Machine) convict(i int, kind string, proof []byte, e *Effects) {
+	if !m.participants[i].convicted && i != m.self {
+		culprit := m.session.Participants[i].ID
+		e.Faults = append(e.Faults, protocols.Fault{Culprit: culprit, Kind: kind, Detail: details[kind], Proof: proof})
+	}
+	m.participants[i].convicted = true
 }
 
-// SessionView describes a session to the operator.
-type SessionView struct {
-	SessionID  SessionID
-	CeremonyID [32]byte
-	Label      string
-	T          int
-	Members    []protocols.NodeID // participants
-	Phase      Phase
-	Waiting    []protocols.NodeID // whom the phase waits for
-	Final      bool               // failed, and no further attempt follows by itself
+// send asks for a broadcast, unless it was already delivered, as happens after a restart.
+func (m *Machine) send(p part, payload []byte, e *Effects) {
+	if m.participants[m.self].delivered[p] == nil {
+		e.Out = append(e.Out, Broadcast{Topic: m.session.topics[p], Payload: payload})
+	}
 }
 
-// Sessions lists all sessions, by ceremony and attempt.
-func (m *Machine) Sessions() []SessionView {
-	return protocols.Map(m.sorted(), func(s *session) SessionView {
-		c := s.ceremony
-		return SessionView{SessionID: s.id, CeremonyID: c.ID, Label: c.Label, T: c.T, Members: slices.Clone(s.ids),
-			Phase: s.phase(), Waiting: s.names(s.waiting()), Final: m.ended(s.run) != nil}
-	})
+// startJob asks the caller to call run, which must not touch the machine. Done passes the result to then.
+func startJob[T any](m *Machine, name string, e *Effects, run func() T, then func(T, *Effects)) {
+	id := fmt.Sprintf("dkg/%x/%s", m.session.id, name)
+	m.jobs[id] = func(result any, e *Effects) { then(result.(T), e) }
+	e.Work = append(e.Work, protocols.Job{ID: id, Run: func() any { return run() }})
 }
-
-// Knows reports whether this member runs a session, or ran it: broadcasts under its topics are for it.
-func (m *Machine) Knows(id SessionID) bool { return m.sessions[id] != nil }

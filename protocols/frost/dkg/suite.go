@@ -1,105 +1,139 @@
 package dkg
 
 import (
+	"errors"
+	"slices"
+
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
 )
 
-// Suite is the kind of key that a ceremony makes: Bitcoin, which is ChillDKG and BIP 445, or a ciphersuite of RFC 9591.
-// Nothing else of the protocol depends on it. Session IDs of different suites never meet.
-type Suite = rfc9591.Suite
-
-// sigSize is the length of all signatures here, in bytes.
-const sigSize = 64
-
-// Bitcoin is the zero Suite.
-const Bitcoin Suite = 0
-
-// scheme is the cryptography of one session: its parameters, and what can be done
-// with them.
+// A scheme is the cryptography of one suite, for fixed host keys and a fixed threshold. Nothing outside this file
+// depends on the suite. The exported methods are those that both cryptographic packages have in common.
 type scheme interface {
-	Hosts() *chilldkg.SessionParams // for complaints, which do not depend on the suite
-	SessionID(ceremony [32]byte, attempt uint32) chilldkg.SessionID
-
-	Deal(host []byte, id chilldkg.SessionID, random []byte) ([]byte, error)
-	openOne(id chilldkg.SessionID, participant int, dealing []byte) error
-	open(id chilldkg.SessionID, dealings [][]byte) (round, error)
-	Judge(id chilldkg.SessionID, author int, complaint, dealing []byte) (guilty int, err error)
-
+	SessionID(ceremony [32]byte, attempt uint32) SessionID
+	Deal(hostSecret []byte, id SessionID, random []byte) ([]byte, error)
+	Judge(id SessionID, author int, complaint, dealing []byte) (guilty int, err error)
 	VerifyCertSig(participant int, eqInput, sig []byte) error
-	recover(host, data []byte) (*output, error)
+
+	// open decodes a dealing and checks all that can be checked without secrets.
+	open(id SessionID, dealer int, dealing []byte) (openedDealing, error)
+
+	// combine adds up the dealings of all participants. The binding is the end of the record; see [VerifyRecord].
+	combine(dealings []openedDealing) (r round, binding []byte, err error)
+
+	// recover verifies a record. It also returns a secret share, unless hostSecret is nil.
+	recover(id SessionID, record, hostSecret []byte) (key Key, share []byte, err error)
 }
 
-// round is a session whose first messages are all sound.
+// An openedDealing is a *chilldkg.Dealing or a *rfc9591.Dealing.
+type openedDealing any
+
+// A round is the sum of n well-formed dealings.
 type round interface {
 	EqInput() []byte
-	Complain(host []byte, accused int, aux []byte) ([]byte, error)
-	Certify(host, own, aux []byte) ([sigSize]byte, error)
+	UnusableShares() []int
+	Certify(hostSecret, ownDealing, aux []byte) ([signatureSize]byte, error)
+	Complain(hostSecret []byte, accused int, aux []byte) ([]byte, error)
 }
 
-// output is the key that a session made: of the one kind or of the other. Their
-// shares have different types, so that neither can be used as the other.
-type output struct {
-	bitcoin *chilldkg.Output
-	other   *rfc9591.Output
-}
+var (
+	errRecordSize     = errors.New("wrong length")
+	errOtherCeremony  = errors.New("it belongs to another ceremony")
+	errUnusableShares = errors.New("a public share is unusable")
+)
 
-// newScheme returns the scheme of sessions among the owners of the host keys.
-func newScheme(suite Suite, hostKeys [][]byte, t int) (scheme, error) {
-	hosts, err := chilldkg.NewSessionParams(hostKeys, t)
-	if err != nil {
-		return nil, err
-	}
+func newScheme(suite Suite, hosts *chilldkg.SessionParams) (scheme, error) {
 	if suite == Bitcoin {
-		return chill{hosts}, nil
+		return bitcoinScheme{hosts}, nil
 	}
 	params, err := rfc9591.NewParams(suite, hosts)
+	return rfcScheme{params}, err
+}
+
+type bitcoinScheme struct{ *chilldkg.SessionParams }
+
+func (s bitcoinScheme) open(id SessionID, dealer int, dealing []byte) (openedDealing, error) {
+	return chilldkg.OpenDealing(s.SessionParams, id, dealer, dealing)
+}
+
+func (bitcoinScheme) combine(dealings []openedDealing) (round, []byte, error) {
+	r, err := chilldkg.Combine(typed[*chilldkg.Dealing](dealings))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return other{params}, nil
+	return r, r.Binding(), nil
 }
 
-// chill is the scheme of Bitcoin keys.
-type chill struct{ *chilldkg.SessionParams }
-
-func (c chill) Hosts() *chilldkg.SessionParams { return c.SessionParams }
-
-func (c chill) openOne(id chilldkg.SessionID, i int, dealing []byte) error {
-	_, err := chilldkg.OpenDealing(c.SessionParams, id, i, dealing)
-	return err
-}
-
-func (c chill) open(id chilldkg.SessionID, dealings [][]byte) (round, error) {
-	opened, err := chilldkg.OpenDealings(c.SessionParams, id, dealings)
+func (s bitcoinScheme) recover(id SessionID, record, hostSecret []byte) (Key, []byte, error) {
+	if len(record) != s.RecoverySize()+s.BindingSize() {
+		return Key{}, nil, errRecordSize
+	}
+	recoveryData, binding := record[:s.RecoverySize()], record[s.RecoverySize():]
+	if err := s.VerifyBinding(id, recoveryData, binding); err != nil {
+		return Key{}, nil, err
+	}
+	out, _, err := chilldkg.Recover(hostSecret, recoveryData)
 	if err != nil {
-		return nil, err
+		return Key{}, nil, err
 	}
-	return chilldkg.Combine(opened)
+	key := Key{Public: out.ThreshPK[:]}
+	for _, share := range out.PubShares {
+		key.PublicShares = append(key.PublicShares, share[:])
+	}
+	if out.SecShare == nil {
+		return key, nil, nil
+	}
+	return key, out.SecShare.Bytes(), nil
 }
 
-func (c chill) recover(host, data []byte) (*output, error) {
-	out, _, err := chilldkg.Recover(host, data)
-	return &output{bitcoin: out}, err
+type rfcScheme struct{ *rfc9591.Params }
+
+func (s rfcScheme) open(id SessionID, dealer int, dealing []byte) (openedDealing, error) {
+	return rfc9591.OpenDealing(s.Params, id, dealer, dealing)
 }
 
-// other is the scheme of keys outside Bitcoin.
-type other struct{ *rfc9591.Params }
-
-func (o other) openOne(id chilldkg.SessionID, i int, dealing []byte) error {
-	_, err := rfc9591.OpenDealing(o.Params, id, i, dealing)
-	return err
-}
-
-func (o other) open(id chilldkg.SessionID, dealings [][]byte) (round, error) {
-	opened, err := rfc9591.OpenDealings(o.Params, id, dealings)
+// combine returns no binding, because the recovery data of these suites contains the session ID.
+func (rfcScheme) combine(dealings []openedDealing) (round, []byte, error) {
+	r, err := rfc9591.Combine(typed[*rfc9591.Dealing](dealings))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return rfc9591.Combine(opened)
+	return r, nil, nil
 }
 
-func (other) recover(host, data []byte) (*output, error) {
-	out, _, err := rfc9591.Recover(host, data)
-	return &output{other: out}, err
+func (s rfcScheme) recover(id SessionID, record, hostSecret []byte) (Key, []byte, error) {
+	if len(record) != s.RecoverySize() {
+		return Key{}, nil, errRecordSize
+	}
+	out, params, err := rfc9591.Recover(hostSecret, record)
+	if err != nil {
+		return Key{}, nil, err
+	}
+	var share []byte
+	if out.Share != nil {
+		share = out.Share.Bytes()
+		out.Share.Wipe()
+	}
+	key := Key{Public: out.Key.PublicKey()}
+	for i := range params.N() {
+		key.PublicShares = append(key.PublicShares, out.Key.PublicShare(i))
+	}
+	switch {
+	// Anybody can write our session ID into a record and sign it with other host keys, so compare those too.
+	case out.Session != id || params.Suite() != s.Suite() || params.Hosts().Hash() != s.Hosts().Hash():
+		err = errOtherCeremony
+	case slices.ContainsFunc(key.PublicShares, func(public []byte) bool { return public == nil }):
+		err = errUnusableShares
+	default:
+		return key, share, nil
+	}
+	clear(share)
+	return Key{}, nil, err
+}
+
+// typed restores the type that scheme.open has returned.
+func typed[D any](dealings []openedDealing) []D {
+	return protocols.Map(dealings, func(d openedDealing) D { return d.(D) })
 }

@@ -1,0 +1,186 @@
+package dkg
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// This file has the steps of a ceremony, in the order in which they happen.
+
+// A participant derives all its randomness from its host secret and the session ID, under these tags. Fresh randomness
+// would make it broadcast a second, different message after the loss of its disk, which is provable cheating.
+const (
+	tagDealing  = "frostfed/v1/dkg randomness"
+	tagResponse = "frostfed/v1/dkg complaint"
+)
+
+// deal computes and broadcasts this node's dealing.
+func (m *Machine) deal(e *Effects) {
+	s, hostSecret := m.session, m.hostSecret
+	startJob(m, "deal", e, func() []byte {
+		secret := hostSecret()
+		defer clear(secret[:])
+		random := memberkey.Hash(tagDealing, secret[:], s.id[:])
+		defer clear(random[:])
+		dealing, err := s.scheme.Deal(secret[:], s.id, random[:])
+		if err != nil {
+			panic(fmt.Sprintf("dkg: deal: %v", err)) // New has checked the host secret
+		}
+		return dealing
+	}, func(dealing []byte, e *Effects) {
+		m.ownDealing = dealing
+		m.send(partDealing, dealing, e)
+		m.respond(e)
+	})
+}
+
+// openDealing checks the dealing of participant i.
+func (m *Machine) openDealing(i int, e *Effects) {
+	type result struct {
+		dealing openedDealing
+		err     error
+	}
+	s, delivered := m.session, *m.participants[i].delivered[partDealing]
+	startJob(m, fmt.Sprintf("open/%d", i), e, func() result {
+		dealing, err := s.scheme.open(s.id, i, delivered.payload)
+		return result{dealing, err}
+	}, func(r result, e *Effects) {
+		if r.err != nil {
+			m.convict(i, FaultDealing, s.encodeProof(proof{form: formDealing, sender: i, broadcast: delivered}), e)
+			return
+		}
+		m.participants[i].dealing = r.dealing
+		m.combine(e)
+	})
+}
+
+// A sum is the result of adding up all dealings. It is public, and the same at all honest nodes.
+type sum struct {
+	round   round  // nil if the threshold key is degenerate
+	eqInput []byte // what the participants sign
+	binding []byte // what follows the signatures in the record
+
+	// unusable lists the participants whose public shares cannot sign, such as the point at infinity. Only cheating
+	// leads to such a share.
+	unusable []int
+}
+
+// combine adds up the dealings once all of them are open, and then checks the responses that arrived early.
+func (m *Machine) combine(e *Effects) {
+	dealings := protocols.Map(m.participants, func(p participant) openedDealing { return p.dealing })
+	if slices.Contains(dealings, nil) {
+		return
+	}
+	s := m.session
+	startJob(m, "combine", e, func() *sum { return s.add(dealings) }, func(result *sum, e *Effects) {
+		m.sum = result
+		m.respond(e)
+		for i := range m.participants {
+			for _, p := range []part{partSignature, partComplaint} {
+				if m.participants[i].delivered[p] != nil {
+					m.checkResponse(i, p, e)
+				}
+			}
+		}
+	})
+}
+
+func (s *session) add(dealings []openedDealing) *sum {
+	r, binding, err := s.scheme.combine(dealings)
+	if err != nil {
+		// The dealings cancel each other out. The proofs of possession prevent that unless all participants collude.
+		degenerate := new(sum)
+		for i := range dealings {
+			degenerate.unusable = append(degenerate.unusable, i)
+		}
+		return degenerate
+	}
+	return &sum{round: r, eqInput: r.EqInput(), binding: binding, unusable: r.UnusableShares()}
+}
+
+// respond decrypts this node's shares and broadcasts a signature or a complaint. It needs the sum and this node's own
+// dealing, and is called when either becomes available.
+func (m *Machine) respond(e *Effects) {
+	if m.ownDealing == nil || m.sum == nil || m.sum.round == nil {
+		return
+	}
+	type response struct {
+		part    part
+		payload []byte // nil if this node can neither sign nor complain
+	}
+	s, notary, hostSecret, own, total, dealings := m.session, m.notary, m.hostSecret, m.ownDealing, m.sum, m.dealings()
+	startJob(m, "respond", e, func() response {
+		secret := hostSecret()
+		defer clear(secret[:])
+		aux := memberkey.Hash(tagResponse, secret[:], s.id[:])
+		defer clear(aux[:])
+		sig, err := total.round.Certify(secret[:], own, aux[:])
+		if bad, ok := errors.AsType[*chilldkg.BadSharesError](err); ok {
+			return response{partComplaint, complain(total.round, notary, secret[:], aux[:], bad.Dealers, dealings)}
+		}
+		if err != nil || len(total.unusable) > 0 {
+			return response{} // a public share is unusable, or another process has dealt in this node's name
+		}
+		return response{partSignature, sig[:]}
+	}, func(r response, e *Effects) {
+		if r.payload != nil {
+			m.send(r.part, r.payload, e)
+		}
+	})
+}
+
+// dealings returns the dealings of all participants, which must have been delivered.
+func (m *Machine) dealings() []broadcast {
+	return protocols.Map(m.participants, func(p participant) broadcast { return *p.delivered[partDealing] })
+}
+
+// checkSingleResponse convicts participant i if it has both signed and complained.
+func (m *Machine) checkSingleResponse(i int, e *Effects) {
+	signature, complaint := m.participants[i].delivered[partSignature], m.participants[i].delivered[partComplaint]
+	if signature == nil || complaint == nil {
+		return
+	}
+	p := proof{form: formSigned, sender: i, broadcast: *complaint, signature: m.notary.receipt(*signature)}
+	m.convict(i, FaultSigned, m.session.encodeProof(p), e)
+}
+
+// checkResponse checks the signature or the complaint of participant i against the sum.
+func (m *Machine) checkResponse(i int, p part, e *Effects) {
+	s, notary, response := m.session, m.notary, *m.participants[i].delivered[p]
+	if p == partComplaint {
+		dealings := m.dealings()
+		startJob(m, fmt.Sprintf("judge/%d", i), e, func() []verdict {
+			return s.judge(notary, i, response, dealings)
+		}, func(verdicts []verdict, e *Effects) {
+			for _, v := range verdicts {
+				m.convict(v.culprit, v.kind, v.proof, e)
+			}
+		})
+		return
+	}
+	if len(response.payload) != signatureSize || s.scheme.VerifyCertSig(i, m.sum.eqInput, response.payload) != nil {
+		m.convict(i, FaultSignature, nil, e)
+		return
+	}
+	m.participants[i].signed = true
+	m.complete(e)
+}
+
+// complete assembles the record once all participants have signed. A conviction does not prevent this: each honest
+// participant has verified its share, and anybody who holds the signatures could assemble the record anyway.
+func (m *Machine) complete(e *Effects) {
+	if len(m.sum.unusable) > 0 || slices.ContainsFunc(m.participants, func(p participant) bool { return !p.signed }) {
+		return
+	}
+	record := slices.Clone(m.sum.eqInput)
+	for _, p := range m.participants {
+		record = append(record, p.delivered[partSignature].payload...)
+	}
+	m.record = append(record, m.sum.binding...)
+	e.Out = append(e.Out, Completed{Record: m.record})
+}
