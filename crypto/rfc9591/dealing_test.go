@@ -226,7 +226,7 @@ func TestFraming(t *testing.T) {
 				rest[1].Add(d.coms[1])
 			}
 			m := f.mallory(2)
-			m.change = func(coms []*ecc.Element, _ []*ecc.Scalar) { frame(g, rest, coms) }
+			m.change = func(coms []*ecc.Element, _ []*ecc.Scalar) { frame(g.Group, rest, coms) }
 			dealings[2] = m.deal(t)
 			round := f.combine(t, dealings)
 			if round.keys.usable[0] {

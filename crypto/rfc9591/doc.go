@@ -19,7 +19,7 @@
 // What does not depend on the suite is chilldkg's: host keys on secp256k1, which
 // serve encryption, certificate and complaints; errors; the duties of the caller. A key of one suite has nothing in common with one of
 // another, or with a Bitcoin key: the suite is in the session id, all tags are
-// this package's, and a Share can be made by Recover alone and not be encoded.
+// this package's, and every Share is checked against its public share.
 // Where a step differs from chilldkg:
 //
 //   - Elements must be canonical, in the group of prime order, and not the

@@ -4,7 +4,54 @@ import (
 	"bytes"
 
 	"github.com/bytemare/ecc"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
+
+// NewKey returns the key with threshold t and the given encoded public key and public shares, as resharing yields
+// them. Zeros stand for the identity. The caller must know that the shares lie on one polynomial. NewKey returns
+// ErrSuite or chilldkg.ErrMalformed.
+func NewKey(suite Suite, t int, publicKey []byte, publicShares [][]byte) (*Key, error) {
+	if !suite.Valid() {
+		return nil, ErrSuite
+	}
+	if n := len(publicShares); t < 2 || t > n || n > chilldkg.MaxParticipants {
+		return nil, malformed("key for %d of %d", t, n)
+	}
+	key, err := suite.element(publicKey)
+	if err != nil {
+		return nil, malformed("public key is %v", err)
+	}
+	shares := make([]*ecc.Element, len(publicShares))
+	for id, share := range publicShares {
+		if shares[id], err = suite.elementOrIdentity(share); err != nil {
+			return nil, malformed("public share %d is %v", id, err)
+		}
+	}
+	public, err := newPublicKeys(suite, key, shares)
+	if err != nil {
+		return nil, malformed("%v", err)
+	}
+	k, err := newKey(suite, t, public)
+	if err != nil {
+		return nil, malformed("%v", err)
+	}
+	return k, nil
+}
+
+// NewShare returns the share of participant id from its encoding, which it copies. It returns ErrShare unless secret
+// matches that participant's public share and can sign.
+func (k *Key) NewShare(id int, secret []byte) (*Share, error) {
+	scalar, err := k.suite.scalar(secret)
+	if err != nil {
+		return nil, ErrShare
+	}
+	defer scalar.Zero()
+	if id < 0 || id >= k.N() || !bytes.Equal(k.suite.encodeSum(k.suite.group().Base().Multiply(scalar)), k.shares[id]) {
+		return nil, ErrShare
+	}
+	return newShare(k.suite, id, scalar), nil
+}
 
 // Encode returns the public part of a key for ParseKey:
 //

@@ -30,7 +30,7 @@ type Key struct {
 func newKey(suite Suite, t int, public *publicKeys) (*Key, error) {
 	k := &Key{suite: suite, t: t, encoded: public.key.Encode(), config: &frost.Configuration{
 		VerificationKey: public.key.Copy(),
-		Threshold:       uint16(t), MaxSigners: uint16(len(public.shares)), Ciphersuite: suites[suite].frost,
+		Threshold:       uint16(t), MaxSigners: uint16(len(public.shares)), Ciphersuite: suites[suite],
 	}}
 	for id, share := range public.shares {
 		if !public.usable[id] {
@@ -38,7 +38,7 @@ func newKey(suite Suite, t int, public *publicKeys) (*Key, error) {
 			continue
 		}
 		k.shares = append(k.shares, share.Encode())
-		pub, err := keys.NewPublicKeyShare(suite.group(), identifier(id), share.Copy(), nil)
+		pub, err := keys.NewPublicKeyShare(suite.group().Group, identifier(id), share.Copy(), nil)
 		if err != nil {
 			return nil, fmt.Errorf("public share %d: %w", id, err)
 		}
@@ -115,7 +115,7 @@ func (k *Key) signer(share *Share) (*frost.Signer, error) {
 		return nil, ErrShare
 	}
 	defer secret.Zero()
-	ks, err := keys.NewKeyShare(k.suite.group(), identifier(share.id), secret, k.config.VerificationKey, nil)
+	ks, err := keys.NewKeyShare(k.suite.group().Group, identifier(share.id), secret, k.config.VerificationKey, nil)
 	if err != nil {
 		return nil, ErrShare // wiped
 	}
@@ -229,7 +229,7 @@ func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Sess
 			return nil, &CommitmentError{Index: i}
 		}
 		s.list = append(s.list, &frost.Commitment{
-			Group: k.suite.group(), SignerID: identifier(id),
+			Group: k.suite.group().Group, SignerID: identifier(id),
 			HidingNonceCommitment: hiding, BindingNonceCommitment: binding,
 		})
 	}
@@ -285,7 +285,7 @@ func (s *Session) share(id int, b []byte) (*frost.SignatureShare, bool) {
 	if err != nil || z.IsZero() {
 		return nil, false
 	}
-	return &frost.SignatureShare{Group: s.key.suite.group(), SignerIdentifier: identifier(id), SignatureShare: z}, true
+	return &frost.SignatureShare{Group: s.key.suite.group().Group, SignerIdentifier: identifier(id), SignatureShare: z}, true
 }
 
 // Verify reports whether b is participant id's signature share of this session.
@@ -350,5 +350,5 @@ func verifyGroup(suite Suite, public, message, sig []byte) bool {
 	}
 	library.Lock()
 	defer library.Unlock()
-	return frost.VerifySignature(suites[suite].frost, message, &frost.Signature{R: r, Z: z, Group: suite.group()}, key) == nil
+	return frost.VerifySignature(suites[suite], message, &frost.Signature{R: r, Z: z, Group: suite.group().Group}, key) == nil
 }

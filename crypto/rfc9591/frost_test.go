@@ -210,8 +210,7 @@ func TestForeignShares(t *testing.T) {
 	}
 }
 
-// TestSharesStayInside: no exported field or method gives or takes the bytes of a
-// share, so that what signs for Bitcoin cannot be handed one, nor the reverse.
+// TestSharesStayInside: only Bytes gives the secret of a share. No field, log line or JSON encoder does.
 func TestSharesStayInside(t *testing.T) {
 	_, shares := newFixture(t, Ed25519, 2, 3).run(t)
 	typ := reflect.TypeFor[*Share]()
@@ -224,7 +223,7 @@ func TestSharesStayInside(t *testing.T) {
 	for i := range typ.NumMethod() {
 		methods = append(methods, typ.Method(i).Name)
 	}
-	if want := []string{"Format", "ID", "MarshalJSON", "Suite", "Wipe"}; !slices.Equal(methods, want) {
+	if want := []string{"Bytes", "Format", "ID", "MarshalJSON", "Suite", "Wipe"}; !slices.Equal(methods, want) {
 		t.Errorf("methods are %v, reviewed are %v", methods, want)
 	}
 	if _, err := json.Marshal(shares[0]); !errors.Is(err, ErrSecret) {

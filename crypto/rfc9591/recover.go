@@ -160,6 +160,10 @@ type Output struct {
 	Session chilldkg.SessionID
 	Key     *Key
 	Share   *Share // nil without a host secret key
+
+	// PublicShares has the encoded public share of every participant, with zeros for the identity. Unlike Key it
+	// includes the shares that cannot sign, because resharing checks their owners' dealings against them.
+	PublicShares [][]byte
 }
 
 // Recover computes the output of a successful session from its recovery data and
@@ -190,6 +194,9 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 		return nil, nil, fmt.Errorf("%w: %w", chilldkg.ErrRecoveryData, err)
 	}
 	out := &Output{Session: a.session, Key: key}
+	for _, share := range keys.shares {
+		out.PublicShares = append(out.PublicShares, p.suite.encodeSum(share))
+	}
 	if hostseckey == nil {
 		return out, p, nil
 	}

@@ -231,16 +231,23 @@ type publicKeys struct {
 // it about for themselves who know what the honest ones have dealt them. So
 // nobody is convicted here, and the key works without the share.
 func (a *aggregate) publicKeys() (*publicKeys, error) {
-	g := a.params.suite.group()
-	k := &publicKeys{key: a.coms[0], usable: make([]bool, a.params.N())}
+	shares := make([]*ecc.Element, a.params.N())
+	for id := range shares {
+		shares[id] = evalPublic(a.coms, id)
+	}
+	return newPublicKeys(a.params.suite, a.coms[0], shares)
+}
+
+// newPublicKeys finds the public shares that FROST can use.
+func newPublicKeys(suite Suite, key *ecc.Element, shares []*ecc.Element) (*publicKeys, error) {
+	g := suite.group()
+	k := &publicKeys{key: key, shares: shares, usable: make([]bool, len(shares))}
 	if k.key.IsIdentity() || k.key.Equal(g.Base()) {
 		return nil, errDegenerate // with proofs of possession nobody can steer it there
 	}
 	first := make(map[string]int)
-	for id := range k.usable {
-		y := evalPublic(a.coms, id)
-		k.shares = append(k.shares, y)
-		name := string(a.params.suite.encodeSum(y))
+	for id, y := range shares {
+		name := string(suite.encodeSum(y))
 		other, seen := first[name]
 		first[name] = id
 		k.usable[id] = !seen && !y.IsIdentity() && !y.Equal(g.Base())

@@ -1,13 +1,14 @@
 package rfc9591
 
 import (
-	"bytes"
 	"crypto/subtle"
 	"errors"
 	"fmt"
 
 	"github.com/bytemare/ecc"
 	"github.com/bytemare/frost"
+
+	"github.com/frostfed/frostfed/crypto/internal/rfcgroup"
 )
 
 // Suite is a ciphersuite of RFC 9591. Its number is part of encodings and never
@@ -26,15 +27,12 @@ const (
 // ErrSuite reports a ciphersuite that does not exist.
 var ErrSuite = errors.New("unknown ciphersuite")
 
-var suites = [...]struct {
-	name    string
-	frost   frost.Ciphersuite
-	element int // bytes of an encoded element
-}{
-	Ed25519:      {"ed25519", frost.Ed25519, 32},
-	Ristretto255: {"ristretto255", frost.Ristretto255, 32},
-	P256:         {"p256", frost.P256, 33},
-	Secp256k1:    {"secp256k1", frost.Secp256k1, 33},
+// suites has the library's name of each ciphersuite.
+var suites = [...]frost.Ciphersuite{
+	Ed25519:      frost.Ed25519,
+	Ristretto255: frost.Ristretto255,
+	P256:         frost.P256,
+	Secp256k1:    frost.Secp256k1,
 }
 
 // Suites lists the ciphersuites.
@@ -58,79 +56,31 @@ func (s Suite) String() string {
 	if !s.Valid() {
 		return fmt.Sprintf("suite %d", byte(s))
 	}
-	return suites[s].name
+	return s.group().Name
 }
 
 // PublicKeySize is the length of an encoded public key in bytes: 32 or 33.
-func (s Suite) PublicKeySize() int { return suites[s].element }
+func (s Suite) PublicKeySize() int { return s.group().ElementSize }
 
 // SignatureSize is the length of a signature in bytes: an element and a scalar.
-func (s Suite) SignatureSize() int { return suites[s].element + scalarSize }
+func (s Suite) SignatureSize() int { return s.group().ElementSize + scalarSize }
 
-// scalarSize is the length of an encoded scalar in bytes. The byte order is that
-// of the suite.
-const scalarSize = 32
+const scalarSize = rfcgroup.ScalarSize
 
-func (s Suite) group() ecc.Group { return suites[s].frost.Group() }
+func (s Suite) group() rfcgroup.Group { return rfcgroup.Groups[s] }
 
-var (
-	errElement = errors.New("not the canonical encoding of an element of the group")
-	errScalar  = errors.New("not the canonical encoding of a scalar")
-)
+func (s Suite) element(b []byte) (*ecc.Element, error) { return s.group().Element(b) }
 
-// element decodes one element of the prime-order group, strictly: no identity,
-// no second encoding of the same element, and on the curve with cofactor 8 no
-// point outside the group, of which crypto/ed25519 and a batch would judge
-// signatures differently.
-func (s Suite) element(b []byte) (*ecc.Element, error) {
-	e := s.group().NewElement()
-	if len(b) != suites[s].element || e.Decode(b) != nil || e.IsIdentity() || !bytes.Equal(e.Encode(), b) {
-		return nil, errElement
-	}
-	if s == Ed25519 {
-		// (q-1)*P = -P exactly if q*P = O. The scalar q itself would be 0.
-		if !e.Copy().Multiply(s.group().NewScalar().MinusOne()).Equal(e.Copy().Negate()) {
-			return nil, errElement
-		}
-	}
-	return e, nil
-}
-
-// elementOrIdentity is element for sums, where zeros stand for the identity. No
-// suite encodes another element of the group as zeros.
 func (s Suite) elementOrIdentity(b []byte) (*ecc.Element, error) {
-	if len(b) == suites[s].element && allZero(b) {
-		return s.group().NewElement(), nil
-	}
-	return s.element(b)
+	return s.group().ElementOrIdentity(b)
 }
 
-func (s Suite) encodeSum(e *ecc.Element) []byte {
-	if e.IsIdentity() {
-		return make([]byte, suites[s].element)
-	}
-	return e.Encode()
-}
+func (s Suite) encodeSum(e *ecc.Element) []byte { return s.group().Encode(e) }
 
-// scalar decodes a scalar below the group order; it may be zero.
-func (s Suite) scalar(b []byte) (*ecc.Scalar, error) {
-	x := s.group().NewScalar()
-	if len(b) != scalarSize || x.Decode(b) != nil || !bytes.Equal(x.Encode(), b) {
-		return nil, errScalar
-	}
-	return x, nil
-}
+func (s Suite) scalar(b []byte) (*ecc.Scalar, error) { return s.group().Scalar(b) }
 
-// hash returns a uniform scalar from parts of fixed lengths, by the hash_to_field
-// of RFC 9380, under a tag of its own for each purpose and suite.
 func (s Suite) hash(purpose string, parts ...[]byte) *ecc.Scalar {
-	input := bytes.Join(parts, nil) // secrets among them
-	defer clear(input)
-	x, err := s.group().HashToScalar(input, []byte("frostfed/v1/rfc9591 "+purpose+"/"+s.String()))
-	if err != nil {
-		panic("rfc9591: hash to scalar: " + err.Error()) // fails for an empty tag only
-	}
-	return x
+	return s.group().Hash(purpose, parts...)
 }
 
 func allZero(b []byte) bool { return subtle.ConstantTimeCompare(b, make([]byte, len(b))) == 1 }
@@ -148,24 +98,7 @@ func evalSecret(coeffs []*ecc.Scalar, id int) *ecc.Scalar {
 // evalPublic returns the value of a committed polynomial at the coordinate of
 // participant id. All is public.
 func evalPublic(coms []*ecc.Element, id int) *ecc.Element {
-	y := coms[len(coms)-1].Copy()
-	for k := len(coms) - 2; k >= 0; k-- {
-		y = mulSmall(identifier(id), y).Add(coms[k])
-	}
-	return y
-}
-
-// mulSmall returns x*p for x > 0 in a few doublings and additions: coordinates
-// have at most 8 bits, a tenth of the work of a multiplication by a scalar.
-func mulSmall(x uint16, p *ecc.Element) *ecc.Element {
-	sum := p.Group().NewElement()
-	for bit := 7; bit >= 0; bit-- {
-		sum.Double()
-		if x>>bit&1 == 1 {
-			sum.Add(p)
-		}
-	}
-	return sum
+	return rfcgroup.EvalPublic(coms, identifier(id))
 }
 
 // identifier maps a participant to the identifier RFC 9591 gives it, which is

@@ -1,0 +1,109 @@
+// Package rfcgroup holds what key generation and resharing need of the groups of RFC 9591 beyond their library: strict
+// decoding, hashing to scalars, and the evaluation of polynomials.
+package rfcgroup
+
+import (
+	"bytes"
+	"crypto/subtle"
+	"errors"
+
+	"github.com/bytemare/ecc"
+)
+
+// ScalarSize is the length of an encoded scalar in bytes. The byte order is that of the ciphersuite.
+const ScalarSize = 32
+
+// A Group is the prime-order group of a ciphersuite.
+type Group struct {
+	ecc.Group
+	Name        string // of the ciphersuite; it is part of the hash tags
+	ElementSize int    // length of an encoded element in bytes
+}
+
+// Groups lists the groups by the number of their ciphersuite. No ciphersuite has the number 0.
+var Groups = [...]Group{
+	1: {ecc.Edwards25519Sha512, "ed25519", 32},
+	2: {ecc.Ristretto255Sha512, "ristretto255", 32},
+	3: {ecc.P256Sha256, "p256", 33},
+	4: {ecc.Secp256k1Sha256, "secp256k1", 33},
+}
+
+var (
+	errElement = errors.New("not the canonical encoding of an element of the group")
+	errScalar  = errors.New("not the canonical encoding of a scalar")
+)
+
+// Element decodes an element of the prime-order group. It refuses the identity, a second encoding of the same element,
+// and points of Ed25519 outside the group, under which single and batch verification can disagree.
+func (g Group) Element(b []byte) (*ecc.Element, error) {
+	e := g.NewElement()
+	if len(b) != g.ElementSize || e.Decode(b) != nil || e.IsIdentity() || !bytes.Equal(e.Encode(), b) {
+		return nil, errElement
+	}
+	if g.Group == ecc.Edwards25519Sha512 {
+		// (q-1)*P = -P exactly if q*P = O. The scalar q itself would be 0.
+		if !e.Copy().Multiply(g.NewScalar().MinusOne()).Equal(e.Copy().Negate()) {
+			return nil, errElement
+		}
+	}
+	return e, nil
+}
+
+// ElementOrIdentity is Element for sums, where zeros stand for the identity. No ciphersuite encodes another element of
+// its group as zeros.
+func (g Group) ElementOrIdentity(b []byte) (*ecc.Element, error) {
+	if subtle.ConstantTimeCompare(b, make([]byte, g.ElementSize)) == 1 {
+		return g.NewElement(), nil
+	}
+	return g.Element(b)
+}
+
+// Encode is the inverse of ElementOrIdentity.
+func (g Group) Encode(e *ecc.Element) []byte {
+	if e.IsIdentity() {
+		return make([]byte, g.ElementSize)
+	}
+	return e.Encode()
+}
+
+// Scalar decodes a scalar below the group order. It may be zero.
+func (g Group) Scalar(b []byte) (*ecc.Scalar, error) {
+	x := g.NewScalar()
+	if len(b) != ScalarSize || x.Decode(b) != nil || subtle.ConstantTimeCompare(x.Encode(), b) != 1 {
+		return nil, errScalar
+	}
+	return x, nil
+}
+
+// Hash returns a uniform scalar from parts of fixed lengths, under a separate tag for each purpose and ciphersuite.
+// Source: RFC 9380, hash_to_field.
+func (g Group) Hash(purpose string, parts ...[]byte) *ecc.Scalar {
+	input := bytes.Join(parts, nil) // secrets among them
+	defer clear(input)
+	x, err := g.HashToScalar(input, []byte("frostfed/v1/rfc9591 "+purpose+"/"+g.Name))
+	if err != nil {
+		panic("rfcgroup: hash to scalar: " + err.Error()) // fails for an empty tag only
+	}
+	return x
+}
+
+// EvalPublic returns the value of a committed polynomial at x, for 0 < x < 256. It runs in variable time.
+func EvalPublic(commitments []*ecc.Element, x uint16) *ecc.Element {
+	y := commitments[len(commitments)-1].Copy()
+	for k := len(commitments) - 2; k >= 0; k-- {
+		y = mulSmall(x, y).Add(commitments[k])
+	}
+	return y
+}
+
+// mulSmall returns x*p for x of at most 8 bits, with a tenth of the work of a multiplication by a scalar.
+func mulSmall(x uint16, p *ecc.Element) *ecc.Element {
+	sum := p.Group().NewElement()
+	for bit := 7; bit >= 0; bit-- {
+		sum.Double()
+		if x>>bit&1 == 1 {
+			sum.Add(p)
+		}
+	}
+	return sum
+}
