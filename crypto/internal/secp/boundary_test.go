@@ -33,6 +33,11 @@ var crossings = map[string]struct{ functions, reason string }{
 	"curvebench/curvebench.go": {"InverseVartime SecretBaseMul", "keys of a benchmark"},
 	"memberkey/memberkey.go":   {"Declassify SecretBaseMul", "whether a seed is all zeros; public keys"},
 	"rfc9591/deal.go":          {"SecretBaseMul", "the public encryption nonce"},
+	"reshare/dealing.go":       {"SecretBaseMul", "the public encryption nonce"},
+	"reshare/group_bitcoin.go": {
+		"Declassify MulSmallVartime MultiMulVartime SecretBaseMul",
+		"encrypted shares; public commitments with ids and Lagrange coefficients; commitments",
+	},
 	"chilldkg/participant.go": {
 		"Declassify SecretBaseMul", "whether randomness is all zeros, encrypted shares; commitments, the public nonce",
 	},
@@ -66,7 +71,9 @@ var forbiddenImports = []string{
 // otherCurves reports whether a file may import a library for curves other than the
 // federation's: crypto/rfc9591, whose doc.go says how constant its time is.
 func otherCurves(rel, imported string) bool {
-	return strings.HasPrefix(rel, "rfc9591/") && strings.HasPrefix(imported, "github.com/bytemare/")
+	user := strings.HasPrefix(rel, "rfc9591/") || strings.HasPrefix(rel, "internal/rfcgroup/") ||
+		rel == "reshare/group_rfc9591.go"
+	return user && strings.HasPrefix(imported, "github.com/bytemare/")
 }
 
 // TestBoundaryCrossingsAreReviewed reads the sources of all crypto packages: only the listed files treat values as

@@ -1,0 +1,172 @@
+package reshare
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+)
+
+var (
+	tagSeed  = secp.NewTag("frostfed/v1/reshare seed")
+	tagNonce = secp.NewTag("frostfed/v1/reshare nonce")
+
+	// nonceProof proves that a dealer knows the logarithm of its nonce. Without this proof a dealer could copy the nonce
+	// of an older dealing, and the complaint about the copy would decrypt that dealing.
+	nonceProof = secp.NewSchnorr("frostfed/v1/reshare nonce pok")
+)
+
+// errZero reports that a hash gave the scalar 0, which happens with probability 2^-252 or less.
+var errZero = errors.New("a derived secret is zero")
+
+// A Dealing is a dealing that has passed all public checks. Its encoding is
+//
+//	nonce 33 | for each key: t'-1 commitments, n' encrypted shares | proof of knowledge of the nonce 64
+type Dealing struct {
+	session [32]byte
+	dealer  int
+	nonce   secp.Point
+
+	// commitments is by key and then by degree. The constant term is the dealer's old public share. It is not sent, so
+	// no verifier can forget to check it.
+	commitments [][]point
+
+	// ciphertexts is by key and then by receiver.
+	ciphertexts [][]scalar
+}
+
+// Dealer returns the index of the dealer in the old committee.
+func (d *Dealing) Dealer() int { return d.dealer }
+
+// DealingSize returns the length of every dealing of this session, in bytes.
+func (s *Session) DealingSize() int {
+	perKey := (s.newT-1)*s.group.pointSize() + len(s.hostKeys)*scalarSize
+	return secp.PointSize + s.keyCount*perKey + secp.SignatureSize
+}
+
+// Deal returns the dealing of an old member. hostSecret is its host secret key, and shares has its secret share of each
+// key, in the order of [Params.Keys]. The same arguments give the same dealing, so nothing needs to be stored.
+//
+// Any t' receivers can recover the shares from the dealing, whether or not the session completes.
+//
+// Deal returns ErrDealer, ErrHostKey, ErrShare or ErrParams.
+func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte) ([]byte, error) {
+	host, err := secp.ParseScalarNonZero(hostSecret)
+	host.Wipe()
+	if err != nil {
+		return nil, ErrHostKey
+	}
+	oldShares, err := s.parseOldShares(dealer, shares)
+	if err != nil {
+		return nil, err
+	}
+	defer wipe(oldShares...)
+
+	seed := tagSeed.Hash(hostSecret, s.id[:])
+	defer clear(seed[:])
+	polynomials := make([][]scalar, len(oldShares))
+	for k, share := range oldShares {
+		polynomials[k] = []scalar{share}
+		for m := 1; m < s.newT; m++ {
+			polynomials[k] = append(polynomials[k], s.group.coefficient(seed[:], b4(k), b4(m)))
+		}
+	}
+	defer wipe(slices.Concat(polynomials...)...)
+	secretNonce := secp.ReduceScalar(tagNonce.Hash(seed[:]))
+	defer secretNonce.Wipe()
+	return s.encrypt(dealer, secretNonce, polynomials)
+}
+
+// parseOldShares decodes the shares of a dealer and checks them against its public shares.
+func (s *Session) parseOldShares(dealer int, shares [][]byte) ([]scalar, error) {
+	public, err := s.oldPublicShares(dealer)
+	if err != nil {
+		return nil, err
+	}
+	if len(shares) != len(public) {
+		return nil, fmt.Errorf("%w: %d shares for %d keys", ErrShare, len(shares), len(public))
+	}
+	var parsed []scalar
+	for k, encoded := range shares {
+		share, err := s.group.parseScalar(encoded)
+		if err == nil {
+			parsed = append(parsed, share)
+		}
+		if err != nil || !share.matches(public[k]) {
+			wipe(parsed...)
+			return nil, fmt.Errorf("%w: old share of key %d", ErrShare, k)
+		}
+	}
+	return parsed, nil
+}
+
+// encrypt returns the dealing of the given polynomials, one for each key.
+func (s *Session) encrypt(dealer int, secretNonce secp.Scalar, polynomials [][]scalar) ([]byte, error) {
+	if secretNonce.IsZero() {
+		return nil, errZero
+	}
+	nonce := secp.SecretBaseMul(secretNonce)
+	channels := make([]*channel, len(s.hostKeys))
+	for j, host := range s.receivers.HostPoints() {
+		channels[j] = newChannel(s.group, secp.ECDH(secretNonce, host), s.id, nonce, dealer, j)
+		defer channels[j].wipe()
+	}
+
+	encodedNonce := nonce.Bytes()
+	body := append(make([]byte, 0, s.DealingSize()), encodedNonce[:]...)
+	for k, polynomial := range polynomials {
+		for _, coefficient := range polynomial[1:] {
+			commitment := coefficient.commit().encode()
+			if isIdentity(commitment) {
+				return nil, errZero
+			}
+			body = append(body, commitment...)
+		}
+		for j, channel := range channels {
+			pad := channel.pad(k)
+			body = append(body, secretShare(s.group, polynomial, j).add(pad).publish()...)
+			pad.wipe()
+		}
+	}
+	proof, err := nonceProof.SignAs(nonce, secretNonce, s.proofMessage(dealer, body), [32]byte{})
+	if err != nil {
+		return nil, fmt.Errorf("prove knowledge of the nonce: %w", err)
+	}
+	return append(body, proof[:]...), nil
+}
+
+// proofMessage binds the proof of knowledge to the session, the dealer and the rest of the dealing.
+func (s *Session) proofMessage(dealer int, body []byte) []byte {
+	hash := sha256.Sum256(body)
+	return slices.Concat(s.id[:], b4(dealer), hash[:])
+}
+
+// CheckDealing decodes the dealing of an old member and runs all checks that need no secret. Only a receiver can check
+// its encrypted shares. The caller must have authenticated the dealer.
+//
+// CheckDealing returns ErrDealer, ErrLength, ErrEncoding or ErrProof, in the order of the checks, or ErrParams.
+func (s *Session) CheckDealing(dealer int, b []byte) (*Dealing, error) {
+	public, err := s.oldPublicShares(dealer)
+	if err != nil {
+		return nil, err
+	}
+	if len(b) != s.DealingSize() {
+		return nil, fmt.Errorf("%w: dealing has %d bytes, want %d", ErrLength, len(b), s.DealingSize())
+	}
+	body, proof := b[:len(b)-secp.SignatureSize], b[len(b)-secp.SignatureSize:]
+	r := reader{group: s.group, rest: body}
+	d := &Dealing{session: s.id, dealer: dealer, nonce: r.nonce()}
+	for _, constant := range public {
+		d.commitments = append(d.commitments, append([]point{constant}, r.commitments(s.newT-1, false)...))
+		d.ciphertexts = append(d.ciphertexts, r.ciphertexts(len(s.hostKeys)))
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	if !nonceProof.VerifyPoint(d.nonce, s.proofMessage(dealer, body), proof) {
+		return nil, ErrProof
+	}
+	return d, nil
+}

@@ -1,0 +1,164 @@
+package reshare
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// Limits of a session.
+const (
+	MaxMembers = chilldkg.MaxParticipants // of the old committee, and of the new one
+	MaxKeys    = 64
+)
+
+const (
+	magic   = "FFRS"
+	version = 1
+)
+
+// A header begins both the encoding of a session and its transcript. It has all that a receiver needs to know of the
+// parameters once the dealings are combined.
+type header struct {
+	suite      Suite
+	federation [32]byte
+	ceremony   uint32
+	oldT, newT int
+	keyCount   int
+	hostKeys   [][33]byte
+
+	// init derives these from the fields above.
+	group     group
+	receivers *chilldkg.SessionParams
+}
+
+// form is "FFRS" | version | suite | federation 32 | ceremony 4 | t 4 | t' 4 | n' 4 | K 4 | n' host keys.
+func (h *header) form(c *codec.Codec) {
+	for _, b := range []byte(magic) {
+		c.Const(b)
+	}
+	c.Const(version)
+	codec.Int(c, 1, &h.suite)
+	c.Fixed(h.federation[:])
+	codec.Int(c, 4, &h.ceremony)
+	n := len(h.hostKeys)
+	codec.Int(c, 4, &h.oldT, &h.newT, &n, &h.keyCount)
+	c.Check(n <= MaxMembers)
+	codec.Repeat(c, n, &h.hostKeys, func(key *[33]byte) { c.Fixed(key[:]) })
+}
+
+// parse decodes and checks the header at the start of b, and returns the bytes after it.
+func (h *header) parse(b []byte) (rest []byte, err error) {
+	if err := codec.Parse(b, func(c *codec.Codec) { h.form(c); c.Rest(&rest) }); err != nil {
+		return nil, fmt.Errorf("%w: header: %w", ErrParams, err)
+	}
+	return rest, h.init()
+}
+
+// init checks the header and sets its derived fields.
+func (h *header) init() (err error) {
+	if h.oldT < 1 || h.oldT > MaxMembers || h.newT < 2 {
+		return fmt.Errorf("%w: thresholds %d and %d", ErrParams, h.oldT, h.newT)
+	}
+	if h.keyCount < 1 || h.keyCount > MaxKeys {
+		return fmt.Errorf("%w: %d keys, want 1 to %d", ErrParams, h.keyCount, MaxKeys)
+	}
+	hostKeys := make([][]byte, len(h.hostKeys))
+	for j := range hostKeys {
+		hostKeys[j] = h.hostKeys[j][:]
+	}
+	if h.receivers, err = chilldkg.NewSessionParams(hostKeys, h.newT); err != nil {
+		return fmt.Errorf("%w: receivers: %w", ErrParams, err)
+	}
+	h.group, err = groupOf(h.suite)
+	return err
+}
+
+// Suite returns the suite of all keys of the session.
+func (h *header) Suite() Suite { return h.suite }
+
+// Federation returns [Params.Federation].
+func (h *header) Federation() [32]byte { return h.federation }
+
+// Ceremony returns [Params.Ceremony].
+func (h *header) Ceremony() uint32 { return h.ceremony }
+
+// OldThreshold returns t, the number of dealings that make a transcript.
+func (h *header) OldThreshold() int { return h.oldT }
+
+// NewThreshold returns t', the number of new shares that sign.
+func (h *header) NewThreshold() int { return h.newT }
+
+// Receivers returns the host public keys of the new committee, in order.
+func (h *header) Receivers() [][33]byte { return slices.Clone(h.hostKeys) }
+
+// receiver decodes a host secret key and finds its owner among the receivers. The caller wipes the scalar.
+func (h *header) receiver(hostSecret []byte) (host secp.Scalar, index int, err error) {
+	if host, index, err = h.receivers.Member(hostSecret); err != nil {
+		err = fmt.Errorf("%w: %w", ErrHostKey, err)
+	}
+	return host, index, err
+}
+
+// A reader takes fields off the front of a message whose length has been checked. It keeps the first error.
+type reader struct {
+	group group
+	rest  []byte
+	err   error
+}
+
+func (r *reader) next(n int) []byte {
+	b := r.rest[:n:n]
+	r.rest = r.rest[n:]
+	return b
+}
+
+func (r *reader) check(ok bool, what string) {
+	if !ok && r.err == nil {
+		r.err = fmt.Errorf("%w: %s", ErrEncoding, what)
+	}
+}
+
+// index reads the index of a member.
+func (r *reader) index() int {
+	i := binary.BigEndian.Uint32(r.next(4))
+	r.check(i < MaxMembers, "index of a member")
+	return int(i)
+}
+
+// nonce reads the public encryption nonce of a dealer, which is on secp256k1 in every suite.
+func (r *reader) nonce() secp.Point {
+	p, err := secp.ParsePoint(r.next(secp.PointSize))
+	r.check(err == nil, "encryption nonce")
+	return p
+}
+
+// commitments reads n points of the suite.
+func (r *reader) commitments(n int, allowIdentity bool) []point {
+	points := make([]point, n)
+	for m := range points {
+		b := r.next(r.group.pointSize())
+		p, err := r.group.parsePoint(b)
+		r.check(err == nil && (allowIdentity || !isIdentity(b)), "commitment")
+		points[m] = p
+	}
+	return points
+}
+
+// ciphertexts reads n encrypted shares.
+func (r *reader) ciphertexts(n int) []scalar {
+	scalars := make([]scalar, n)
+	for j := range scalars {
+		s, err := r.group.parseScalar(r.next(scalarSize))
+		r.check(err == nil, "encrypted share")
+		scalars[j] = s
+	}
+	return scalars
+}
+
+// b4 returns v as four big-endian bytes.
+func b4(v int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(v)) }

@@ -1,0 +1,21 @@
+package reshare
+
+import "github.com/frostfed/frostfed/crypto/internal/secp"
+
+// A channel derives the one-time pads that encrypt the shares from one dealer to one receiver. It holds a secret.
+type channel struct {
+	group   group
+	key     [32]byte // the Diffie-Hellman key of the dealer's nonce and the receiver's host key
+	context []byte   // session | nonce | dealer | receiver
+}
+
+func newChannel(g group, key, session [32]byte, nonce secp.Point, dealer, receiver int) *channel {
+	encoded := nonce.Bytes()
+	context := append(append(append(session[:], encoded[:]...), b4(dealer)...), b4(receiver)...)
+	return &channel{group: g, key: key, context: context}
+}
+
+// pad returns the scalar that is added to the share of key k. The caller wipes it.
+func (c *channel) pad(k int) scalar { return c.group.pad(c.key[:], c.context, b4(k)) }
+
+func (c *channel) wipe() { clear(c.key[:]) }

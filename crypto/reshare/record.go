@@ -1,0 +1,75 @@
+package reshare
+
+import (
+	"fmt"
+
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+)
+
+var tagAck = secp.NewTag("frostfed/v1/reshare ack")
+
+// AckSize is the length of an acknowledgement in bytes. It is a BIP 340 signature by the receiver's host key.
+const AckSize = secp.SignatureSize
+
+// Acknowledge checks all shares of the receiver with this host secret key, and signs the transcript if they are good.
+// The transcript must be stored durably before the acknowledgement is sent. aux is fresh randomness; a constant is
+// safe, but gives up protection against fault and power attacks.
+//
+// Acknowledge returns ErrHostKey, or ErrShare if a dealer cheated. [Session.Complain] then proves which dealer.
+func (t *Transcript) Acknowledge(hostSecret []byte, aux [32]byte) ([AckSize]byte, error) {
+	host, receiver, err := t.receiver(hostSecret)
+	if err != nil {
+		return [AckSize]byte{}, err
+	}
+	defer host.Wipe()
+	shares, err := t.decrypt(host, receiver)
+	if err != nil {
+		return [AckSize]byte{}, err
+	}
+	wipe(shares...)
+	return secp.BIP340.SignAs(t.receivers.HostPoints()[receiver], host, t.ackMessage(receiver), aux)
+}
+
+// VerifyAck reports whether ack is that receiver's acknowledgement of this transcript.
+func (t *Transcript) VerifyAck(receiver int, ack [AckSize]byte) bool {
+	return receiver >= 0 && receiver < len(t.hostKeys) &&
+		secp.BIP340.VerifyPoint(t.receivers.HostPoints()[receiver], t.ackMessage(receiver), ack[:])
+}
+
+func (t *Transcript) ackMessage(receiver int) []byte {
+	hash := tagAck.Hash(b4(receiver), t.hash[:])
+	return hash[:]
+}
+
+// Record returns the record of a complete session: the transcript, followed by the acknowledgements of all receivers in
+// order. A record is public. It returns ErrAck.
+func (t *Transcript) Record(acks [][AckSize]byte) ([]byte, error) {
+	if len(acks) != len(t.hostKeys) {
+		return nil, fmt.Errorf("%w: %d acknowledgements, want %d", ErrAck, len(acks), len(t.hostKeys))
+	}
+	record := t.Bytes()
+	for receiver, ack := range acks {
+		if !t.VerifyAck(receiver, ack) {
+			return nil, fmt.Errorf("%w: of receiver %d", ErrAck, receiver)
+		}
+		record = append(record, ack[:]...)
+	}
+	return record, nil
+}
+
+// OpenRecord returns the transcript of a record after verifying all acknowledgements. Anybody can make a record for
+// receivers of their own choice, so the caller must know a receiver's host key or the record's hash from elsewhere.
+//
+// OpenRecord returns ErrEncoding, ErrLength, ErrParams or ErrAck.
+func OpenRecord(record []byte) (*Transcript, error) {
+	t, acks, err := parseTranscript(record, AckSize)
+	if err != nil {
+		return nil, err
+	}
+	for receiver := range t.hostKeys {
+		if !t.VerifyAck(receiver, [AckSize]byte(acks[receiver*AckSize:])) {
+			return nil, fmt.Errorf("%w: of receiver %d", ErrAck, receiver)
+		}
+	}
+	return t, nil
+}

@@ -1,0 +1,123 @@
+package reshare
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+var tagSession = secp.NewTag("frostfed/v1/reshare session")
+
+// Params are the public parameters of a session. Dealers are numbered by their position in [Key.PublicShares], and
+// receivers by their position in Receivers, both from 0.
+type Params struct {
+	Suite      Suite
+	Federation [32]byte
+
+	// Ceremony must increase with every start and restart of a resharing, so that no session recurs.
+	Ceremony uint32
+
+	// OldThreshold is the threshold of Keys, from 1 to the size of the old committee.
+	OldThreshold int
+
+	// Keys has 1 to MaxKeys keys of Suite, all held by the same committee of at most MaxMembers.
+	Keys []Key
+
+	// NewThreshold is from 2 to len(Receivers).
+	NewThreshold int
+
+	// Receivers has the compressed host public keys of the new committee: at most MaxMembers, with distinct x.
+	Receivers [][33]byte
+}
+
+// A Session is one resharing of several keys of one suite.
+type Session struct {
+	header
+	id   [32]byte
+	keys []Key
+}
+
+// NewSession checks and copies the parameters. It returns ErrParams.
+//
+// Decoding all old public shares would be slow, so they are checked where they are used: by Deal, CheckDealing and
+// Combine.
+func NewSession(p Params) (*Session, error) {
+	s := &Session{keys: cloneKeys(p.Keys), header: header{
+		suite: p.Suite, federation: p.Federation, ceremony: p.Ceremony,
+		oldT: p.OldThreshold, newT: p.NewThreshold, keyCount: len(p.Keys), hostKeys: slices.Clone(p.Receivers),
+	}}
+	if err := s.init(); err != nil {
+		return nil, err
+	}
+	return s.complete()
+}
+
+// ParseSession is the inverse of [Session.Bytes]. It returns ErrParams or ErrLength.
+func ParseSession(b []byte) (*Session, error) {
+	s := new(Session)
+	rest, err := s.parse(slices.Clone(b))
+	if err != nil {
+		return nil, err
+	}
+	if !codec.Read(rest, s.formKeys) {
+		return nil, fmt.Errorf("%w: keys of the session", ErrLength)
+	}
+	return s.complete()
+}
+
+// complete checks the keys of a session whose header is valid, and computes its ID.
+func (s *Session) complete() (*Session, error) {
+	n := s.dealerCount()
+	if n < s.oldT || n > MaxMembers {
+		return nil, fmt.Errorf("%w: the old committee is %d of %d", ErrParams, s.oldT, n)
+	}
+	wrongSize := func(b []byte) bool { return len(b) != s.group.pointSize() }
+	for k, key := range s.keys {
+		if _, err := s.group.parsePoint(key.Public); err != nil || isIdentity(key.Public) {
+			return nil, fmt.Errorf("%w: key %d is not a point of the suite", ErrParams, k)
+		}
+		if len(key.PublicShares) != n || slices.ContainsFunc(key.PublicShares, wrongSize) {
+			return nil, fmt.Errorf("%w: key %d does not have %d public shares of the suite", ErrParams, k, n)
+		}
+	}
+	s.id = tagSession.Hash(s.Bytes())
+	return s, nil
+}
+
+// formKeys is n 4 | for each key: public key | n public shares.
+func (s *Session) formKeys(c *codec.Codec) {
+	var n int
+	if !c.Reading() {
+		n = s.dealerCount()
+	}
+	codec.Int(c, 4, &n)
+	formPoint := func(b *[]byte) { c.Next(s.group.pointSize(), b) }
+	codec.Repeat(c, s.keyCount, &s.keys, func(key *Key) {
+		formPoint(&key.Public)
+		codec.Repeat(c, n, &key.PublicShares, formPoint)
+	})
+}
+
+// Bytes returns the canonical encoding of all parameters.
+func (s *Session) Bytes() []byte { return codec.Append(codec.Write(s.form), s.formKeys) }
+
+// ID returns the tagged hash of [Session.Bytes]. Every dealing, complaint and acknowledgement is bound to it.
+func (s *Session) ID() [32]byte { return s.id }
+
+func (s *Session) dealerCount() int { return len(s.keys[0].PublicShares) }
+
+// oldPublicShares decodes the public shares of a dealer, by key.
+func (s *Session) oldPublicShares(dealer int) (shares []point, err error) {
+	if dealer < 0 || dealer >= s.dealerCount() {
+		return nil, fmt.Errorf("%w: %d, in a committee of %d", ErrDealer, dealer, s.dealerCount())
+	}
+	shares = make([]point, len(s.keys))
+	for k, key := range s.keys {
+		if shares[k], err = s.group.parsePoint(key.PublicShares[dealer]); err != nil {
+			return nil, fmt.Errorf("%w: public share %d of key %d: %w", ErrParams, dealer, k, err)
+		}
+	}
+	return shares, nil
+}

@@ -1,0 +1,209 @@
+package reshare
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+var errOtherSession = fmt.Errorf("%w: the dealing belongs to another session", ErrDealer)
+
+// A Transcript is the weighted sum of t dealings. It is public, and with one host secret key it gives that receiver's
+// shares of all keys. Its encoding is
+//
+//	header | session ID 32 | for each dealer, ascending: index 4, nonce 33 | for each key: t' commitments, n' ciphertexts
+type Transcript struct {
+	header
+	session [32]byte
+	dealers []int        // ascending
+	nonces  []secp.Point // in the order of dealers
+
+	commitments [][]point  // by key and then by degree; the constant term is the key
+	ciphertexts [][]scalar // by key and then by receiver
+
+	encoded []byte
+	hash    [32]byte // SHA-256 of encoded
+}
+
+// Combine returns the transcript of exactly t dealings of different dealers. Their order does not matter.
+//
+// It returns ErrDealer, or ErrParams if the old public shares do not interpolate to their key. No dealer can cause the
+// second error, because dealers do not choose their constant terms.
+func (s *Session) Combine(dealings []*Dealing) (*Transcript, error) {
+	if len(dealings) != s.oldT {
+		return nil, fmt.Errorf("%w: %d dealings, want %d", ErrDealer, len(dealings), s.oldT)
+	}
+	dealings = slices.SortedFunc(slices.Values(dealings), func(a, b *Dealing) int {
+		return cmp.Compare(a.dealer, b.dealer)
+	})
+	t := &Transcript{header: s.header, session: s.id}
+	for _, d := range dealings {
+		if d.session != s.id {
+			return nil, errOtherSession
+		}
+		if slices.Contains(t.dealers, d.dealer) {
+			return nil, fmt.Errorf("%w: two dealings of dealer %d", ErrDealer, d.dealer)
+		}
+		t.dealers, t.nonces = append(t.dealers, d.dealer), append(t.nonces, d.nonce)
+	}
+	weights := s.group.lagrange(t.dealers)
+	for k, key := range s.keys {
+		commitments, ciphertexts := s.sum(dealings, weights, k)
+		if !bytes.Equal(commitments[0].encode(), key.Public) {
+			return nil, fmt.Errorf("%w: the public shares of key %d do not interpolate to it", ErrParams, k)
+		}
+		t.commitments, t.ciphertexts = append(t.commitments, commitments), append(t.ciphertexts, ciphertexts)
+	}
+	t.encoded = t.encode()
+	t.hash = sha256.Sum256(t.encoded)
+	return t, nil
+}
+
+// sum returns the weighted sums of the dealings' commitments and ciphertexts for key k.
+func (s *Session) sum(dealings []*Dealing, weights []scalar, k int) (commitments []point, ciphertexts []scalar) {
+	column := make([]point, len(dealings))
+	for m := range s.newT {
+		for i, d := range dealings {
+			column[i] = d.commitments[k][m]
+		}
+		commitments = append(commitments, s.group.weightedSum(weights, column))
+	}
+	for j := range s.hostKeys {
+		sum := s.group.integer(0)
+		for i, d := range dealings {
+			sum.add(s.group.integer(0).add(d.ciphertexts[k][j]).mul(weights[i]))
+		}
+		ciphertexts = append(ciphertexts, sum)
+	}
+	return commitments, ciphertexts
+}
+
+func (t *Transcript) encode() []byte {
+	b := append(codec.Write(t.form), t.session[:]...)
+	for i, dealer := range t.dealers {
+		nonce := t.nonces[i].Bytes()
+		b = append(append(b, b4(dealer)...), nonce[:]...)
+	}
+	for k := range t.keyCount {
+		for _, commitment := range t.commitments[k] {
+			b = append(b, commitment.encode()...)
+		}
+		for _, ciphertext := range t.ciphertexts[k] {
+			b = append(b, ciphertext.publish()...)
+		}
+	}
+	return b
+}
+
+// ParseTranscript is the inverse of [Transcript.Bytes]. It cannot tell whether the transcript came from real dealings,
+// so parse only what Combine returned. It returns ErrEncoding, ErrLength or ErrParams.
+func ParseTranscript(b []byte) (*Transcript, error) {
+	t, _, err := parseTranscript(b, 0)
+	return t, err
+}
+
+// parseTranscript decodes a transcript that is followed by perReceiver bytes for each receiver, and returns those too.
+func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, err error) {
+	t = new(Transcript)
+	rest, err := t.parse(b)
+	if err != nil {
+		return nil, nil, err
+	}
+	n := len(t.hostKeys)
+	want := 32 + t.oldT*(4+secp.PointSize) + t.keyCount*(t.newT*t.group.pointSize()+n*scalarSize) + n*perReceiver
+	if len(rest) != want {
+		return nil, nil, fmt.Errorf("%w: %d bytes after the header, want %d", ErrLength, len(rest), want)
+	}
+	r := reader{group: t.group, rest: rest}
+	t.session = [32]byte(r.next(32))
+	for i := range t.oldT {
+		t.dealers = append(t.dealers, r.index())
+		r.check(i == 0 || t.dealers[i-1] < t.dealers[i], "order of the dealers")
+		t.nonces = append(t.nonces, r.nonce())
+	}
+	for range t.keyCount {
+		key := r.commitments(1, false)
+		t.commitments = append(t.commitments, append(key, r.commitments(t.newT-1, true)...))
+		t.ciphertexts = append(t.ciphertexts, r.ciphertexts(n))
+	}
+	if r.err != nil {
+		return nil, nil, r.err
+	}
+	t.encoded = slices.Clone(b[:len(b)-len(r.rest)])
+	t.hash = sha256.Sum256(t.encoded)
+	return t, r.rest, nil
+}
+
+// Bytes returns the canonical encoding.
+func (t *Transcript) Bytes() []byte { return slices.Clone(t.encoded) }
+
+// Hash returns the SHA-256 hash of [Transcript.Bytes], which acknowledgements sign.
+func (t *Transcript) Hash() [32]byte { return t.hash }
+
+// SessionID returns the ID of the session.
+func (t *Transcript) SessionID() [32]byte { return t.session }
+
+// Dealers returns the old members whose dealings were combined, in ascending order.
+func (t *Transcript) Dealers() []int { return slices.Clone(t.dealers) }
+
+// Keys returns the keys with their new public shares, in the order of [Params.Keys]. Each call computes them again.
+func (t *Transcript) Keys() []Key {
+	keys := make([]Key, t.keyCount)
+	for k, commitments := range t.commitments {
+		keys[k].Public = commitments[0].encode()
+		for j := range t.hostKeys {
+			keys[k].PublicShares = append(keys[k].PublicShares, t.group.publicShare(commitments, j).encode())
+		}
+	}
+	return keys
+}
+
+// Shares returns the index of the receiver with this host secret key, and its new share of each key. Every share has
+// been checked against its public share. The caller clears the shares.
+//
+// Shares returns ErrHostKey, or ErrShare if a dealer cheated. [Session.Complain] then proves which dealer.
+func (t *Transcript) Shares(hostSecret []byte) (receiver int, shares [][]byte, err error) {
+	host, receiver, err := t.receiver(hostSecret)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer host.Wipe()
+	decrypted, err := t.decrypt(host, receiver)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer wipe(decrypted...)
+	for _, share := range decrypted {
+		shares = append(shares, share.secretBytes())
+	}
+	return receiver, shares, nil
+}
+
+// decrypt returns the checked shares of a receiver, by key. The caller wipes them.
+func (t *Transcript) decrypt(host secp.Scalar, receiver int) ([]scalar, error) {
+	shares := make([]scalar, t.keyCount)
+	for k := range shares {
+		shares[k] = t.group.integer(0).add(t.ciphertexts[k][receiver])
+	}
+	for i, weight := range t.group.lagrange(t.dealers) {
+		channel := newChannel(t.group, secp.ECDH(host, t.nonces[i]), t.session, t.nonces[i], t.dealers[i], receiver)
+		for k, share := range shares {
+			pad := channel.pad(k)
+			share.sub(pad.mul(weight))
+			pad.wipe()
+		}
+		channel.wipe()
+	}
+	for k, share := range shares {
+		if !share.matches(t.group.publicShare(t.commitments[k], receiver)) {
+			wipe(shares...)
+			return nil, fmt.Errorf("%w: new share of key %d", ErrShare, k)
+		}
+	}
+	return shares, nil
+}
