@@ -1,0 +1,53 @@
+package evidence
+
+import (
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagCeremony = "frostfed/v1/evidence/ceremony"
+
+// A Participant is a peer ID with its host public key.
+type Participant = dkg.Member
+
+// A Ceremony is the scope of one key generation.
+type Ceremony struct {
+	Federation module.Hash
+
+	// Number must never be used twice in a federation. Otherwise an honest member would sign two dealings for one topic.
+	Number uint64
+
+	// Participants are those of the key generation, in order: at most protocols.MaxMembers. Members that only echo the
+	// broadcasts are not listed.
+	Participants []Participant
+}
+
+// ID returns the hash of all fields. Use it as echo.Config.Federation, so that every broadcast signs it.
+func (c Ceremony) ID() module.Hash {
+	return module.Sum(tagCeremony, codec.Write(c.form))
+}
+
+func (c *Ceremony) form(f *codec.Codec) {
+	f.Fixed(c.Federation[:])
+	codec.Int(f, 8, &c.Number)
+	codec.List(f, 1, &c.Participants, func(p *Participant) {
+		formMemberID(f, &p.ID)
+		f.Fixed(p.HostKey[:])
+	})
+	f.Check(len(c.Participants) <= protocols.MaxMembers)
+}
+
+// Notary returns the notary of this ceremony's broadcasts. A key generation that uses it reports proofs that
+// [Evidence.Verify] accepts.
+func (c Ceremony) Notary(verify protocols.Verify) dkg.Notary {
+	id := c.ID()
+	return dkg.Notary{
+		Hash: func(payload []byte) [32]byte { return echo.HashPayload(payload) },
+		Verify: func(sender protocols.NodeID, topic string, hash [32]byte, sig []byte) bool {
+			return echo.VerifyBroadcast(id, sender, topic, hash, sig, verify)
+		},
+	}
+}

@@ -1,0 +1,81 @@
+package evidence
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// KindBadDealing is the [Verdict.Kind] of a dealer that sent a bad share in a resharing.
+const KindBadDealing = "bad_dealing"
+
+const tagDealing = "frostfed/v1/evidence/dealing"
+
+// DealingPreimage returns what a dealer signs with its identity key when it publishes a dealing of a resharing. A
+// member must sign only the dealings that it has made itself.
+func DealingPreimage(federation module.Hash, session [32]byte, dealing []byte) []byte {
+	tag, hash := tagDealing, sha256.Sum256(dealing)
+	return codec.Write(func(c *codec.Codec) {
+		codec.Bytes(c, 1, &tag)
+		c.Fixed(federation[:], session[:], hash[:])
+	})
+}
+
+// FromDealing returns the evidence against a dealer, from a complaint that session.VerifyComplaint has accepted. sig is
+// the dealer's signature over [DealingPreimage].
+func FromDealing(
+	session *reshare.Session, dealer module.MemberID, dealing []byte, sig [64]byte, complaint []byte,
+) *Evidence {
+	proof := badDealing{dealer: dealer, sig: sig, complaint: complaint, dealing: dealing}
+	return &Evidence{source: sourceReshare, session: session.Bytes(), proof: codec.Write(proof.form)}
+}
+
+// badDealing is the proof of KindBadDealing.
+type badDealing struct {
+	dealer    module.MemberID
+	sig       [64]byte
+	complaint []byte
+	dealing   []byte
+}
+
+func (p *badDealing) form(c *codec.Codec) {
+	formMemberID(c, &p.dealer)
+	c.Fixed(p.sig[:])
+	c.Next(reshare.ComplaintSize, &p.complaint)
+	c.Rest(&p.dealing)
+}
+
+func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
+	var p badDealing
+	if err := codec.Parse(e.proof, p.form); err != nil {
+		return Verdict{}, err
+	}
+	session, err := reshare.ParseSession(e.session)
+	if err != nil {
+		return Verdict{}, err
+	}
+	if !verify(p.dealer, DealingPreimage(session.Federation(), session.ID(), p.dealing), p.sig[:]) {
+		return Verdict{}, errors.New("the dealer's signature is invalid")
+	}
+	receiver, index, ok := session.ComplaintParties(p.complaint)
+	if !ok {
+		return Verdict{}, errors.New("the complaint is malformed")
+	}
+	// The complaint supplies the dealer's index, and the accuser could lie about it. The signed dealing passes its checks
+	// under one index only, because its proof of knowledge covers the index. So a dealing that fails them must never
+	// convict: under a wrong index every honest dealing fails.
+	dealing, err := session.CheckDealing(index, p.dealing)
+	if err != nil {
+		return Verdict{}, err
+	}
+	if err := session.VerifyComplaint(dealing, p.complaint); err != nil {
+		return Verdict{}, err
+	}
+	summary := fmt.Sprintf("dealt a bad share to receiver %d in the resharing of ceremony %d", receiver, session.Ceremony())
+	return newVerdict(session.Federation(), session.ID(), p.dealer, KindBadDealing, summary), nil
+}

@@ -1,0 +1,158 @@
+package evidence
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// MaxSize is the largest encoding that [Decode] accepts, in bytes. Every proof that a member can find is smaller.
+const MaxSize = 4 << 20
+
+// MaxFileSize is the largest file that [Parse] accepts, in bytes.
+const MaxFileSize = 2 * MaxSize
+
+const (
+	version   = 3 // versions 1 and 2 were signed with host keys
+	blockType = "FROSTFED EVIDENCE"
+)
+
+// ErrMalformed is wrapped by the errors of [Decode] and [Parse].
+var ErrMalformed = errors.New("malformed evidence")
+
+// A source is the protocol whose rule was broken. The values are part of the encoding.
+type source uint8
+
+const (
+	sourceEcho source = iota + 1
+	sourceDKG
+	sourceSign
+	sourceAgree
+	sourceReshare
+)
+
+// Evidence is a self-contained claim that a peer has cheated. It holds no secret, and is immutable. It proves nothing
+// until [Evidence.Verify] has accepted it.
+type Evidence struct {
+	source source
+
+	// The source determines which one of these scopes is set.
+	committee module.Committee // sourceSign, sourceAgree
+	ceremony  Ceremony         // sourceEcho, sourceDKG
+	session   []byte           // sourceReshare: an encoded reshare.Session
+
+	// proof is encoded by the source's package, or is a badDealing.
+	proof []byte
+}
+
+// FromCommittee returns the evidence in a fault that the committee's agreement or signing has reported. It returns
+// false if the fault has no such proof.
+func FromCommittee(committee module.Committee, fault protocols.Fault) (*Evidence, bool) {
+	e := &Evidence{committee: module.NewCommittee(committee.Federation, committee.Number, committee.Members)}
+	switch fault.Kind {
+	case sign.FaultBadPartial:
+		return e.withProof(sourceSign, fault.Proof)
+	case agree.FaultDoubleVotes:
+		return e.withProof(sourceAgree, fault.Proof)
+	}
+	return nil, false
+}
+
+// FromCeremony returns the evidence in a fault that the ceremony's broadcast or key generation has reported. It returns
+// false if the fault has no such proof.
+func FromCeremony(ceremony Ceremony, fault protocols.Fault) (*Evidence, bool) {
+	ceremony.Participants = slices.Clone(ceremony.Participants)
+	e := &Evidence{ceremony: ceremony}
+	switch fault.Kind {
+	case echo.FaultEquivocation:
+		return e.withProof(sourceEcho, fault.Proof)
+	case dkg.FaultDealing, dkg.FaultShare, dkg.FaultComplaint, dkg.FaultSigned:
+		return e.withProof(sourceDKG, fault.Proof)
+	}
+	return nil, false
+}
+
+func (e *Evidence) withProof(s source, proof []byte) (*Evidence, bool) {
+	if len(proof) == 0 {
+		return nil, false
+	}
+	e.source, e.proof = s, slices.Clone(proof)
+	return e, true
+}
+
+// form is version u8 | source u8 | scope | proof, to the end.
+func (e *Evidence) form(c *codec.Codec) {
+	c.Const(version)
+	codec.Int(c, 1, &e.source)
+	switch e.source {
+	case sourceEcho, sourceDKG:
+		e.ceremony.form(c)
+	case sourceSign, sourceAgree:
+		formCommittee(c, &e.committee)
+	case sourceReshare:
+		c.Large(3, &e.session)
+	default:
+		c.Check(false)
+	}
+	c.Rest(&e.proof)
+}
+
+// formCommittee leaves out the ID. A reader computes it, so that it always matches the other fields.
+func formCommittee(c *codec.Codec, committee *module.Committee) {
+	c.Fixed(committee.Federation[:])
+	codec.Int(c, 4, &committee.Number)
+	codec.List(c, 1, &committee.Members, func(id *module.MemberID) { formMemberID(c, id) })
+	c.Check(len(committee.Members) <= protocols.MaxMembers)
+	if c.Reading() {
+		*committee = module.NewCommittee(committee.Federation, committee.Number, committee.Members)
+	}
+}
+
+func formMemberID(c *codec.Codec, id *module.MemberID) {
+	codec.Bytes(c, 1, id)
+	c.Check(len(*id) > 0 && len(*id) <= protocols.MaxNodeID)
+}
+
+// Bytes returns the binary encoding. It can be too large for a command of the log, for example if it shows a resharing
+// of 32 keys among more than 80 members.
+func (e *Evidence) Bytes() []byte { return codec.Write(e.form) }
+
+// Decode is the inverse of [Evidence.Bytes]. It does not verify the proof.
+func Decode(b []byte) (*Evidence, error) {
+	if len(b) > MaxSize {
+		return nil, fmt.Errorf("%w: it is larger than %d bytes", ErrMalformed, MaxSize)
+	}
+	e := new(Evidence)
+	if err := codec.Parse(slices.Clone(b), e.form); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	return e, nil
+}
+
+// PEM returns the evidence as a text file: [Evidence.Bytes] in a PEM block of type "FROSTFED EVIDENCE".
+func (e *Evidence) PEM() []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: e.Bytes()})
+}
+
+// Parse is the inverse of [Evidence.PEM]. It tolerates text before the block and other line endings, so that a file
+// survives an email. It does not verify the proof.
+func Parse(file []byte) (*Evidence, error) {
+	if len(file) > MaxFileSize {
+		return nil, fmt.Errorf("%w: the file is larger than %d bytes", ErrMalformed, MaxFileSize)
+	}
+	block, rest := pem.Decode(file)
+	if block == nil || block.Type != blockType || len(block.Headers) > 0 || len(bytes.TrimSpace(rest)) > 0 {
+		return nil, fmt.Errorf("%w: want exactly one PEM block of type %q", ErrMalformed, blockType)
+	}
+	return Decode(block.Bytes)
+}

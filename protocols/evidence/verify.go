@@ -1,0 +1,123 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagOffence = "frostfed/v1/evidence/offence"
+
+// ErrProof is wrapped by the errors of [Evidence.Verify].
+var ErrProof = errors.New("the evidence proves nothing")
+
+// A Verdict is what evidence proves.
+type Verdict struct {
+	// ID is the hash of the scope, the culprit and the kind. Members may hold different proofs of one offence, and a
+	// culprit may repeat the offence, but within one committee, ceremony or session all those proofs have the same ID.
+	ID module.Hash
+
+	// Federation is the federation in which the culprit has cheated. The caller must compare it with the expected ID.
+	Federation module.Hash
+
+	Culprit module.MemberID
+
+	// Kind is [KindBadDealing], or the kind of the fault that package echo, dkg, sign or agree has reported.
+	Kind string
+
+	// Summary completes a sentence that begins with the culprit's name. It is printable ASCII.
+	Summary string
+}
+
+func newVerdict(federation, scope module.Hash, culprit module.MemberID, kind, summary string) Verdict {
+	id := module.Sum(tagOffence, codec.Write(func(c *codec.Codec) {
+		c.Fixed(scope[:])
+		codec.Bytes(c, 1, &culprit)
+		codec.Bytes(c, 1, &kind)
+	}))
+	return Verdict{ID: id, Federation: federation, Culprit: culprit, Kind: kind, Summary: summary}
+}
+
+// Verify checks the evidence from scratch. It is deterministic. Outside of tests, verify is
+// [protocols.VerifyIdentity].
+func (e *Evidence) Verify(verify protocols.Verify) (verdict Verdict, err error) {
+	switch e.source {
+	case sourceEcho:
+		verdict, err = e.verifyEquivocation(verify)
+	case sourceDKG:
+		verdict, err = e.verifyKeyGeneration(verify)
+	case sourceSign:
+		verdict, err = e.verifyPartialSignature(verify)
+	case sourceAgree:
+		verdict, err = e.verifyDoubleVotes(verify)
+	case sourceReshare:
+		verdict, err = e.verifyDealing(verify)
+	default:
+		err = errors.New("it is empty")
+	}
+	if err != nil {
+		return Verdict{}, fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return verdict, nil
+}
+
+func (e *Evidence) verifyEquivocation(verify protocols.Verify) (Verdict, error) {
+	found, err := echo.VerifyEquivocation(e.ceremony.ID(), e.proof, verify)
+	if err != nil {
+		return Verdict{}, err
+	}
+	deed := fmt.Sprintf("signed two different broadcasts under the topic %+q", found.Topic)
+	return e.ceremonyVerdict(found.Sender, echo.FaultEquivocation, deed), nil
+}
+
+var keyGenerationDeeds = map[string]string{
+	dkg.FaultDealing:   "broadcast a malformed dealing",
+	dkg.FaultShare:     "dealt a share that does not match its commitments",
+	dkg.FaultComplaint: "made a false complaint",
+	dkg.FaultSigned:    "both complained about the dealings and signed them",
+}
+
+func (e *Evidence) verifyKeyGeneration(verify protocols.Verify) (Verdict, error) {
+	found, err := dkg.VerifyProof(e.ceremony.Participants, e.ceremony.Notary(verify), e.proof)
+	if err != nil {
+		return Verdict{}, err
+	}
+	return e.ceremonyVerdict(found.Culprit, found.Kind, keyGenerationDeeds[found.Kind]), nil
+}
+
+func (e *Evidence) ceremonyVerdict(culprit module.MemberID, kind, deed string) Verdict {
+	summary := fmt.Sprintf("%s in the key generation of ceremony %d", deed, e.ceremony.Number)
+	return newVerdict(e.ceremony.Federation, e.ceremony.ID(), culprit, kind, summary)
+}
+
+func (e *Evidence) verifyPartialSignature(verify protocols.Verify) (Verdict, error) {
+	found, err := sign.VerifyProof(e.committee.ID, e.proof, verify)
+	if err != nil {
+		return Verdict{}, err
+	}
+	deed := fmt.Sprintf("sent an invalid partial signature for item %d of request %x", found.Item, found.Request)
+	return e.committeeVerdict(found.Culprit, sign.FaultBadPartial, deed)
+}
+
+func (e *Evidence) verifyDoubleVotes(verify protocols.Verify) (Verdict, error) {
+	culprit, err := agree.VerifyDoubleVotes(e.committee.ID, e.proof, verify)
+	if err != nil {
+		return Verdict{}, err
+	}
+	return e.committeeVerdict(culprit, agree.FaultDoubleVotes, "signed conflicting votes in two slots of the log")
+}
+
+func (e *Evidence) committeeVerdict(culprit module.MemberID, kind, deed string) (Verdict, error) {
+	if !e.committee.Has(culprit) {
+		return Verdict{}, errors.New("the signer is not in the committee")
+	}
+	summary := fmt.Sprintf("%s as a member of committee %d", deed, e.committee.Number)
+	return newVerdict(e.committee.Federation, e.committee.ID, culprit, kind, summary), nil
+}

@@ -1,0 +1,92 @@
+package evidence
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// All tests use one federation of four members with real keys.
+const (
+	size      = 4
+	threshold = 3
+	culprit   = 1
+	victim    = 2
+)
+
+var (
+	federation = module.Hash(bytes32("federation"))
+	members    = newMembers()
+	ids        = protocols.Map(members, func(m member) module.MemberID { return m.ID })
+	committee  = module.NewCommittee(federation, 5, ids)
+	ceremony   = Ceremony{
+		Federation: federation, Number: 7,
+		Participants: protocols.Map(members, func(m member) Participant { return m.Participant }),
+	}
+)
+
+type member struct {
+	Participant
+	identity   ed25519.PrivateKey
+	hostSecret []byte
+}
+
+func newMembers() (list []member) {
+	for i := range size {
+		m := member{identity: ed25519.NewKeyFromSeed(bytes32("identity ", i)), hostSecret: bytes32("host ", i)}
+		m.ID = protocols.IDOf(ed25519.PublicKey(m.identity[ed25519.SeedSize:]))
+		m.HostKey = must(chilldkg.HostPubkeyGen(m.hostSecret))
+		list = append(list, m)
+	}
+	return list
+}
+
+func (m member) sign(preimage []byte) ([64]byte, error) {
+	return [64]byte(ed25519.Sign(m.identity, preimage)), nil
+}
+
+func (m member) echo() *echo.Machine {
+	return must(echo.New(echo.Config{
+		Federation: ceremony.ID(), Self: m.ID, Members: ids, Sign: m.sign, Verify: protocols.VerifyIdentity,
+		Admit: func(protocols.NodeID, string) bool { return true },
+	}))
+}
+
+// equivocation runs two copies of the culprit, and returns what the victim reports.
+func equivocation(topic string) (faults []protocols.Fault) {
+	witness := members[victim].echo()
+	for _, payload := range []string{"yes", "no"} {
+		for _, msg := range must(members[culprit].echo().Broadcast(0, topic, []byte(payload))).Send {
+			if msg.To == ids[victim] {
+				faults = append(faults, witness.Step(0, ids[culprit], msg.Body).Faults...)
+			}
+		}
+	}
+	return faults
+}
+
+func TestEquivocationConvicts(t *testing.T) {
+	e, _ := FromCeremony(ceremony, equivocation("topic")[0])
+	verdict, err := must(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
+	if err != nil || verdict.Culprit != ids[culprit] {
+		t.Fatalf("Verify = %+v, %v, want a verdict against member %d", verdict, err, culprit)
+	}
+}
+
+func bytes32(label ...any) []byte {
+	hash := sha256.Sum256(fmt.Append(nil, label...))
+	return hash[:]
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
