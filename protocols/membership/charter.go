@@ -20,7 +20,7 @@ const (
 	maxCharterNameSize = 64
 	maxModuleNameSize  = 64
 	maxModules         = 16
-	maxParamsSize      = 1024
+	maxParamsSize      = 512
 
 	maxPlanSize = 1 + maxCharterNameSize + 1 + 255 + 1 + maxModules*(1+maxModuleNameSize+4+2+maxParamsSize)
 
@@ -62,7 +62,7 @@ type ModuleSpec struct {
 	// Version is the version in force at the founding (U1). It is at least 1.
 	Version uint32
 
-	// Params holds up to 1,024 bytes of settings, which only the module interprets.
+	// Params holds up to 512 bytes of settings, which only the module interprets.
 	Params []byte
 }
 

@@ -1,0 +1,130 @@
+package founding
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base32"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/crypto/scrypt"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+const (
+	// codeAlphabet is Crockford's base32, which has no letter that looks like a digit.
+	codeAlphabet  = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+	codeLength    = 24 // in characters
+	codeGroupSize = 4
+
+	tagSalt     = "frostfed/v1/founding/salt"
+	tagChecksum = "frostfed/v1/founding/checksum"
+
+	// scryptN makes one guess of a password cost 64 MiB of memory and about 0.2 s, so trying half of all passwords takes
+	// 3,500 processor years. The salt makes that work useless for any other meeting.
+	scryptN = 1 << 16
+)
+
+// ErrCode is wrapped by the errors of [ParseCode].
+var ErrCode = errors.New("not a founding code")
+
+var codeEncoding = base32.NewEncoding(codeAlphabet).WithPadding(base32.NoPadding)
+
+// A Code is what the starter reads out. Its text is 24 characters in groups of four, and encodes Host, Password and a
+// checksum of 16 bits.
+type Code struct {
+	// Host is the public part: the fingerprint of the peer that hosts the meeting. That peer has a new random identity
+	// for each meeting. Host locates the meeting, authenticates its host, and salts the password.
+	Host protocols.Fingerprint
+
+	// Password is the secret part: 40 random bits.
+	Password [5]byte
+}
+
+func (c Code) bytes() []byte {
+	sum := memberkey.Hash(tagChecksum, c.Host[:], c.Password[:])
+	return slices.Concat(c.Host[:], c.Password[:], sum[:2])
+}
+
+// String returns the text of the code, which contains the secret part.
+func (c Code) String() string {
+	groups := slices.Collect(slices.Chunk([]byte(codeEncoding.EncodeToString(c.bytes())), codeGroupSize))
+	return string(bytes.Join(groups, []byte("-")))
+}
+
+// ParseCode reads a code as people write it: in either case, with any dashes and spaces, with O for 0, and with I or L
+// for 1. An error wraps [ErrCode]. It does not repeat the text, because most of the secret part may be right.
+func ParseCode(text string) (Code, error) {
+	var chars []rune
+	for _, r := range strings.NewReplacer("O", "0", "I", "1", "L", "1").Replace(strings.ToUpper(text)) {
+		switch {
+		case unicode.IsSpace(r) || unicode.Is(unicode.Dash, r): // chat programs replace hyphens by other dashes
+		case !strings.ContainsRune(codeAlphabet, r):
+			group := len(chars)/codeGroupSize + 1
+			return Code{}, fmt.Errorf("%w: group %d has %q, which occurs in no code", ErrCode, group, r)
+		default:
+			chars = append(chars, r)
+		}
+	}
+	raw, err := codeEncoding.DecodeString(string(chars))
+	if err != nil || len(chars) != codeLength {
+		return Code{}, fmt.Errorf("%w: it has %d letters and digits, and a code has %d, in groups of %d",
+			ErrCode, len(chars), codeLength, codeGroupSize)
+	}
+	var c Code
+	copy(c.Host[:], raw)
+	copy(c.Password[:], raw[len(c.Host):])
+	if !bytes.Equal(raw, c.bytes()) {
+		return Code{}, fmt.Errorf("%w: its checksum is wrong, so a character is mistyped or out of order", ErrCode)
+	}
+	return c, nil
+}
+
+// A Secret is the key that is derived from a code. It authenticates questions and answers.
+type Secret struct{ key [32]byte }
+
+// Secret derives the key with scrypt, which takes about 0.2 s.
+func (c Code) Secret() Secret {
+	key, err := scrypt.Key(c.Password[:], append([]byte(tagSalt), c.Host[:]...), scryptN, 8, 1, 32)
+	if err != nil {
+		panic("founding: " + err.Error()) // unreachable: the parameters are valid constants
+	}
+	return Secret{key: [32]byte(key)}
+}
+
+// A route is the direction of a message and its two ends. The MAC covers it, and the connection proves who the ends
+// are, so nobody can reflect a message or pass it on as its own.
+type route struct {
+	isAnswer bool
+	from, to protocols.NodeID
+}
+
+func (s Secret) mac(r route, body []byte) []byte {
+	h := hmac.New(sha256.New, s.key[:])
+	h.Write(codec.Write(func(c *codec.Codec) {
+		c.Bool(&r.isAnswer)
+		codec.Bytes(c, 1, &r.from)
+		codec.Bytes(c, 1, &r.to)
+	}))
+	h.Write(body)
+	return h.Sum(nil)
+}
+
+// seal encodes a message and appends its MAC.
+func (s Secret) seal(r route, form func(*codec.Codec)) []byte {
+	body := codec.Write(form)
+	return append(body, s.mac(r, body)...)
+}
+
+// open decodes a message, and reports whether it is authentic and well formed.
+func (s Secret) open(r route, sealed []byte, form func(*codec.Codec)) bool {
+	size := len(sealed) - sha256.Size
+	return size >= 0 && hmac.Equal(sealed[size:], s.mac(r, sealed[:size])) && codec.Read(sealed[:size], form)
+}

@@ -1,0 +1,86 @@
+//go:build legacy
+
+package founding
+
+import (
+	"encoding/hex"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// The text and the key were computed from the specification with Python's hashlib.
+var (
+	testCode = Code{
+		Host:     protocols.NodeID("host").Fingerprint(),
+		Password: [5]byte{0x9b, 0xe9, 0x4e, 0x73, 0x7a},
+	}
+	testCodeText = "RM3G-RGCF-15X3-16Z9-9SSQ-NBZ9"
+	testCodeKey  = "eea54e29eb00a106907e6df55b8e12f52ad8830e8979d1c258182180bf2c4349"
+)
+
+func TestCodeIsReadAsPeopleWriteIt(t *testing.T) {
+	if got := testCode.String(); got != testCodeText {
+		t.Errorf("text of the code = %s, want %s", got, testCodeText)
+	}
+	for _, code := range []Code{testCode, {Password: [5]byte{1, 1, 1, 1, 1}}} {
+		text := code.String()
+		for _, same := range []string{
+			text,
+			strings.ToLower(text),
+			" " + strings.ReplaceAll(text, "-", " ") + "\r\n",
+			strings.ReplaceAll(text, "-", ""),
+			strings.ReplaceAll(text, "-", "\u2013"),
+			strings.NewReplacer("0", "o", "1", "l").Replace(text),
+			strings.NewReplacer("0", "O", "1", "I").Replace(text),
+		} {
+			if got, err := ParseCode(same); err != nil || got != code {
+				t.Errorf("ParseCode(%q) = %v, %v; want %v", same, got, err, code)
+			}
+		}
+	}
+}
+
+func TestTypingErrorsInACodeAreNamed(t *testing.T) {
+	text := strings.ReplaceAll(testCodeText, "-", "")
+	mistyped := map[string]string{
+		"":                         "it has 0 letters and digits, and a code has 24",
+		text[:23]:                  "it has 23 letters and digits",
+		text + "A":                 "it has 25 letters and digits",
+		text[:9] + "U" + text[10:]: "group 3 has 'U'",
+		text[:23] + "é":            "group 6 has 'É'",
+	}
+	for i := range text {
+		for _, r := range codeAlphabet {
+			mistyped[text[:i]+string(r)+text[i+1:]] = "checksum is wrong"
+		}
+		if i > 0 {
+			mistyped[text[:i-1]+text[i:i+1]+text[i-1:i]+text[i+1:]] = "checksum is wrong"
+		}
+	}
+	delete(mistyped, text)
+	for typed, want := range mistyped {
+		_, err := ParseCode(typed)
+		if !errors.Is(err, ErrCode) || !strings.Contains(err.Error(), want) {
+			t.Fatalf("ParseCode(%q): error %v, want ErrCode with %q", typed, err, want)
+		}
+		if strings.Contains(err.Error(), text[16:20]) {
+			t.Fatalf("ParseCode(%q): error %q repeats the secret part", typed, err)
+		}
+	}
+}
+
+// With a constant salt, one table of stretched passwords would open every founding.
+func TestPasswordIsSaltedWithThePublicPart(t *testing.T) {
+	secret := testCode.Secret()
+	if got := hex.EncodeToString(secret.key[:]); got != testCodeKey {
+		t.Errorf("key of the code = %s, want %s", got, testCodeKey)
+	}
+	other := testCode
+	other.Host[7] ^= 1
+	if other.Secret() == secret {
+		t.Error("two meetings with the same password have the same key, want different keys")
+	}
+}

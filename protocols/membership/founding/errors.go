@@ -1,0 +1,62 @@
+package founding
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// ErrAnswer means that an answer does not come from a meeting with this code. The founder may ask again.
+var ErrAnswer = errors.New("no founder with this code answers")
+
+// ErrEnded is wrapped by every error after which a founder cannot go on, together with one of the reasons below.
+var ErrEnded = errors.New("the founding has ended")
+
+// The reasons why a founding ends for a founder.
+var (
+	ErrFull     = errors.New("all founders are there already")
+	ErrTaken    = errors.New("another founder has the same name")
+	ErrDeclined = errors.New("a founder did not confirm the check")
+	ErrUnsteady = errors.New("founders have stopped or restarted too often")
+	ErrFounded  = errors.New("all founders have agreed already")
+	ErrStopped  = errors.New("the founder that started the meeting has stopped")
+	ErrRefused  = errors.New("the meeting refuses what this founder has sent")
+
+	// ErrDeceived means that the meeting has done something that no correct program does.
+	ErrDeceived = errors.New("somebody may be trying to deceive you")
+)
+
+// wireReasons holds the reasons that a meeting can send. The index is the number on the wire.
+var wireReasons = []error{nil, ErrFull, ErrTaken, ErrDeclined, ErrUnsteady, ErrFounded, ErrStopped, ErrRefused}
+
+// A refusal tells a founder why it cannot go on. The zero value refuses nothing.
+type refusal struct {
+	reason error  // one of wireReasons
+	who    string // the name of the founder that caused it, or empty
+}
+
+func (r refusal) err() error {
+	if r.who == "" {
+		return fmt.Errorf("%w: %w", ErrEnded, r.reason)
+	}
+	return fmt.Errorf("%w: %w: %s", ErrEnded, r.reason, r.who)
+}
+
+func (r *refusal) form(c *codec.Codec) {
+	var number int
+	for i, reason := range wireReasons {
+		if errors.Is(r.reason, reason) {
+			number = i
+		}
+	}
+	codec.Int(c, 1, &number)
+	codec.Bytes(c, 1, &r.who)
+	c.Check(number < len(wireReasons) && (r.who == "" || number > 0 && membership.CheckName(r.who) == nil))
+	if c.Reading() && number < len(wireReasons) {
+		r.reason = wireReasons[number]
+	}
+}
+
+func deceived(detail string) error { return fmt.Errorf("%w: %w: %s", ErrEnded, ErrDeceived, detail) }

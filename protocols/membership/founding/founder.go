@@ -1,0 +1,217 @@
+package founding
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A Founder is one participant of a meeting. Its caller sends [Founder.Question] to the meeting about once a second,
+// and passes each answer to [Founder.Handle]. The caller also takes the steps that need an operator or a disk:
+//
+//   - Enter, once Plan has returned the plan;
+//   - Agree or Decline, once Charter has returned the check and the operator has compared it;
+//   - Adopt, once Stage has reached Agreed and the charter is stored.
+type Founder struct {
+	self, host protocols.NodeID
+	secret     Secret
+	random     func() [32]byte
+
+	step   Step
+	card   *membership.Card // nil before Enter
+	rounds int              // how often this founder has entered
+
+	// These fields repeat the meeting's last answer. The plan cannot change after Enter.
+	plan  membership.Plan
+	stage Step
+	ahead uint32
+
+	// These fields belong to the present round. A nonce is revealed for only one roster.
+	nonce   [32]byte
+	roster  roster              // nil before Revealed
+	charter *membership.Charter // nil before Revealed
+	check   string              // empty until all nonces are known
+}
+
+// NewFounder returns the founder self, which polls the meeting at the peer host. Each call of random must return 32
+// fresh random bytes.
+func NewFounder(self, host protocols.NodeID, secret Secret, random func() [32]byte) *Founder {
+	return &Founder{self: self, host: host, secret: secret, random: random}
+}
+
+// Question returns the next message to the meeting.
+func (f *Founder) Question() []byte {
+	q := question{step: f.step}
+	if f.roster != nil {
+		q.roster, q.nonce = f.roster.hash(), f.nonce
+	}
+	if f.step == Entered {
+		q.entry = f.entry()
+	}
+	return f.secret.seal(route{from: f.self, to: f.host}, q.form)
+}
+
+func (f *Founder) entry() entry { return entry{f.card.Bytes(), commit(f.self, f.nonce)} }
+
+// Handle takes an answer of the meeting. An error is either [ErrAnswer] or wraps [ErrEnded].
+func (f *Founder) Handle(raw []byte) error {
+	var a answer
+	if !f.secret.open(route{isAnswer: true, from: f.host, to: f.self}, raw, a.form) {
+		return ErrAnswer
+	}
+	if a.refusal.reason != nil {
+		return a.refusal.err()
+	}
+	if f.step != Looking && !samePlan(a.plan, f.plan) {
+		return deceived("the plan has changed")
+	}
+	f.plan, f.stage, f.ahead = a.plan, a.stage, a.ahead
+
+	switch f.step {
+	case Entered:
+		if a.roster != nil {
+			return f.acceptRoster(a.roster)
+		}
+	case Revealed, Agreed:
+		if a.stage < Entered || a.roster != nil {
+			return f.startOver()
+		}
+		if a.stage >= Revealed && f.check == "" {
+			return f.computeCheck(a.nonces)
+		}
+	case Looking, Adopted, Left, Declined:
+	}
+	return nil
+}
+
+func samePlan(a, b membership.Plan) bool {
+	return bytes.Equal(
+		codec.Write(func(c *codec.Codec) { planForm(c, &a) }),
+		codec.Write(func(c *codec.Codec) { planForm(c, &b) }))
+}
+
+// acceptRoster makes the charter from the plan and the roster. The next question reveals the nonce.
+func (f *Founder) acceptRoster(r roster) error {
+	own := f.entry()
+	isOwn := func(e entry) bool { return e.commitment == own.commitment && bytes.Equal(e.card, own.card) }
+	if len(r) != f.plan.Founders || !slices.ContainsFunc(r, isOwn) {
+		return deceived("the list of founders has the wrong length, or lacks what this founder has sent")
+	}
+	cards := make([]*membership.Card, len(r))
+	for i, e := range r {
+		var err error
+		if cards[i], err = membership.DecodeCard(e.card); err != nil {
+			return deceived(err.Error())
+		}
+	}
+	charter, err := membership.NewCharter(f.plan.Name, f.plan.Network, cards, f.plan.Modules)
+	if err != nil {
+		return deceived(err.Error())
+	}
+	if !slices.Equal(charter.Founders, cards) {
+		return deceived("the founders are in the wrong order")
+	}
+	f.step, f.roster, f.charter = Revealed, r, charter
+	return nil
+}
+
+// computeCheck verifies all nonces against their commitments, and derives the check.
+func (f *Founder) computeCheck(nonces [][32]byte) error {
+	if len(nonces) != len(f.roster) {
+		return deceived("nonces are missing")
+	}
+	id, rosterHash := f.charter.ID(), f.roster.hash()
+	transcript := slices.Concat(id[:], rosterHash[:])
+	for i, card := range f.charter.Founders {
+		if commit(card.NodeID(), nonces[i]) != f.roster[i].commitment {
+			return deceived("the nonce of " + card.Name + " does not match its commitment")
+		}
+		transcript = append(transcript, nonces[i][:]...)
+	}
+	hash := memberkey.Hash(tagCheck, transcript)
+	digits := binary.BigEndian.Uint64(hash[:]) % 1e8
+	f.check = fmt.Sprintf("%04d %04d", digits/1e4, digits%1e4)
+	return nil
+}
+
+// startOver enters again after the meeting has discarded its roster.
+func (f *Founder) startOver() error {
+	if f.rounds == maxRounds {
+		return refusal{reason: ErrUnsteady}.err()
+	}
+	f.Enter(f.card)
+	return nil
+}
+
+// Enter offers this founder's card, with a commitment to a fresh nonce.
+func (f *Founder) Enter(card *membership.Card) {
+	f.step, f.card = Entered, card
+	f.rounds++
+	f.nonce, f.roster, f.charter, f.check = f.random(), nil, nil, ""
+}
+
+// Agree records that the operator has confirmed the check. It does nothing while there is no check. The caller must
+// make sure that Charter still returns the check that the operator saw, because a new round changes it.
+func (f *Founder) Agree() {
+	if f.step == Revealed && f.check != "" {
+		f.step = Agreed
+	}
+}
+
+// Decline records that the operator saw another check, or other names, than another founder. It ends the meeting for
+// all founders.
+func (f *Founder) Decline() { f.step = Declined }
+
+// Adopt records that this founder has stored the charter.
+func (f *Founder) Adopt() { f.step = Adopted }
+
+// Leave records that this founder stops. It reports whether the caller should send one more question to say so.
+func (f *Founder) Leave() bool {
+	if f.step == Looking || f.step >= Adopted {
+		return false
+	}
+	f.step = Left
+	return true
+}
+
+// Step returns the progress of this founder.
+func (f *Founder) Step() Step { return f.step }
+
+// Stage returns the last step that all founders have taken.
+func (f *Founder) Stage() Step { return f.stage }
+
+// Plan returns what the starter wants to found. It is the zero value before the first answer.
+func (f *Founder) Plan() membership.Plan { return f.plan }
+
+// Charter returns the charter and the check that the operators compare, such as "1234 5678". The charter is nil until
+// all founders have revealed their nonces.
+func (f *Founder) Charter() (charter *membership.Charter, check string) {
+	if f.check == "" {
+		return nil, ""
+	}
+	return f.charter, f.check
+}
+
+// Rounds returns how often this founder has entered. It exceeds 1 if another founder has stopped or restarted.
+func (f *Founder) Rounds() int { return f.rounds }
+
+// Waiting returns how many founders have taken the step after Stage. Once the roster is known, it also returns the
+// names of the founders that have not.
+func (f *Founder) Waiting() (done int, missing []string) {
+	if f.charter != nil && f.stage >= Entered && f.stage < Adopted {
+		for i, card := range f.charter.Founders {
+			isAhead := f.ahead&(1<<i) != 0 || card.NodeID() == f.self && f.step > f.stage
+			if !isAhead {
+				missing = append(missing, card.Name)
+			}
+		}
+	}
+	return bits.OnesCount32(f.ahead), missing
+}

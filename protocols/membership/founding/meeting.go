@@ -1,0 +1,194 @@
+package founding
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// seatTimeout is how long a silent founder keeps its seat, in milliseconds. Founders poll about once a second.
+const seatTimeout protocols.Time = 30_000
+
+// A Meeting collects the founders' cards and passes them on. Founders need not trust it: each [Founder] verifies what
+// it receives.
+type Meeting struct {
+	self    protocols.NodeID // the peer that hosts the meeting
+	starter protocols.NodeID // the founder that runs it
+	secret  Secret
+	plan    membership.Plan
+
+	seats  []*seat // in the order of arrival until the roster is fixed, and then in its order
+	roster roster  // nil until all seats are taken
+	rounds int     // how many rosters have been discarded
+	end    refusal // why the meeting has ended for all founders, or zero
+}
+
+// A seat is what the meeting knows about a founder.
+type seat struct {
+	card       *membership.Card
+	commitment [32]byte
+	nonce      [32]byte       // zero before Revealed
+	step       Step           // from Entered to Adopted; never decreases
+	lastSeen   protocols.Time // when the founder last asked
+}
+
+// NewMeeting starts a meeting at the peer self, on behalf of the founder starter. An error wraps
+// [membership.ErrCharter].
+func NewMeeting(self, starter protocols.NodeID, plan membership.Plan, secret Secret) (*Meeting, error) {
+	if err := checkPlan(plan); err != nil {
+		return nil, err
+	}
+	return &Meeting{self: self, starter: starter, secret: secret, plan: plan}, nil
+}
+
+func checkPlan(plan membership.Plan) error {
+	if plan.Founders > MaxFounders {
+		return fmt.Errorf("%w: at most %d founders can meet with a code, not %d",
+			membership.ErrCharter, MaxFounders, plan.Founders)
+	}
+	return plan.Check()
+}
+
+// Answer returns the answer to a peer's [Founder.Question], or nil if the peer does not know the code.
+func (m *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) []byte {
+	var q question
+	if !m.secret.open(route{from: from, to: m.self}, raw, q.form) {
+		return nil
+	}
+	m.expireSeats(now)
+
+	a := answer{plan: m.plan, refusal: m.end}
+	if m.end.reason == nil {
+		a.refusal = cmp.Or(m.handle(now, from, q), m.end)
+	}
+	a.stage = m.stage()
+	for i, s := range m.seats {
+		if s.step > a.stage {
+			a.ahead |= 1 << i
+		}
+	}
+	switch {
+	case m.roster == nil || m.seatOf(from) == nil:
+	case q.roster != m.roster.hash():
+		a.roster = m.roster
+	case a.stage >= Revealed:
+		a.nonces = protocols.Map(m.seats, func(s *seat) [32]byte { return s.nonce })
+	}
+	return m.secret.seal(route{isAnswer: true, from: m.self, to: from}, a.form)
+}
+
+// stage returns the last step that all founders have taken.
+func (m *Meeting) stage() Step {
+	if m.roster == nil {
+		return Looking
+	}
+	return slices.Min(protocols.Map(m.seats, func(s *seat) Step { return s.step }))
+}
+
+// isSettled reports whether all founders have agreed. Some may have adopted the charter, so nothing can undo it.
+func (m *Meeting) isSettled() bool { return m.stage() >= Agreed }
+
+func (m *Meeting) seatOf(id protocols.NodeID) *seat {
+	return protocols.Find(m.seats, func(s *seat) bool { return s.card.NodeID() == id })
+}
+
+func (m *Meeting) cards() []*membership.Card {
+	return protocols.Map(m.seats, func(s *seat) *membership.Card { return s.card })
+}
+
+// handle applies a question. It returns a refusal that concerns only the sender; m.end concerns all founders.
+func (m *Meeting) handle(now protocols.Time, from protocols.NodeID, q question) refusal {
+	s := m.seatOf(from)
+	if s != nil {
+		s.lastSeen = now
+	}
+	// A founder with an outdated roster sees from the answer that it has to enter again.
+	holdsRoster := s != nil && m.roster != nil && q.roster == m.roster.hash()
+
+	switch q.step {
+	case Looking:
+	case Entered:
+		return m.enter(now, from, q.entry)
+	case Revealed, Agreed, Adopted:
+		if !holdsRoster {
+			break
+		}
+		if commit(from, q.nonce) != s.commitment {
+			return refusal{reason: ErrRefused}
+		}
+		s.nonce, s.step = q.nonce, max(s.step, q.step)
+	case Declined:
+		if holdsRoster && !m.isSettled() {
+			m.end = refusal{ErrDeclined, s.card.Name}
+		}
+	case Left:
+		switch {
+		case m.isSettled():
+		case from == m.starter:
+			m.end = refusal{reason: ErrStopped}
+		case s != nil:
+			m.vacate(s)
+		}
+	}
+	return refusal{}
+}
+
+// enter gives a founder a seat, and fixes the roster if that was the last seat.
+func (m *Meeting) enter(now protocols.Time, from protocols.NodeID, e entry) refusal {
+	card, err := membership.DecodeCard(e.card)
+	if err != nil || card.NodeID() != from {
+		return refusal{reason: ErrRefused}
+	}
+	switch s := m.seatOf(from); {
+	case s == nil && len(m.seats) == m.plan.Founders:
+		return refusal{reason: ErrFull}
+	case s == nil:
+	case s.commitment == e.commitment: // a repeated question
+		return refusal{}
+	case m.isSettled():
+		return refusal{reason: ErrFounded}
+	default: // the founder's process has restarted
+		m.vacate(s)
+	}
+	switch err := card.CheckDistinct(m.cards()); {
+	case errors.Is(err, membership.ErrNameTaken):
+		return refusal{ErrTaken, card.Name}
+	case err != nil:
+		return refusal{reason: ErrRefused}
+	}
+
+	m.seats = append(m.seats, &seat{card: card, commitment: e.commitment, step: Entered, lastSeen: now})
+	if len(m.seats) == m.plan.Founders {
+		slices.SortFunc(m.seats, func(a, b *seat) int { return slices.Compare(a.card.Host[:], b.card.Host[:]) })
+		m.roster = protocols.Map(m.seats, func(s *seat) entry { return entry{s.card.Bytes(), s.commitment} })
+	}
+	return refusal{}
+}
+
+// vacate frees a seat. If the roster was fixed, some nonces may be known, so all founders must enter again.
+func (m *Meeting) vacate(gone *seat) {
+	if m.roster == nil {
+		m.seats = slices.DeleteFunc(m.seats, func(s *seat) bool { return s == gone })
+		return
+	}
+	m.seats, m.roster = nil, nil
+	m.rounds++
+	if m.rounds == maxRounds {
+		m.end = refusal{ErrUnsteady, gone.card.Name}
+	}
+}
+
+// expireSeats frees the seats of silent founders. It stops once the check is shown, because people take their time.
+func (m *Meeting) expireSeats(now protocols.Time) {
+	for m.stage() < Revealed {
+		silent := protocols.Find(m.seats, func(s *seat) bool { return now-s.lastSeen > seatTimeout })
+		if silent == nil {
+			return
+		}
+		m.vacate(silent)
+	}
+}

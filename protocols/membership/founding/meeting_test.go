@@ -1,0 +1,430 @@
+package founding
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/wireform"
+)
+
+func newCard(t testing.TB, seed int, name string, addrs ...string) *membership.Card {
+	t.Helper()
+	keys, err := memberkey.Derive(bytes.Repeat([]byte{byte(seed)}, memberkey.SeedSize), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	card, err := membership.NewCard(keys, name, 1, addrs, func() [32]byte { return [32]byte{} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return card
+}
+
+func planFor(founders int) membership.Plan {
+	modules := []membership.ModuleSpec{{Name: "membership", Version: 1, Params: []byte{7}}}
+	return membership.Plan{Name: "pool", Network: "regtest", Founders: founders, Modules: modules}
+}
+
+// A party is a meeting with its founders, who all know the code. Founder 0 is the starter.
+type party struct {
+	t        testing.TB
+	rand     *rand.Rand
+	now      protocols.Time
+	secret   Secret
+	meeting  *Meeting
+	cards    []*membership.Card
+	founders []*Founder
+}
+
+func newParty(t testing.TB, founders int, seed uint64) *party {
+	t.Helper()
+	p := &party{t: t, rand: rand.New(rand.NewPCG(seed, 0)), secret: Secret{key: [32]byte{1}}}
+	for i := range founders {
+		p.add(newCard(t, i+1, fmt.Sprintf("founder%d", i)))
+	}
+	var err error
+	if p.meeting, err = NewMeeting("host", p.cards[0].NodeID(), planFor(founders), p.secret); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// add starts another founder, and returns its index.
+func (p *party) add(card *membership.Card) int {
+	p.cards, p.founders = append(p.cards, card), append(p.founders, nil)
+	p.restart(len(p.cards) - 1)
+	return len(p.cards) - 1
+}
+
+func (p *party) restart(i int) {
+	p.founders[i] = NewFounder(p.cards[i].NodeID(), "host", p.secret, func() (nonce [32]byte) {
+		for i := range nonce {
+			nonce[i] = byte(p.rand.Uint32())
+		}
+		return nonce
+	})
+}
+
+// ask delivers one question of a founder, and returns the answer.
+func (p *party) ask(i int) []byte {
+	p.now += 10
+	return p.meeting.Answer(p.now, p.founders[i].self, p.founders[i].Question())
+}
+
+// poll lets a founder ask and then take its next step. Its operator confirms any check.
+func (p *party) poll(i int) error {
+	f := p.founders[i]
+	if err := f.Handle(p.ask(i)); err != nil {
+		return err
+	}
+	switch {
+	case f.Step() == Looking:
+		f.Enter(p.cards[i])
+	case f.Step() == Revealed:
+		f.Agree()
+	case f.Step() == Agreed && f.Stage() >= Agreed:
+		f.Adopt()
+	}
+	return nil
+}
+
+// mustPoll polls with the given founders in turn.
+func (p *party) mustPoll(founders ...int) {
+	p.t.Helper()
+	for _, i := range founders {
+		if err := p.poll(i); err != nil {
+			p.t.Fatalf("founder %d: %v", i, err)
+		}
+	}
+}
+
+// runUntil polls in random order, and loses a quarter of the answers, until all founders have taken a step.
+func (p *party) runUntil(step Step) {
+	p.t.Helper()
+	for range 200 * len(p.founders) {
+		if i := p.rand.IntN(len(p.founders)); p.rand.IntN(4) == 0 {
+			p.ask(i)
+		} else {
+			p.mustPoll(i)
+		}
+		if !slices.ContainsFunc(p.founders, func(f *Founder) bool { return f.Step() < step }) {
+			return
+		}
+	}
+	p.t.Fatalf("not all founders have reached step %d", step)
+}
+
+// commonCheck returns the check, and fails unless all founders see that check and the charter of their cards.
+func (p *party) commonCheck() string {
+	p.t.Helper()
+	want, err := membership.NewCharter("pool", "regtest", p.cards, planFor(0).Modules)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	_, wantCheck := p.founders[0].Charter()
+	for i, f := range p.founders {
+		charter, check := f.Charter()
+		if charter == nil || charter.ID() != want.ID() || check != wantCheck || len(check) != len("1234 5678") {
+			p.t.Fatalf("founder %d has charter %v and check %q, want %v and %q", i, charter, check, want, wantCheck)
+		}
+	}
+	return wantCheck
+}
+
+// wantEnd polls with the given founders, and fails unless the founding ends for each of them for that reason.
+func (p *party) wantEnd(reason error, founders ...int) {
+	p.t.Helper()
+	for _, i := range founders {
+		if err := p.poll(i); !errors.Is(err, ErrEnded) || !errors.Is(err, reason) {
+			p.t.Errorf("founder %d: error %v, want ErrEnded with %q", i, err, reason)
+		}
+	}
+}
+
+func TestFoundersAdoptTheSameCharterDespiteLostAnswers(t *testing.T) {
+	for _, n := range []int{2, 5, MaxFounders} {
+		p := newParty(t, n, 1)
+		p.runUntil(Adopted)
+		p.commonCheck()
+		for i := range n {
+			p.mustPoll(i)
+		}
+		if p.mustPoll(0); p.founders[0].Stage() != Adopted {
+			t.Errorf("the starter of %d founders sees stage %d, want Adopted", n, p.founders[0].Stage())
+		}
+	}
+}
+
+func TestLargestAnswerFitsInto60KiB(t *testing.T) {
+	addr := "/" + strings.Repeat("a", 127)
+	card := newCard(t, 1, strings.Repeat("n", 32), slices.Repeat([]string{addr}, 8)...)
+	a := answer{plan: planFor(MaxFounders), roster: slices.Repeat(roster{{card: card.Bytes()}}, MaxFounders)}
+	a.plan.Name, a.plan.Modules = strings.Repeat("n", 64), nil
+	for i := range 16 {
+		spec := membership.ModuleSpec{Name: fmt.Sprintf("%064d", i), Version: 1, Params: make([]byte, 512)}
+		a.plan.Modules = append(a.plan.Modules, spec)
+	}
+	if size := len(Secret{}.seal(route{}, a.form)); size > 60<<10 {
+		t.Errorf("the largest answer has %d bytes, want at most %d", size, 60<<10)
+	}
+}
+
+func TestWaitingNamesTheFoundersThatHaveNotAgreed(t *testing.T) {
+	p := newParty(t, 3, 1)
+	p.mustPoll(0, 1, 2, 0, 1, 2, 0, 1, 2, 0, 1) // all nonces are revealed, and founder 1 agrees
+	p.mustPoll(1)
+	done, missing := p.founders[1].Waiting()
+	if slices.Sort(missing); done != 1 || !slices.Equal(missing, []string{"founder0", "founder2"}) {
+		t.Errorf("Waiting = %d, %v; want 1, [founder0 founder2]", done, missing)
+	}
+}
+
+func TestRestartOfAFounderChangesTheCheck(t *testing.T) {
+	p := newParty(t, 3, 1)
+	p.mustPoll(0, 1, 2, 0, 1, 2, 0, 1, 2, 0, 1, 1)
+	_, oldCheck := p.founders[1].Charter()
+	if oldCheck == "" {
+		t.Fatal("founder 1 has no check yet")
+	}
+	p.restart(2)
+	p.mustPoll(2, 2)
+	p.runUntil(Adopted)
+	if check := p.commonCheck(); check == oldCheck || p.founders[1].Rounds() != 2 {
+		t.Errorf("check %s in round %d, want a new check in round 2", check, p.founders[1].Rounds())
+	}
+}
+
+func TestFoundingEndsWithAReason(t *testing.T) {
+	for name, test := range map[string]func(p *party){
+		"all seats are taken": func(p *party) {
+			p.runUntil(Revealed)
+			late := p.add(newCard(t, 9, "eve"))
+			p.mustPoll(late)
+			p.wantEnd(ErrFull, late)
+		},
+		"the name is taken": func(p *party) {
+			namesake := p.add(newCard(t, 9, "founder1"))
+			p.mustPoll(1, 1, namesake)
+			p.wantEnd(ErrTaken, namesake)
+		},
+		"the card belongs to another founder": func(p *party) {
+			p.mustPoll(1)
+			p.founders[1].Enter(p.cards[0])
+			p.wantEnd(ErrRefused, 1)
+		},
+		"the nonce does not match": func(p *party) {
+			p.runUntil(Revealed)
+			p.founders[1].nonce[0]++
+			p.wantEnd(ErrRefused, 1)
+		},
+		"an operator declines": func(p *party) {
+			p.runUntil(Revealed)
+			p.founders[1].Decline()
+			p.wantEnd(ErrDeclined, 1, 0, 2)
+		},
+		"the starter stops": func(p *party) {
+			p.runUntil(Revealed)
+			p.founders[0].Leave()
+			p.wantEnd(ErrStopped, 0, 1, 2)
+		},
+		"a founder restarts after all have agreed": func(p *party) {
+			p.runUntil(Adopted)
+			p.restart(1)
+			p.mustPoll(1)
+			p.wantEnd(ErrFounded, 1)
+			p.mustPoll(0, 2)
+		},
+		"a founder keeps restarting": func(p *party) {
+			for round := 1; round <= maxRounds; round++ {
+				p.runUntil(Revealed)
+				p.restart(1)
+				p.mustPoll(1)
+				if round < maxRounds {
+					p.mustPoll(1, 0, 2)
+				}
+			}
+			p.wantEnd(ErrUnsteady, 1, 0, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) { test(newParty(t, 3, 1)) })
+	}
+}
+
+func TestSeatOfAFounderThatIsGoneIsFreed(t *testing.T) {
+	for name, leave := range map[string]func(p *party){
+		"it says so":   func(p *party) { p.founders[1].Leave(); p.ask(1) },
+		"it is silent": func(p *party) { p.now += seatTimeout },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newParty(t, 3, 1)
+			p.mustPoll(1, 1)
+			leave(p)
+			p.cards[1] = newCard(t, 9, "founder1") // the same name with other keys
+			p.restart(1)
+			p.runUntil(Adopted)
+			p.commonCheck()
+		})
+	}
+}
+
+func TestImpossiblePlanIsRefused(t *testing.T) {
+	for _, plan := range []membership.Plan{planFor(1), planFor(MaxFounders + 1), {Founders: 2}} {
+		if _, err := NewMeeting("host", "starter", plan, Secret{}); !errors.Is(err, membership.ErrCharter) {
+			t.Errorf("NewMeeting with plan %+v: error %v, want ErrCharter", plan, err)
+		}
+	}
+}
+
+func TestMessagesAreBoundToTheCodeAndToBothPeers(t *testing.T) {
+	p := newParty(t, 2, 1)
+	honest := p.founders[1]
+	eve := NewFounder("eve", "host", Secret{key: [32]byte{2}}, nil)
+	if p.meeting.Answer(0, "eve", eve.Question()) != nil {
+		t.Error("the meeting answers a peer with a wrong code")
+	}
+	if p.meeting.Answer(0, "eve", honest.Question()) != nil {
+		t.Error("the meeting answers a question that was copied from another peer")
+	}
+	if err := p.founders[0].Handle(p.ask(1)); !errors.Is(err, ErrAnswer) {
+		t.Errorf("Handle of the answer to another founder: error %v, want ErrAnswer", err)
+	}
+	if err := honest.Handle(honest.Question()); !errors.Is(err, ErrAnswer) {
+		t.Errorf("Handle of a reflected question: error %v, want ErrAnswer", err)
+	}
+}
+
+// The attacker knows the code and runs one meeting for each victim.
+func TestManInTheMiddleCausesDifferentChecks(t *testing.T) {
+	alice, bob := newParty(t, 2, 1), newParty(t, 2, 1)
+	alice.cards[1] = newCard(t, 9, "founder1")
+	alice.restart(1)
+	alice.runUntil(Adopted)
+	bob.runUntil(Adopted)
+	if check := alice.commonCheck(); check == bob.commonCheck() {
+		t.Errorf("founders with different charters both see the check %s", check)
+	}
+}
+
+// With a known nonce, an attacker could search for a roster that gives the check that it needs.
+func TestNonceIsRevealedForOnlyOneRoster(t *testing.T) {
+	p := newParty(t, 2, 1)
+	victim := p.founders[1]
+	revealed := map[[32]byte]bool{}
+	for round := 1; round <= maxRounds; round++ {
+		p.runUntil(Revealed)
+		revealed[victim.nonce] = true
+		fresh := newParty(t, 2, uint64(1+round))
+		p.meeting, p.founders[0] = fresh.meeting, fresh.founders[0]
+		if round < maxRounds {
+			p.mustPoll(1)
+			if revealed[victim.nonce] || bytes.Contains(victim.Question(), victim.nonce[:]) {
+				t.Fatalf("after round %d the founder enters with a known nonce", round)
+			}
+		}
+	}
+	p.wantEnd(ErrUnsteady, 1)
+}
+
+func TestLyingMeetingIsDetected(t *testing.T) {
+	onRoster := func(lie func(r roster)) func(*answer) {
+		return func(a *answer) {
+			if a.roster != nil {
+				lie(a.roster)
+			}
+		}
+	}
+	for name, lie := range map[string]func(a *answer){
+		"another name":          func(a *answer) { a.plan.Name = "other" },
+		"other parameters":      func(a *answer) { a.plan.Modules[0].Params = nil },
+		"a short roster":        func(a *answer) { a.roster = a.roster[:min(len(a.roster), 1)] },
+		"other commitments":     onRoster(func(r roster) { r[0].commitment[0]++; r[1].commitment[0]++ }),
+		"another order":         onRoster(func(r roster) { slices.Reverse(r) }),
+		"a damaged card":        onRoster(func(r roster) { r[0].card[5]++ }),
+		"another damaged card":  onRoster(func(r roster) { r[1].card[5]++ }),
+		"one card twice":        onRoster(func(r roster) { r[0] = r[1] }),
+		"a missing nonce":       func(a *answer) { a.nonces = a.nonces[:min(len(a.nonces), 1)] },
+		"nonces in wrong order": func(a *answer) { slices.Reverse(a.nonces) },
+	} {
+		p := newParty(t, 2, 1)
+		p.mustPoll(0, 1)
+		victim := p.founders[1]
+		toVictim := route{isAnswer: true, from: "host", to: victim.self}
+		var err error
+		for i := 0; i < 10 && err == nil; i++ {
+			p.mustPoll(0)
+			var a answer
+			if !p.secret.open(toVictim, p.ask(1), a.form) {
+				t.Fatal("the meeting's answer is invalid")
+			}
+			lie(&a)
+			err = victim.Handle(p.secret.seal(toVictim, a.form))
+		}
+		if !errors.Is(err, ErrDeceived) {
+			t.Errorf("answers with %s: error %v, want ErrDeceived", name, err)
+		}
+	}
+}
+
+// transcript returns all messages of a founding of two, without their MACs.
+func transcript(t testing.TB) (messages [][]byte) {
+	p := newParty(t, 2, 1)
+	for range 5 {
+		for i, f := range p.founders {
+			for _, sealed := range [][]byte{f.Question(), p.ask(i)} {
+				messages = append(messages, sealed[:len(sealed)-32])
+			}
+			p.mustPoll(i)
+		}
+	}
+	return messages
+}
+
+func TestWireFormatIsStable(t *testing.T) {
+	refused := answer{plan: planFor(2), refusal: refusal{ErrTaken, "bob"}}
+	wireform.Hold(t, append(transcript(t), Secret{}.seal(route{true, "host", "bob"}, refused.form)), "found/1")
+}
+
+// FuzzMeeting sends arbitrary messages with a valid MAC, at every point of a founding.
+func FuzzMeeting(f *testing.F) {
+	for i, message := range transcript(f) {
+		f.Add(uint8(i/2), message)
+	}
+	f.Fuzz(func(t *testing.T, polls uint8, raw []byte) {
+		var q question
+		var a answer
+		var isQuestion, isAnswer bool
+		alloc.Limit(t, len(raw), 64, 0, func() { isQuestion, isAnswer = codec.Read(raw, q.form), codec.Read(raw, a.form) })
+		if isQuestion && !bytes.Equal(codec.Write(q.form), raw) || isAnswer && !bytes.Equal(codec.Write(a.form), raw) {
+			t.Errorf("the message %x has a second encoding", raw)
+		}
+		if !isQuestion && !isAnswer {
+			return
+		}
+
+		p := newParty(t, 2, 1)
+		for i := range int(polls % 12) {
+			p.mustPoll(i % 2)
+		}
+		founder, verbatim := p.founders[1], func(c *codec.Codec) { c.Fixed(raw) }
+		reply := p.meeting.Answer(p.now, founder.self, p.secret.seal(route{false, founder.self, "host"}, verbatim))
+		if (reply != nil) != isQuestion {
+			t.Errorf("the message is a question: %t, but the meeting answers %x", isQuestion, reply)
+		}
+		err := founder.Handle(p.secret.seal(route{true, "host", founder.self}, verbatim))
+		if errors.Is(err, ErrAnswer) == isAnswer {
+			t.Errorf("the message is an answer: %t, but Handle returns %v", isAnswer, err)
+		}
+		founder.Waiting()
+		p.ask(1)
+	})
+}
