@@ -17,7 +17,7 @@ import (
 type BitcoinShare struct {
 	T         int
 	ThreshPK  [33]byte
-	PubShares [][33]byte // by participant
+	PubShares [][33]byte // by participant; zeros stand for the point at infinity, whose owner cannot sign
 	SecShare  []byte
 }
 
@@ -38,7 +38,12 @@ type bitcoin struct {
 var errForeignShare = errors.New("the secret share does not fit this member's public share")
 
 func newBitcoin(info BitcoinShare) (*bitcoin, error) {
-	shares := protocols.Map(info.PubShares, func(share [33]byte) []byte { return share[:] })
+	shares := make([][]byte, len(info.PubShares))
+	for place, share := range info.PubShares {
+		if share != [33]byte{} {
+			shares[place] = share[:]
+		}
+	}
 	group, err := bip445.NewGroup(bip445.ThresholdInfo{T: info.T, ThreshPK: info.ThreshPK, PubShares: shares})
 	if err != nil {
 		return nil, err
@@ -88,7 +93,7 @@ func (s *BitcoinShare) form(c *codec.Codec) {
 func (b *bitcoin) PublicKey() []byte { return b.info.ThreshPK[:] }
 func (b *bitcoin) T() int            { return b.info.T }
 func (b *bitcoin) N() int            { return len(b.info.PubShares) }
-func (b *bitcoin) usable(int) bool   { return true }
+func (b *bitcoin) usable(i int) bool { return b.info.PubShares[i] != [33]byte{} }
 func (b *bitcoin) slow() bool        { return false }
 func (b *bitcoin) nonceSize() int    { return bip445.PubNonceSize }
 
