@@ -13,6 +13,10 @@ import (
 // FROST against adaptive corruption is not proven, and BIP 445 caps n at 128.
 const MaxMembers = 128
 
+// MaxRoster is the largest number of nodes that forward for each other. It leaves room for MaxMembers members and
+// applicants, and for the members that have just left.
+const MaxRoster = 2 * MaxMembers
+
 // Members is a set of members, by index.
 type Members [MaxMembers / 8]byte
 

@@ -39,7 +39,7 @@ func FuzzDecode(f *testing.F) {
 		var errFr, errLi error
 		alloc.Limit(t, len(b), 8, 0, func() {
 			fr, errFr = decode(b)
-			key, links, errLi = decodeLinks(b, 0, protocols.MaxMembers)
+			key, links, errLi = decodeLinks(b, 0, protocols.MaxRoster)
 		})
 		if errFr == nil {
 			if again := append(fr.encode(), fr.signature...); !bytes.Equal(again, b) {

@@ -143,6 +143,12 @@ func restoreBoot(records []protocols.Record) (uint64, error) {
 	return boot, nil
 }
 
+// CheckRecords returns the error that Restore would return for these records, which wraps ErrRecord.
+func CheckRecords(records []protocols.Record) error {
+	_, err := restoreBoot(records)
+	return err
+}
+
 // New starts a member that has no records yet.
 func New(cfg Config) (*Machine, Effects, error) { return Restore(cfg, nil) }
 
@@ -151,8 +157,8 @@ func New(cfg Config) (*Machine, Effects, error) { return Restore(cfg, nil) }
 func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) {
 	var e Effects
 	n := len(cfg.Members)
-	if cfg.Sign == nil || n < 2 || n > protocols.MaxMembers || cfg.Faulty < 0 {
-		return nil, e, fmt.Errorf("overlay: %w: a signer and 2 to %d members are required", ErrConfig, protocols.MaxMembers)
+	if cfg.Sign == nil || n < 2 || n > protocols.MaxRoster || cfg.Faulty < 0 {
+		return nil, e, fmt.Errorf("overlay: %w: a signer and 2 to %d members are required", ErrConfig, protocols.MaxRoster)
 	}
 	cfg.Faulty = cmp.Or(cfg.Faulty, protocols.MaxFaulty(n))
 	m := &Machine{cfg: cfg, members: slices.Clone(cfg.Members), index: make(map[protocols.NodeID]uint16, n),

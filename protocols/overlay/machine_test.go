@@ -699,7 +699,7 @@ func TestConfig(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"no signer":         func(c *Config) { c.Sign = nil },
 		"one member":        func(c *Config) { c.Members = c.Members[:1] },
-		"too many":          func(c *Config) { c.Members = make([]Member, 129) },
+		"too many":          func(c *Config) { c.Members = make([]Member, protocols.MaxRoster+1) },
 		"not a member":      func(c *Config) { c.Self = "stranger" },
 		"twice":             func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[1]) },
 		"fewer than nobody": func(c *Config) { c.Faulty = -1 },

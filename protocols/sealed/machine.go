@@ -132,8 +132,8 @@ type Machine struct {
 // named in a Fault and never spoken to; it harms only itself, so it is no error.
 func New(cfg Config) (*Machine, Effects, error) {
 	var e Effects
-	if cfg.Rand == nil || cfg.Secret == nil || len(cfg.Members) > protocols.MaxMembers {
-		return nil, e, fmt.Errorf("sealed: %w: randomness, secret and at most %d members are required", ErrConfig, protocols.MaxMembers)
+	if cfg.Rand == nil || cfg.Secret == nil || len(cfg.Members) > protocols.MaxRoster {
+		return nil, e, fmt.Errorf("sealed: %w: randomness, secret and at most %d members are required", ErrConfig, protocols.MaxRoster)
 	}
 	m := &Machine{cfg: cfg, peers: make(map[protocols.NodeID]*peer, len(cfg.Members))}
 	secret := cfg.Secret()
