@@ -1,0 +1,46 @@
+// Package peers delivers messages reliably among the nodes of a federation, while the list of those nodes changes.
+//
+// Package acked orders, acknowledges and repeats the messages. Its frames take a direct link if there is one. Otherwise
+// package sealed encrypts them end to end, and other nodes forward them by package overlay:
+//
+//	Send, Received
+//	      |
+//	    acked ------------------+
+//	      |                     |
+//	      |              sealed, overlay
+//	      |                     |
+//	link to the peer    links to neighbours
+//
+// Messages on one protocol arrive once and in order. If some may have been lost, the sender gets an [Up] event and
+// should send again what that peer still needs.
+//
+// # Changing rosters
+//
+// The roster lists the nodes that belong to the federation. Each node computes it from its own position in the log, so
+// rosters differ during every change, and a node that was offline may have a very old roster. Three rules handle this:
+//
+//  1. A conversation does not depend on the roster. It lasts as long as the peer is in the roster or has a direct link,
+//     so no roster change interrupts two neighbours. A neighbour outside the roster can use only [protocols.Log],
+//     whose entries prove themselves.
+//  2. Forwarding happens among nodes with equal rosters. A node builds a new overlay for each roster, and announces the
+//     roster's hash to its neighbours. A link joins the overlay when both ends have announced the same hash.
+//  3. A node whose roster changes reports [Up] for each neighbour. The log then announces its position to them, they
+//     fetch the missing entries over the direct link, and their rosters change in turn.
+//
+// So a new roster spreads link by link, and the overlay forms again behind it. This needs only what forwarding needs
+// anyway: the honest nodes are connected by links among themselves. Forwarded peers are down for about a second after
+// the last node on their route has caught up. Messages to them wait, and are not lost.
+//
+// # Detecting failures
+//
+// A peer is up if there is a link or a route to it, a frame has arrived from it since then, and it has not left a
+// message unacknowledged for 15 seconds. A route alone proves nothing, because a faulty forwarder can claim a link to a
+// dead node. A forwarded peer that has been silent for 10 seconds is probed, so its failure shows within 25 seconds
+// even in an idle federation. Idle direct links are not probed: the driver must watch them and call
+// [Machine.LinkDown], as package p2p does with its heartbeat.
+//
+// # Persistence
+//
+// The only record is the boot number of the overlay, which lets other nodes reject replayed frames. It increases with
+// each overlay that this node builds, whatever the roster, because an earlier roster can recur.
+package peers

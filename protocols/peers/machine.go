@@ -1,0 +1,205 @@
+package peers
+
+import (
+	"crypto/ed25519"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/overlay"
+)
+
+// MaxMessage is the size in bytes of the largest message.
+const MaxMessage = acked.MaxMessage
+
+// Config configures a [Machine]. All fields are required.
+type Config struct {
+	Self protocols.NodeID
+
+	// Federation is the hash of the charter. It keeps the forwarded frames of different federations apart.
+	Federation [32]byte
+
+	// Identity is the private key of Self. It signs forwarded frames.
+	Identity ed25519.PrivateKey
+
+	// OverlaySecret returns a copy of this node's X25519 secret key, which the machine wipes after use.
+	OverlaySecret func() [32]byte
+
+	// Rand is a cryptographically secure source of randomness that never fails.
+	Rand io.Reader
+}
+
+// ErrConfig is wrapped by the error for an incomplete or contradictory [Config].
+var ErrConfig = errors.New("invalid configuration")
+
+// FaultMalformed is the fault of a peer that sends a malformed announcement, or an encrypted message without a frame.
+// The machine also passes on the faults of packages acked, sealed and overlay.
+const FaultMalformed = "malformed_peer_message"
+
+// Effects is what the machine asks its driver to do. Send holds frames for direct links, and Work is always empty.
+type Effects = protocols.Effects[Event]
+
+// An Event is [Received], [Up] or [Down].
+type Event interface{ isEvent() }
+
+// Received is the next message of a peer on one protocol. The sender is authenticated, and the caller owns the body.
+type Received struct {
+	From     protocols.NodeID
+	Protocol protocols.Protocol
+	Body     []byte
+}
+
+// Up reports that a peer has become reachable, that messages to it were lost, or that it is a neighbour and this node's
+// roster has changed. In each case the caller should send again what that peer needs. Up can repeat without a [Down].
+type Up struct{ Peer protocols.NodeID }
+
+// Down reports that a peer that was up has no link and no route, or has stopped answering.
+type Down struct{ Peer protocols.NodeID }
+
+func (Received) isEvent() {}
+func (Up) isEvent()       {}
+func (Down) isEvent()     {}
+
+// A Machine holds one node's conversations with all its peers. It is not safe for concurrent use.
+type Machine struct {
+	cfg   Config
+	acked *acked.Machine
+
+	// peers holds every other node that is in the roster or has a direct link, sorted by ID.
+	peers []*peer
+
+	// announcement describes the current roster. Only SetRoster changes it.
+	announcement announcement
+
+	// mesh forwards among the nodes of the current roster. It is nil if that roster does not allow forwarding.
+	mesh *mesh
+
+	// records holds what the last overlay has persisted. The next overlay starts from it.
+	records []protocols.Record
+}
+
+// New returns a machine with an empty roster and no links. The records are those that earlier processes have persisted.
+// The error wraps [ErrConfig] or overlay.ErrRecord.
+func New(_ protocols.Time, cfg Config, records []protocols.Record) (*Machine, Effects, error) {
+	if len(cfg.Identity) != ed25519.PrivateKeySize || cfg.OverlaySecret == nil || cfg.Rand == nil {
+		return nil, Effects{}, fmt.Errorf("peers: %w: keys and randomness are required", ErrConfig)
+	}
+	if protocols.IDOf(cfg.Identity.Public().(ed25519.PublicKey)) != cfg.Self {
+		return nil, Effects{}, fmt.Errorf("peers: %w: the identity key does not belong to this node", ErrConfig)
+	}
+	if err := overlay.CheckRecords(records); err != nil {
+		return nil, Effects{}, fmt.Errorf("peers: %w", err)
+	}
+	conversations, err := acked.New(acked.Config{Self: cfg.Self})
+	if err != nil {
+		return nil, Effects{}, fmt.Errorf("peers: %w", err)
+	}
+	return &Machine{cfg: cfg, acked: conversations, records: slices.Clone(records)}, Effects{}, nil
+}
+
+// Send queues a message, which leaves with the next [Machine.Tick]. The caller must not modify the body afterwards.
+// A message to a peer that is down waits, within the bounds of package acked. A message to a node that is neither in
+// the roster nor linked is dropped. [Up] follows any loss as soon as the receiver is reachable.
+//
+// The body has 1 to [MaxMessage] bytes. The protocol is one of [protocols.Acknowledged] other than
+// [protocols.Federation], which this package uses itself. Anything else is a bug in the caller, and Send panics.
+func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
+	switch {
+	case message.Protocol == announcements:
+		panic("peers: the protocol of announcements is reserved")
+	case m.peer(message.To) == nil:
+	case message.Quiet:
+		m.acked.SendQuietly(now, message.To, message.Protocol, message.Body)
+	default:
+		m.acked.Send(now, message.To, message.Protocol, message.Body)
+	}
+	return Effects{}
+}
+
+// Step takes a frame from a direct link, and owns it from now on. The driver has authenticated the sender. Frames of
+// unknown nodes are ignored, because they may have been in flight when the roster changed.
+func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, frame []byte) Effects {
+	var e Effects
+	p := m.peer(from)
+	switch {
+	case p == nil:
+	case protocol != protocols.Overlay:
+		m.receiveFrame(now, p, protocol, frame, &e)
+	case m.mesh != nil && p.inRoster:
+		m.handleOverlay(now, m.mesh.overlay.Step(now, from, frame), &e)
+	}
+	return e
+}
+
+// LinkUp reports an authenticated connection to a node, which need not be in the roster. A conversation can hold about
+// 10 MiB, so the driver must limit whom it lets connect.
+func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
+	var e Effects
+	if id == m.cfg.Self {
+		return e
+	}
+	p := m.addPeer(id)
+	p.linked = true
+	m.setPath(now, p, Direct) // even if it was direct before: frames on a replaced connection may be lost
+	m.update(now, p, &e)
+	return e
+}
+
+// LinkDown reports that there is no longer a connection to a node.
+func (m *Machine) LinkDown(now protocols.Time, id protocols.NodeID) Effects {
+	var e Effects
+	if p := m.peer(id); p != nil {
+		p.linked = false
+		m.update(now, p, &e)
+		m.removeStrangers()
+	}
+	return e
+}
+
+// Tick transmits queued messages, acknowledgements and repetitions. Call it after each batch of inputs, and when the
+// clock reaches [Machine.Deadline]. The records that a [Received] event has caused must be durable before the frames of
+// the next Tick leave, because those frames acknowledge the message.
+func (m *Machine) Tick(now protocols.Time) Effects {
+	var e Effects
+	for _, p := range m.peers {
+		m.updateOverlayLink(now, p, &e)
+		if now >= p.probeAt {
+			p.probeAt = protocols.Never // package acked repeats the probe until the peer answers
+			m.announce(now, p)
+		}
+	}
+	if m.mesh != nil {
+		m.handleOverlay(now, m.mesh.overlay.Tick(now), &e)
+		m.handleSealed(now, m.mesh.sealed.Tick(now), &e)
+	}
+	m.handleAcked(now, m.acked.Tick(now), &e)
+	return e
+}
+
+// Deadline returns when [Machine.Tick] must be called next. That time may be in the past.
+func (m *Machine) Deadline() protocols.Time {
+	deadline := m.acked.Deadline()
+	if m.mesh != nil {
+		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline())
+	}
+	for _, p := range m.peers {
+		deadline = min(deadline, p.probeAt)
+		if m.canForward(p) && !p.inOverlay {
+			deadline = min(deadline, p.joinAt)
+		}
+	}
+	return deadline
+}
+
+// nonce returns a random number that is not 0.
+func (m *Machine) nonce() uint64 {
+	var b [8]byte
+	if _, err := io.ReadFull(m.cfg.Rand, b[:]); err != nil {
+		panic(fmt.Sprintf("peers: read randomness: %v", err))
+	}
+	return max(1, binary.BigEndian.Uint64(b[:]))
+}

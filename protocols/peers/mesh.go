@@ -1,0 +1,178 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/overlay"
+	"github.com/frostfed/frostfed/protocols/sealed"
+)
+
+const (
+	// joinDelay is the time in milliseconds before a link joins a new overlay, or joins again after it has left.
+	// Neighbours catch up meanwhile, so the first link state usually names them all; the overlay would delay a second
+	// link state by five seconds. It also limits how often a neighbour can make this node compute routes.
+	joinDelay = 1_000
+
+	// measureEvery is the time in milliseconds between two reports of a link's round-trip time to the overlay.
+	measureEvery = 60_000
+
+	// throttleAfter is the number of time-outs after which only one frame of each protocol is forwarded at a time. By
+	// then the overlay floods every frame, and a peer that answers none of them is probably dead.
+	throttleAfter = 3
+)
+
+// A mesh forwards frames among the nodes of one roster. Both machines name nodes by their position in that roster, so
+// they are built and dropped together.
+type mesh struct {
+	overlay *overlay.Machine
+	sealed  *sealed.Machine
+}
+
+// buildMesh replaces the mesh for a new roster. There is no mesh if nobody could forward, if the roster is too large
+// for package overlay, or if a node has no identity key.
+func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
+	m.mesh = nil
+	for _, p := range m.peers {
+		p.routed, p.inOverlay, p.joinAt = false, false, now+joinDelay
+	}
+	if len(roster) < 3 || len(roster) > protocols.MaxRoster {
+		return
+	}
+	forwarding := overlay.Config{
+		Context: m.announcement.roster,
+		Self:    m.cfg.Self,
+		Sign:    func(preimage []byte) [64]byte { return overlay.Sign(m.cfg.Identity, preimage) },
+	}
+	sealing := sealed.Config{
+		Context: m.announcement.roster,
+		Self:    m.cfg.Self,
+		Secret:  m.cfg.OverlaySecret,
+		Rand:    m.cfg.Rand,
+	}
+	for _, entry := range roster {
+		identity, ok := entry.ID.Identity()
+		if !ok {
+			return
+		}
+		forwarding.Members = append(forwarding.Members, overlay.Member{ID: entry.ID, Identity: [32]byte(identity)})
+		sealing.Members = append(sealing.Members, sealed.Member(entry))
+	}
+	overlayMachine, overlayEffects, err := overlay.Restore(forwarding, m.records)
+	if err != nil {
+		panic(fmt.Sprintf("peers: %v", err)) // New has checked the records, and the roster is canonical
+	}
+	sealing.Boot = overlayMachine.Boot()
+	sealedMachine, sealedEffects, err := sealed.New(sealing)
+	if err != nil {
+		panic(fmt.Sprintf("peers: %v", err)) // a canonical roster names this node with its own key
+	}
+	m.mesh = &mesh{overlay: overlayMachine, sealed: sealedMachine}
+	m.handleOverlay(now, overlayEffects, e)
+	m.handleSealed(now, sealedEffects, e)
+}
+
+// canForward reports whether a peer is a neighbour that has the same roster as this node.
+func (m *Machine) canForward(p *peer) bool {
+	return m.mesh != nil && p.linked && p.inRoster && p.announced.roster == m.announcement.roster
+}
+
+// updateOverlayLink tells the overlay whether it can use the link to a peer, and how fast that link is.
+func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
+	switch {
+	case !m.canForward(p):
+		m.leaveOverlay(now, p, e)
+	case !p.inOverlay && now >= p.joinAt, p.inOverlay && now >= p.measureAt:
+		p.inOverlay, p.measureAt = true, now+measureEvery
+		stats, _ := m.acked.Stats(p.id)
+		m.handleOverlay(now, m.mesh.overlay.Link(now, p.id, true, stats.RTT), e)
+	}
+}
+
+func (m *Machine) leaveOverlay(now protocols.Time, p *peer, e *Effects) {
+	if p.inOverlay {
+		p.inOverlay, p.joinAt = false, now+joinDelay
+		m.handleOverlay(now, m.mesh.overlay.Link(now, p.id, false, 0), e)
+	}
+}
+
+// A forwardedFrame is the plaintext that package sealed carries.
+//
+//	protocol u8+bytes | frame of package acked
+type forwardedFrame struct {
+	protocol protocols.Protocol
+	frame    []byte
+}
+
+func (f *forwardedFrame) encoding(c *codec.Codec) {
+	codec.Bytes(c, 1, &f.protocol)
+	c.Rest(&f.frame)
+}
+
+// transmit sends frames of package acked on the path of each receiver. That package sends nothing without a path.
+func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *Effects) {
+	type stream struct {
+		to       protocols.NodeID
+		protocol protocols.Protocol
+	}
+	var throttled []stream
+	for _, frame := range frames {
+		if m.peer(frame.To).path == Direct {
+			e.Send = append(e.Send, frame)
+			continue
+		}
+		stats, _ := m.acked.Stats(frame.To)
+		if s := (stream{frame.To, frame.Protocol}); stats.Attempts >= throttleAfter {
+			if slices.Contains(throttled, s) {
+				continue
+			}
+			throttled = append(throttled, s)
+		}
+		if stats.Attempts > 0 {
+			m.mesh.overlay.Unanswered(now, frame.To)
+		}
+		// With each time-out the overlay tries harder: one route, then disjoint routes, then a flood.
+		plaintext := forwardedFrame{frame.Protocol, frame.Body}
+		m.handleSealed(now, m.mesh.sealed.Send(now, frame.To, codec.Write(plaintext.encoding), stats.Attempts), e)
+	}
+}
+
+func (m *Machine) handleSealed(now protocols.Time, effects sealed.Effects, e *Effects) {
+	e.Faults = append(e.Faults, effects.Faults...)
+	for _, event := range effects.Out {
+		switch event := event.(type) {
+		case sealed.Packet:
+			m.handleOverlay(now, m.mesh.overlay.Originate(now, event.To, event.Body, event.Try), e)
+		case sealed.Opened:
+			var plaintext forwardedFrame
+			if codec.Read(event.Body, plaintext.encoding) {
+				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
+			} else {
+				e.Blame(event.From, FaultMalformed, "the encrypted message holds no frame")
+			}
+		}
+	}
+}
+
+func (m *Machine) handleOverlay(now protocols.Time, effects overlay.Effects, e *Effects) {
+	if len(effects.Persist) > 0 {
+		m.records = effects.Persist // the overlay has only one record
+		e.Persist = append(e.Persist, effects.Persist...)
+	}
+	e.Send = append(e.Send, effects.Send...)
+	e.Faults = append(e.Faults, effects.Faults...)
+	for _, event := range effects.Out {
+		switch event := event.(type) {
+		case overlay.Delivered:
+			m.handleSealed(now, m.mesh.sealed.Step(now, event.From, event.Body), e)
+		case overlay.Reach:
+			p := m.peer(event.Member)
+			p.routed = event.Up
+			m.update(now, p, e)
+		case overlay.Rebooted:
+			m.mesh.sealed.SetBoot(event.Boot)
+		}
+	}
+}

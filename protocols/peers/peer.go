@@ -1,0 +1,170 @@
+package peers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+)
+
+// probeAfter is the silence, in milliseconds, after which a forwarded peer is asked for a sign of life.
+const probeAfter = 10_000
+
+// A peer is what this node knows about another node.
+type peer struct {
+	id protocols.NodeID
+
+	// These are the facts. Whoever changes them calls Machine.update.
+	inRoster bool // set by SetRoster
+	linked   bool // set by LinkUp and LinkDown
+	routed   bool // the current overlay knows a route
+	heard    bool // a frame has arrived since the present path came into use
+	stalled  bool // package acked has reported that the peer does not acknowledge
+	resend   bool // the caller must get an Up event, even if the peer is up already
+
+	// These fields follow from the facts. Machine.update keeps them current.
+	path Path // where frames go, whether or not the peer answers
+	up   bool // the last event was Up
+
+	// probeAt is when a forwarded peer is probed. It is Never for other peers, and while a probe is unanswered.
+	probeAt protocols.Time
+
+	// discarded is true if messages were discarded because the peer was outside the roster.
+	discarded bool
+
+	// announced is the peer's latest announcement, and zero before the first.
+	announced announcement
+
+	// inOverlay is true while the current overlay uses the link to this peer. The link does not join before joinAt.
+	// Its round-trip time is reported to the overlay again at measureAt.
+	inOverlay         bool
+	joinAt, measureAt protocols.Time
+}
+
+func (m *Machine) search(id protocols.NodeID) (int, bool) {
+	return slices.BinarySearchFunc(m.peers, id, func(p *peer, id protocols.NodeID) int { return cmp.Compare(p.id, id) })
+}
+
+// peer returns nil for a node that is neither in the roster nor linked.
+func (m *Machine) peer(id protocols.NodeID) *peer {
+	if i, ok := m.search(id); ok {
+		return m.peers[i]
+	}
+	return nil
+}
+
+// addPeer returns the peer with this ID, and starts a conversation if there is none.
+func (m *Machine) addPeer(id protocols.NodeID) *peer {
+	i, ok := m.search(id)
+	if !ok {
+		m.peers = slices.Insert(m.peers, i, &peer{id: id, probeAt: protocols.Never})
+		m.startConversation(m.peers[i])
+	}
+	return m.peers[i]
+}
+
+// startConversation replaces any conversation with a peer by a new one. To the peer this looks like a restart, so it
+// sends again what this node needs.
+func (m *Machine) startConversation(p *peer) {
+	m.acked.Remove(p.id)
+	if err := m.acked.Add(p.id, m.nonce()); err != nil {
+		panic(fmt.Sprintf("peers: %v", err)) // the peer is new and is not this node
+	}
+	p.path, p.heard, p.stalled, p.discarded = Unreachable, false, false, false
+}
+
+// removeStrangers forgets the nodes that are neither in the roster nor linked.
+func (m *Machine) removeStrangers() {
+	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool {
+		stranger := !p.inRoster && !p.linked
+		if stranger {
+			m.acked.Remove(p.id)
+		}
+		return stranger
+	})
+}
+
+// update acts on changed facts about a peer: it chooses the path, and reports whether the peer is up.
+func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
+	m.updateOverlayLink(now, p, e)
+	if best := p.bestPath(); best != p.path {
+		m.setPath(now, p, best)
+	}
+	up := p.heard && !p.stalled
+	switch {
+	case up && (!p.up || p.resend):
+		e.Out = append(e.Out, Up{p.id})
+	case !up && p.up:
+		e.Out = append(e.Out, Down{p.id})
+	}
+	p.up, p.resend = up, false
+}
+
+func (p *peer) bestPath() Path {
+	switch {
+	case p.linked:
+		return Direct
+	case p.routed:
+		return Forwarded
+	}
+	return Unreachable
+}
+
+// setPath starts to use a path, and repeats on it what is unacknowledged.
+func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
+	// A new link is no reason to doubt a peer. A lost link is: the overlay learns of a crash only seconds later.
+	p.path, p.heard, p.probeAt = path, p.heard && path == Direct, protocols.Never
+	if path == Unreachable {
+		m.acked.PeerDown(now, p.id)
+		return
+	}
+	m.acked.PeerUp(now, p.id)
+	m.announce(now, p) // its acknowledgement shows that the path works
+}
+
+// receiveFrame takes a frame of package acked, which came over a link or through the overlay.
+func (m *Machine) receiveFrame(now protocols.Time, p *peer, protocol protocols.Protocol, frame []byte, e *Effects) {
+	p.heard = p.path != Unreachable
+	if p.path == Forwarded {
+		p.probeAt = now + probeAfter
+	}
+	m.update(now, p, e)
+	m.handleAcked(now, m.acked.Step(now, p.id, protocol, frame), e)
+}
+
+func (m *Machine) handleAcked(now protocols.Time, effects acked.Effects, e *Effects) {
+	e.Faults = append(e.Faults, effects.Faults...)
+	m.transmit(now, effects.Send, e)
+	for _, event := range effects.Out {
+		var p *peer
+		switch event := event.(type) {
+		case acked.Received:
+			p = m.peer(event.From)
+			m.receiveMessage(now, p, event, e)
+		case acked.Resumed:
+			p = m.peer(event.Peer)
+			p.resend = true
+			m.announce(now, p)
+		case acked.Stalled:
+			p = m.peer(event.Peer)
+			p.stalled = true
+		case acked.Recovered:
+			p = m.peer(event.Peer)
+			p.stalled = false
+		}
+		m.update(now, p, e)
+	}
+}
+
+func (m *Machine) receiveMessage(now protocols.Time, p *peer, message acked.Received, e *Effects) {
+	switch {
+	case message.Protocol == announcements:
+		m.receiveAnnouncement(now, p, message.Body, e)
+	case p.inRoster || message.Protocol == protocols.Log:
+		e.Out = append(e.Out, Received(message))
+	default:
+		p.discarded = true
+	}
+}

@@ -1,0 +1,112 @@
+package peers
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/sealed"
+)
+
+const tagRoster = "frostfed/v1/peers roster"
+
+// A Peer is an entry of the roster.
+type Peer struct {
+	ID protocols.NodeID
+
+	// Overlay is the node's X25519 public key, to which forwarded messages are encrypted.
+	Overlay [32]byte
+}
+
+// SetRoster replaces the roster. The order does not matter, and this node always belongs to its own roster, whether it
+// is listed or not. If an ID is listed twice, the first entry counts. Setting the same roster again has no effect.
+//
+// Nodes forward only for each other if their rosters are equal. So the roster of a node that has caught up with the log
+// must depend on nothing but the replicated state.
+func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
+	var e Effects
+	roster = m.canonical(roster)
+	hash := m.hashRoster(roster)
+	if hash == m.announcement.roster {
+		return e
+	}
+	m.announcement = announcement{roster: hash, incarnation: m.nonce()}
+	for _, p := range m.peers {
+		p.inRoster = false
+	}
+	for _, entry := range roster {
+		if entry.ID != m.cfg.Self {
+			m.addPeer(entry.ID).inRoster = true
+		}
+	}
+	m.buildMesh(now, roster, &e)
+	for _, p := range m.peers {
+		if p.inRoster && p.discarded {
+			m.startConversation(p)
+		}
+		if p.path == Direct {
+			m.announce(now, p)
+			p.resend = true
+		}
+		m.update(now, p, &e)
+	}
+	m.removeStrangers()
+	return e
+}
+
+// canonical returns a roster with this node, sorted by ID and without duplicates.
+func (m *Machine) canonical(roster []Peer) []Peer {
+	secret := m.cfg.OverlaySecret()
+	defer clear(secret[:])
+	roster = append([]Peer{{ID: m.cfg.Self, Overlay: sealed.PublicKey(&secret)}}, roster...)
+	slices.SortStableFunc(roster, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(roster, func(a, b Peer) bool { return a.ID == b.ID })
+}
+
+func (m *Machine) hashRoster(roster []Peer) [32]byte {
+	return memberkey.Hash(tagRoster, m.cfg.Federation[:], codec.Write(func(c *codec.Codec) {
+		codec.Items(c, &roster, func(p *Peer) {
+			codec.Bytes(c, 1, &p.ID)
+			c.Fixed(p.Overlay[:])
+		})
+	}))
+}
+
+// announcements is the protocol on which announcements travel.
+const announcements = protocols.Federation
+
+// An announcement tells a peer which overlay the sender is in. It is the only message of this package, and it also
+// serves as the probe.
+//
+//	version u8=1 | roster [32] | incarnation u64
+type announcement struct {
+	roster [32]byte // hash of the federation and the roster
+
+	// incarnation is random for each overlay that the sender builds. A new value with the same roster shows that the
+	// sender has lost its link states, for example in a restart.
+	incarnation uint64
+}
+
+func (a *announcement) encoding(c *codec.Codec) {
+	c.Const(1)
+	c.Fixed(a.roster[:])
+	codec.Int(c, 8, &a.incarnation)
+}
+
+func (m *Machine) announce(now protocols.Time, p *peer) {
+	m.acked.Send(now, p.id, announcements, codec.Write(m.announcement.encoding))
+}
+
+func (m *Machine) receiveAnnouncement(now protocols.Time, p *peer, body []byte, e *Effects) {
+	var a announcement
+	if !codec.Read(body, a.encoding) {
+		e.Blame(p.id, FaultMalformed, "the announcement does not decode")
+		return
+	}
+	if a != p.announced {
+		p.announced = a
+		m.leaveOverlay(now, p, e) // when the link joins again, the overlay sends the peer all link states
+	}
+}

@@ -1,0 +1,184 @@
+package peers
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func TestRosterChangeSpreadsAlongALine(t *testing.T) {
+	// Node 5 is admitted, and then node 0 leaves. Each time only one node has decided the entry.
+	w := newNetwork(t, 6, upTo(5), upTo(6), upTo(6)[1:]).link(0, 1, 2, 3, 4).run(3 * second)
+	w.wantConnected(second, upTo(5)...)
+
+	w.advance(0, 1)
+	w.link(4, 5).run(3 * second)
+	w.wantConnected(second, upTo(6)...)
+
+	w.advance(3, 2)
+	w.run(3*second).wantConnected(second, 1, 2, 3, 4, 5)
+	if w.nodes[0].position != 2 || w.nodes[5].up[0] {
+		t.Errorf("node 0 is at %d and up for node 5: %t; want 2 and down", w.nodes[0].position, w.nodes[5].up[0])
+	}
+	w.wantFaultsOnlyOf()
+}
+
+func TestNoMessageIsLostOrRepeatedWhileRostersChange(t *testing.T) {
+	w := newNetwork(t, 5, upTo(4), upTo(5), upTo(4), upTo(5)).link(0, 1, 2, 3).run(3 * second)
+	var want []string
+	for k := range 60 {
+		if k%20 == 5 {
+			w.advance(2, 1+k/20)
+		}
+		want = append(want, fmt.Sprint(k))
+		w.send(0, 1, protocols.Module, want[k])
+		w.send(0, 3, protocols.Module, want[k])
+		w.run(100)
+	}
+	w.run(3 * second)
+	for _, to := range []int{1, 3} {
+		if got := w.nodes[to].inbox[0]; !slices.Equal(got, want) {
+			t.Errorf("node %d received %v, want %v", to, got, want)
+		}
+	}
+	if downs := w.nodes[0].downs[1]; downs > 0 {
+		t.Errorf("the neighbour was reported down %d times, want never", downs)
+	}
+}
+
+func TestSleeperCatchesUpFromANeighbourThatItDoesNotKnow(t *testing.T) {
+	// While node 0 is offline, all other founders are replaced.
+	w := newNetwork(t, 5, []int{0, 1, 2}, []int{0, 1, 2, 3}, []int{0, 2, 3}, []int{0, 2, 3, 4}, []int{0, 3, 4})
+	w.advance(3, 4)
+	w.advance(4, 4)
+	w.link(3, 4).run(second).link(0, 4).run(6 * second)
+	w.wantConnected(second, 0, 3, 4)
+	w.wantFaultsOnlyOf()
+}
+
+func TestNeighbourOutsideTheRosterCanUseOnlyTheLog(t *testing.T) {
+	w := newNetwork(t, 3, upTo(2), upTo(3)).link(1, 2).run(second)
+	w.send(2, 1, protocols.Module, "too early")
+	w.run(second)
+	if got := w.nodes[1].inbox[2]; got != nil {
+		t.Fatalf("node 1 received %q from outside its roster, want nothing", got)
+	}
+
+	// Node 2 stays behind, so that only the loss of its message can cause an Up event there.
+	w.history = w.history[:1]
+	ups := w.nodes[2].ups[1]
+	w.handle(1, w.nodes[1].SetRoster(w.now, []Peer{w.nodes[0].card, w.nodes[2].card}))
+	w.run(3 * second)
+	if w.nodes[2].ups[1] == ups {
+		t.Error("the sender got no Up event for its discarded message")
+	}
+	w.wantConnected(second, 1, 2)
+}
+
+func TestNodeOutsideTheRosterIsForgottenWithItsLink(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3), upTo(2)).link(0, 1, 2).run(3 * second)
+	w.advance(1, 1)
+	w.run(second).setLink(1, 2, false)
+	w.send(1, 2, protocols.Module, "dropped")
+	for _, i := range []int{0, 1} {
+		if got := w.nodes[i].Status(); len(got) != 1 || w.nodes[i].up[2] {
+			t.Errorf("node %d has %d peers and node 2 up: %t; want 1 peer and node 2 down", i, len(got), w.nodes[i].up[2])
+		}
+	}
+}
+
+func TestEquivalentRosterHasNoEffect(t *testing.T) {
+	w := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3).run(3 * second)
+	same := []Peer{w.nodes[3].card, w.nodes[1].card, w.nodes[2].card, w.nodes[1].card}
+	if e := w.nodes[0].SetRoster(w.now, same); len(e.Persist)+len(e.Out) > 0 {
+		t.Errorf("effects of a reordered roster without this node = %+v, want none", e)
+	}
+}
+
+func TestStatusShowsANeighbourWithAnotherRoster(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3))
+	w.handle(0, w.nodes[0].SetRoster(w.now, []Peer{w.nodes[1].card}))
+	w.link(0, 1, 2).run(3 * second)
+	if s := w.status(1, 0); !s.OtherRoster || s.Path != Direct || w.status(1, 2).OtherRoster || w.nodes[2].up[0] {
+		t.Errorf("status = %+v and %+v, want another roster only at node 0, and no forwarding", s, w.status(1, 2))
+	}
+}
+
+func TestBootNumberIncreasesWithEachRosterAndRestart(t *testing.T) {
+	w := newNetwork(t, 4, upTo(3), upTo(4), upTo(2), upTo(3))
+	last := w.nodes[0].disk[0].Value
+	for name, step := range []func(){
+		func() { w.advance(0, 1) },
+		func() { w.start(0) },
+		func() { w.advance(0, 2); w.advance(0, 3) }, // through a roster without an overlay, back to the first roster
+	} {
+		step()
+		boot := w.nodes[0].disk[0]
+		if bytes.Compare(boot.Value, last) <= 0 || boot.Deferred {
+			t.Fatalf("step %d persisted %+v, want a durable boot above %x", name, boot, last)
+		}
+		last = boot.Value
+	}
+}
+
+func TestLargestRosterStillForwards(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3))
+	var roster []Peer
+	for i := range protocols.MaxRoster - 3 {
+		roster = append(roster, Peer{ID: protocols.IDOf(bytes.Repeat([]byte{byte(i)}, 32))})
+	}
+	roster = append(roster, w.nodes[0].card, w.nodes[1].card, w.nodes[2].card)
+	for i, nd := range w.nodes {
+		w.handle(i, nd.SetRoster(w.now, roster))
+	}
+	w.link(0, 1, 2).run(3*second).wantConnected(second, 0, 1, 2)
+
+	roster = append(roster, Peer{ID: "one too many"})
+	for i, nd := range w.nodes {
+		w.handle(i, nd.SetRoster(w.now, roster))
+	}
+	w.run(3*second).wantConnected(second, 0, 1)
+}
+
+// TestNodesReconnectAfterRandomTrouble changes rosters and links and restarts nodes, some from old disks, while frames
+// are being lost. Afterwards all nodes must reach each other along a line.
+func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
+	seeds := uint64(4)
+	if *full {
+		seeds = 300
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			w := newNetwork(t, 5, upTo(4), upTo(5), upTo(5)[1:], upTo(5)[2:], upTo(5)).link(0, 1, 2, 3, 4)
+			w.tamper = func(f frame) []frame { return []frame{f}[:min(1, random.IntN(10))] }
+			backups := protocols.Map(w.nodes, func(nd *node) []protocols.Record { return nd.disk })
+			for range 25 {
+				i, j := random.IntN(5), random.IntN(4)
+				switch nd := w.nodes[i]; random.IntN(5) {
+				case 0:
+					w.advance(i, min(nd.position+1, 4))
+				case 1:
+					w.kill(i)
+					if j == 0 {
+						nd.disk, nd.position = backups[i], 0
+					}
+					w.start(i)
+				case 2:
+					w.setLink(j, j+1, false)
+				default:
+					w.link(j, j+1)
+				}
+				w.run(protocols.Time(random.IntN(3000)))
+			}
+			w.tamper = nil
+			w.advance(2, 4)
+			w.link(0, 1, 2, 3, 4).run(30*second).wantConnected(2*second, upTo(5)...)
+			w.wantFaultsOnlyOf()
+		})
+	}
+}

@@ -1,0 +1,57 @@
+package peers
+
+import "github.com/frostfed/frostfed/protocols"
+
+// A Path tells how a peer is reached.
+type Path uint8
+
+const (
+	Unreachable Path = iota // no link and no route, or no answer
+	Direct                  // over a link, which libp2p may relay
+	Forwarded               // through other nodes of the roster
+)
+
+// String returns the name of the path in lower case.
+func (p Path) String() string { return [...]string{"unreachable", "direct", "forwarded"}[p] }
+
+// A Status describes the connection to one peer.
+type Status struct {
+	Peer protocols.NodeID
+
+	// Path is Unreachable unless the peer is up.
+	Path Path
+
+	// Silent is true if the peer is unreachable although there is a link or a route.
+	Silent bool
+
+	// Via lists the forwarders on the best route, in order, also for a silent peer. It is empty if there is a link or
+	// no route, and if the route is so long that frames are flooded.
+	Via []protocols.NodeID
+
+	// Routes is the number of disjoint routes to a peer without a link. The search stops at f+1, within 2 to 4.
+	Routes int
+
+	// OtherRoster is true for a neighbour that has announced a different roster. Nothing is forwarded over that link
+	// until one of the two nodes has caught up with the log.
+	OtherRoster bool
+
+	// RTT is the mean round-trip time in milliseconds, or 0 if it is not known.
+	RTT protocols.Time
+}
+
+// Status describes every other node that is in the roster or has a link, sorted by ID.
+func (m *Machine) Status() []Status {
+	return protocols.Map(m.peers, func(p *peer) Status {
+		s := Status{Peer: p.id, Silent: !p.up && p.path != Unreachable}
+		s.OtherRoster = p.linked && p.announced != announcement{} && p.announced.roster != m.announcement.roster
+		if p.up {
+			stats, _ := m.acked.Stats(p.id)
+			s.Path, s.RTT = p.path, stats.RTT
+		}
+		if p.path == Forwarded {
+			route, _ := m.mesh.overlay.Route(p.id)
+			s.Via, s.Routes = route.Hops, route.Disjoint
+		}
+		return s
+	})
+}
