@@ -1,0 +1,70 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Gate is a module that sets a condition for applicants, such as a locked bond (M4).
+type Gate interface {
+	// MayEnter reports whether an applicant may enter a target, where it receives shares. It is asked after each entry
+	// until it returns true, and must depend only on replicated state.
+	MayEnter(applicant module.MemberID) bool
+}
+
+// SetGate sets the gate. Call it before the first entry is applied, with the same module at every member. Without a
+// gate, every applicant may enter at once.
+func (m *Module) SetGate(gate Gate) { m.gate = gate }
+
+// checkAdmit checks an admission (M2). It verifies the card's signatures only while the request is being opened: an
+// open request has passed that check and cannot change, and a faulty member could keep a thousand of them open.
+func (m *Module) checkAdmit(card *Card, replaces module.MemberID, isOpening bool) error {
+	if isOpening {
+		if err := card.verify(); err != nil {
+			return fmt.Errorf("%w: %w", module.ErrForged, err)
+		}
+	}
+	if err := card.CheckDistinct(slices.Concat(m.members, m.applicants).cards()); err != nil {
+		return err
+	}
+	if len(m.members)+len(m.applicants) >= protocols.MaxMembers {
+		return fmt.Errorf("%w: the limit is %d, including applicants", ErrTooMany, protocols.MaxMembers)
+	}
+	switch replaced := m.members.find(replaces); {
+	case replaces == "":
+	case replaced == nil:
+		return fmt.Errorf("only a member can be replaced: %w", ErrUnknownNode)
+	case replaced.Departing:
+		return fmt.Errorf("%s cannot be replaced: %w", replaced.Card.Name, ErrDeparting)
+	}
+	return nil
+}
+
+// admit puts a node at the end of the line of applicants.
+func (m *Module) admit(env module.Env, card *Card, replaces module.MemberID) {
+	m.admissions++
+	n := &Node{ID: card.NodeID(), Card: card, Admission: m.admissions, Replaces: replaces}
+	m.applicants = append(m.applicants, n)
+	m.former = m.former.without(n.ID)
+	env.Emit(Admitted{Card: card, Replaces: replaces})
+}
+
+// passGate marks the applicants that may now enter a target.
+//
+// An applicant that replaces a member of the running target moves to the head of the line. That member may be blocking
+// the ceremony, and the next target may have room for only one applicant (M5).
+func (m *Module) passGate() {
+	for _, n := range slices.Clone(m.applicants) {
+		if n.passedGate || m.gate != nil && !m.gate.MayEnter(n.ID) {
+			continue
+		}
+		n.passedGate = true
+		if m.isInTarget(n.Replaces) {
+			m.applicants = slices.Insert(m.applicants.without(n.ID), 0, n)
+			m.phase = outdated
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package membership
+
+import "github.com/frostfed/frostfed/protocols/module"
+
+// The events of the [Module]. All members emit them in the same order.
+type (
+	// Admitted reports a new applicant. Replaces is the member whose place it will take, or empty.
+	Admitted struct {
+		Card     *Card
+		Replaces module.MemberID
+	}
+
+	// Dropped reports that an applicant was removed before it became a member.
+	Dropped struct {
+		Card  *Card
+		Cause Cause
+	}
+
+	// Departing reports that a member will go at the next switch. It is emitted again for each further cause.
+	Departing struct {
+		Card  *Card
+		Cause Cause
+	}
+
+	// DepartureWaiting reports that a member has a cause to go, but stays because fewer than four members would remain.
+	// The operators should admit another member, or remove this member by request (M2).
+	DepartureWaiting struct {
+		Card  *Card
+		Cause Cause
+	}
+
+	// TargetChosen reports that a reconfiguration has begun, or has started over with another target.
+	TargetChosen struct{ Reconfiguration }
+
+	// Joined reports that an applicant has become a member at a switch.
+	Joined struct{ Card *Card }
+
+	// Departed reports that a member has gone at a switch.
+	Departed struct {
+		Card   *Card
+		Causes []Cause
+	}
+)
+
+// Overdue is the event of the [Reactor]: a time-out for a node has expired at this member (M3). Reason is Silent or
+// Stalled. The event is emitted again after a restart if the node is still overdue.
+type Overdue struct {
+	Card   *Card
+	Reason Reason
+}

@@ -1,0 +1,197 @@
+package membership
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A bench drives one Module as the log would, without votes. Its nodes are the test nodes of cardOf.
+type bench struct {
+	module.Env // nil: the module must use no method that bench lacks
+
+	t         testing.TB
+	charter   *Charter
+	m         *Module
+	committee module.Committee
+	events    []module.Event
+}
+
+func (b *bench) Committee() module.Committee { return b.committee }
+func (b *bench) Emit(event module.Event)     { b.events = append(b.events, event) }
+
+// newFounding returns a bench before the first entry of a federation with n founders.
+func newFounding(t testing.TB, n int) *bench {
+	t.Helper()
+	charter := charterOf(t, n)
+	return &bench{t: t, charter: charter, m: New(charter, protocols.VerifyIdentity), committee: charter.Committee()}
+}
+
+// newBench returns a bench on which n founders have completed the founding.
+func newBench(t testing.TB, n int) *bench {
+	t.Helper()
+	b := newFounding(t, n)
+	b.endEntry()
+	b.complete()
+	b.events = nil
+	return b
+}
+
+func idOf(node int) module.MemberID { return cardOf(node).NodeID() }
+
+func request(body []byte) module.Proposal { return module.Proposal{Kind: module.Request, Body: body} }
+
+func admit(node int) module.Proposal  { return request(AdmitRequest(cardOf(node), "")) }
+func remove(node int) module.Proposal { return request(RemoveRequest(idOf(node))) }
+func rotate() module.Proposal         { return request(RotateRequest()) }
+
+func replace(member, applicant int) module.Proposal {
+	return request(AdmitRequest(cardOf(applicant), idOf(member)))
+}
+
+func (b *bench) overdue(node int, reason Reason) module.Proposal {
+	c := charge{node: idOf(node), admission: b.m.active(idOf(node)).Admission, reason: reason}
+	return module.Proposal{Kind: module.Finding, Body: c.finding()}
+}
+
+// endEntry ends an entry. It then passes the state through a snapshot, so every test also checks that none is lost.
+func (b *bench) endEntry() {
+	b.t.Helper()
+	b.m.EndEntry(b)
+	if err := b.m.Restore(b.m.Snapshot()); err != nil {
+		b.t.Fatalf("Restore of the module's own snapshot: %v", err)
+	}
+}
+
+// decide applies an entry in which the proposals are decided.
+func (b *bench) decide(proposals ...module.Proposal) {
+	b.t.Helper()
+	for _, p := range proposals {
+		if err := errors.Join(b.m.Check(b, p), b.m.Decide(b, p)); err != nil {
+			b.t.Fatalf("proposal with op %d: %v", p.Body[0], err)
+		}
+	}
+	b.endEntry()
+}
+
+// wantRefusal fails unless Check and Decide refuse a proposal with an error, and change nothing.
+func (b *bench) wantRefusal(what string, p module.Proposal, want error) {
+	b.t.Helper()
+	b.wantError("Check of "+what, want, func() error { return b.m.Check(b, p) })
+	b.wantError("Decide of "+what, want, func() error { return b.m.Decide(b, p) })
+}
+
+// wantError fails unless an operation returns an error, which may be nil, and changes nothing.
+func (b *bench) wantError(what string, want error, operation func() error) {
+	b.t.Helper()
+	before, events := b.m.Snapshot(), len(b.events)
+	if err := operation(); !errors.Is(err, want) {
+		b.t.Errorf("%s: error %v, want %v", what, err, want)
+	}
+	if !bytes.Equal(b.m.Snapshot(), before) || len(b.events) != events {
+		b.t.Errorf("%s has changed the state or emitted an event", what)
+	}
+}
+
+func (b *bench) leaveStatement(node int) []byte {
+	b.t.Helper()
+	statement, err := b.m.LeaveStatement(idOf(node))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return statement
+}
+
+// apply applies an entry with one statement of a node.
+func (b *bench) apply(node int, statement []byte) {
+	b.t.Helper()
+	if err := b.m.Apply(b, idOf(node), statement); err != nil {
+		b.t.Fatalf("statement with op %d: %v", statement[0], err)
+	}
+	b.endEntry()
+}
+
+func (b *bench) leave(node int) {
+	b.t.Helper()
+	b.apply(node, b.leaveStatement(node))
+}
+
+// complete completes the running ceremony, and applies the closing entry and the entry after it.
+func (b *bench) complete() {
+	b.t.Helper()
+	b.m.Ready(b.reconfiguration().Number)
+	b.committee = module.NewCommittee(b.charter.ID(), b.committee.Number+1, b.m.NextMembers())
+	b.m.Switch(b)
+	b.endEntry()
+	if got := b.m.members.ids(); !slices.Equal(got, b.committee.Members) {
+		b.t.Fatalf("members after the switch = %x, want the committee %x", got, b.committee.Members)
+	}
+}
+
+func (b *bench) reconfiguration() Reconfiguration {
+	b.t.Helper()
+	r, ok := b.m.Reconfiguration()
+	if !ok {
+		b.t.Fatal("no reconfiguration is running")
+	}
+	return r
+}
+
+// wantNodes fails unless ids holds exactly the test nodes with these numbers, which ascend.
+func wantNodes(t testing.TB, what string, ids []module.MemberID, want ...int) {
+	t.Helper()
+	var got []int
+	for node, card := range cardCache {
+		if slices.Contains(ids, card.NodeID()) {
+			got = append(got, node)
+		}
+	}
+	if slices.Sort(got); len(got) != len(ids) || !slices.Equal(got, want) {
+		t.Fatalf("%s = %v (%d nodes), want %v", what, got, len(ids), want)
+	}
+}
+
+// wantTarget fails unless the target consists of these nodes. Without nodes, no reconfiguration may be running.
+func (b *bench) wantTarget(want ...int) {
+	b.t.Helper()
+	r, _ := b.m.Reconfiguration()
+	wantNodes(b.t, "target", r.Target, want...)
+}
+
+// wantEvents fails unless these events were emitted since the last call.
+func (b *bench) wantEvents(want ...string) {
+	b.t.Helper()
+	if got := protocols.Map(b.events, describeEvent); !slices.Equal(got, want) {
+		b.t.Fatalf("events = %q, want %q", got, want)
+	}
+	b.events = nil
+}
+
+func describeEvent(event module.Event) string {
+	var details string
+	switch e := event.(type) {
+	case Admitted:
+		details = e.Card.Name
+	case Joined:
+		details = e.Card.Name
+	case Dropped:
+		details = e.Card.Name + " " + e.Cause.String()
+	case Departing:
+		details = e.Card.Name + " " + e.Cause.String()
+	case DepartureWaiting:
+		details = e.Card.Name + " " + e.Cause.String()
+	case Departed:
+		details = fmt.Sprintf("%s %v", e.Card.Name, e.Causes)
+	case Overdue:
+		details = e.Card.Name + " " + e.Reason.String()
+	case TargetChosen:
+		details = fmt.Sprintf("%d of change %d", e.Number, e.Change)
+	}
+	return strings.TrimPrefix(fmt.Sprintf("%T %s", event, details), "membership.")
+}

@@ -1,0 +1,211 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Name identifies the module in the charter and in the log.
+const Name = "membership"
+
+// Errors for statements and proposals that the module refuses. An admission can also fail with an error about its card.
+var (
+	ErrMalformed   = errors.New("malformed statement or proposal")
+	ErrUnknownNode = errors.New("the node is neither a member nor an applicant")
+	ErrDeparting   = errors.New("the member is already departing")
+	ErrTooMany     = errors.New("the federation would have too many members")
+	ErrTooFew      = errors.New("too few members would remain")
+	ErrOutdated    = errors.New("the statement or finding no longer applies")
+)
+
+// Module is the replicated state of the membership. It implements [module.Module], [module.Governor],
+// [module.Switcher] and [module.Host].
+type Module struct {
+	federation module.Hash
+	verify     protocols.Verify
+	gate       Gate // nil lets every applicant pass
+	state
+}
+
+// state is the part of a Module that its snapshot holds. No node is in two of the lists.
+type state struct {
+	// members is the current committee, in its order. At least MinMembers of them are not departing.
+	members nodes
+
+	// applicants is in the order in which they enter. There are at most protocols.MaxMembers members and applicants.
+	applicants nodes
+
+	// former holds the members that went at the last switch, and the applicants that were dropped since the switch
+	// before it. They stay peers so that they can learn of their removal (M7).
+	former nodes
+
+	// waiting holds the members that have a cause but are not departing, oldest first.
+	waiting []module.MemberID
+
+	admissions uint64 // how many nodes have been admitted so far
+
+	// reconfiguration is the running reconfiguration. If none runs, its target is empty and its numbers are the last
+	// that were used.
+	reconfiguration Reconfiguration
+	phase           phase
+
+	// needsRotation is true from the founding, or from a decided Rotate request, until the next target is chosen.
+	needsRotation bool
+}
+
+// New returns the module of a federation that consists of its founders. The function verify checks the signatures in
+// proofs of cheating; outside tests it is [protocols.VerifyIdentity].
+func New(charter *Charter, verify protocols.Verify) *Module {
+	founders := protocols.Map(charter.Founders, func(card *Card) *Node { return &Node{ID: card.NodeID(), Card: card} })
+
+	// The founders have no key yet, so they begin with a rotation (M1).
+	return &Module{federation: charter.ID(), verify: verify, state: state{members: founders, needsRotation: true}}
+}
+
+// Name returns [Name].
+func (m *Module) Name() string { return Name }
+
+// Apply executes a statement of a member or an applicant.
+func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
+	msg, err := decodeMessage(statement)
+	if err != nil {
+		return err
+	}
+	switch msg.op {
+	case opLeave:
+		n, err := m.admitted(from, msg.admission)
+		if err != nil {
+			return err
+		}
+		m.remove(env, n, Cause{Reason: Left})
+		return nil
+	case opProof:
+		return m.applyProof(env, msg)
+	case opProbe:
+		return nil
+	case opAdmit, opRemove, opRotate, opOverdue:
+	}
+	return ErrMalformed
+}
+
+// Check returns the error that Decide would return.
+func (m *Module) Check(_ module.View, p module.Proposal) error {
+	_, err := m.check(p)
+	return err
+}
+
+// Decide executes a request or a finding.
+func (m *Module) Decide(env module.Env, p module.Proposal) error {
+	msg, err := m.check(p)
+	if err != nil {
+		return err
+	}
+	switch msg.op {
+	case opAdmit:
+		m.admit(env, msg.card, msg.node)
+	case opRemove:
+		m.remove(env, m.active(msg.node), Cause{Reason: VotedOut})
+	case opRotate:
+		m.needsRotation = true
+	case opOverdue:
+		m.remove(env, m.active(msg.node), Cause{Reason: msg.reason})
+	case opLeave, opProof, opProbe: // check refuses statements
+	}
+	return nil
+}
+
+// check decodes a proposal and checks it against the state.
+func (m *Module) check(p module.Proposal) (message, error) {
+	msg, err := decodeMessage(p.Body)
+	switch {
+	case err != nil:
+		return msg, err
+	case p.Kind == module.Request && msg.op == opAdmit:
+		return msg, m.checkAdmit(msg.card, msg.node, p.ID == 0)
+	case p.Kind == module.Request && msg.op == opRemove:
+		return msg, m.checkRemove(msg.node)
+	case p.Kind == module.Request && msg.op == opRotate:
+		return msg, nil
+	case p.Kind == module.Finding && msg.op == opOverdue:
+		return msg, m.checkOverdue(msg.node, msg.admission, msg.reason)
+	}
+	return msg, ErrMalformed
+}
+
+// Snapshot returns the whole state.
+func (m *Module) Snapshot() []byte { return codec.Write(m.form) }
+
+// Restore replaces the state by a snapshot.
+func (m *Module) Restore(snapshot []byte) error {
+	var restored state
+	if err := codec.Parse(snapshot, restored.form); err != nil {
+		return fmt.Errorf("snapshot of the membership: %w", err)
+	}
+	m.state = restored
+	return nil
+}
+
+func (s *state) form(c *codec.Codec) {
+	s.members.form(c)
+	s.applicants.form(c)
+	s.former.form(c)
+	for _, ids := range []*[]module.MemberID{&s.waiting, &s.reconfiguration.Target} {
+		codec.List(c, 1, ids, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
+	}
+	codec.Int(c, 8, &s.admissions, &s.reconfiguration.Number, &s.reconfiguration.Change)
+	codec.Int(c, 1, &s.phase)
+	c.Bool(&s.needsRotation)
+}
+
+// Members returns the current committee in its order, including departing members.
+func (m *Module) Members() []Node { return m.members.copies() }
+
+// Applicants returns the nodes that are admitted but not yet members, in the order in which they will enter.
+func (m *Module) Applicants() []Node { return m.applicants.copies() }
+
+// Former returns the members that went at the last switch, and the applicants that were dropped recently.
+func (m *Module) Former() []Node { return m.former.copies() }
+
+// Peers returns the cards of the nodes that a member talks to: members, applicants and former nodes, in that order.
+func (m *Module) Peers() []*Card { return slices.Concat(m.members, m.applicants, m.former).cards() }
+
+// Card returns the card of one of the [Module.Peers], and nil for any other node.
+func (m *Module) Card(id module.MemberID) *Card {
+	for _, list := range []nodes{m.members, m.applicants, m.former} {
+		if n := list.find(id); n != nil {
+			return n.Card
+		}
+	}
+	return nil
+}
+
+// IsGuest reports whether a node is an applicant.
+func (m *Module) IsGuest(id module.MemberID) bool { return m.applicants.find(id) != nil }
+
+// active returns a member or an applicant, and nil for any other node.
+func (m *Module) active(id module.MemberID) *Node {
+	if n := m.members.find(id); n != nil {
+		return n
+	}
+	return m.applicants.find(id)
+}
+
+// admitted returns a member or an applicant, provided that it came with this admission.
+func (m *Module) admitted(id module.MemberID, admission uint64) (*Node, error) {
+	n := m.active(id)
+	switch {
+	case n == nil:
+		return nil, ErrUnknownNode
+	case n.Admission != admission:
+		return nil, fmt.Errorf("%w: it names another admission of %s", ErrOutdated, n.Card.Name)
+	}
+	return n, nil
+}
+
+// staying returns the members that are not departing.
+func (m *Module) staying() nodes { return m.members.filter(func(n *Node) bool { return !n.Departing }) }

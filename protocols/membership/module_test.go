@@ -1,0 +1,320 @@
+package membership
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestFoundingIsAnOrdinaryReconfiguration checks rule M1: the first entry makes the founders the target.
+func TestFoundingIsAnOrdinaryReconfiguration(t *testing.T) {
+	b := newFounding(t, 4)
+	b.endEntry()
+	b.wantEvents("TargetChosen 1 of change 1")
+	if got := b.reconfiguration().Target; !slices.Equal(got, b.charter.Committee().Members) {
+		t.Errorf("first target = %x, want the founders in the order of the charter", got)
+	}
+	b.complete()
+	b.wantTarget()
+	b.wantEvents()
+}
+
+// TestFounderCanBeRemovedOrReplacedBeforeThereIsAKey checks rule M1: a missing founder does not block the founding.
+func TestFounderCanBeRemovedOrReplacedBeforeThereIsAKey(t *testing.T) {
+	b := newFounding(t, 4)
+	b.endEntry()
+	b.decide(remove(3))
+	b.wantTarget(0, 1, 2)
+
+	b = newFounding(t, 4)
+	b.endEntry()
+	b.decide(replace(3, 4))
+	b.wantTarget(0, 1, 2, 4)
+}
+
+// TestAdmittedNodeIsAnApplicantUntilTheSwitch checks rule M2.
+func TestAdmittedNodeIsAnApplicantUntilTheSwitch(t *testing.T) {
+	b := newBench(t, 4)
+	b.decide(replace(0, 4))
+	b.wantEvents("Admitted node4", "TargetChosen 2 of change 2")
+	if got := b.m.Applicants(); len(got) != 1 || got[0].Replaces != idOf(0) || !b.m.IsGuest(idOf(4)) {
+		t.Errorf("applicants = %+v, want node4 as a guest in place of node0", got)
+	}
+	wantNodes(t, "peers", idsOf(b.m.Peers()), 0, 1, 2, 3, 4)
+
+	b.complete()
+	b.wantEvents("Departed node0 [replaced]", "Joined node4")
+	if got := b.m.Members()[3]; got.ID != idOf(4) || got.Replaces != "" || b.m.IsGuest(idOf(4)) {
+		t.Errorf("last member = %+v, want node4, which is no guest and replaces nobody", got)
+	}
+}
+
+// TestAdmissionNeedsAValidCardOfItsOwn checks rule M2: names and keys are unique among members and applicants.
+func TestAdmissionNeedsAValidCardOfItsOwn(t *testing.T) {
+	b := newBench(t, 5)
+	b.decide(admit(5), remove(0))
+	forged := *cardOf(6)
+	forged.Name = "mallory"
+	admitCard := func(card *Card) module.Proposal { return request(AdmitRequest(card, "")) }
+
+	b.wantRefusal("a member", admit(1), ErrKeyTaken)
+	b.wantRefusal("a departing member", admit(0), ErrKeyTaken)
+	b.wantRefusal("an applicant under another name", admitCard(namedCard(5, "other")), ErrKeyTaken)
+	b.wantRefusal("a member's name", admitCard(namedCard(6, "node1")), ErrNameTaken)
+	b.wantRefusal("an applicant's name", admitCard(namedCard(6, "node5")), ErrNameTaken)
+	b.wantRefusal("a forged card", admitCard(&forged), module.ErrForged)
+	b.wantRefusal("a replacement for a stranger", replace(7, 6), ErrUnknownNode)
+	b.wantRefusal("a replacement for an applicant", replace(5, 6), ErrUnknownNode)
+	b.wantRefusal("a replacement for a departing member", replace(0, 6), ErrDeparting)
+}
+
+// TestMembersAndApplicantsAreAtMost128 checks rule M2.
+func TestMembersAndApplicantsAreAtMost128(t *testing.T) {
+	b := newBench(t, protocols.MaxMembers-1)
+	b.decide(admit(127))
+	b.wantRefusal("node 129", admit(128), ErrTooMany)
+}
+
+// TestOnlyRemoveLeavesFewerThanFourMembers checks rule M2: all other causes wait, and two members always remain.
+func TestOnlyRemoveLeavesFewerThanFourMembers(t *testing.T) {
+	b := newBench(t, 4)
+	b.leave(0)
+	b.m.Convict(b, idOf(1), "bad_dealing")
+	b.endEntry()
+	b.wantEvents("DepartureWaiting node0 left", "DepartureWaiting node1 cheated (bad_dealing)")
+	b.wantRefusal("a time-out", b.overdue(2, Silent), ErrTooFew)
+	b.wantTarget()
+
+	b.decide(remove(1), remove(2))
+	b.wantTarget(0, 3)
+	b.wantRefusal("a third removal", remove(3), ErrTooFew)
+	b.wantRefusal("a second removal of a member", remove(2), ErrDeparting)
+	b.wantRefusal("the removal of a stranger", remove(9), ErrUnknownNode)
+}
+
+// TestWaitingMembersDepartInTurnAsOthersJoin checks rule M2: an applicant does not count until it is a member.
+func TestWaitingMembersDepartInTurnAsOthersJoin(t *testing.T) {
+	for _, order := range [][2]int{{0, 1}, {1, 0}} {
+		b := newBench(t, 4)
+		b.leave(order[0])
+		b.leave(order[1])
+		b.decide(admit(4))
+		b.wantTarget(0, 1, 2, 3, 4)
+		b.complete()
+		b.wantTarget(order[1], 2, 3, 4)
+		b.complete()
+		b.wantTarget()
+
+		b.events = nil
+		b.decide(replace(order[1], 5))
+		b.complete()
+		departed := "Departed " + cardOf(order[1]).Name + " [left replaced]"
+		b.wantEvents("Admitted node5", "TargetChosen 4 of change 4", departed, "Joined node5")
+	}
+}
+
+// TestLeaveCannotBeReplayedAfterANewAdmission checks rule M2: a Leave names its author's admission.
+func TestLeaveCannotBeReplayedAfterANewAdmission(t *testing.T) {
+	b := newBench(t, 4)
+	b.decide(admit(4))
+	b.events = nil
+	leave, overdue := b.leaveStatement(4), b.overdue(4, Stalled)
+	replay := func() error { return b.m.Apply(b, idOf(4), leave) }
+	b.apply(4, leave)
+	b.wantEvents("Dropped node4 left", "TargetChosen 3 of change 2")
+	b.wantError("Leave of a dropped applicant", ErrUnknownNode, replay)
+
+	b.decide(admit(4))
+	b.wantError("Leave from an earlier admission", ErrOutdated, replay)
+	b.wantRefusal("a finding about an earlier admission", overdue, ErrOutdated)
+	wantNodes(t, "peers", idsOf(b.m.Peers()), 0, 1, 2, 3, 4)
+}
+
+// TestDepartingMemberCollectsEveryCause checks rule M3: leaving does not hide a graver cause.
+func TestDepartingMemberCollectsEveryCause(t *testing.T) {
+	b := newBench(t, 5)
+	b.leave(0)
+	b.wantError("a repeated Leave", nil, func() error { return b.m.Apply(b, idOf(0), b.leaveStatement(0)) })
+	b.m.Convict(b, idOf(0), "bad_dealing")
+	b.m.Convict(b, idOf(0), "bad_dealing")
+	b.decide(b.overdue(0, Silent), b.overdue(0, Stalled))
+	b.wantRefusal("a decided finding", b.overdue(0, Silent), ErrOutdated)
+	b.complete()
+	b.wantEvents("Departing node0 left", "TargetChosen 2 of change 2", "Departing node0 cheated (bad_dealing)",
+		"Departing node0 silent", "Departing node0 stalled", "Departed node0 [left cheated (bad_dealing) silent stalled]")
+}
+
+// TestOperationOfTheWrongKindIsRefused checks rule M3: members cannot remove a node without their operators, except for
+// the reasons that the rule lists.
+func TestOperationOfTheWrongKindIsRefused(t *testing.T) {
+	b := newBench(t, 5)
+	finding := func(body []byte) module.Proposal { return module.Proposal{Kind: module.Finding, Body: body} }
+	for _, p := range []module.Proposal{admit(5), remove(0), rotate()} {
+		b.wantRefusal("a request as a finding", finding(p.Body), ErrMalformed)
+		b.wantError("a request as a statement", ErrMalformed, func() error { return b.m.Apply(b, idOf(1), p.Body) })
+	}
+	silent := b.overdue(0, Silent).Body
+	b.wantError("a finding as a statement", ErrMalformed, func() error { return b.m.Apply(b, idOf(1), silent) })
+	b.wantRefusal("a finding as a request", request(silent), ErrMalformed)
+	b.wantRefusal("a statement as a request", request(b.leaveStatement(0)), ErrMalformed)
+	b.wantRefusal("a finding of cheating", b.overdue(0, Cheated), ErrMalformed)
+	b.wantRefusal("stalling outside a reconfiguration", b.overdue(0, Stalled), ErrOutdated)
+}
+
+// TestTargetTakesOnlyASafeNumberOfApplicants checks rule M4: at most max(1, f), which stay below t with f members.
+func TestTargetTakesOnlyASafeNumberOfApplicants(t *testing.T) {
+	for _, test := range []struct{ members, removed, want int }{
+		{2, 0, 1}, {3, 0, 1}, {4, 0, 1}, {4, 1, 1}, {4, 2, 0}, {7, 0, 2}, {7, 2, 2}, {7, 3, 1}, {7, 4, 0}, {10, 0, 3},
+	} {
+		b := newBench(t, test.members)
+		proposals := []module.Proposal{admit(20), admit(21), admit(22), admit(23)}
+		for node := range test.removed {
+			proposals = append(proposals, remove(node))
+		}
+		b.decide(proposals...)
+		got := b.reconfiguration().Target[test.members-test.removed:]
+		if want := b.m.applicants.ids()[:test.want]; !slices.Equal(got, want) {
+			t.Errorf("with %d members, of which %d depart, the target has %d applicants, want the first %d",
+				test.members, test.removed, len(got), test.want)
+		}
+		for range 5 {
+			if _, ok := b.m.Reconfiguration(); ok {
+				b.complete()
+			}
+		}
+		if got := b.m.Applicants(); len(got) > 0 {
+			t.Errorf("with %d members, %d applicants have never entered", test.members, len(got))
+		}
+	}
+}
+
+// A listGate lets the applicants pass that it lists.
+type listGate map[module.MemberID]bool
+
+func (g listGate) MayEnter(id module.MemberID) bool { return g[id] }
+
+// TestApplicantAtTheGateHoldsUpNobody checks rule M4: an applicant enters a target only after it has passed the gate.
+func TestApplicantAtTheGateHoldsUpNobody(t *testing.T) {
+	b, gate := newBench(t, 4), listGate{idOf(5): true}
+	b.m.SetGate(gate)
+	b.decide(admit(4))
+	b.wantTarget()
+	b.decide(admit(5))
+	b.wantTarget(0, 1, 2, 3, 5)
+	b.complete()
+	b.wantTarget()
+
+	gate[idOf(4)] = true
+	b.endEntry()
+	b.wantTarget(0, 1, 2, 3, 4, 5)
+}
+
+// TestRotateIsServedByACeremonyThatBeginsAfterIt checks rule M4.
+func TestRotateIsServedByACeremonyThatBeginsAfterIt(t *testing.T) {
+	b := newBench(t, 4)
+	b.decide(rotate())
+	b.wantTarget(0, 1, 2, 3)
+	b.wantEvents("TargetChosen 2 of change 2")
+	b.decide(rotate())
+	b.wantEvents()
+	b.complete()
+	b.wantEvents("TargetChosen 3 of change 3")
+	b.complete()
+	b.wantTarget()
+}
+
+// TestTargetChangesOnlyWhenOneOfItsNodesGoes checks rule M5: other admissions and removals restart no ceremony.
+func TestTargetChangesOnlyWhenOneOfItsNodesGoes(t *testing.T) {
+	b := newBench(t, 7)
+	b.decide(admit(7))
+	b.decide(admit(8), admit(9), rotate())
+	b.decide(remove(8))
+	b.wantTarget(0, 1, 2, 3, 4, 5, 6, 7)
+	b.wantEvents("Admitted node7", "TargetChosen 2 of change 2", "Admitted node8", "Admitted node9",
+		"Dropped node8 voted_out")
+
+	b.decide(b.overdue(0, Stalled))
+	b.wantTarget(1, 2, 3, 4, 5, 6, 7, 9)
+	b.wantEvents("Departing node0 stalled", "TargetChosen 3 of change 2")
+}
+
+// TestReplacementOfABlockerGoesFirst checks rule M5: it takes the only place, as soon as it has passed the gate.
+func TestReplacementOfABlockerGoesFirst(t *testing.T) {
+	b, gate := newBench(t, 4), listGate{idOf(4): true}
+	b.m.SetGate(gate)
+	b.decide(admit(4))
+	b.decide(replace(0, 5))
+	b.wantEvents("Admitted node4", "TargetChosen 2 of change 2", "Admitted node5")
+
+	gate[idOf(5)] = true
+	b.endEntry()
+	b.endEntry()
+	b.wantEvents("TargetChosen 3 of change 2")
+	b.wantTarget(1, 2, 3, 5)
+	b.complete()
+	b.wantTarget(1, 2, 3, 4, 5)
+}
+
+// TestMemberStaysIfItsReplacementIsDropped checks rule M5: the reconfiguration goes on with the old members.
+func TestMemberStaysIfItsReplacementIsDropped(t *testing.T) {
+	b := newBench(t, 4)
+	b.decide(replace(0, 4))
+	b.decide(b.overdue(4, Stalled))
+	b.wantTarget(0, 1, 2, 3)
+}
+
+// TestSecondReplacementDoesNotRemoveAMemberThatCameBack checks rule M5: a replacement is for one membership.
+func TestSecondReplacementDoesNotRemoveAMemberThatCameBack(t *testing.T) {
+	b, gate := newBench(t, 4), listGate{idOf(0): true, idOf(4): true}
+	b.m.SetGate(gate)
+	b.decide(replace(0, 4), replace(0, 5))
+	b.complete()
+	b.decide(admit(0))
+	b.complete()
+	gate[idOf(5)] = true
+	b.endEntry()
+	b.wantTarget(0, 1, 2, 3, 4, 5)
+}
+
+// TestOnlyTheCurrentTargetCanBecomeReady checks rule M6: no closing entry names a target with a removed node.
+func TestOnlyTheCurrentTargetCanBecomeReady(t *testing.T) {
+	b := newBench(t, 6)
+	wantNoClosing := func(when string) {
+		t.Helper()
+		wantNodes(t, "next members "+when, b.m.NextMembers())
+	}
+	b.m.Ready(1)
+	wantNoClosing("without a reconfiguration")
+
+	b.decide(rotate())
+	b.m.Convict(b, idOf(0), "bad_dealing")
+	b.m.Ready(2)
+	wantNoClosing("after a conviction")
+	b.endEntry()
+	b.m.Ready(2)
+	wantNoClosing("after the ceremony of an earlier target")
+
+	b.m.Ready(3)
+	b.m.Convict(b, idOf(1), "bad_dealing")
+	wantNoClosing("after a late conviction")
+	b.endEntry()
+	b.m.Ready(4)
+	wantNodes(t, "next members", b.m.NextMembers(), 2, 3, 4, 5)
+}
+
+// TestFormerNodesStayPeersForAWhile checks rule M7: a removed node can still learn that it is out.
+func TestFormerNodesStayPeersForAWhile(t *testing.T) {
+	b := newBench(t, 5)
+	b.decide(admit(5))
+	b.decide(remove(0), remove(5))
+	b.complete()
+	wantNodes(t, "peers after the switch", idsOf(b.m.Peers()), 0, 1, 2, 3, 4, 5)
+	if former := b.m.Former(); len(former) != 2 || b.m.Card(idOf(0)) == nil || b.m.IsGuest(idOf(5)) {
+		t.Errorf("former nodes = %+v, want node0 and node5, with cards and not as guests", former)
+	}
+	b.decide(rotate())
+	b.complete()
+	wantNodes(t, "peers after another switch", idsOf(b.m.Peers()), 1, 2, 3, 4)
+}

@@ -1,0 +1,129 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Node is what the federation knows about a member, an applicant or a former node.
+type Node struct {
+	ID   module.MemberID
+	Card *Card
+
+	// Admission is 0 for a founder, and otherwise counts the federation's admissions from 1. Statements and findings
+	// name it, so that they cannot hit a node that has left and come back.
+	Admission uint64
+
+	// Replaces is the member that departs when this applicant enters. It is empty for any other node.
+	Replaces module.MemberID
+
+	// Causes holds the distinct causes for this node's removal, oldest first. It is empty for a node in good standing.
+	Causes []Cause
+
+	// Departing is true for a member that goes at the next switch. A member with a cause that is not departing waits
+	// until four members would remain (M2).
+	Departing bool
+
+	// passedGate becomes true, and stays true, when the Gate first lets this applicant enter a target.
+	passedGate bool
+
+	// keptUntil is the number of the last committee that keeps this former node as a peer.
+	keptUntil uint32
+}
+
+// A Cause explains a removal.
+type Cause struct {
+	Reason Reason
+
+	// Offence is the kind of cheating that was proved. It is empty unless Reason is Cheated.
+	Offence string
+}
+
+// String returns the reason, followed by the offence if there is one.
+func (c Cause) String() string {
+	if c.Offence == "" {
+		return c.Reason.String()
+	}
+	return fmt.Sprintf("%s (%s)", c.Reason, c.Offence)
+}
+
+// A Reason is a kind of cause for a removal (M3). The values are part of the wire format.
+type Reason uint8
+
+// The reasons for a removal.
+const (
+	Left     Reason = iota + 1 // the node has asked to leave
+	Cheated                    // the log holds a proof of its cheating
+	Silent                     // a threshold of members have received nothing from it for too long
+	Stalled                    // a threshold of members have waited too long for its steps in a reconfiguration
+	VotedOut                   // the operators have decided a Remove request
+	Replaced                   // an applicant has taken its place
+)
+
+// String returns the name of the reason in snake_case.
+func (r Reason) String() string {
+	names := [...]string{"left", "cheated", "silent", "stalled", "voted_out", "replaced"}
+	if r == 0 || int(r) > len(names) {
+		return fmt.Sprintf("reason_%d", uint8(r))
+	}
+	return names[r-1]
+}
+
+func (n *Node) hasCause(cause Cause) bool { return slices.Contains(n.Causes, cause) }
+
+func (n *Node) form(c *codec.Codec) {
+	codec.New(c, &n.Card).form(c)
+	if c.Reading() {
+		n.ID = n.Card.NodeID()
+	}
+	codec.Int(c, 8, &n.Admission)
+	codec.Bytes(c, 1, &n.Replaces)
+	codec.List(c, 1, &n.Causes, func(cause *Cause) {
+		codec.Int(c, 1, &cause.Reason)
+		codec.Bytes(c, 1, &cause.Offence)
+	})
+	c.Bool(&n.Departing)
+	c.Bool(&n.passedGate)
+	codec.Int(c, 4, &n.keptUntil)
+}
+
+// nodes is an ordered list in which no ID occurs twice.
+type nodes []*Node
+
+// find returns the node with an ID, or nil.
+func (list nodes) find(id module.MemberID) *Node {
+	return protocols.Find(list, func(n *Node) bool { return n.ID == id })
+}
+
+// filter returns a new list of the nodes that fit.
+func (list nodes) filter(fits func(*Node) bool) nodes {
+	return slices.DeleteFunc(slices.Clone(list), func(n *Node) bool { return !fits(n) })
+}
+
+// without returns a new list that lacks the node with an ID.
+func (list nodes) without(id module.MemberID) nodes {
+	return list.filter(func(n *Node) bool { return n.ID != id })
+}
+
+func (list nodes) ids() []module.MemberID {
+	return protocols.Map(list, func(n *Node) module.MemberID { return n.ID })
+}
+
+func (list nodes) cards() []*Card { return protocols.Map(list, func(n *Node) *Card { return n.Card }) }
+
+// copies returns values that later entries do not change.
+func (list nodes) copies() []Node {
+	return protocols.Map(list, func(n *Node) Node {
+		clone := *n
+		clone.Causes = slices.Clone(n.Causes)
+		return clone
+	})
+}
+
+func (list *nodes) form(c *codec.Codec) {
+	codec.List(c, 2, (*[]*Node)(list), func(n **Node) { codec.New(c, n).form(c) })
+}

@@ -1,0 +1,208 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The keys of the reactor's records.
+const (
+	timersKey   = "timers"
+	proofPrefix = "proof/" // followed by the offence and the culprit; the value is the statement
+)
+
+// ReactorConfig configures a [Reactor].
+type ReactorConfig struct {
+	// Owing returns the nodes that owe a step of the running ceremony at present. It is keys.Reactor.Owing, and must
+	// not be nil.
+	Owing func() []module.MemberID
+
+	Timeouts Timeouts
+}
+
+// Reactor is one member's private half of the [Module]. It implements [module.Reactor], [module.Service],
+// [module.Describer] and [module.Waiter]. It sends no messages, and its only event is [Overdue].
+type Reactor struct {
+	state    *Module
+	owing    func() []module.MemberID
+	watchdog watchdog
+
+	// heard holds the founders from which this process has received a message. Only Waits reads it.
+	heard map[module.MemberID]bool
+
+	// proofs holds the reported proofs that the log lacks, oldest first: at most one for each node and offence.
+	proofs []message
+
+	// unsaved holds the changes to the records of proofs that Advance has not returned yet.
+	unsaved []protocols.Record
+
+	// These fields hold what the watchdog reported at the last Advance.
+	overdue    []charge
+	needsProbe bool
+}
+
+// NewReactor returns a reactor for the module.
+func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
+	return &Reactor{
+		state:    state,
+		owing:    cfg.Owing,
+		watchdog: watchdog{timeouts: cfg.Timeouts.withDefaults(), lastCommand: protocols.Never},
+		heard:    make(map[module.MemberID]bool),
+	}
+}
+
+// Start restores the timers and the proofs.
+func (r *Reactor) Start(records []protocols.Record) error {
+	for _, record := range records {
+		if err := r.restoreRecord(record); err != nil {
+			return fmt.Errorf("record %q of the membership: %w", record.Key, err)
+		}
+	}
+	return nil
+}
+
+func (r *Reactor) restoreRecord(record protocols.Record) error {
+	if record.Key == timersKey {
+		return r.watchdog.restore(record.Value)
+	}
+	proof, err := decodeMessage(record.Value)
+	if err != nil || proof.op != opProof || proofKey(proof) != record.Key {
+		return ErrMalformed
+	}
+	r.proofs = append(r.proofs, proof)
+	return nil
+}
+
+func proofKey(proof message) string {
+	return fmt.Sprintf("%s%s/%x", proofPrefix, proof.offence, proof.node)
+}
+
+// Heard tells the reactor that an authenticated message of a node has arrived, on any protocol and by any route. Call
+// it for every such message, whatever its content: a member whose messages arrive is never voted silent (M3).
+func (r *Reactor) Heard(now protocols.Time, id module.MemberID) {
+	r.watchdog.heard(now, id)
+	if n := r.state.members.find(id); n != nil && n.Admission == 0 {
+		r.heard[id] = true
+	}
+}
+
+// Report hands over evidence of cheating, which the reactor then keeps until the log has convicted the culprit (M3).
+// Call Advance afterwards. Report returns an error if the evidence is false or belongs to another federation. It
+// ignores evidence that would change nothing, such as evidence against a former node.
+func (r *Reactor) Report(e *evidence.Evidence) error {
+	proof, err := r.state.proofOf(e)
+	if err != nil || !r.state.isNews(proof) {
+		return err
+	}
+	key := proofKey(proof)
+	switch i := slices.IndexFunc(r.proofs, func(kept message) bool { return proofKey(kept) == key }); {
+	case i < 0:
+		r.proofs = append(r.proofs, proof)
+	case !fitsCommand(r.proofs[i]) && fitsCommand(proof):
+		r.proofs[i] = proof
+	default:
+		return nil
+	}
+	r.unsaved = append(r.unsaved, protocols.Record{Key: key, Value: proof.encode()})
+	return nil
+}
+
+func fitsCommand(proof message) bool {
+	return 1+1+len(proof.node)+1+len(proof.offence)+len(proof.evidence) <= maxProofSize
+}
+
+// Handle ignores its input, because reactors of this module do not talk to each other.
+func (r *Reactor) Handle(module.Local, module.Input) module.Effects { return module.Effects{} }
+
+// Advance updates and stores the timers, and forgets the proofs that are no longer needed.
+func (r *Reactor) Advance(local module.Local) (effects module.Effects, changed bool, deadline protocols.Time) {
+	r.watchdog.update(local, r.state, r.owing())
+	overdue, needsProbe := r.watchdog.overdue(), r.watchdog.needsProbe()
+	for _, c := range overdue {
+		if !slices.Contains(r.overdue, c) {
+			effects.Out = append(effects.Out, Overdue{Card: r.state.Card(c.node), Reason: c.reason})
+		}
+	}
+	changed = len(r.unsaved) > 0 || needsProbe != r.needsProbe || !slices.Equal(overdue, r.overdue)
+	r.overdue, r.needsProbe = overdue, needsProbe
+
+	effects.Persist = slices.Concat(r.unsaved, r.forgetProofs(), r.watchdog.checkpoint(local.Now()))
+	r.unsaved = nil
+	return effects, changed, r.watchdog.deadline()
+}
+
+// forgetProofs drops the proofs that would change nothing, and returns the deletions of their records.
+func (r *Reactor) forgetProofs() (deletions []protocols.Record) {
+	var needed []message
+	for _, proof := range r.proofs {
+		if r.state.isNews(proof) {
+			needed = append(needed, proof)
+		} else {
+			deletions = append(deletions, protocols.Record{Key: proofKey(proof), Deferred: true})
+		}
+	}
+	r.proofs = needed
+	return deletions
+}
+
+// Desired returns the oldest proof that the log lacks, a probe if a timer needs it, and a finding for each time-out
+// that has expired. It returns nothing for a node that is not a member.
+func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+	if !local.Committee().Has(local.Self()) {
+		return nil, nil
+	}
+	// The log may have applied a probe since the last Advance. Without this update it would be sent twice.
+	r.watchdog.update(local, r.state, r.owing())
+
+	isDue := func(proof message) bool { return r.state.isNews(proof) && fitsCommand(proof) }
+	if i := slices.IndexFunc(r.proofs, isDue); i >= 0 {
+		statements = append(statements, r.proofs[i].encode())
+	}
+	if r.watchdog.needsProbe() {
+		statements = append(statements, message{op: opProbe}.encode())
+	}
+	for _, c := range r.watchdog.overdue() {
+		if r.state.checkOverdue(c.node, c.admission, c.reason) == nil {
+			findings = append(findings, c.finding())
+		}
+	}
+	return statements, findings
+}
+
+// Review leaves every request to the operator (R4).
+func (r *Reactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+
+// Describe returns a line such as "remove carol". For an admission it shows the identity key too, because anybody can
+// make a card with any name.
+func (r *Reactor) Describe(request []byte) string {
+	msg, _ := decodeMessage(request) // a malformed request has no op
+	switch msg.op {
+	case opAdmit:
+		line := fmt.Sprintf("admit %s (identity key %x)", msg.card.Name, msg.card.Identity)
+		if msg.node != "" {
+			line += " in place of " + r.names(msg.node)
+		}
+		return line
+	case opRemove:
+		return "remove " + r.names(msg.node)
+	case opRotate:
+		return "make a new treasury key and new shares of all other keys"
+	case opOverdue, opLeave, opProof, opProbe:
+	}
+	return "a malformed request"
+}
+
+// names returns the names of nodes, separated by commas.
+func (r *Reactor) names(ids ...module.MemberID) string {
+	return strings.Join(protocols.Map(ids, func(id module.MemberID) string {
+		if card := r.state.Card(id); card != nil {
+			return card.Name
+		}
+		return fmt.Sprintf("the unknown node %x", id)
+	}), ", ")
+}

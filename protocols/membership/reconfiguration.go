@@ -1,0 +1,141 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Reconfiguration is the change from the current committee to the next.
+type Reconfiguration struct {
+	// Number counts the federation's targets from 1. Each target needs a ceremony of its own.
+	Number uint64
+
+	// Change counts the federation's reconfigurations from 1. It stays the same for all targets until the switch.
+	Change uint64
+
+	// Target is the next committee: the members that stay, in their order, and then the applicants that enter.
+	Target []module.MemberID
+}
+
+// A phase is the progress of a reconfiguration. The values are part of the snapshot.
+type phase uint8
+
+const (
+	idle     phase = iota // no reconfiguration is running
+	running               // the ceremony for the target is running
+	outdated              // a node of the target was removed or replaced, so EndEntry must choose a new target
+	ready                 // the ceremony is complete, and the next entry is the closing entry
+)
+
+// Reconfiguration returns the running reconfiguration, or false if none is running. The result changes only in EndEntry
+// and Switch. The caller must not modify the target.
+func (m *Module) Reconfiguration() (r Reconfiguration, ok bool) {
+	if m.phase == idle {
+		return Reconfiguration{}, false
+	}
+	return m.reconfiguration, true
+}
+
+// Ready reports that the ceremony for the target with this number is complete (M6). Package keys calls it from its
+// EndEntry. A call for any other target does nothing.
+func (m *Module) Ready(number uint64) {
+	if m.phase == running && number == m.reconfiguration.Number {
+		m.phase = ready
+	}
+}
+
+// NextMembers returns the target once its ceremony is complete, and nil until then.
+func (m *Module) NextMembers() []module.MemberID {
+	if m.phase != ready {
+		return nil
+	}
+	return m.reconfiguration.Target
+}
+
+func (m *Module) isInTarget(id module.MemberID) bool {
+	return slices.Contains(m.reconfiguration.Target, id)
+}
+
+// excludeFromTarget is called for a node that was removed (M5).
+func (m *Module) excludeFromTarget(id module.MemberID) {
+	if m.isInTarget(id) {
+		m.phase = outdated
+	}
+}
+
+// EndEntry begins a reconfiguration if one is due (M4), or replaces an outdated target (M5).
+func (m *Module) EndEntry(env module.Env) {
+	if m.phase == ready {
+		return
+	}
+	m.passGate()
+	switch {
+	case m.phase == idle && m.isChangeDue():
+		m.reconfiguration.Change++
+	case m.phase != outdated:
+		return
+	}
+	m.reconfiguration.Number++
+	m.reconfiguration.Target = m.chooseTarget()
+	m.phase = running
+	m.needsRotation = false
+	env.Emit(TargetChosen{m.reconfiguration})
+}
+
+func (m *Module) isChangeDue() bool {
+	return m.needsRotation || len(m.staying()) < len(m.members) || len(m.eligible()) > 0
+}
+
+// eligible returns the applicants that have passed the gate.
+func (m *Module) eligible() nodes {
+	return m.applicants.filter(func(n *Node) bool { return n.passedGate })
+}
+
+// chooseTarget returns the staying members with as many applicants as is safe (M4). Nothing is known yet about the
+// applicants, so together with f faulty members they must stay below the target's threshold.
+func (m *Module) chooseTarget() []module.MemberID {
+	f, eligible := protocols.MaxFaulty(len(m.members)), m.eligible()
+	for count := min(max(1, f), len(eligible)); ; count-- {
+		target := m.staying()
+		for _, applicant := range eligible[:count] {
+			target = append(target.without(applicant.Replaces), applicant)
+		}
+		if count == 0 || count+f < protocols.Threshold(len(target)) {
+			return target.ids()
+		}
+	}
+}
+
+// Switch ends the reconfiguration (M6). Applicants that were not in the target keep their place in line.
+func (m *Module) Switch(env module.Env) {
+	committee := env.Committee()
+	isInside := func(n *Node) bool { return committee.Has(n.ID) }
+	isOutside := func(n *Node) bool { return !committee.Has(n.ID) }
+	joined, departed := m.applicants.filter(isInside), m.members.filter(isOutside)
+
+	m.former = m.former.filter(func(n *Node) bool { return n.keptUntil >= committee.Number })
+	for _, n := range departed {
+		if !n.Departing {
+			n.Causes = append(n.Causes, Cause{Reason: Replaced})
+		}
+		m.addFormer(n, committee.Number)
+		env.Emit(Departed{Card: n.Card, Causes: slices.Clone(n.Causes)})
+	}
+	for _, n := range joined {
+		n.Replaces = ""
+		env.Emit(Joined{Card: n.Card})
+	}
+	m.members = slices.Concat(m.members.filter(isInside), joined)
+	m.applicants = m.applicants.filter(isOutside)
+	for _, n := range m.applicants {
+		if !committee.Has(n.Replaces) {
+			n.Replaces = ""
+		}
+	}
+	m.waiting = slices.DeleteFunc(m.waiting, func(id module.MemberID) bool { return !committee.Has(id) })
+
+	m.reconfiguration.Target, m.phase = nil, idle
+	m.releaseWaiting(env)
+}

@@ -1,0 +1,108 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// minSafeMembers is the size of the smallest committee that tolerates a faulty member. Only the operators can shrink a
+// committee below it (M2).
+const minSafeMembers = 4
+
+// Convict removes a member or an applicant whose cheating another module has verified (M3). The offence names the kind
+// of cheating in at most 255 bytes. Convict does nothing for any other node, or for a repeated offence.
+//
+// Call it from Apply or Decide, so that a new target is chosen at the end of the same entry.
+func (m *Module) Convict(env module.Env, id module.MemberID, offence string) {
+	if n := m.active(id); n != nil {
+		m.remove(env, n, Cause{Reason: Cheated, Offence: offence})
+	}
+}
+
+func (m *Module) checkRemove(id module.MemberID) error {
+	switch n := m.active(id); {
+	case n == nil:
+		return ErrUnknownNode
+	case n.Departing:
+		return ErrDeparting
+	case !m.mayGo(n, MinMembers):
+		return fmt.Errorf("%w: a federation has at least %d", ErrTooFew, MinMembers)
+	}
+	return nil
+}
+
+// checkOverdue refuses a removal that would have to wait. The finding is then listed again as soon as there is room,
+// unless the member has come back in the meantime (M2).
+func (m *Module) checkOverdue(id module.MemberID, admission uint64, reason Reason) error {
+	n, err := m.admitted(id, admission)
+	switch {
+	case err != nil:
+		return err
+	case n.hasCause(Cause{Reason: reason}):
+		return fmt.Errorf("%w: it has been decided", ErrOutdated)
+	case reason == Stalled && m.phase == idle:
+		return fmt.Errorf("%w: no reconfiguration is running", ErrOutdated)
+	case !m.mayGo(n, minSafeMembers):
+		return fmt.Errorf("%w: a time-out leaves at least %d", ErrTooFew, minSafeMembers)
+	}
+	return nil
+}
+
+// mayGo reports whether the removal of a node would not take the number of staying members below a limit. Applicants do
+// not count, because they may never arrive.
+func (m *Module) mayGo(n *Node, limit int) bool {
+	return n.Departing || m.IsGuest(n.ID) || len(m.staying()) > limit
+}
+
+// remove records a cause against a member or an applicant, and acts on it as far as M2 allows.
+func (m *Module) remove(env module.Env, n *Node, cause Cause) {
+	if n.hasCause(cause) {
+		return
+	}
+	n.Causes = append(n.Causes, cause)
+	switch {
+	case m.IsGuest(n.ID):
+		m.drop(env, n, cause)
+	case cause.Reason == VotedOut || m.mayGo(n, minSafeMembers):
+		m.depart(env, n, cause)
+	default:
+		if !slices.Contains(m.waiting, n.ID) {
+			m.waiting = append(m.waiting, n.ID)
+		}
+		env.Emit(DepartureWaiting{Card: n.Card, Cause: cause})
+	}
+}
+
+// drop removes an applicant. It stays a peer beyond the next switch, which may follow at once.
+func (m *Module) drop(env module.Env, n *Node, cause Cause) {
+	m.applicants = m.applicants.without(n.ID)
+	m.addFormer(n, env.Committee().Number+1)
+	m.excludeFromTarget(n.ID)
+	env.Emit(Dropped{Card: n.Card, Cause: cause})
+}
+
+// depart marks a member as departing, which cannot be undone.
+func (m *Module) depart(env module.Env, n *Node, cause Cause) {
+	n.Departing = true
+	m.waiting = slices.DeleteFunc(m.waiting, func(id module.MemberID) bool { return id == n.ID })
+	m.excludeFromTarget(n.ID)
+	env.Emit(Departing{Card: n.Card, Cause: cause})
+}
+
+// releaseWaiting lets waiting members depart, oldest first, for as long as enough members remain.
+func (m *Module) releaseWaiting(env module.Env) {
+	for len(m.waiting) > 0 && len(m.staying()) > minSafeMembers {
+		n := m.members.find(m.waiting[0])
+		m.depart(env, n, n.Causes[0])
+	}
+}
+
+// addFormer keeps a node as a peer up to the committee with a number. If the list is full, the oldest node goes.
+func (m *Module) addFormer(n *Node, keptUntil uint32) {
+	former := &Node{ID: n.ID, Card: n.Card, Admission: n.Admission, Causes: n.Causes, keptUntil: keptUntil}
+	m.former = append(m.former, former)
+	m.former = m.former[max(0, len(m.former)-protocols.MaxMembers):]
+}

@@ -1,0 +1,69 @@
+package membership
+
+import (
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// confirmations is how many of its own commands a member must see in the log, at least, before a time-out expires. For
+// three days that is one command every six hours, which a member sends anyway (R6).
+const confirmations = 12
+
+// A stopwatch measures a time-out, and counts time only while the log works for this member (M3).
+//
+// Elapsed time is provisional at first, and counts once the log has applied another command of this member. The
+// stopwatch pauses when the provisional time reaches a twelfth of the time-out, and the reactor then sends a probe to
+// get that confirmation. So an outage of any length uses up at most a twelfth of a time-out.
+type stopwatch struct {
+	confirmed   protocols.Time // at most the time-out
+	provisional protocols.Time // at most the allowance
+
+	// These fields mean nothing to another process, and are not stored.
+	isRunning bool
+	updatedAt protocols.Time // up to when provisional includes the elapsed time
+}
+
+// allowance returns how much time may be provisional. It is 0 once the time-out has expired.
+func (w *stopwatch) allowance(timeout protocols.Time) protocols.Time {
+	return max(0, min(sliceOf(timeout), timeout-w.confirmed))
+}
+
+// sliceOf returns a twelfth of a time-out, rounded up.
+func sliceOf(timeout protocols.Time) protocols.Time { return (timeout-1)/confirmations + 1 }
+
+// update adds the time since the last update if the stopwatch was running, and then starts or stops it.
+func (w *stopwatch) update(now, timeout protocols.Time, run bool) {
+	if w.isRunning {
+		w.provisional += max(0, now-w.updatedAt)
+	}
+	w.provisional = min(w.provisional, w.allowance(timeout))
+	w.isRunning, w.updatedAt = run, now
+}
+
+// confirm is called when the log has applied a command of this member.
+func (w *stopwatch) confirm() { w.confirmed, w.provisional = w.confirmed+w.provisional, 0 }
+
+// reset sets the stopwatch to zero. A running stopwatch runs on from now.
+func (w *stopwatch) reset(now protocols.Time) { w.confirmed, w.provisional, w.updatedAt = 0, 0, now }
+
+func (w *stopwatch) elapsed() protocols.Time { return w.confirmed + w.provisional }
+
+func (w *stopwatch) isExpired(timeout protocols.Time) bool { return w.confirmed >= timeout }
+
+// isPaused reports whether the stopwatch needs a confirmation before it can go on.
+func (w *stopwatch) isPaused(timeout protocols.Time) bool {
+	return !w.isExpired(timeout) && w.provisional >= w.allowance(timeout)
+}
+
+// deadline returns when the stopwatch will pause, or protocols.Never.
+func (w *stopwatch) deadline(timeout protocols.Time) protocols.Time {
+	if !w.isRunning || w.isExpired(timeout) || w.isPaused(timeout) {
+		return protocols.Never
+	}
+	return w.updatedAt + w.allowance(timeout) - w.provisional
+}
+
+func (w *stopwatch) form(c *codec.Codec) {
+	codec.Int(c, 8, &w.confirmed, &w.provisional)
+	c.Check(w.confirmed >= 0 && w.provisional >= 0)
+}

@@ -1,0 +1,93 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The reasons that [Reactor.Waits] reports.
+const (
+	// WaitFounders means that the founding lacks founders from which this process has received nothing.
+	WaitFounders = "founders_missing"
+
+	// WaitReconfiguration means that the ceremony for the target is running. It lists the nodes that owe a step.
+	WaitReconfiguration = "reconfiguration"
+
+	// WaitGate means that applicants have not yet met the condition of the [Gate].
+	WaitGate = "applicant_at_gate"
+
+	// WaitInLine means that applicants are not in the running target, and enter in a later reconfiguration.
+	WaitInLine = "applicant_in_line"
+
+	// WaitTooFew means that members should go, but fewer than four would remain. The operators must act (M2).
+	WaitTooFew = "too_few_members"
+
+	// WaitSilent means that members have sent nothing for a sixth of the time-out, which is 12 hours by default.
+	WaitSilent = "member_silent"
+
+	// WaitProofTooLarge means that evidence against nodes does not fit into the log. The operators must act.
+	WaitProofTooLarge = "proof_too_large"
+)
+
+// Waits returns everything that the membership is waiting for (R10).
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
+	add := func(reason string, ids []module.MemberID, format string) {
+		if len(ids) > 0 {
+			waits = append(waits, module.Wait{Reason: reason, Until: fmt.Sprintf(format, r.names(ids...)), Members: ids})
+		}
+	}
+	m := r.state
+
+	if local.Committee().Number == 0 {
+		missing := m.staying().filter(func(n *Node) bool { return n.ID != local.Self() && !r.heard[n.ID] })
+		add(WaitFounders, missing.ids(), "these founders connect, or the operators remove or replace them: %s")
+	}
+	if change, ok := m.Reconfiguration(); ok {
+		until := "the ceremony is complete and the next committee takes over: " + r.names(change.Target...)
+		waits = append(waits, module.Wait{Reason: WaitReconfiguration, Until: until, Members: r.owing()})
+	}
+	atGate := m.applicants.filter(func(n *Node) bool { return !n.passedGate })
+	add(WaitGate, atGate.ids(), "these applicants meet the conditions for entry: %s")
+	inLine := m.eligible().filter(func(n *Node) bool { return !m.isInTarget(n.ID) })
+	add(WaitInLine, inLine.ids(), "a later reconfiguration has room for these applicants: %s")
+	add(WaitTooFew, r.unremovable(), "another member joins, or the operators remove or replace these members: %s")
+	add(WaitSilent, r.quiet(), "a message arrives from these members, or they are removed: %s")
+	add(WaitProofTooLarge, r.unprovable(), "the operators verify the evidence and remove these nodes: %s")
+	return waits
+}
+
+// unremovable returns the members that stay only because too few would remain: first those with a cause in the log, and
+// then those that are overdue at this member.
+func (r *Reactor) unremovable() []module.MemberID {
+	ids := slices.Clone(r.state.waiting)
+	for _, c := range r.watchdog.overdue() {
+		if errors.Is(r.state.checkOverdue(c.node, c.admission, c.reason), ErrTooFew) && !slices.Contains(ids, c.node) {
+			ids = append(ids, c.node)
+		}
+	}
+	return ids
+}
+
+// quiet returns the members that have been silent for two slices of the time-out. An idle member is silent for one.
+func (r *Reactor) quiet() (ids []module.MemberID) {
+	for _, t := range r.watchdog.timers {
+		if t.reason == Silent && t.elapsed() >= 2*sliceOf(r.watchdog.timeouts.Silence) {
+			ids = append(ids, t.node)
+		}
+	}
+	return ids
+}
+
+// unprovable returns the culprits of proofs that are too large for the log.
+func (r *Reactor) unprovable() (ids []module.MemberID) {
+	for _, proof := range r.proofs {
+		if !fitsCommand(proof) && !slices.Contains(ids, proof.node) {
+			ids = append(ids, proof.node)
+		}
+	}
+	return ids
+}

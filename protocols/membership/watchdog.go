@@ -1,0 +1,199 @@
+package membership
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	hour protocols.Time = 60 * 60 * 1000
+	day                 = 24 * hour
+)
+
+// Timeouts holds one member's patience with other nodes, in milliseconds (M3). A zero field means the default, which
+// suits mainnet. Members need not use the same values, because a time-out only leads to a vote.
+type Timeouts struct {
+	// Silence is how long a member may send nothing. The default is three days.
+	Silence protocols.Time
+
+	// MemberSteps is how long a member may owe steps during one reconfiguration, in all. The default is three days.
+	MemberSteps protocols.Time
+
+	// ApplicantSteps is MemberSteps for an applicant. The default is six hours.
+	ApplicantSteps protocols.Time
+}
+
+func (t Timeouts) withDefaults() Timeouts {
+	return Timeouts{
+		Silence:        cmp.Or(max(0, t.Silence), 3*day),
+		MemberSteps:    cmp.Or(max(0, t.MemberSteps), 3*day),
+		ApplicantSteps: cmp.Or(max(0, t.ApplicantSteps), 6*hour),
+	}
+}
+
+// A charge is a reason for which a node can become overdue.
+type charge struct {
+	node      module.MemberID
+	admission uint64
+	reason    Reason // Silent or Stalled
+	change    uint64 // for Stalled, the reconfiguration; see Reconfiguration.Change
+}
+
+// finding returns the finding that the node is overdue.
+func (c charge) finding() []byte {
+	return message{op: opOverdue, node: c.node, admission: c.admission, reason: c.reason}.encode()
+}
+
+// A timer measures the time-out of one charge.
+type timer struct {
+	charge
+	stopwatch
+	timeout protocols.Time // set by each update of the watchdog
+}
+
+// A watchdog holds one member's timers for all other nodes, and decides when to store them.
+type watchdog struct {
+	timeouts Timeouts
+	timers   []*timer // for members and then applicants, in the order of the state
+
+	// lastCommand is the result of Local.LastCommand at the last update.
+	lastCommand protocols.Time
+
+	// saved holds copies of the timers at the last checkpoint, without the silences that have ended since.
+	saved []*timer
+
+	// mustSync is true from the removal of a silence from saved until saved is stored.
+	mustSync bool
+
+	// checkpointAt is when the next checkpoint is due.
+	checkpointAt protocols.Time
+}
+
+// update brings the timers up to date with the clock and the state. The nodes in owing owe a step at present.
+func (w *watchdog) update(local module.Local, state *Module, owing []module.MemberID) {
+	previous := make(map[charge]*timer, len(w.timers))
+	for _, t := range w.timers {
+		previous[t.charge] = t
+	}
+	isConfirmed := local.LastCommand() != w.lastCommand
+	w.timers, w.lastCommand = nil, local.LastCommand()
+	if !local.Committee().Has(local.Self()) {
+		return // only members vote
+	}
+
+	keep := func(c charge, timeout protocols.Time, run bool) {
+		t := previous[c]
+		if t == nil {
+			t = &timer{charge: c}
+		}
+		t.timeout = timeout
+		t.update(local.Now(), timeout, run)
+		if isConfirmed {
+			t.confirm()
+		}
+		w.timers = append(w.timers, t)
+	}
+	keepSteps := func(n *Node, timeout protocols.Time) {
+		if r, ok := state.Reconfiguration(); ok {
+			keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
+		}
+	}
+	for _, n := range state.members.without(local.Self()) {
+		keep(charge{n.ID, n.Admission, Silent, 0}, w.timeouts.Silence, true)
+		keepSteps(n, w.timeouts.MemberSteps)
+	}
+	// An applicant has no duty to send anything until it owes a step, so it cannot be silent.
+	for _, n := range state.applicants {
+		keepSteps(n, w.timeouts.ApplicantSteps)
+	}
+}
+
+// heard ends the silence of a node.
+func (w *watchdog) heard(now protocols.Time, id module.MemberID) {
+	isSilence := func(t *timer) bool { return t.reason == Silent && t.node == id }
+	if t := protocols.Find(w.timers, isSilence); t != nil {
+		t.reset(now)
+	}
+	if i := slices.IndexFunc(w.saved, isSilence); i >= 0 {
+		w.saved, w.mustSync = slices.Delete(w.saved, i, i+1), true
+	}
+}
+
+// overdue returns the charges whose time-outs have expired. It returns none before the log has applied a command of
+// this process, so that the nodes have had a chance to be heard since the start.
+func (w *watchdog) overdue() (charges []charge) {
+	for _, t := range w.timers {
+		if w.lastCommand != protocols.Never && t.isExpired(t.timeout) {
+			charges = append(charges, t.charge)
+		}
+	}
+	return charges
+}
+
+// needsProbe reports whether a timer waits for a command of this member to enter the log.
+func (w *watchdog) needsProbe() bool {
+	return slices.ContainsFunc(w.timers, func(t *timer) bool { return t.isPaused(t.timeout) })
+}
+
+// deadline returns when update and checkpoint must be called again.
+func (w *watchdog) deadline() protocols.Time {
+	deadline := w.checkpointAt
+	for _, t := range w.timers {
+		deadline = min(deadline, t.deadline(t.timeout))
+	}
+	return deadline
+}
+
+// checkpoint returns the record of the timers if it has changed.
+//
+// A crash that loses a regular checkpoint only makes this member more patient, so that record is deferred. But a crash
+// must not bring back a silence that has ended.
+func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
+	isDue := now >= w.checkpointAt
+	if !isDue && !w.mustSync {
+		return nil
+	}
+	if isDue {
+		w.saved = copyStarted(w.timers)
+		w.checkpointAt = now + sliceOf(min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps))
+	}
+	record := protocols.Record{Key: timersKey, Value: codec.Write(timersForm(&w.saved)), Deferred: !w.mustSync}
+	w.mustSync = false
+	return []protocols.Record{record}
+}
+
+// restore reads the record that checkpoint returned. The timers stand still until the next update, so the time between
+// two processes does not count.
+func (w *watchdog) restore(value []byte) error {
+	if err := codec.Parse(value, timersForm(&w.saved)); err != nil {
+		return err
+	}
+	w.timers = copyStarted(w.saved)
+	return nil
+}
+
+// copyStarted returns copies of the timers that show more than zero.
+func copyStarted(timers []*timer) (copies []*timer) {
+	for _, t := range timers {
+		if t.elapsed() > 0 {
+			copies = append(copies, new(*t))
+		}
+	}
+	return copies
+}
+
+func timersForm(timers *[]*timer) func(*codec.Codec) {
+	return func(c *codec.Codec) {
+		codec.List(c, 2, timers, func(item **timer) {
+			t := codec.New(c, item)
+			codec.Bytes(c, 1, &t.node)
+			codec.Int(c, 1, &t.reason)
+			codec.Int(c, 8, &t.admission, &t.change)
+			t.stopwatch.form(c)
+		})
+	}
+}

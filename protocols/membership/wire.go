@@ -1,0 +1,88 @@
+package membership
+
+import (
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// An op is the first byte of a request, finding or statement. The values are part of the wire format.
+type op uint8
+
+const (
+	opAdmit   op = 1 // a request
+	opRemove  op = 2 // a request
+	opRotate  op = 3 // a request
+	opOverdue op = 4 // a finding
+	opLeave   op = 5 // a statement
+	opProof   op = 6 // a statement
+	opProbe   op = 7 // a statement without effect; see stopwatch
+)
+
+// A message is any request, finding or statement of this module. Its op determines which fields it has; see form.
+type message struct {
+	op        op
+	card      *Card           // not verified
+	node      module.MemberID // whom the message is about; for opAdmit, the member to replace, or empty
+	admission uint64          // see Node.Admission
+	reason    Reason
+	offence   string
+	evidence  []byte // not verified
+}
+
+func (m *message) form(c *codec.Codec) {
+	codec.Int(c, 1, &m.op)
+	switch m.op {
+	case opAdmit:
+		codec.New(c, &m.card).form(c)
+		codec.Bytes(c, 1, &m.node)
+	case opRemove:
+		codec.Bytes(c, 1, &m.node)
+	case opOverdue:
+		codec.Bytes(c, 1, &m.node)
+		codec.Int(c, 8, &m.admission)
+		codec.Int(c, 1, &m.reason)
+		c.Check(m.reason == Silent || m.reason == Stalled)
+	case opLeave:
+		codec.Int(c, 8, &m.admission)
+	case opProof:
+		codec.Bytes(c, 1, &m.node)
+		codec.Bytes(c, 1, &m.offence)
+		c.Rest(&m.evidence)
+	case opRotate, opProbe:
+	default:
+		c.Check(false)
+	}
+}
+
+func (m message) encode() []byte { return codec.Write(m.form) }
+
+func decodeMessage(raw []byte) (message, error) {
+	var m message
+	if !codec.Read(raw, m.form) {
+		return message{}, ErrMalformed
+	}
+	return m, nil
+}
+
+// AdmitRequest returns the request to admit a node in place of a member, or in addition to all members if replaces is
+// empty (M2). The ID must have at most 255 bytes.
+func AdmitRequest(card *Card, replaces module.MemberID) []byte {
+	return message{op: opAdmit, card: card, node: replaces}.encode()
+}
+
+// RemoveRequest returns the request to remove a member or an applicant (M2). The ID must have at most 255 bytes.
+func RemoveRequest(id module.MemberID) []byte { return message{op: opRemove, node: id}.encode() }
+
+// RotateRequest returns the request for a reconfiguration that changes no member. It makes a fresh treasury key and
+// new shares of all other keys (M4).
+func RotateRequest() []byte { return message{op: opRotate}.encode() }
+
+// LeaveStatement returns the statement with which the member or applicant self asks to leave (M2), or [ErrUnknownNode].
+// The statement has taken effect when the node's causes include [Left], or when the node is a former node.
+func (m *Module) LeaveStatement(self module.MemberID) ([]byte, error) {
+	n := m.active(self)
+	if n == nil {
+		return nil, ErrUnknownNode
+	}
+	return message{op: opLeave, admission: n.Admission}.encode(), nil
+}
