@@ -1,0 +1,165 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// commit adds the next entry, whose certificate is verified, to the history.
+func (r *Replica) commit(entry *Entry, proof []byte, out *Effects) {
+	r.history.append(proof, out)
+	r.unapplied = append(r.unapplied, entry)
+	r.deadline = 0
+}
+
+// queueEntries fills unapplied from the history, after the state has been restored.
+func (r *Replica) queueEntries() {
+	r.unapplied = protocols.Map(r.history.proofs[r.state.slot-r.history.first:], decodeProof)
+}
+
+// applyEntries applies committed entries until none is left or a decided finding is missing (R5).
+func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
+	for len(r.unapplied) > 0 && r.stopped == nil && !r.downloader.isNeeded {
+		entry := r.unapplied[0]
+		if !r.state.precedes(entry) {
+			r.stop(ErrDiverged, out)
+			return
+		}
+		r.checkpoint(out)
+		decisions := r.state.decisions(entry.Commands)
+		if !r.follower.want(decisions) {
+			return
+		}
+		for _, d := range decisions {
+			r.history.blobs.pin(r.history.recent, d.finding)
+		}
+		if err := r.applyEntry(now, entry, out); err != nil {
+			r.stop(err, out)
+			return
+		}
+		r.unapplied = r.unapplied[1:]
+		r.reconcileAt = 0
+	}
+}
+
+// applyEntry applies the next entry, whose findings are all there, and lets the rest of the replica see its commands.
+func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) error {
+	slot, committee := r.state.slot, r.state.committee
+	x, err := r.state.apply(entry, r.history.blobs.content)
+	if err != nil {
+		r.state.slot = slot
+		return err
+	}
+	out.Out = append(out.Out, x.events...)
+	r.isUpgraded = x.upgraded
+	for i, cmd := range entry.Commands {
+		r.mempool.markApplied(now, &cmd)
+		r.observe(now, committee.Members[cmd.Author], &cmd, x.receipts[i], out)
+	}
+	if entry.isClosing() {
+		if r.lineage.newest().Number == committee.Number {
+			r.lineage.add(succession{slot: slot, proof: r.history.proof(slot), members: r.state.committee.Members}, out)
+		}
+		r.changeCommittee()
+	}
+	return nil
+}
+
+// checkpoint stores a snapshot if one is due, and prunes the history (R9). The first unapplied entry has certified the
+// state, so a member never restarts from a state that has diverged.
+//
+// All members take their snapshots at the same slots. One more follows each upgrade, because a later release may be
+// unable to replay the entries before it.
+func (r *Replica) checkpoint(out *Effects) {
+	slot := r.state.slot
+	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) {
+		r.history.addCheckpoint(slot, r.cfg.Date(), r.state.snapshot(), out)
+		r.history.prune(r.cfg.Date(), r.cfg.KeepEntries, r.cfg.KeepTime, out)
+	}
+}
+
+// installSnapshot replaces the state by a snapshot from a peer, if one has arrived completely (R9).
+func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
+	d := r.downloader.takeComplete()
+	if d == nil || d.slot <= r.state.slot || r.stopped != nil {
+		return
+	}
+	before := r.state.ledger
+	err := r.state.restore(d.root, d.blobs)
+	if isOutdated(err) {
+		return // The peer is behind or faulty.
+	}
+	if err != nil {
+		r.state.ledger = before
+		r.stop(err, out)
+		return
+	}
+	r.history.restart(d.slot, d.proof, r.cfg.Date(), d.blobs, out)
+	r.queueEntries()
+	r.downloader.isNeeded = false
+	r.follower.missing = nil
+	r.reconcileAt = 0
+	out.Out = append(out.Out, Gap{From: before.slot, To: d.slot})
+
+	// The entries that were skipped may hold commands of this process, or its statements as a guest.
+	self := slices.Index(before.committee.Members, r.cfg.Self)
+	isSameCommittee := r.state.committee.ID == before.committee.ID
+	if !isSameCommittee || self < 0 || r.state.seqs[self] != before.seqs[self] {
+		r.operator.abandon(ErrResultUnknown, out)
+		r.relay.sent = nil
+		if r.seat != nil {
+			r.seat.pending = nil
+		}
+	}
+	if !isSameCommittee {
+		r.changeCommittee()
+		return
+	}
+	for author, seq := range r.state.seqs {
+		r.mempool[author].advance(seq)
+	}
+	if r.seat != nil {
+		r.handleAgreement(r.seat.agreement.Learn(now, d.slot, d.proof), out)
+	}
+}
+
+// isOutdated reports whether an error means that a version is older than any that this release runs.
+func isOutdated(err error) bool {
+	var e *VersionError
+	return errors.As(err, &e) && e.Version < e.Oldest
+}
+
+// changeCommittee discards all that was signed for the previous committee.
+func (r *Replica) changeCommittee() {
+	r.seat = nil
+	r.mempool = newMempool(r.state.seqs)
+	r.relay.sent = nil
+}
+
+// stop ends the application of entries for the life of this process (R10).
+func (r *Replica) stop(reason error, out *Effects) {
+	r.stopped = reason
+	r.seat = nil
+	var event module.Event = Halted{Slot: r.state.slot, Err: reason}
+	if errors.Is(reason, ErrDiverged) {
+		event = Diverged{Slot: r.state.slot}
+	}
+	out.Out = append(out.Out, event)
+	r.operator.abandon(ErrResultUnknown, out)
+}
+
+// release emits Released when a departed member may switch off (M7). A node that has applied again must stay.
+func (r *Replica) release(out *Effects) {
+	isGuest := func(m module.Module) bool {
+		host, ok := m.(module.Host)
+		return ok && host.IsGuest(r.cfg.Self)
+	}
+	isReleased := r.lineage.hasReleased(r.cfg.Self, r.state.slot) && !slices.ContainsFunc(r.state.modules(), isGuest)
+	if isReleased && !r.isReleased {
+		out.Out = append(out.Out, Released{})
+	}
+	r.isReleased = isReleased
+}

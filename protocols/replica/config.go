@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"cmp"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Durations in milliseconds.
+const (
+	second protocols.Time = 1000
+	minute                = 60 * second
+	hour                  = 60 * minute
+)
+
+// Config holds the parameters of a Replica.
+type Config struct {
+	// Self is this node. While it is not in the current committee, it follows the log as a guest.
+	Self module.MemberID
+
+	// Founders is committee 0. All later committees follow from the log.
+	Founders module.Committee
+
+	// Charter lists the modules that are in force when the log begins, lower modules first. It must be the same at
+	// every node. The built-in module [Name] comes first, and has version 1 unless it is listed.
+	Charter []ModuleVersion
+
+	// Modules holds all modules that this release can run, in their initial state and in any order. A module that is
+	// not in the charter has version 0, and neither it nor its reactor is called until operators add it (U2).
+	Modules []module.Instance
+
+	// Sign signs with this node's identity key, and Verify checks any node's signature.
+	Sign   func(preimage []byte) ([agree.SignatureSize]byte, error)
+	Verify protocols.Verify
+
+	// Date returns the wall clock in Unix milliseconds.
+	Date func() int64
+
+	// Nonce must be drawn at random at each start. It is how a process recognizes its own commands in the log. Without
+	// it, a member that catches up from an old disk would take an old command for its new one, and would leave the
+	// commands that the lost disk signed valid (R6).
+	Nonce uint64
+
+	// Restored must be true at the first start after the database was restored from a backup. See agree.Config.
+	Restored bool
+
+	// The remaining fields are optional: zero selects the default. Durations are in milliseconds.
+
+	// FindingDelay is how long a leader waits while all it has are findings that decide nothing (R8). The default is
+	// 5 seconds. All members should use the same delay, or they will suspect a leader that is merely waiting.
+	FindingDelay protocols.Time
+
+	// Heartbeat is the longest time between two commands of this member (R6). The default is 6 hours, and
+	// protocols.Never turns it off.
+	Heartbeat protocols.Time
+
+	// RequestLifetime is how long after it first saw a request this member votes no (R4). The default is a week, and
+	// protocols.Never turns it off.
+	RequestLifetime protocols.Time
+
+	// KeepEntries and KeepTime say how much of the log this node keeps for its peers (R9). It deletes an entry only
+	// when both are exceeded, and takes a snapshot every KeepEntries/4 entries. The defaults are 2,000 and an hour.
+	KeepEntries uint64
+	KeepTime    protocols.Time
+}
+
+func (c Config) withDefaults() Config {
+	c.FindingDelay = cmp.Or(c.FindingDelay, 5*second)
+	c.Heartbeat = cmp.Or(c.Heartbeat, 6*hour)
+	c.RequestLifetime = cmp.Or(c.RequestLifetime, 7*24*hour)
+	c.KeepEntries = cmp.Or(c.KeepEntries, 2000)
+	c.KeepTime = cmp.Or(c.KeepTime, hour)
+	return c
+}
+
+// after returns t+d for a duration d >= 0, or protocols.Never if the sum would overflow.
+func after(t, d protocols.Time) protocols.Time {
+	if d == protocols.Never || t > protocols.Never-d {
+		return protocols.Never
+	}
+	return t + d
+}

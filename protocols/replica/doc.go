@@ -1,0 +1,36 @@
+// Package replica runs modules on a Byzantine fault tolerant log.
+//
+// Members sign commands, and package agree orders them into entries. A command lists its author's present findings, and
+// operations: statements, new requests, votes on requests, and withdrawals. A request is written into the log, gets a
+// number there and ends once. A finding is named by its hash; its content is a blob, which each voter has computed.
+//
+// The package has two layers. The state is what all members have in common: a deterministic function of the entries.
+// A [Replica] is one node's side. It asks the reactors what they want, sends the difference between that and the state
+// as a command, and repeats until no difference is left, like a controller in Kubernetes.
+//
+// One log spans all committees. Each committee runs its own instance of the agreement, which ends with a closing entry
+// that names the next committee. A node outside the committee follows the log by checking certificates.
+//
+// A replica keeps only recent entries. It restarts from a snapshot of the state, and so does a node that is too far
+// behind. A snapshot is a tree of blobs whose root hash is part of the next entry, so each blob is verified on arrival.
+//
+// # Guarantees
+//
+// With n members in each committee, of which at most f are faulty, and the threshold t of [module.Committee]:
+//
+//   - Honest members apply the same entries and reach the same state.
+//   - Every decision had the votes of at least t-f honest members of the committee that took it.
+//   - A request that has ended is never decided, whoever holds which commands and whichever disk is restored.
+//   - No command can halt the log, because the validity of an entry never depends on its operations.
+//
+// All four assume that the modules are deterministic and do not panic while they change their state.
+//
+// # Reading order
+//
+// The replicated state is in entry.go, state.go, execute.go, requests.go, findings.go, versions.go and snapshot.go.
+// A node's side begins in replica.go. It writes to the log in operator.go, reactors.go, review.go, relay.go and
+// reconcile.go; takes part in the agreement in seat.go and mempool.go; stores the log in history.go and blobs.go; and
+// exchanges it with peers in serve.go, follow.go and download.go.
+//
+// Labels such as R4 refer to the numbered rules in docs/spec/replica.md.
+package replica

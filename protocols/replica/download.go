@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// snapshotPatience is how long a node tries to get its next entry after some peer has claimed that it is pruned.
+	snapshotPatience = 3 * fetchTimeout
+
+	// downloadPatience is how long a download may go without a new blob before its peer loses its turn.
+	downloadPatience = 30 * second
+)
+
+// A downloader fetches a snapshot when the entries that this node lacks have been pruned (R9).
+//
+// Every entry certifies some snapshot, so a faulty peer can offer a genuine snapshot that nobody keeps. Each offer is
+// therefore downloaded from the peer that made it, f+1 at a time, and the first complete snapshot wins.
+type downloader struct {
+	history *history
+	lineage *lineage
+	peers   peerTable
+
+	// isNeeded is true while this release cannot run the charter's versions any more, so it cannot apply slot 0 (U3).
+	isNeeded bool
+
+	// stuckSince is when a peer was first seen to have pruned stuckSlot, or protocols.Never if none has.
+	stuckSince protocols.Time
+	stuckSlot  uint64
+
+	offerFetch fetch
+	downloads  map[module.MemberID]*download // by the peer that serves it; each is for a slot after the state's
+}
+
+// A download is one snapshot on its way from one peer.
+type download struct {
+	slot  uint64
+	proof []byte      // the certified entry of that slot
+	root  module.Hash // its PrevState
+
+	blobs   blobSet       // the part of the snapshot that has arrived
+	missing []module.Hash // what is lacking on the first incomplete level; empty once there is nothing more to fetch
+
+	askAt    protocols.Time // when to send the next request
+	giveUpAt protocols.Time
+}
+
+// add takes the missing blobs that are in source, level by level, and reports whether there were any.
+func (d *download) add(source blobSet) bool {
+	before := len(d.blobs)
+	for len(d.missing) > 0 {
+		for _, hash := range d.missing {
+			if source.has(hash) {
+				d.blobs[hash] = source[hash]
+			}
+		}
+		d.missing = d.blobs.missing(d.missing)
+		if len(d.missing) > 0 {
+			break
+		}
+		_, d.missing, _ = readSnapshot(d.root, d.blobs) // state.restore meets the same error, and reports it.
+	}
+	return len(d.blobs) > before
+}
+
+// sources returns the peers from which a node needs a snapshot to apply a slot.
+func (d *downloader) sources(slot uint64) []module.MemberID {
+	return d.peers.reachable(func(id module.MemberID) bool {
+		return d.peers[id].first > slot || d.isNeeded && d.peers[id].length > 0
+	})
+}
+
+// request sends the requests that are due for a node whose next slot is slot, and returns when it must be called again.
+//
+// A snapshot leaves a gap in the events, so a faulty peer must not be able to force one. The node waits until count
+// peers have pruned the slot, or until it has tried in vain for snapshotPatience.
+func (d *downloader) request(now protocols.Time, slot uint64, count int, out *Effects) protocols.Time {
+	sources := d.sources(slot)
+	maps.DeleteFunc(d.downloads, func(id module.MemberID, dl *download) bool {
+		return dl.slot <= slot || now >= dl.giveUpAt || !slices.Contains(sources, id)
+	})
+	if len(sources) == 0 {
+		d.stuckSince = protocols.Never
+		clear(d.offerFetch.expires)
+		return protocols.Never
+	}
+	if d.stuckSince == protocols.Never || d.stuckSlot != slot {
+		d.stuckSince, d.stuckSlot = now, slot
+	}
+	if startAt := d.stuckSince + snapshotPatience; len(sources) < count && now < startAt {
+		return startAt
+	}
+
+	// A peer keeps its turn while its download lasts, and for a time-out after it. So a node does not fetch a snapshot
+	// that it cannot use over and over.
+	for id := range d.downloads {
+		d.offerFetch.expires[id] = now + fetchTimeout
+	}
+	ask, deadline := d.offerFetch.due(now, sources, count)
+	message{kind: msgSnapshotRequest, number: uint64(d.lineage.newest().Number)}.send(out, ask...)
+	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
+		dl := d.downloads[id]
+		if now >= dl.askAt {
+			blobRequest(dl.missing).send(out, id)
+			dl.askAt = now + fetchTimeout
+		}
+		deadline = min(deadline, dl.askAt)
+	}
+	return deadline
+}
+
+// handleOffer extends the lineage by an offer that this node has asked for, and starts to download its snapshot if that
+// is after slot. It returns false if the message is malformed.
+func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m message, slot uint64, out *Effects) bool {
+	var o offer
+	if !codec.Read(m.body, o.form) {
+		return false
+	}
+	known := uint64(len(d.lineage.successions))
+	if _, isAsked := d.offerFetch.expires[from]; !isAsked || d.downloads[from] != nil || m.number > known {
+		return true
+	}
+	for _, s := range o.successions[min(known-m.number, uint64(len(o.successions))):] {
+		if !d.lineage.continues(s) {
+			out.Blame(from, agree.FaultBadCertificate, "closing entry")
+			return true
+		}
+		d.lineage.add(s, out)
+	}
+	if len(o.proof) == 0 && m.number < uint64(len(d.lineage.successions)) {
+		d.offerFetch.done(from) // Not all successions fitted, so ask for the next ones at once.
+	}
+	if len(o.proof) == 0 || o.slot <= slot {
+		return true
+	}
+	entry := d.lineage.certified(o.slot, o.proof)
+	if entry == nil {
+		out.Blame(from, agree.FaultBadCertificate, "snapshot")
+		return true
+	}
+	dl := &download{slot: o.slot, proof: o.proof, root: entry.PrevState, giveUpAt: now + downloadPatience}
+	dl.blobs, dl.missing = make(blobSet), []module.Hash{dl.root}
+	dl.add(d.history.blobs.content)
+	d.downloads[from] = dl
+	return true
+}
+
+// receive gives a peer's blobs to all downloads, because honest peers mostly offer the same snapshot.
+func (d *downloader) receive(now protocols.Time, from module.MemberID, blobs blobSet) {
+	for id, dl := range d.downloads {
+		if dl.add(blobs) {
+			dl.add(d.history.blobs.content)
+			dl.giveUpAt = now + downloadPatience
+			if id == from {
+				dl.askAt = now
+			}
+		}
+	}
+}
+
+// takeComplete removes and returns a download that lacks nothing, or returns nil.
+func (d *downloader) takeComplete() *download {
+	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
+		if dl := d.downloads[id]; len(dl.missing) == 0 {
+			delete(d.downloads, id)
+			return dl
+		}
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package replica
+
+import (
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Limits of a command (R3).
+const (
+	// MaxCommandSize is the size in bytes of the largest encoded command.
+	MaxCommandSize = 240 << 10
+
+	// MaxFindings is the number of findings that a command can list.
+	MaxFindings = 256
+
+	// MaxStatementSize is the size in bytes of the largest statement of a member. It leaves room in a command for the
+	// most findings and votes.
+	MaxStatementSize = 224 << 10
+
+	// MaxGuestStatementSize is the size in bytes of the largest statement that members relay for a guest.
+	MaxGuestStatementSize = 8 << 10
+)
+
+// Sizes of encoded parts, in bytes.
+const (
+	hashSize        = len(module.Hash{})
+	entryOverhead   = 2 * hashSize                         // an Entry without commands
+	commandOverhead = 1 + 8 + 8 + 2 + 3 + len(signature{}) // a Command without findings and operations
+	opOverhead      = 1 + 3                                // an Op without a body
+	payloadOverhead = 1 + maxNameSize                      // a payload without a body, at most
+	maxNameSize     = 255                                  // the name of a module
+
+	// maxOpsSize is the room for operations in a command with the most findings.
+	maxOpsSize = MaxCommandSize - commandOverhead - MaxFindings*hashSize
+)
+
+// Domain separation tags.
+const (
+	tagBlob    = "frostfed/v1/replica/blob"
+	tagCommand = "frostfed/v1/replica/command"
+	tagGuest   = "frostfed/v1/replica/guest statement"
+)
+
+type signature = [agree.SignatureSize]byte
+
+// An Entry is the content of one slot of the log (R1).
+type Entry struct {
+	PrevState     module.Hash // hash of the state before this entry
+	NextCommittee module.Hash // ID of the next committee in a closing entry (M6), and otherwise zero
+	Commands      []Command
+}
+
+// form describes the wire format, for both encoding and decoding; see package codec.
+func (e *Entry) form(c *codec.Codec) {
+	c.Fixed(e.PrevState[:], e.NextCommittee[:])
+	codec.Items(c, &e.Commands, func(cmd *Command) { cmd.form(c) })
+}
+
+// isClosing reports whether the entry is the last one of its committee.
+func (e *Entry) isClosing() bool { return e.NextCommittee != module.Hash{} }
+
+// A Command is a list of operations signed by one member.
+type Command struct {
+	Author    int           // index in the committee
+	Seq       uint64        // one more than the number of the author's commands that this committee has applied
+	Nonce     uint64        // identifies the process that signed; see Config.Nonce
+	Findings  []module.Hash // hashes of blobs; they replace the author's earlier findings
+	Ops       []Op
+	Signature signature
+}
+
+func (cmd *Command) form(c *codec.Codec) {
+	cmd.signedForm(c)
+	c.Fixed(cmd.Signature[:])
+}
+
+func (cmd *Command) signedForm(c *codec.Codec) {
+	codec.Int(c, 1, &cmd.Author)
+	codec.Int(c, 8, &cmd.Seq, &cmd.Nonce)
+	hashesForm(c, 2, &cmd.Findings)
+	c.Check(len(cmd.Findings) <= MaxFindings)
+	codec.List(c, 3, &cmd.Ops, func(op *Op) {
+		codec.Int(c, 1, &op.Kind)
+		codec.Bytes(c, 3, &op.Body)
+	})
+}
+
+// preimage returns the bytes that the author signs.
+func (cmd *Command) preimage(committee module.Hash) []byte {
+	return codec.Append([]byte(tagCommand), func(c *codec.Codec) {
+		c.Fixed(committee[:])
+		cmd.signedForm(c)
+	})
+}
+
+// size returns the length of the encoded command.
+func (cmd *Command) size() int { return commandOverhead + len(cmd.Findings)*hashSize + sizeOf(cmd.Ops) }
+
+// hasOnlyFindings reports whether the command has one or more findings and no operations.
+func (cmd *Command) hasOnlyFindings() bool { return len(cmd.Findings) > 0 && len(cmd.Ops) == 0 }
+
+// An Op is one operation of a command. Any kind and any body can be decoded, so that a malformed operation does not
+// invalidate the entry that contains it (R3).
+type Op struct {
+	Kind OpKind
+	Body string // arbitrary bytes; a string so that operations can be compared
+}
+
+// An OpKind determines the meaning of an operation's body. The values are part of the wire format.
+type OpKind uint8
+
+// The kinds of operations.
+const (
+	OpStatement OpKind = 1 // the body is a module's name and a statement
+	OpOpen      OpKind = 2 // the body is a module's name, the options, and a request or its end
+	OpYes       OpKind = 3 // the body is the number of a request
+	OpNo        OpKind = 4 // the body is the number of a request
+	OpWithdraw  OpKind = 5 // the body is the number of a request
+	OpRelay     OpKind = 6 // the body is a guest's signed statement
+	OpPart      OpKind = 7 // the body is one part of a large request, which a later OpOpen completes
+)
+
+func newOp(kind OpKind, form func(*codec.Codec)) Op {
+	return Op{Kind: kind, Body: string(codec.Write(form))}
+}
+
+func statementOp(name string, statement []byte) Op {
+	return Op{Kind: OpStatement, Body: string(encodePayload(name, statement))}
+}
+
+func requestOp(kind OpKind, id module.RequestID) Op {
+	return newOp(kind, func(c *codec.Codec) { codec.Int(c, 8, &id) })
+}
+
+func (op Op) size() int { return opOverhead + len(op.Body) }
+
+// sizeOf returns the length of the encoded operations.
+func sizeOf(ops []Op) int {
+	size := 0
+	for _, op := range ops {
+		size += op.size()
+	}
+	return size
+}
+
+// An opening is the body of OpOpen.
+type opening struct {
+	module string
+	OpenOptions
+	parts int    // number of parts that the author has sent ahead
+	tail  []byte // what follows these parts; at most chunkSize bytes
+}
+
+func (o *opening) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &o.module)
+	codec.Bytes(c, 1, &o.Key)
+	codec.Int(c, 8, &o.Deadline)
+	c.Bool(&o.Approve)
+	codec.Int(c, 1, &o.parts)
+	c.Rest(&o.tail)
+	c.Check(len(o.Key) <= MaxKeySize && o.Deadline >= 0 && len(o.tail) <= chunkSize)
+}
+
+// A part is the body of OpPart.
+type part struct {
+	index int    // 0 begins a new request
+	data  []byte // exactly chunkSize bytes
+}
+
+func (p *part) form(c *codec.Codec) {
+	codec.Int(c, 1, &p.index)
+	c.Next(chunkSize, &p.data)
+}
+
+// openOps returns the operations that open a request of at most MaxOpenBytes (R4).
+func openOps(name string, body []byte, options OpenOptions) []Op {
+	var ops []Op
+	for len(body) > chunkSize {
+		p := part{index: len(ops), data: body[:chunkSize]}
+		ops = append(ops, newOp(OpPart, p.form))
+		body = body[chunkSize:]
+	}
+	o := opening{module: name, OpenOptions: options, parts: len(ops), tail: body}
+	return append(ops, newOp(OpOpen, o.form))
+}
+
+// A guestStatement is a statement of a node outside the committee, which members relay. It is the body of OpRelay.
+type guestStatement struct {
+	guest     module.MemberID
+	signature signature
+	payload   []byte // an encoded payload
+}
+
+func (g *guestStatement) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &g.guest)
+	c.Fixed(g.signature[:])
+	c.Rest(&g.payload)
+	c.Check(len(g.payload) <= payloadOverhead+MaxGuestStatementSize)
+}
+
+// preimage returns the bytes that the guest signs.
+func (g *guestStatement) preimage(committee module.Hash) []byte {
+	return codec.Append([]byte(tagGuest), func(c *codec.Codec) {
+		c.Fixed(committee[:])
+		codec.Bytes(c, 1, &g.guest)
+		c.Rest(&g.payload)
+	})
+}
+
+// A payload is a statement or a finding together with the name of its module. The blob of a finding is an encoded
+// payload, so a vote for one module's finding cannot count for another module.
+type payload struct {
+	module string
+	body   []byte
+}
+
+func (p *payload) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &p.module)
+	c.Rest(&p.body)
+}
+
+func encodePayload(name string, body []byte) []byte {
+	p := payload{module: name, body: body}
+	return codec.Write(p.form)
+}
+
+// hashesForm describes a list of hashes whose length takes size bytes.
+func hashesForm(c *codec.Codec, size int, hashes *[]module.Hash) {
+	codec.List(c, size, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
+}
+
+// membersForm describes a list of members.
+func membersForm(c *codec.Codec, members *[]module.MemberID) {
+	codec.List(c, 1, members, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
+}

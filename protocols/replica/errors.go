@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Reasons why an entry or a command is invalid (R2).
+var (
+	errWrongHash       = errors.New("wrong state or committee hash")
+	errCommandCount    = errors.New("an entry must have commands unless it is a closing entry, which has none")
+	errDuplicateAuthor = errors.New("entry has two commands of one member")
+	errWrongSeq        = errors.New("sequence number is not the next one")
+	errBadSignature    = errors.New("not signed for this committee")
+)
+
+// Reasons why an operation or a decision has no effect (R3). Modules add their own.
+var (
+	ErrMalformed     = errors.New("malformed operation")
+	ErrTooLarge      = errors.New("too large")
+	ErrUnknownModule = errors.New("module is not in force")
+	ErrNotGuest      = errors.New("module does not accept statements of this node")
+	ErrNotOpen       = errors.New("request is not open")
+	ErrNotAuthor     = errors.New("only its author can withdraw a request")
+	ErrAlreadyOpen   = errors.New("author has an open request with the same content and key")
+	ErrKeyInUse      = errors.New("author has an open request with the same key and other content")
+	ErrOverQuota     = errors.New("author has too many open requests")
+	ErrMissingPart   = errors.New("an earlier part of the request is missing")
+	ErrAfterForgery  = errors.New("follows an invalid signature or proof in the same command")
+	ErrNotNewer      = errors.New("version is not the next one")
+	ErrNotAnnounced  = errors.New("too few members can run that version")
+	ErrPanic         = errors.New("panic")
+)
+
+// Reasons why an operator's act is refused or lost (R6).
+var (
+	ErrNotMember     = errors.New("this node is not in the committee")
+	ErrExpired       = errors.New("deadline of the request has passed")
+	ErrBusy          = errors.New("too many acts are waiting for the log")
+	ErrResultUnknown = errors.New("the log may or may not show this act")
+)
+
+// Reasons why a member casts no votes in the agreement, in addition to those of package agree (R10).
+var (
+	ErrBehind   = errors.New("this node has not applied all committed entries")
+	ErrDiverged = errors.New("the state of this node differs from the state of the federation")
+)
+
+// A VersionError reports that this release cannot run a version that is in force (U3).
+type VersionError struct {
+	ModuleVersion         // what is in force
+	Oldest, Newest uint32 // what this release runs; 0 if it lacks the module
+}
+
+func (e *VersionError) Error() string {
+	if e.Newest == 0 {
+		return fmt.Sprintf("the federation runs module %q, which this program lacks", e.Name)
+	}
+	return fmt.Sprintf("the federation runs version %d of module %q, and this program runs versions %d to %d",
+		e.Version, e.Name, e.Oldest, e.Newest)
+}
+
+// contain calls f and turns a panic into an error that wraps ErrPanic.
+func contain(f func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = fmt.Errorf("%w: %v", ErrPanic, value)
+		}
+	}()
+	return f()
+}

@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Effects is what the driver must do after a call. It has two classes of events.
+//
+// The events of an entry are the same at every member: those of the modules, [Skipped], [Opened], [Ended], [Found],
+// [Switched] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent entries.
+//
+// Local events are never repeated: [Confirmed], [Objected], [Failed], [Gap], [Released], [Diverged], [Halted],
+// [agree.Older] and [agree.Forked].
+//
+// The receiver must not modify the slices in an event.
+type Effects = protocols.Effects[module.Event]
+
+// Skipped is the event for a command with operations that were malformed or refused. There is one event per command,
+// because a single command can hold tens of thousands of bad operations.
+type Skipped struct {
+	Author module.MemberID
+	Count  int   // number of skipped operations
+	Err    error // reason for the first one
+}
+
+// Opened is the event for a new request.
+type Opened struct{ Request }
+
+// Ended is the event for a request that has ended, with its last votes. There is at most one for each ID. It follows
+// the events of the module's Decide.
+type Ended struct {
+	Request
+	Outcome Outcome
+	Err     error // why the module refused an approved request; otherwise nil
+}
+
+// Found is the event for a finding that has reached the threshold. It follows the module's own events.
+type Found struct {
+	Finding module.Hash
+	Err     error // why the module refused the finding; nil if it took effect
+}
+
+// Switched is the event for a committee that has taken over (M6). A snapshot can change the committee without this
+// event, so [Replica.Committee] is the authority.
+type Switched struct{ Committee module.Committee }
+
+// Upgraded is the event for a version that is in force from the next entry on (U2).
+type Upgraded struct{ ModuleVersion }
+
+// Applied is the last event of each entry. A caller that stores events should remember the last Slot, and drop the
+// events of an entry that it has seen.
+type Applied struct {
+	Slot   uint64
+	State  module.Hash // hash of the state after the entry
+	Events int         // number of events directly before this one that belong to the entry
+}
+
+// Confirmed is the event for the end of an operator's act. There is exactly one for each ticket, unless the process
+// ends first (R6). It follows the events of the entry that shows the act.
+type Confirmed struct {
+	Ticket Ticket
+
+	// Request is the request that the act has opened or names. With ErrAlreadyOpen and ErrKeyInUse it is the request
+	// that was open before. It is 0 for a statement.
+	Request module.RequestID
+
+	// Err is nil if the act took effect, and otherwise tells why the log skipped it. It is ErrNotMember if this node
+	// departed before the log took the act. Only ErrResultUnknown leaves open whether the act took effect.
+	Err error
+}
+
+// Objected is the event for a request that this member votes against without its operator. Err is the error of the
+// module's Check or the reactor's Review, or ErrExpired.
+type Objected struct {
+	Request module.RequestID
+	Err     error
+}
+
+// Failed is the event for a local problem that keeps this member from submitting something, such as a reactor that
+// panics or a statement that the log refuses. The replica keeps trying, and lists the problem in its [Status].
+type Failed struct{ Err error }
+
+// Gap is the event for a snapshot from a peer that has replaced the state. This node never emits the events of the
+// slots from From to To-1 (R9).
+type Gap struct{ From, To uint64 }
+
+// Released is the event that allows a departed member to switch off: it holds a certificate of the next committee, so
+// honest members of that committee hold the closing entry (M7). Each process emits it at most once for a departure.
+type Released struct{}
+
+// Diverged is the event for a committed entry that follows a different state than this member's. The likely cause is a
+// module that is not deterministic. The replica applies no further entries and signs nothing more (R10).
+type Diverged struct{ Slot uint64 }
+
+// Halted is the event for an entry that this member cannot apply. Err wraps ErrPanic if a module has panicked, and is a
+// [*VersionError] if this release lacks a module or a version. The replica stops as for [Diverged], but keeps serving
+// entries and blobs. A corrected release resumes at the same slot (U3).
+type Halted struct {
+	Slot uint64
+	Err  error
+}
+
+// Faults that a Replica reports, in addition to those of package agree.
+const (
+	FaultBadMessage = "bad_message" // the message does not decode
+	FaultBadCommand = "bad_command" // the command is too large or has an invalid signature
+)

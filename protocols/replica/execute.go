@@ -1,0 +1,253 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// An execution is the application of one entry to the state.
+type execution struct {
+	state *state
+
+	events   []module.Event // ends with Applied once the execution is complete
+	receipts [][]receipt    // by command and operation
+	upgraded bool           // whether the entry has changed a version
+}
+
+// A receipt is the result of one operation.
+type receipt struct {
+	request module.RequestID // the request that the operation has opened or names, or 0
+	err     error            // why the operation had no effect, or nil
+}
+
+// apply executes a valid entry that the state precedes. blobs must hold the findings that the entry decides.
+//
+// It returns a *VersionError if the entry puts a version in force that this release lacks, and an error that wraps
+// ErrPanic if a module panics. The state is then half changed and must not be used again.
+func (s *state) apply(entry *Entry, blobs blobSet) (*execution, error) {
+	x := &execution{state: s}
+	return x, contain(func() error { return x.run(entry, blobs) })
+}
+
+// run executes the commands in order or the switch, then the decided findings, then the requests that have ended, then
+// each module's EndEntry, then the upgrades. Votes are counted after all commands, so a leader cannot change the count
+// by the order of commands (R3).
+func (x *execution) run(entry *Entry, blobs blobSet) error {
+	s := x.state
+	decisions := s.decisions(entry.Commands)
+	s.findings = s.findings.with(entry.Commands).without(decisions)
+	for _, cmd := range entry.Commands {
+		x.receipts = append(x.receipts, x.applyCommand(&cmd))
+	}
+	if entry.isClosing() {
+		x.switchCommittee()
+	}
+	for _, d := range decisions {
+		x.emit(Found{Finding: d.finding, Err: x.decideFinding(blobs[d.finding])})
+	}
+	x.endRequests()
+	for _, m := range s.modules() {
+		m.EndEntry(x.env(m))
+	}
+	if err := x.upgrade(); err != nil {
+		return err
+	}
+	x.endRequests() // Modules may have withdrawn drafts since the first count.
+
+	s.slot++
+	s.seal()
+	x.emit(Applied{Slot: s.slot - 1, State: s.hash, Events: len(x.events)})
+	return nil
+}
+
+func (x *execution) emit(event module.Event) { x.events = append(x.events, event) }
+
+func (x *execution) applyCommand(cmd *Command) []receipt {
+	x.state.seqs[cmd.Author] = cmd.Seq
+	receipts := make([]receipt, len(cmd.Ops))
+	skipped := Skipped{Author: x.state.committee.Members[cmd.Author]}
+	isForged := false
+	for i, op := range cmd.Ops {
+		r := &receipts[i]
+		if isForged {
+			r.err = ErrAfterForgery // One command must not cost thousands of failed verifications.
+		} else {
+			r.request, r.err = x.applyOp(skipped.Author, op)
+			isForged = errors.Is(r.err, module.ErrForged)
+		}
+		// A vote after the end is not worth an event: the votes of the slowest honest members are always late.
+		if r.err == nil || errors.Is(r.err, ErrNotOpen) {
+			continue
+		}
+		if skipped.Count == 0 {
+			skipped.Err = r.err
+		}
+		skipped.Count++
+	}
+	if skipped.Count > 0 {
+		x.emit(skipped)
+	}
+	return receipts
+}
+
+func (x *execution) applyOp(author module.MemberID, op Op) (module.RequestID, error) {
+	body := []byte(op.Body)
+	switch op.Kind {
+	case OpStatement:
+		return 0, x.applyStatement(author, body)
+	case OpRelay:
+		g, err := x.state.parseRelay(body)
+		if err != nil {
+			return 0, err
+		}
+		return 0, x.applyStatement(g.guest, g.payload)
+	case OpPart:
+		var p part
+		if codec.Read(body, p.form) {
+			return 0, x.state.requests.addPart(author, p)
+		}
+	case OpOpen:
+		var o opening
+		if codec.Read(body, o.form) {
+			return x.open(author, o)
+		}
+	case OpYes, OpNo, OpWithdraw:
+		var id module.RequestID
+		if codec.Read(body, func(c *codec.Codec) { codec.Int(c, 8, &id) }) {
+			return id, x.state.requests.answer(author, op.Kind, id)
+		}
+	}
+	return 0, ErrMalformed
+}
+
+// route decodes a payload and returns its module and its body.
+func (x *execution) route(data []byte) (module.Module, []byte, error) {
+	var p payload
+	if !codec.Read(data, p.form) {
+		return nil, nil, ErrMalformed
+	}
+	m, err := x.state.module(p.module)
+	return m, p.body, err
+}
+
+func (x *execution) applyStatement(from module.MemberID, data []byte) error {
+	m, statement, err := x.route(data)
+	if err != nil {
+		return err
+	}
+	return m.Apply(x.env(m), from, statement)
+}
+
+func (x *execution) decideFinding(blob []byte) error {
+	m, finding, err := x.route(blob)
+	if err != nil {
+		return err
+	}
+	return m.Decide(x.env(m), module.Proposal{Kind: module.Finding, Body: finding})
+}
+
+// open numbers a member's request (R4). If the author has it open already, open returns that number with the error.
+func (x *execution) open(author module.MemberID, o opening) (module.RequestID, error) {
+	requests := &x.state.requests
+	body, err := requests.takeParts(author, o.parts)
+	if err != nil {
+		return 0, err
+	}
+	body.extend(o.tail)
+	r := &request{module: o.module, author: author, key: o.Key, deadline: o.Deadline, body: body}
+	if rival, err := requests.admits(r); err != nil {
+		return rival, err
+	}
+	if err := x.state.check(r.module, r.proposal()); err != nil {
+		return 0, err
+	}
+	requests.add(r)
+	if o.Approve {
+		r.votes[author] = OpYes
+	}
+	x.emit(Opened{r.export(x.state.committee)})
+	return r.id, nil
+}
+
+// endRequests ends the requests that have an outcome, oldest first. A request is still open during its Decide.
+func (x *execution) endRequests() {
+	s := x.state
+	for _, r := range s.requests.open { // A draft that Decide appends has no votes, and need not be visited.
+		ended := Ended{Outcome: r.outcome(s.committee)}
+		if ended.Outcome == stillOpen {
+			continue
+		}
+		if ended.Outcome == Approved {
+			m := s.installed[r.module]
+			ended.Err = m.Decide(x.env(m), r.proposal())
+		}
+		r.isEnded = true
+		ended.Request = r.export(s.committee)
+		x.emit(ended)
+	}
+	s.requests.dropEnded()
+}
+
+// switchCommittee hands the log to the next committee (M6).
+func (x *execution) switchCommittee() {
+	s := x.state
+	s.install(s.next, s.slot+1)
+	x.emit(Switched{Committee: s.committee})
+	s.requests.forgetDeparted(s.committee)
+	for _, m := range s.modules() {
+		if switcher, ok := m.(module.Switcher); ok {
+			switcher.Switch(x.env(m))
+		}
+	}
+}
+
+// upgrade puts the versions in force that this entry has decided (U2).
+func (x *execution) upgrade() error {
+	s := x.state
+	for _, v := range s.versions.takeDecided() {
+		if err := supports(s.installed, v); err != nil {
+			return err
+		}
+		s.versions.set(v)
+		x.upgraded = true
+		x.emit(Upgraded{v})
+		m := s.installed[v.Name]
+		if versioned, ok := m.(module.Versioned); ok {
+			versioned.Upgrade(x.env(m))
+		}
+	}
+	return nil
+}
+
+func (x *execution) env(m module.Module) module.Env { return env{view{x.state, m.Name()}, x} }
+
+// An env implements module.Env for one module, for the duration of one entry.
+type env struct {
+	view
+	execution *execution
+}
+
+func (e env) Emit(event module.Event) { e.execution.emit(event) }
+
+func (e env) PutBlob(content []byte) module.Hash {
+	if len(content) > module.MaxBlobSize {
+		panic(fmt.Sprintf("module %q puts a blob of %d bytes", e.name, len(content)))
+	}
+	return e.state.blobs.add(content)
+}
+
+func (e env) Draft(body []byte) module.RequestID {
+	r := &request{module: e.name, body: newChunked(body)}
+	e.state.requests.add(r)
+	e.Emit(Opened{r.export(e.state.committee)})
+	return r.id
+}
+
+func (e env) Withdraw(id module.RequestID) {
+	if r := e.state.requests.find(id); r != nil && r.isDraft() && r.module == e.name {
+		r.isWithdrawn = true
+	}
+}

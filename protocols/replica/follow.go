@@ -1,0 +1,171 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// fetchTimeout is how long a node waits for an answer before it asks another peer.
+const fetchTimeout = 4 * second
+
+// A fetch spreads requests over the peers that may have something (R9). It keeps requests open at f+1 peers, so one of
+// them is honest, and a peer that answers slowly delays only its own request. The zero value is ready to use.
+type fetch struct {
+	turn    int                                // number of sources passed; successive requests go to successive peers
+	expires map[module.MemberID]protocols.Time // the peers that owe an answer, and until when
+}
+
+// due returns the sources to ask now so that count of them owe an answer, and when the next of their time-outs ends.
+func (f *fetch) due(now protocols.Time, sources []module.MemberID, count int) ([]module.MemberID, protocols.Time) {
+	if f.expires == nil {
+		f.expires = make(map[module.MemberID]protocols.Time)
+	}
+	maps.DeleteFunc(f.expires, func(id module.MemberID, at protocols.Time) bool {
+		return at <= now || !slices.Contains(sources, id)
+	})
+	var ask []module.MemberID
+	for len(f.expires) < min(count, len(sources)) {
+		id := sources[f.turn%len(sources)]
+		f.turn++
+		if _, owes := f.expires[id]; !owes {
+			f.expires[id] = now + fetchTimeout
+			ask = append(ask, id)
+		}
+	}
+	deadline := protocols.Never
+	for _, at := range f.expires {
+		deadline = min(deadline, at)
+	}
+	return ask, deadline
+}
+
+// done records that a peer owes no answer any more.
+func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
+
+// A follower fetches the entries and the decided findings that this node lacks (R9).
+type follower struct {
+	history *history
+	peers   peerTable
+
+	entryFetch, blobFetch fetch
+
+	// missing holds the findings that the first unapplied entry decides and that this node lacks (R5).
+	missing []decision
+}
+
+// want sets the decisions of the next entry, and reports whether this node has the blobs of all of them.
+func (f *follower) want(decisions []decision) bool {
+	missing := slices.DeleteFunc(slices.Clone(decisions), func(d decision) bool {
+		return f.history.blobs.content.has(d.finding)
+	})
+	if len(missing) != len(f.missing) {
+		f.blobFetch = fetch{} // Begin again with the voters.
+	}
+	f.missing = missing
+	return len(missing) == 0
+}
+
+// receive stores those of a peer's blobs that are missing.
+func (f *follower) receive(blobs blobSet, out *Effects) {
+	for _, d := range f.missing {
+		if blobs.has(d.finding) {
+			f.history.keepFinding(d.finding, blobs[d.finding], out)
+		}
+	}
+}
+
+// ahead returns the peers that claim to keep the next entry.
+func (f *follower) ahead() []module.MemberID {
+	next := f.history.length()
+	return f.peers.reachable(func(id module.MemberID) bool {
+		return f.peers[id].first <= next && next < f.peers[id].length
+	})
+}
+
+// requestEntries asks count peers for the next entries, and returns when it must be called again.
+func (f *follower) requestEntries(now protocols.Time, count int, out *Effects) protocols.Time {
+	ask, deadline := f.entryFetch.due(now, f.ahead(), count)
+	message{kind: msgEntryRequest, number: f.history.length()}.send(out, ask...)
+	return deadline
+}
+
+// requestBlobs asks count peers for the missing findings, and returns when it must be called again. The voters come
+// first. The others follow, because all voters of an old entry may have left the federation.
+func (f *follower) requestBlobs(now protocols.Time, count int, out *Effects) protocols.Time {
+	hasVoted := func(id module.MemberID) bool { return slices.Contains(f.missing[0].voters, id) }
+	sources := f.peers.reachable(anybody)
+	slices.SortStableFunc(sources, func(a, b module.MemberID) int {
+		return protocols.TrueFirst(hasVoted(a), hasVoted(b))
+	})
+	ask, deadline := f.blobFetch.due(now, sources, count)
+	blobRequest(protocols.Map(f.missing, func(d decision) module.Hash { return d.finding })).send(out, ask...)
+	return deadline
+}
+
+// catchUp sends the requests that are due, and returns when it must be called again.
+func (r *Replica) catchUp(now protocols.Time, out *Effects) protocols.Time {
+	if r.stopped != nil {
+		return protocols.Never
+	}
+	count := r.lineage.newest().MaxFaulty() + 1
+	deadline := r.downloader.request(now, r.state.slot, count, out)
+	switch {
+	case len(r.follower.missing) > 0:
+		return min(deadline, r.follower.requestBlobs(now, count, out))
+	case r.UpToDate():
+		return min(deadline, r.follower.requestEntries(now, count, out))
+	}
+	return deadline
+}
+
+// handleEntries commits the entries that continue the log and have a valid certificate. It stops after a closing entry,
+// because the next committee is known only once that has been applied. It returns false if the message is malformed.
+func (r *Replica) handleEntries(now protocols.Time, from module.MemberID, m message, out *Effects) bool {
+	var proofs byteList
+	if !codec.Read(m.body, proofs.form) {
+		return false
+	}
+	if m.number > r.history.length() {
+		return true
+	}
+	known := r.history.length() - m.number
+	for _, proof := range proofs[min(known, uint64(len(proofs))):] {
+		if n := len(r.unapplied); n > 0 && r.unapplied[n-1].isClosing() {
+			break
+		}
+		slot := r.history.length()
+		entry := r.lineage.certified(slot, proof)
+		if entry == nil {
+			out.Blame(from, agree.FaultBadCertificate, "entry")
+			return true
+		}
+		r.commit(entry, proof, out)
+		if r.seat != nil {
+			r.handleAgreement(r.seat.agreement.Learn(now, slot, proof), out)
+		}
+	}
+	if m.number < r.history.length() {
+		r.follower.entryFetch.done(from)
+	}
+	return true
+}
+
+// handleBlobs takes the blobs that this node is waiting for. It returns false if the message is malformed.
+func (r *Replica) handleBlobs(now protocols.Time, from module.MemberID, m message, out *Effects) bool {
+	var list byteList
+	if !codec.Read(m.body, list.form) {
+		return false
+	}
+	blobs := make(blobSet)
+	for _, blob := range list {
+		blobs.add(blob)
+	}
+	r.follower.receive(blobs, out)
+	r.downloader.receive(now, from, blobs)
+	return true
+}

@@ -1,0 +1,154 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A history is the recent part of the log that this node keeps, in memory and on disk (R9).
+type history struct {
+	// proofs holds the committed entries from slot first on, with their certificates. Each of them decodes.
+	proofs [][]byte
+	first  uint64
+
+	// checkpoints holds the snapshots, oldest first. The entry that certifies a checkpoint is in proofs. Unless first
+	// is 0, the oldest checkpoint is at slot first.
+	checkpoints []checkpoint
+
+	// recent pins the findings that have been decided since the newest checkpoint.
+	recent pinSet
+
+	blobs *blobStore
+}
+
+// A checkpoint is a stored snapshot.
+type checkpoint struct {
+	slot uint64 // of the entry that follows the snapshot, and certifies it
+	date int64  // when this node took it, in Unix milliseconds
+
+	// blobs pins the snapshot, and the findings that were decided between the previous checkpoint and this one.
+	blobs pinSet
+}
+
+func (cp *checkpoint) form(c *codec.Codec) {
+	codec.Int(c, 8, &cp.date)
+	hashes := protocols.SortedIDs(cp.blobs)
+	hashesForm(c, 4, &hashes)
+	if c.Reading() {
+		cp.blobs = make(pinSet)
+		for _, hash := range hashes {
+			cp.blobs[hash] = true
+		}
+	}
+}
+
+func newHistory() *history { return &history{recent: make(pinSet), blobs: newBlobStore()} }
+
+// decodeProof returns the entry in a proof without checking its certificate, or nil if it does not decode.
+func decodeProof(proof []byte) *Entry {
+	entry := new(Entry)
+	if data, ok := agree.ProofEntry(proof); !ok || !codec.Read(data, entry.form) {
+		return nil
+	}
+	return entry
+}
+
+// loadEntry takes the record of the next entry, and reports whether it is well formed.
+func (h *history) loadEntry(slot uint64, proof []byte) bool {
+	if len(h.proofs) == 0 {
+		h.first = slot
+	}
+	h.proofs = append(h.proofs, proof)
+	return slot+1 == h.length() && decodeProof(proof) != nil
+}
+
+// loadCheckpoint takes the record of the next checkpoint, and reports whether it is well formed and complete. Entries
+// and blobs must have been loaded.
+func (h *history) loadCheckpoint(slot uint64, value []byte) bool {
+	cp := checkpoint{slot: slot}
+	if !codec.Read(value, cp.form) || slot < h.first || slot >= h.length() {
+		return false
+	}
+	for hash := range cp.blobs {
+		if !h.blobs.content.has(hash) {
+			return false
+		}
+		h.blobs.pins[hash]++
+	}
+	h.checkpoints = append(h.checkpoints, cp)
+	return true
+}
+
+// length returns the number of committed entries, including those that were deleted.
+func (h *history) length() uint64 { return h.first + uint64(len(h.proofs)) }
+
+// proof returns a slot's entry with its certificate. The slot must be kept.
+func (h *history) proof(slot uint64) []byte { return h.proofs[slot-h.first] }
+
+// append adds the next entry. Its record can wait, because peers send a lost entry again.
+func (h *history) append(proof []byte, out *Effects) {
+	saveLater(out, numberedKey(recordEntry, h.length()), proof)
+	h.proofs = append(h.proofs, proof)
+}
+
+// newest returns the slot of the newest checkpoint, or 0 if there is none.
+func (h *history) newest() uint64 {
+	if len(h.checkpoints) == 0 {
+		return 0
+	}
+	return h.checkpoints[len(h.checkpoints)-1].slot
+}
+
+// addCheckpoint stores the snapshot before a slot that is kept, and is later than the newest checkpoint.
+func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *Effects) {
+	cp := checkpoint{slot: slot, date: date, blobs: h.recent}
+	h.recent = make(pinSet)
+	for _, hash := range protocols.SortedIDs(snapshot) {
+		h.blobs.put(cp.blobs, hash, snapshot[hash], out)
+	}
+	h.checkpoints = append(h.checkpoints, cp)
+	saveLater(out, numberedKey(recordCheckpoint, slot), codec.Write(cp.form))
+}
+
+// prune deletes all that precedes the newest checkpoint that is old enough, both in entries and in time.
+func (h *history) prune(date int64, keepEntries uint64, keepTime protocols.Time, out *Effects) {
+	for _, cp := range slices.Backward(h.checkpoints) {
+		if h.length()-cp.slot >= keepEntries && protocols.Time(date-cp.date) >= keepTime {
+			h.deleteBefore(cp.slot, out)
+			return
+		}
+	}
+}
+
+// deleteBefore deletes the checkpoints and the entries before a slot, which may lie beyond the last entry.
+func (h *history) deleteBefore(slot uint64, out *Effects) {
+	for len(h.checkpoints) > 0 && h.checkpoints[0].slot < slot {
+		saveLater(out, numberedKey(recordCheckpoint, h.checkpoints[0].slot), nil)
+		h.blobs.unpin(h.checkpoints[0].blobs, nil, out)
+		h.checkpoints = slices.Delete(h.checkpoints, 0, 1)
+	}
+	count := min(slot, h.length()) - h.first
+	for i := range count {
+		saveLater(out, numberedKey(recordEntry, h.first+i), nil)
+	}
+	h.proofs = slices.Delete(h.proofs, 0, int(count))
+	h.first = slot
+}
+
+// restart replaces all before a slot by a peer's snapshot. proof is the entry of that slot.
+func (h *history) restart(slot uint64, proof []byte, date int64, snapshot blobSet, out *Effects) {
+	h.deleteBefore(slot, out)
+	if h.length() == slot {
+		h.append(proof, out)
+	}
+	h.addCheckpoint(slot, date, snapshot, out)
+}
+
+// keepFinding stores a decided finding, which is needed for as long as its entry is kept.
+func (h *history) keepFinding(hash module.Hash, blob []byte, out *Effects) {
+	h.blobs.put(h.recent, hash, blob, out)
+}

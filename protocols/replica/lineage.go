@@ -1,0 +1,95 @@
+package replica
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A succession proves that one committee has handed the log to the next (M6).
+type succession struct {
+	slot    uint64            // of the closing entry
+	proof   []byte            // the closing entry, with the certificate of the old committee
+	members []module.MemberID // of the new committee
+}
+
+func (s *succession) form(c *codec.Codec) {
+	codec.Int(c, 8, &s.slot)
+	codec.Bytes(c, 3, &s.proof)
+	membersForm(c, &s.members)
+}
+
+// A lineage is the chain of committees from the founders on. It is never pruned, because a node that knows only the
+// charter needs it to check the certificate of a snapshot (R9). It can be ahead of the state.
+type lineage struct {
+	verify protocols.Verify
+
+	// committees is indexed by number, and successions[i] leads from committees[i] to committees[i+1].
+	committees  []module.Committee
+	successions []succession
+}
+
+// newest returns the last committee that is known.
+func (l *lineage) newest() module.Committee { return l.committees[len(l.successions)] }
+
+// at returns the committee that decides a slot, as far as is known.
+func (l *lineage) at(slot uint64) module.Committee {
+	return l.committees[sort.Search(len(l.successions), func(i int) bool { return l.successions[i].slot >= slot })]
+}
+
+// certified returns the entry in a proof if the committee of that slot has decided it, and otherwise nil.
+func (l *lineage) certified(slot uint64, proof []byte) *Entry {
+	committee := l.at(slot)
+	if _, ok := agree.VerifyProof(committee.ID, committee.Members, l.verify, slot, proof); !ok {
+		return nil
+	}
+	return decodeProof(proof)
+}
+
+// successor returns the committee that a succession leads to from the newest committee.
+func (l *lineage) successor(s succession) module.Committee {
+	return module.NewCommittee(l.newest().Federation, l.newest().Number+1, s.members)
+}
+
+// continues reports whether the newest committee has certified a succession.
+func (l *lineage) continues(s succession) bool {
+	entry := l.certified(s.slot, s.proof)
+	return entry != nil && entry.NextCommittee == l.successor(s).ID
+}
+
+// add stores a succession that continues the lineage.
+func (l *lineage) add(s succession, out *Effects) {
+	saveLater(out, numberedKey(recordSuccession, uint64(len(l.successions))), codec.Write(s.form))
+	l.append(s)
+}
+
+func (l *lineage) append(s succession) {
+	l.committees = append(l.committees, l.successor(s))
+	l.successions = append(l.successions, s)
+}
+
+// load takes the record of the next succession, and reports whether it is well formed.
+func (l *lineage) load(number uint64, value []byte) bool {
+	var s succession
+	if !codec.Read(value, s.form) || number != uint64(len(l.successions)) {
+		return false
+	}
+	l.append(s)
+	entry := decodeProof(s.proof)
+	return entry != nil && entry.NextCommittee == l.newest().ID
+}
+
+// hasReleased reports whether a node has left the committee, and a later committee has decided one of the first applied
+// slots (M7).
+func (l *lineage) hasReleased(id module.MemberID, applied uint64) bool {
+	for number, committee := range slices.Backward(l.committees) {
+		if committee.Has(id) {
+			return number < len(l.successions) && applied > l.successions[number].slot+1
+		}
+	}
+	return false
+}

@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+)
+
+// The rate limit for each author (R8), in bytes. Every entry costs 2n(n-1) messages however small it is, so small
+// commands are charged a minimum. Once its burst is used up, one member can trigger one entry per second.
+const (
+	authorRate     = 16 << 10 // per second
+	authorBurst    = 1 << 20
+	minCommandCost = 16 << 10
+)
+
+// A mempool holds the commands that are waiting for an entry, at most one for each member. The index is the author.
+type mempool []authorQueue
+
+// An authorQueue is one member's place in the mempool.
+type authorQueue struct {
+	// applied is the sequence number of the author's last applied command, or 0.
+	applied uint64
+
+	// cmd is the author's newest command, or nil. It is correctly signed and its sequence number is above applied. It
+	// can be more than one above, if the author has applied an entry that this member has not.
+	cmd *Command
+
+	// since is when the author began to wait; it is meaningful only while cmd is set. Replacing cmd does not change it,
+	// so an author that revises its command keeps its place in line.
+	since protocols.Time
+
+	// budget limits the rate at which this member proposes the author's commands. It is never negative.
+	budget protocols.Bucket
+}
+
+// hasNext reports whether the queue holds a command that can go into the next entry.
+func (q *authorQueue) hasNext() bool { return q.cmd != nil && q.cmd.Seq == q.applied+1 }
+
+// newMempool returns an empty pool for members whose last applied commands have the given sequence numbers.
+func newMempool(seqs []uint64) mempool {
+	pool := make(mempool, len(seqs))
+	for author, seq := range seqs {
+		pool[author] = authorQueue{applied: seq, budget: protocols.Bucket{Rate: authorRate, Burst: authorBurst}}
+	}
+	return pool
+}
+
+// advance records that the author's commands up to seq have been applied.
+func (q *authorQueue) advance(seq uint64) {
+	q.applied = seq
+	if q.cmd != nil && q.cmd.Seq <= seq {
+		q.cmd = nil
+	}
+}
+
+// add stores a correctly signed command, unless it is outdated. Among commands with one sequence number, only the
+// author can tell which is the newest, so a command that another member has passed on replaces none of them.
+func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
+	q := &p[cmd.Author]
+	switch {
+	case cmd.Seq <= q.applied:
+	case q.cmd == nil:
+		q.cmd = cmd
+		q.since = now
+	case cmd.Seq > q.cmd.Seq || cmd.Seq == q.cmd.Seq && fromAuthor:
+		q.cmd = cmd
+	}
+}
+
+// markApplied charges the author of an applied command and moves it to the end of the line.
+func (p mempool) markApplied(now protocols.Time, cmd *Command) {
+	q := &p[cmd.Author]
+	// A member that catches up applies many entries at once. That must not put their authors in debt.
+	q.budget.Spend(now, min(cost(cmd), q.budget.Left(now)))
+	q.since = now
+	q.advance(cmd.Seq)
+}
+
+// batch returns the commands for the next entry: those within their author's budget, longest waiting first (R8).
+func (p mempool) batch(now protocols.Time) []Command {
+	waiting := slices.DeleteFunc(slices.Clone(p), func(q authorQueue) bool {
+		return !q.hasNext() || q.budget.Left(now) < cost(q.cmd)
+	})
+	slices.SortStableFunc(waiting, func(a, b authorQueue) int { return cmp.Compare(a.since, b.since) })
+
+	var batch []Command
+	space := agree.MaxEntry - entryOverhead
+	for _, q := range waiting {
+		size := q.cmd.size()
+		if size <= space {
+			batch = append(batch, *q.cmd)
+			space -= size
+		}
+	}
+	return batch
+}
+
+// readyAt returns the earliest time at which a command has waited for its delay and is within its author's budget.
+// It returns protocols.Never if the pool is empty.
+func (p mempool) readyAt(delay func(*Command) protocols.Time) protocols.Time {
+	earliest := protocols.Never
+	for _, q := range p {
+		if q.hasNext() {
+			earliest = min(earliest, max(q.since+delay(q.cmd), q.budget.When(cost(q.cmd))))
+		}
+	}
+	return earliest
+}
+
+// cost returns the number of bytes that a command takes from its author's budget.
+func cost(cmd *Command) int64 { return int64(max(cmd.size(), minCommandCost)) }

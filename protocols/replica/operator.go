@@ -1,0 +1,198 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Limits for the acts that wait for the log.
+const (
+	maxQueuedOps   = 4096
+	maxQueuedBytes = 4 * MaxOpenBytes
+)
+
+// A Ticket identifies one act of the operator within this process. Tickets start at 1. An act that has a ticket ends
+// with a [Confirmed] event.
+//
+// Acts enter the log in the order of the calls. They are held in memory only, so that an old disk cannot repeat them
+// (R6). If the process ends before the event, the result is unknown.
+type Ticket uint64
+
+// OpenOptions are the optional parts of a request.
+type OpenOptions struct {
+	// Deadline is a date in Unix milliseconds, or 0. From then on by its own clock each member votes no, even if it had
+	// voted yes. The request can still be approved until the log shows these votes.
+	Deadline int64
+
+	// Approve adds the operator's yes. Without it, this member's policy reviews the request like any other.
+	Approve bool
+
+	// Key is an idempotency key of at most MaxKeySize arbitrary bytes, or empty. The request carries it, so a caller
+	// that has lost its ticket can recognize the request. One author's open requests have distinct keys.
+	Key string
+}
+
+// Open puts a request of at most MaxOpenBytes to the vote. It returns ErrNotMember, ErrTooLarge, ErrExpired, ErrBusy,
+// ErrUnknownModule, the error of the module's Check, or the reason why this replica has stopped.
+func (r *Replica) Open(now protocols.Time, name string, request []byte, options OpenOptions) (Ticket, error) {
+	if err := r.checkMember(); err != nil {
+		return 0, err
+	}
+	if len(request) > MaxOpenBytes || len(options.Key) > MaxKeySize {
+		return 0, ErrTooLarge
+	}
+	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= r.cfg.Date() {
+		return 0, ErrExpired
+	}
+	if err := r.state.check(name, module.Proposal{Kind: module.Request, Body: request, Author: r.cfg.Self}); err != nil {
+		return 0, err
+	}
+	return r.act(now, openOps(name, request, options)...)
+}
+
+// Vote casts or changes this member's vote on a request, whatever its policy says. It returns ErrNotMember, ErrNotOpen,
+// ErrExpired for a yes after the request's time, ErrBusy, or the reason why this replica has stopped.
+func (r *Replica) Vote(now protocols.Time, id module.RequestID, yes bool) (Ticket, error) {
+	if err := r.checkMember(); err != nil {
+		return 0, err
+	}
+	switch req := r.state.requests.find(id); {
+	case req == nil:
+		return 0, ErrNotOpen
+	case !yes:
+		return r.act(now, requestOp(OpNo, id))
+	case r.reviewer.timeLeft(req, r.cfg.Date()) == 0:
+		return 0, ErrExpired
+	}
+	return r.act(now, requestOp(OpYes, id))
+}
+
+// Withdraw ends a request that this member has opened. It can still be approved until the log shows the withdrawal.
+// Withdraw returns ErrNotMember, ErrNotOpen, ErrNotAuthor, ErrBusy, or the reason why this replica has stopped.
+func (r *Replica) Withdraw(now protocols.Time, id module.RequestID) (Ticket, error) {
+	if err := r.checkMember(); err != nil {
+		return 0, err
+	}
+	switch req := r.state.requests.find(id); {
+	case req == nil:
+		return 0, ErrNotOpen
+	case req.author != r.cfg.Self:
+		return 0, ErrNotAuthor
+	}
+	return r.act(now, requestOp(OpWithdraw, id))
+}
+
+// Submit makes a statement on behalf of the operator, such as the wish to leave. A guest of the module may call it too.
+// It returns ErrUnknownModule, ErrNotMember, ErrTooLarge, ErrBusy, or the reason why this replica has stopped.
+func (r *Replica) Submit(now protocols.Time, name string, statement []byte) (Ticket, error) {
+	if r.stopped != nil {
+		return 0, r.stopped
+	}
+	if _, err := r.state.module(name); err != nil {
+		return 0, err
+	}
+	op := statementOp(name, statement)
+	switch {
+	case !r.maySend(op):
+		return 0, ErrNotMember
+	case len(statement) > maxStatementSize(r.state.committee.Has(r.cfg.Self)):
+		return 0, ErrTooLarge
+	}
+	return r.act(now, op)
+}
+
+func maxStatementSize(isMember bool) int {
+	if isMember {
+		return MaxStatementSize
+	}
+	return MaxGuestStatementSize
+}
+
+func (r *Replica) checkMember() error {
+	if r.stopped == nil && !r.state.committee.Has(r.cfg.Self) {
+		return ErrNotMember
+	}
+	return r.stopped
+}
+
+// maySend reports whether this node can bring an operation into the log, as a member or as a guest.
+func (r *Replica) maySend(op Op) bool {
+	return r.state.committee.Has(r.cfg.Self) || op.Kind == OpStatement && r.state.hosts(r.cfg.Self, []byte(op.Body))
+}
+
+func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {
+	r.Refresh(now)
+	return r.operator.add(ops)
+}
+
+// An operator holds what the operator has done and the log does not yet show. It is never persisted (R6).
+type operator struct {
+	// queue is in the order of the calls. Each command of this process begins with a prefix of it.
+	queue []step
+	size  int // bytes of the operations in queue
+
+	lastTicket Ticket
+}
+
+// A step is one operation of an act. Only a large request has several.
+type step struct {
+	op     Op
+	ticket Ticket
+	isLast bool
+}
+
+// add queues an act, or returns ErrBusy.
+func (o *operator) add(ops []Op) (Ticket, error) {
+	if len(o.queue)+len(ops) > maxQueuedOps || o.size+sizeOf(ops) > maxQueuedBytes {
+		return 0, ErrBusy
+	}
+	o.lastTicket++
+	for i, op := range ops {
+		o.queue = append(o.queue, step{op: op, ticket: o.lastTicket, isLast: i == len(ops)-1})
+	}
+	o.size += sizeOf(ops)
+	return o.lastTicket, nil
+}
+
+func (o *operator) ops() []Op { return protocols.Map(o.queue, func(s step) Op { return s.op }) }
+
+// confirm takes the steps off the queue with which an applied command of this process begins. An act ends with its last
+// step or with the first step that the log has skipped.
+func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
+	done := 0
+	var ended Ticket
+	for ; done < min(len(ops), len(o.queue)) && o.queue[done].op == ops[done]; done++ {
+		s, r := o.queue[done], receipts[done]
+		if s.ticket != ended && (s.isLast || r.err != nil) {
+			ended = s.ticket
+			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Request: r.request, Err: r.err})
+		}
+	}
+	for done < len(o.queue) && o.queue[done].ticket == ended {
+		done++
+	}
+	o.queue = slices.Delete(o.queue, 0, done)
+	o.size = sizeOf(o.ops())
+}
+
+// abandonIf ends the acts that will not be sent any more. isLost must give the same answer for all steps of an act.
+func (o *operator) abandonIf(isLost func(Op) bool, reason error, out *Effects) {
+	var kept []step
+	for _, s := range o.queue {
+		switch {
+		case !isLost(s.op):
+			kept = append(kept, s)
+		case s.isLast:
+			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Err: reason})
+		}
+	}
+	o.queue = kept
+	o.size = sizeOf(o.ops())
+}
+
+// abandon ends all acts.
+func (o *operator) abandon(reason error, out *Effects) {
+	o.abandonIf(func(Op) bool { return true }, reason, out)
+}

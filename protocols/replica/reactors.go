@@ -1,0 +1,173 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// How long a member waits before it repeats a statement that the log has refused. The wait doubles with each refusal.
+const (
+	firstRetry = second
+	lastRetry  = 10 * minute
+)
+
+// A reactorSet consults this node's reactors. A reactor that panics costs this member only what that call would have
+// returned: its state is private, so the replicated state is unharmed (R10).
+type reactorSet struct {
+	self   module.MemberID
+	date   func() int64
+	state  *state
+	byName map[string]module.Reactor // has the same keys as state.installed
+
+	// lastCommand is when the log last applied a command of this process, or protocols.Never.
+	lastCommand protocols.Time
+
+	// refused holds the statements that the log has refused, for as long as a reactor still desires them.
+	refused map[Op]refusal
+}
+
+// A refusal is why and until when a statement is held back.
+type refusal struct {
+	err     error
+	delay   protocols.Time
+	retryAt protocols.Time
+}
+
+// A desire is what the reactors want at one moment.
+type desire struct {
+	statements []Op          // without those that are held back
+	findings   []module.Hash // at most MaxFindings; all have passed Check
+	blobs      blobSet       // the content of the findings
+	deadline   protocols.Time
+}
+
+// consult asks the reactors of the modules in force what they want, lower modules first.
+func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
+	d := desire{blobs: make(blobSet), deadline: protocols.Never}
+	var desired []Op
+	for _, v := range rs.state.versions.inForce {
+		var statements, findings [][]byte
+		problems.add(v.Name, "reactor", contain(func() error {
+			reactor, local := rs.byName[v.Name], rs.local(now, v.Name)
+			if timer, ok := reactor.(module.Timer); ok {
+				d.deadline = min(d.deadline, timer.Tick(local))
+			}
+			statements, findings = reactor.Desired(local)
+			return nil
+		}))
+		for _, statement := range statements {
+			if len(statement) > maxStatementSize(rs.state.committee.Has(rs.self)) {
+				problems.add(v.Name, "statement", ErrTooLarge)
+				continue
+			}
+			op := statementOp(v.Name, statement)
+			desired = append(desired, op)
+			r := rs.refused[op]
+			problems.add(v.Name, "statement", r.err)
+			if now < r.retryAt {
+				d.deadline = min(d.deadline, r.retryAt)
+			} else {
+				d.statements = append(d.statements, op)
+			}
+		}
+		for _, finding := range findings {
+			problems.add(v.Name, "finding", rs.addFinding(&d, v.Name, finding))
+		}
+	}
+	maps.DeleteFunc(rs.refused, func(op Op, _ refusal) bool { return !slices.Contains(desired, op) })
+	return d
+}
+
+// addFinding lists a finding if it passes Check. It returns an error only if the operator should hear of the reason.
+func (rs *reactorSet) addFinding(d *desire, name string, finding []byte) error {
+	if len(finding) > module.MaxBlobSize {
+		return ErrTooLarge
+	}
+	switch err := rs.state.check(name, module.Proposal{Kind: module.Finding, Body: finding}); {
+	case errors.Is(err, ErrPanic):
+		return err
+	case err != nil:
+	case len(d.findings) == MaxFindings:
+		return fmt.Errorf("waits, because a command lists at most %d findings", MaxFindings)
+	default:
+		d.findings = append(d.findings, d.blobs.add(encodePayload(name, finding)))
+	}
+	return nil
+}
+
+// observe records the result of one of this node's statements. A reactor desires a statement until the state reflects
+// it, so without a pause a statement that is always refused would cause one entry after the other (R6).
+func (rs *reactorSet) observe(now protocols.Time, statement Op, err error) {
+	if err == nil {
+		delete(rs.refused, statement)
+	} else if !errors.Is(err, ErrAfterForgery) {
+		delay := min(max(firstRetry, 2*rs.refused[statement].delay), lastRetry)
+		rs.refused[statement] = refusal{err: err, delay: delay, retryAt: now + delay}
+	}
+}
+
+// review returns the objection of a request's module or of its reactor, or nil.
+func (rs *reactorSet) review(now protocols.Time, req *request) (objection, panicked error) {
+	if err := rs.state.check(req.module, req.proposal()); err != nil {
+		return err, nil
+	}
+	panicked = contain(func() error {
+		objection = rs.byName[req.module].Review(rs.local(now, req.module), req.proposal())
+		return nil
+	})
+	if panicked != nil {
+		return module.ErrUndecided, panicked
+	}
+	return objection, nil
+}
+
+// waits returns what the reactors of the modules in force are waiting for.
+func (rs *reactorSet) waits(now protocols.Time) []module.Wait {
+	var waits []module.Wait
+	for _, v := range rs.state.versions.inForce {
+		waiter, ok := rs.byName[v.Name].(module.Waiter)
+		if !ok {
+			continue
+		}
+		err := contain(func() error {
+			waits = append(waits, waiter.Waits(rs.local(now, v.Name))...)
+			return nil
+		})
+		if err != nil {
+			waits = append(waits, problem{v.Name, "reactor"}.wait(err))
+		}
+	}
+	return waits
+}
+
+func (rs *reactorSet) local(now protocols.Time, name string) module.Local {
+	return local{view: view{rs.state, name}, reactors: rs, now: now}
+}
+
+// A local implements module.Local for one module.
+type local struct {
+	view
+	reactors *reactorSet
+	now      protocols.Time
+}
+
+func (l local) Self() module.MemberID       { return l.reactors.self }
+func (l local) Now() protocols.Time         { return l.now }
+func (l local) Date() int64                 { return l.reactors.date() }
+func (l local) LastCommand() protocols.Time { return l.reactors.lastCommand }
+
+func (l local) Requests() []module.OpenRequest {
+	var requests []module.OpenRequest
+	for _, r := range l.state.requests.open {
+		if r.module == l.name {
+			yes, no := r.voters(l.Committee(), OpYes), r.voters(l.Committee(), OpNo)
+			requests = append(requests, module.OpenRequest{Proposal: r.proposal(), Yes: yes, No: no})
+		}
+	}
+	return requests
+}

@@ -1,0 +1,180 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The largest statement fits in a command beside the most findings and votes.
+const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxStatementSize)
+
+// reconcile consults the reactors and sends a command if the state lacks something that this node wants (R6).
+// It returns when it must be called again even if nothing changes.
+func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
+	var problems problemSet
+	d := r.reactors.consult(now, &problems)
+	deadline := d.deadline
+	if r.seat == nil {
+		r.reconcileGuest(d, &problems, out)
+	} else {
+		deadline = min(deadline, r.reconcileMember(now, d, &problems, out))
+	}
+	problems.emitNew(r.problems, out)
+	r.problems = problems
+	return deadline
+}
+
+func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *problemSet, out *Effects) protocols.Time {
+	deadline := r.reviewer.track(now, out)
+
+	// The operator's acts come first, which is how operator.confirm recognizes them. Relays come last, because a guest
+	// can make the log skip what follows its statement (R3).
+	acts := r.operator.ops()
+	ops := fill(nil, acts, maxOpsSize-reviewsSize)
+	ops = fill(ops, d.statements, maxOpsSize-reviewsSize)
+	ops = append(ops, r.reviewer.votes(now, acts, problems, out)...)
+	ops = fill(ops, r.relay.ops(r.state), maxOpsSize)
+
+	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
+	if r.needsCommand(d.findings, ops) || r.seat.pending == nil && now >= heartbeatAt {
+		problems.add(Name, "signature", r.sendCommand(now, d, ops, out))
+	}
+	if now < heartbeatAt {
+		deadline = min(deadline, heartbeatAt)
+	}
+
+	// While a command is pending, any other with its number may still be applied, with findings since dropped.
+	if blobs := r.history.blobs; r.seat.isCurrent && r.seat.pending == nil {
+		blobs.unpin(blobs.listed, r.state.findings[r.seat.self], out)
+	}
+	return deadline
+}
+
+// fill appends the longest prefix of more that keeps ops within size bytes. The rest goes into a later command.
+func fill(ops, more []Op, size int) []Op {
+	size -= sizeOf(ops)
+	for _, op := range more {
+		size -= op.size()
+		if size < 0 {
+			break
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+// needsCommand reports whether this member must sign a command to bring about findings and ops. It signs none merely to
+// take back a finding that its module would refuse anyway (R6).
+func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
+	// sent is what the state will show of this member if it signs nothing more.
+	sent := r.seat.pending
+	if sent == nil {
+		if !r.seat.isCurrent {
+			return true
+		}
+		sent = &Command{Findings: r.state.findings[r.seat.self]}
+	}
+	isNew := func(finding module.Hash) bool { return !slices.Contains(sent.Findings, finding) }
+	isRetracted := func(finding module.Hash) bool {
+		return !slices.Contains(findings, finding) && r.state.checkFinding(r.history.blobs.content[finding]) == nil
+	}
+	return !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(findings, isNew) ||
+		slices.ContainsFunc(sent.Findings, isRetracted)
+}
+
+// isSubsequence reports whether whole has the operations of part in the same order. The order matters because a later
+// vote replaces an earlier one.
+func isSubsequence(part, whole []Op) bool {
+	for _, op := range whole {
+		if len(part) > 0 && part[0] == op {
+			part = part[1:]
+		}
+	}
+	return len(part) == 0
+}
+
+// sendCommand signs a command with the next sequence number and sends it to all members. That number comes from the
+// state alone, so a command can be valid only if its author knew all of its own earlier ones.
+func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effects) error {
+	s := r.seat
+	cmd := &Command{Author: s.self, Seq: r.state.seqs[s.self] + 1, Nonce: r.cfg.Nonce, Findings: d.findings, Ops: ops}
+	sig, err := r.cfg.Sign(cmd.preimage(s.committee.ID))
+	if err != nil {
+		return err
+	}
+	cmd.Signature = sig
+
+	blobs := r.history.blobs
+	for _, finding := range d.findings {
+		blobs.put(blobs.listed, finding, d.blobs[finding], out)
+	}
+	s.pending = cmd
+	r.mempool.add(now, cmd, true)
+	s.message(msgCommand, codec.Write(cmd.form)).send(out, r.peers.reachable(s.committee.Has)...)
+	return nil
+}
+
+// reconcileGuest asks all members to relay the first statement that a module accepts from this node.
+func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
+	r.history.blobs.unpin(r.history.blobs.listed, nil, out)
+	r.operator.abandonIf(func(op Op) bool { return !r.maySend(op) }, ErrNotMember, out)
+
+	ops := append(r.operator.ops(), d.statements...)
+	i := slices.IndexFunc(ops, r.maySend)
+	if i < 0 || r.relay.sent != nil && r.relay.sent.statement == ops[i] {
+		return
+	}
+	g := guestStatement{guest: r.cfg.Self, payload: []byte(ops[i].Body)}
+	sig, err := r.cfg.Sign(g.preimage(r.state.committee.ID))
+	if err != nil {
+		problems.add(Name, "signature", err)
+		return
+	}
+	g.signature = sig
+	sent := newRelayed(g)
+	r.relay.sent = &sent
+	message{kind: msgRelay, body: []byte(sent.op.Body)}.send(out, r.peers.reachable(r.state.committee.Has)...)
+}
+
+// observe takes note of what an applied command has carried into the log for this node.
+func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Command, receipts []receipt, out *Effects) {
+	for i, op := range cmd.Ops {
+		// A faulty member could put a guest's statement behind a forgery, to make the others drop it.
+		if op.Kind != OpRelay || errors.Is(receipts[i].err, ErrAfterForgery) {
+			continue
+		}
+		if statement, isOwn := r.relay.observe(op); isOwn {
+			r.operator.confirm([]Op{statement}, receipts[i:], out)
+			r.reactors.observe(now, statement, receipts[i].err)
+		}
+	}
+	if r.seat == nil || author != r.cfg.Self {
+		return
+	}
+	r.seat.pending = nil // All commands with this sequence number are void now, whichever was applied.
+	if cmd.Nonce != r.cfg.Nonce {
+		return
+	}
+	r.seat.isCurrent = true
+	r.reactors.lastCommand = now
+	r.operator.confirm(cmd.Ops, receipts, out)
+	for i, op := range cmd.Ops {
+		if op.Kind == OpStatement {
+			r.reactors.observe(now, op, receipts[i].err)
+		}
+	}
+	r.handleAgreement(r.seat.agreement.Recovered(now), out)
+	r.endRestored(out)
+}
+
+// endRestored records that no vote of a lost disk can count any more, or that the operator accepts the risk.
+func (r *Replica) endRestored(out *Effects) {
+	if r.isRestored {
+		r.isRestored = false
+		save(out, restoredKey, nil)
+	}
+}

@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A relay brings the statements of guests into the log. A guest signs one statement at a time and sends it to all
+// members, which put it into their next commands.
+type relay struct {
+	// waiting holds the newest statement of each peer until a command has carried it, oldest first. A new statement
+	// goes to the end, so a guest that keeps sending cannot displace another. The statements are not verified.
+	waiting []relayed
+
+	// sent is the statement that this node has sent as a guest of the current committee, until the log shows it.
+	sent *relayed
+}
+
+// A relayed is a guest's signed statement.
+type relayed struct {
+	guest     module.MemberID
+	statement Op // what the guest would put into a command if it were a member
+	op        Op // the OpRelay that stands for it
+}
+
+func newRelayed(g guestStatement) relayed {
+	return relayed{guest: g.guest, statement: Op{OpStatement, string(g.payload)}, op: newOp(OpRelay, g.form)}
+}
+
+// receive takes the body of a msgRelay, and returns false if it is malformed.
+func (rl *relay) receive(from module.MemberID, body []byte) bool {
+	var g guestStatement
+	if !codec.Read(body, g.form) || g.guest != from {
+		return false
+	}
+	rl.forget(from)
+	rl.waiting = append(rl.waiting, newRelayed(g))
+	return true
+}
+
+// forget drops a peer's statement.
+func (rl *relay) forget(id module.MemberID) {
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.guest == id })
+}
+
+// ops returns the waiting statements that are valid in a state. The others stay, because a guest may be ahead.
+func (rl *relay) ops(s *state) []Op {
+	var ops []Op
+	for _, w := range rl.waiting {
+		if _, err := s.parseRelay([]byte(w.op.Body)); err == nil {
+			ops = append(ops, w.op)
+		}
+	}
+	return ops
+}
+
+// observe takes an OpRelay that the log has executed. If it carried this node's own statement, observe returns that.
+func (rl *relay) observe(op Op) (statement Op, isOwn bool) {
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.op == op })
+	if rl.sent == nil || rl.sent.op != op {
+		return Op{}, false
+	}
+	statement = rl.sent.statement
+	rl.sent = nil
+	return statement, true
+}

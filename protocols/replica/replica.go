@@ -1,0 +1,322 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Replica is one node's side of the log. Like every protocol machine it is deterministic and performs no I/O; see
+// package protocols for the duties of its caller. A Replica is not safe for concurrent use.
+type Replica struct {
+	cfg   Config
+	state *state
+
+	// What this node has of the log.
+	history *history
+	lineage *lineage
+
+	// unapplied holds the entries of the history from state.slot on. Tick applies them all unless a decided finding is
+	// missing or the replica has stopped. Until it is empty, this member neither proposes, validates nor signs.
+	unapplied []*Entry
+
+	// How it exchanges the log with its peers.
+	peers      peerTable
+	server     server
+	follower   follower
+	downloader downloader
+
+	// What it wants to put into the log.
+	operator operator
+	reactors *reactorSet
+	reviewer reviewer
+	relay    relay
+	problems problemSet // those of the last reconcile
+
+	// Its part in the agreement. seat is nil if this node is not in state.committee, has stopped, or has not been up to
+	// date since its start or the last switch.
+	seat        *seat
+	mempool     mempool // belongs to state.committee
+	voteRecords voteRecords
+
+	// isRestored is true from a start with Config.Restored until a command of the running process has been applied.
+	// Until then the lost disk may have voted in any committee that this member joins (M6).
+	isRestored bool
+
+	isUpgraded bool  // whether the last applied entry has changed a version
+	isReleased bool  // whether Released was emitted for the last departure
+	stopped    error // why Diverged or Halted was emitted, or nil; never reset
+
+	// reconcileAt is when the reactors must be consulted next. It is 0 if anything has changed since the last time.
+	reconcileAt protocols.Time
+
+	// deadline is when Tick must be called next, apart from the deadline of the agreement.
+	deadline protocols.Time
+}
+
+// New returns a replica that resumes from records, which are empty at the first start. It restores the modules from the
+// newest stored snapshot. The first Tick replays the entries since, and emits their events again.
+//
+// New returns an error if the configuration is invalid or a record is corrupt. The error wraps a [*VersionError] if
+// this release cannot run the stored snapshot, or is too old for the charter.
+func New(cfg Config, records []protocols.Record) (*Replica, Effects, error) {
+	r, err := assemble(cfg.withDefaults())
+	if err == nil {
+		err = r.resume(records)
+	}
+	if err != nil {
+		return nil, Effects{}, fmt.Errorf("replica: %w", err)
+	}
+	var out Effects
+	if cfg.Restored {
+		r.isRestored = true
+		save(&out, restoredKey, []byte{1})
+	}
+	return r, out, nil
+}
+
+// assemble returns a replica without records, whose state is not sealed yet.
+func assemble(cfg Config) (*Replica, error) {
+	if cfg.Sign == nil || cfg.Verify == nil || cfg.Date == nil || len(cfg.Founders.Members) == 0 {
+		return nil, errors.New("the configuration lacks Sign, Verify, Date or Founders")
+	}
+	var modules []module.Module
+	reactors := make(map[string]module.Reactor)
+	for _, m := range cfg.Modules {
+		if m.Module == nil || m.Reactor == nil {
+			return nil, errors.New("an instance lacks its module or its reactor")
+		}
+		modules = append(modules, m.Module)
+		reactors[m.Module.Name()] = m.Reactor
+	}
+	s, err := newState(cfg.Founders, cfg.Charter, modules, cfg.Verify)
+	if err != nil {
+		return nil, err
+	}
+	reactors[Name] = newVersionReactor(s)
+
+	r := &Replica{cfg: cfg, state: s, history: newHistory(), peers: make(peerTable), voteRecords: make(voteRecords)}
+	r.lineage = &lineage{verify: cfg.Verify, committees: []module.Committee{cfg.Founders}}
+	r.server = server{history: r.history, lineage: r.lineage, peers: r.peers}
+	r.follower = follower{history: r.history, peers: r.peers}
+	r.downloader = downloader{
+		history: r.history, lineage: r.lineage, peers: r.peers,
+		stuckSince: protocols.Never, downloads: make(map[module.MemberID]*download),
+	}
+	r.reactors = &reactorSet{
+		self: cfg.Self, date: cfg.Date, state: s, byName: reactors,
+		lastCommand: protocols.Never, refused: make(map[Op]refusal),
+	}
+	r.reviewer = reviewer{
+		reactors: r.reactors, lifetime: cfg.RequestLifetime,
+		seen: make(map[module.RequestID]int64), objected: make(map[module.RequestID]bool),
+	}
+	return r, nil
+}
+
+// resume loads the records, and sets the state to the newest snapshot or to the beginning of the log.
+func (r *Replica) resume(records []protocols.Record) error {
+	if err := r.load(records); err != nil {
+		return err
+	}
+	var err error
+	switch h := r.history; {
+	case len(h.checkpoints) > 0:
+		err = r.state.restore(decodeProof(h.proof(h.newest())).PrevState, h.blobs.content)
+	case h.first > 0:
+		err = errors.New("corrupt records: the snapshot before the first entry is missing")
+	default:
+		err = r.begin()
+	}
+	if err != nil {
+		return err
+	}
+	if r.state.slot != r.history.newest() || r.state.committee.Number > r.lineage.newest().Number {
+		return errors.New("corrupt records: the snapshot does not fit the entries")
+	}
+	r.queueEntries()
+	r.mempool = newMempool(r.state.seqs)
+	return nil
+}
+
+// begin seals the state of the empty log. A release that has outgrown the charter waits for a snapshot instead (U3).
+func (r *Replica) begin() error {
+	for _, v := range r.state.versions.inForce {
+		if err := supports(r.state.installed, v); isOutdated(err) {
+			r.downloader.isNeeded = true
+		} else if err != nil {
+			return err
+		}
+	}
+	if r.downloader.isNeeded {
+		return nil
+	}
+	return contain(func() error {
+		r.state.seal()
+		return nil
+	})
+}
+
+// PeerUp reports that a node has become reachable, or that messages to it were lost. The driver should connect to the
+// members, to applicants, and to departed members that have not been released.
+func (r *Replica) PeerUp(now protocols.Time, id module.MemberID) Effects {
+	var out Effects
+	if id == r.cfg.Self {
+		return out
+	}
+	r.Refresh(now)
+	r.peers.get(id).isUp = true
+	r.follower.entryFetch.done(id)
+	r.server.extent().send(&out, id)
+	if r.relay.sent != nil && r.state.committee.Has(id) {
+		message{kind: msgRelay, body: []byte(r.relay.sent.op.Body)}.send(&out, id)
+	}
+	if r.seat != nil && r.seat.committee.Has(id) {
+		delete(r.seat.greeted, id)
+		delete(r.seat.joined, id)
+		r.greet(now, id, &out)
+	}
+	return out
+}
+
+// PeerDown reports that a node has become unreachable.
+func (r *Replica) PeerDown(now protocols.Time, id module.MemberID) {
+	r.deadline = now
+	r.peers.get(id).isUp = false
+	r.relay.forget(id)
+	if r.seat != nil {
+		r.seat.agreement.PeerDown(now, id)
+	}
+}
+
+// Refresh makes the next Tick consult the reactors. Call it after giving any reactor new input.
+func (r *Replica) Refresh(now protocols.Time) {
+	r.reconcileAt = 0
+	r.deadline = now
+}
+
+// Step handles a message from an authenticated peer and takes ownership of its bytes.
+func (r *Replica) Step(now protocols.Time, from module.MemberID, data []byte) Effects {
+	var out Effects
+	r.deadline = now
+	var m message
+	if !codec.Read(data, m.form) || !r.handle(now, from, m, &out) {
+		out.Blame(from, FaultBadMessage, fmt.Sprintf("malformed message of kind %d", m.kind))
+	}
+	return out
+}
+
+// handle returns false if a message is malformed.
+func (r *Replica) handle(now protocols.Time, from module.MemberID, m message, out *Effects) bool {
+	switch m.kind {
+	case msgAgreement, msgCommand, msgJoined:
+		r.handleCommitteeMessage(now, from, m, out)
+		return true
+	case msgRelay:
+		r.Refresh(now)
+		return r.relay.receive(from, m.body)
+	case msgExtent:
+		return codec.Read(m.body, r.peers.get(from).extent.form)
+	case msgEntryRequest, msgBlobRequest, msgSnapshotRequest:
+		return r.server.handle(now, from, m, out)
+	case msgEntries:
+		return r.handleEntries(now, from, m, out)
+	case msgBlobs:
+		return r.handleBlobs(now, from, m, out)
+	case msgSnapshot:
+		return r.downloader.handleOffer(now, from, m, r.state.slot, out)
+	}
+	return false
+}
+
+// Tick applies committed entries, consults the reactors and advances the agreement. Call it when the clock reaches
+// Deadline. It is the only method that changes the state of the modules.
+func (r *Replica) Tick(now protocols.Time) Effects {
+	var out Effects
+	r.installSnapshot(now, &out)
+	r.applyEntries(now, &out)
+	r.voteRecords.deleteBefore(uint64(r.state.committee.Number), &out)
+	if r.UpToDate() && r.seat == nil && r.state.committee.Has(r.cfg.Self) {
+		if err := r.takeSeat(now, &out); err != nil {
+			r.stop(err, &out)
+		}
+	}
+	r.server.announce(func(id module.MemberID) bool { return r.seat != nil && r.seat.joined[id] }, &out)
+	r.deadline = r.catchUp(now, &out)
+	if r.UpToDate() {
+		if now >= r.reconcileAt {
+			r.reconcileAt = r.reconcile(now, &out)
+			r.release(&out)
+		}
+		r.deadline = min(r.deadline, r.reconcileAt)
+	}
+	if r.seat != nil {
+		r.seat.proposeAt = host{r}.proposalTime(now)
+		if r.seat.proposeAt > now {
+			r.deadline = min(r.deadline, r.seat.proposeAt)
+		}
+		r.handleAgreement(r.seat.agreement.Tick(now), &out)
+	}
+	return out
+}
+
+// Deadline returns when Tick must be called next, or protocols.Never if the replica is idle.
+func (r *Replica) Deadline() protocols.Time {
+	if r.seat == nil {
+		return r.deadline
+	}
+	return min(r.deadline, r.seat.agreement.Deadline())
+}
+
+// Vouch records that the operator has made sure that no other process runs with this identity, and accepts that a lost
+// disk may have cast votes. The member then votes again; see agree.Machine.Vouch. Vouch returns ErrNotMember, ErrBehind
+// or the reason why this replica has stopped if it takes no part in the agreement.
+func (r *Replica) Vouch(now protocols.Time) (Effects, error) {
+	var out Effects
+	if err := r.checkMember(); err != nil {
+		return out, err
+	}
+	if r.seat == nil {
+		return out, ErrBehind
+	}
+	r.handleAgreement(r.seat.agreement.Vouch(now), &out)
+	r.endRestored(&out)
+	return out, nil
+}
+
+// UpToDate reports whether the state reflects every entry that this node has, and the replica has not stopped. Peers
+// may have later entries.
+func (r *Replica) UpToDate() bool {
+	return len(r.unapplied) == 0 && r.stopped == nil && !r.downloader.isNeeded
+}
+
+// Committee returns the current committee. The caller must not modify it.
+func (r *Replica) Committee() module.Committee { return r.state.committee }
+
+// Local returns what a module's reactor may know. It is valid until the next call of Tick. Its Version is 0 while the
+// module is not in force; the caller must then not call the reactor.
+func (r *Replica) Local(now protocols.Time, name string) module.Local {
+	return r.reactors.local(now, name)
+}
+
+// Requests returns the open requests of all modules, oldest first.
+func (r *Replica) Requests() []Request {
+	return protocols.Map(r.state.requests.open, func(req *request) Request { return req.export(r.state.committee) })
+}
+
+// Describe returns one line about a request, or "" if its reactor is no [module.Describer] or the request does not pass
+// Check at present.
+func (r *Replica) Describe(req Request) (line string) {
+	describer, ok := r.reactors.byName[req.Module].(module.Describer)
+	p := module.Proposal{Kind: module.Request, Body: req.Body, ID: req.ID, Author: req.Author}
+	if !ok || r.state.check(req.Module, p) != nil {
+		return ""
+	}
+	if err := contain(func() error { line = describer.Describe(req.Body); return nil }); err != nil {
+		return ""
+	}
+	return line
+}

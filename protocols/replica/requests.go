@@ -1,0 +1,290 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The quota of one author (R4). It is charged to the member that opens a request, so votes need no limit.
+const (
+	MaxOpenRequests = 1024
+	MaxOpenBytes    = 4 << 20
+)
+
+// MaxKeySize is the size in bytes of the longest idempotency key.
+const MaxKeySize = 32
+
+// A Request is a request with the votes that the log has applied.
+type Request struct {
+	ID       module.RequestID
+	Module   string
+	Author   module.MemberID // empty for a draft
+	Body     []byte          // shared with the state; must not be modified
+	Key      string          // see OpenOptions
+	Deadline int64           // see OpenOptions
+
+	Yes, No []module.MemberID // in the order of the committee
+}
+
+// An Outcome is the way in which a request has ended.
+type Outcome string
+
+// The outcomes of a request.
+const (
+	Approved  Outcome = "approved"  // t members voted yes
+	Refused   Outcome = "refused"   // n-t+1 members voted no
+	Withdrawn Outcome = "withdrawn" // its author took it back
+	Orphaned  Outcome = "orphaned"  // its author has left the committee
+)
+
+const stillOpen = ""
+
+// A request is an open request with its votes. Only votes and the two flags change while it is open.
+type request struct {
+	id       module.RequestID
+	module   string          // is in force
+	author   module.MemberID // empty for a draft
+	key      string
+	deadline int64
+	body     chunked
+
+	// votes holds OpYes or OpNo for each member that has voted. Every key is in the committee.
+	votes map[module.MemberID]OpKind
+
+	// Both flags are false between entries, because the request is then removed.
+	isWithdrawn bool
+	isEnded     bool
+}
+
+func (r *request) isDraft() bool { return r.author == "" }
+
+func (r *request) proposal() module.Proposal {
+	return module.Proposal{Kind: module.Request, Body: slices.Clip(r.body.data), ID: r.id, Author: r.author}
+}
+
+// voters returns the members that have cast a vote, in the order of the committee. Vote 0 stands for none.
+func (r *request) voters(committee module.Committee, vote OpKind) []module.MemberID {
+	var ids []module.MemberID
+	for _, id := range committee.Members {
+		if r.votes[id] == vote {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (r *request) export(committee module.Committee) Request {
+	return Request{
+		ID: r.id, Module: r.module, Author: r.author, Body: slices.Clip(r.body.data), Key: r.key, Deadline: r.deadline,
+		Yes: r.voters(committee, OpYes), No: r.voters(committee, OpNo),
+	}
+}
+
+// outcome returns how the request ends under a committee, or stillOpen.
+func (r *request) outcome(committee module.Committee) Outcome {
+	yes := 0
+	for _, vote := range r.votes {
+		if vote == OpYes {
+			yes++
+		}
+	}
+	switch no := len(r.votes) - yes; {
+	case r.isWithdrawn:
+		return Withdrawn
+	case !r.isDraft() && !committee.Has(r.author):
+		return Orphaned
+	case yes >= committee.Threshold():
+		return Approved
+	case no > len(committee.Members)-committee.Threshold():
+		return Refused
+	}
+	return stillOpen
+}
+
+func (r *request) form(c *codec.Codec, committee module.Committee) {
+	codec.Int(c, 8, &r.id)
+	codec.Bytes(c, 1, &r.module)
+	codec.Bytes(c, 1, &r.author)
+	codec.Bytes(c, 1, &r.key)
+	codec.Int(c, 8, &r.deadline)
+	r.body.form(c)
+	if c.Reading() {
+		r.votes = make(map[module.MemberID]OpKind)
+	}
+	for _, id := range committee.Members {
+		vote := r.votes[id]
+		codec.Int(c, 1, &vote)
+		if c.Reading() && vote != 0 {
+			r.votes[id] = vote
+		}
+	}
+}
+
+// A requestTable holds the open requests (R4).
+type requestTable struct {
+	// open is in ascending order of ID. Between entries, the outcome of every request is stillOpen.
+	open []*request
+
+	// byAuthor is an index of open. Each member is within its quota, and has no request twice.
+	byAuthor map[module.MemberID][]*request
+
+	// parts holds the beginning of the large request that a member is sending. Every key is in the committee, and every
+	// value has at least one chunk. These bytes count toward the member's quota.
+	parts map[module.MemberID]*chunked
+
+	// lastID is the number of requests that were ever opened.
+	lastID module.RequestID
+}
+
+func newRequestTable() requestTable {
+	return requestTable{byAuthor: make(map[module.MemberID][]*request), parts: make(map[module.MemberID]*chunked)}
+}
+
+// find returns a request that is open and not withdrawn, or nil.
+func (t *requestTable) find(id module.RequestID) *request {
+	byID := func(r *request, id module.RequestID) int { return cmp.Compare(r.id, id) }
+	i, found := slices.BinarySearchFunc(t.open, id, byID)
+	if !found || t.open[i].isWithdrawn || t.open[i].isEnded {
+		return nil
+	}
+	return t.open[i]
+}
+
+// fits reports whether one more request of a size is within an author's quota.
+func (t *requestTable) fits(author module.MemberID, size int) bool {
+	for _, r := range t.byAuthor[author] {
+		size += len(r.body.data)
+	}
+	return len(t.byAuthor[author]) < MaxOpenRequests && size <= MaxOpenBytes
+}
+
+// admits returns ErrOverQuota if a member may not open r, or ErrAlreadyOpen or ErrKeyInUse with the request in its way.
+func (t *requestTable) admits(r *request) (module.RequestID, error) {
+	for _, other := range t.byAuthor[r.author] {
+		switch {
+		case other.isWithdrawn || other.key != r.key:
+		case other.module == r.module && slices.Equal(other.body.hashes, r.body.hashes):
+			return other.id, ErrAlreadyOpen
+		case r.key != "":
+			return other.id, ErrKeyInUse
+		}
+	}
+	if !t.fits(r.author, len(r.body.data)) {
+		return 0, ErrOverQuota
+	}
+	return 0, nil
+}
+
+// add gives a request its number and opens it.
+func (t *requestTable) add(r *request) {
+	t.lastID++
+	r.id = t.lastID
+	r.votes = make(map[module.MemberID]OpKind)
+	t.open = append(t.open, r)
+	t.byAuthor[r.author] = append(t.byAuthor[r.author], r)
+}
+
+// takeParts removes what an author has sent ahead, and returns it if it has count parts. A count of 0 begins anew.
+func (t *requestTable) takeParts(author module.MemberID, count int) (chunked, error) {
+	sent := t.parts[author]
+	delete(t.parts, author)
+	switch {
+	case count == 0:
+		return chunked{}, nil
+	case sent == nil || len(sent.hashes) != count:
+		return chunked{}, ErrMissingPart
+	}
+	return *sent, nil
+}
+
+// addPart stores the next part of an author's request. After an error the author must begin anew.
+func (t *requestTable) addPart(author module.MemberID, p part) error {
+	sent, err := t.takeParts(author, p.index)
+	if err != nil {
+		return err
+	}
+	if !t.fits(author, len(sent.data)+len(p.data)) {
+		return ErrOverQuota
+	}
+	sent.extend(p.data)
+	t.parts[author] = &sent
+	return nil
+}
+
+// answer executes a vote or a withdrawal.
+func (t *requestTable) answer(from module.MemberID, kind OpKind, id module.RequestID) error {
+	switch r := t.find(id); {
+	case r == nil:
+		return ErrNotOpen
+	case kind != OpWithdraw:
+		r.votes[from] = kind
+	case from != r.author:
+		return ErrNotAuthor
+	default:
+		r.isWithdrawn = true
+	}
+	return nil
+}
+
+// dropEnded removes the requests that have ended, and rebuilds the index.
+func (t *requestTable) dropEnded() {
+	t.open = slices.DeleteFunc(t.open, func(r *request) bool { return r.isEnded })
+	clear(t.byAuthor)
+	for _, r := range t.open {
+		t.byAuthor[r.author] = append(t.byAuthor[r.author], r)
+	}
+}
+
+// forgetDeparted removes the votes and the parts of everybody outside the committee (M6).
+func (t *requestTable) forgetDeparted(committee module.Committee) {
+	maps.DeleteFunc(t.parts, func(id module.MemberID, _ *chunked) bool { return !committee.Has(id) })
+	for _, r := range t.open {
+		maps.DeleteFunc(r.votes, func(id module.MemberID, _ OpKind) bool { return !committee.Has(id) })
+	}
+}
+
+// inTurn returns the open requests: the oldest of each author, then the second oldest of each, and so on.
+func (t *requestTable) inTurn() []*request {
+	turn := make(map[module.RequestID]int)
+	for _, requests := range t.byAuthor {
+		for i, r := range requests {
+			turn[r.id] = i
+		}
+	}
+	ordered := slices.Clone(t.open)
+	slices.SortStableFunc(ordered, func(a, b *request) int { return cmp.Compare(turn[a.id], turn[b.id]) })
+	return ordered
+}
+
+// bodies returns the content of the open requests and of the requests that are being sent.
+func (t *requestTable) bodies() []*chunked {
+	var bodies []*chunked
+	for _, r := range t.open {
+		bodies = append(bodies, &r.body)
+	}
+	for _, id := range slices.Sorted(maps.Keys(t.parts)) {
+		bodies = append(bodies, t.parts[id])
+	}
+	return bodies
+}
+
+// form describes the table without the content of the requests, for which the hashes of their chunks stand.
+func (t *requestTable) form(c *codec.Codec, committee module.Committee) {
+	if c.Reading() {
+		*t = newRequestTable()
+		defer t.dropEnded()
+	}
+	codec.Int(c, 8, &t.lastID)
+	codec.List(c, 4, &t.open, func(r **request) { codec.New(c, r).form(c, committee) })
+	for _, id := range committee.Members {
+		sent := cmp.Or(t.parts[id], new(chunked))
+		sent.form(c)
+		if c.Reading() && len(sent.hashes) > 0 {
+			t.parts[id] = sent
+		}
+	}
+}

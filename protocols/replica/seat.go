@@ -1,0 +1,239 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A seat is what a replica has only as a member of the current committee. Each committee has its own (M6).
+type seat struct {
+	committee module.Committee
+	self      int // index in the committee
+
+	// agreement has the slot after the last committed entry open.
+	agreement *agree.Machine
+
+	// pending is the newest command that this process has signed, or nil if its sequence number has been used.
+	pending *Command
+
+	// isCurrent is true once a command of this process has been applied under this committee. Until then, a command
+	// that an earlier process signed may still be valid (R6).
+	isCurrent bool
+
+	// proposeAt is when the next entry is due, or protocols.Never. Tick updates it.
+	proposeAt protocols.Time
+
+	// joined holds the members that have sent a message for this committee, so they know of the switch.
+	joined map[module.MemberID]bool
+
+	// greeted holds the members whose msgJoined was answered since they last came up.
+	greeted map[module.MemberID]bool
+}
+
+func (s *seat) message(kind messageKind, body []byte) message {
+	return message{kind: kind, number: uint64(s.committee.Number), body: body}
+}
+
+// voteRecords mirrors the agreement's records on disk, by the number of the committee and by key.
+type voteRecords map[uint64]map[string][]byte
+
+func voteKey(committee uint64, key string) string {
+	return numberedKey(recordAgreement, committee) + "/" + key
+}
+
+func (v voteRecords) set(committee uint64, record protocols.Record) {
+	if v[committee] == nil {
+		v[committee] = make(map[string][]byte)
+	}
+	if record.Value == nil {
+		delete(v[committee], record.Key)
+	} else {
+		v[committee][record.Key] = record.Value
+	}
+}
+
+// of returns the records of one committee.
+func (v voteRecords) of(committee uint64) []protocols.Record {
+	return protocols.Map(slices.Sorted(maps.Keys(v[committee])), func(key string) protocols.Record {
+		return protocols.Record{Key: key, Value: v[committee][key]}
+	})
+}
+
+// deleteBefore deletes the records of earlier committees. Their closing entries are stored, so this member will never
+// vote in them again.
+func (v voteRecords) deleteBefore(committee uint64, out *Effects) {
+	for _, number := range slices.Sorted(maps.Keys(v)) {
+		if number < committee {
+			for _, record := range v.of(number) {
+				saveLater(out, voteKey(number, record.Key), nil)
+			}
+			delete(v, number)
+		}
+	}
+}
+
+// takeSeat starts the agreement of the current committee. This member must be in it and be up to date.
+func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
+	committee := r.state.committee
+	cfg := agree.Config{
+		Self:     r.cfg.Self,
+		Members:  committee.Members,
+		Log:      committee.ID,
+		Sign:     r.cfg.Sign,
+		Verify:   r.cfg.Verify,
+		Host:     host{r},
+		Restored: r.isRestored,
+	}
+	var last []byte
+	if r.state.slot > r.state.firstSlot {
+		last = r.history.proof(r.state.slot - 1)
+	}
+	agreement, effects, err := agree.New(cfg, r.state.slot, last, r.voteRecords.of(uint64(committee.Number)))
+	if err != nil {
+		return err
+	}
+	r.seat = &seat{
+		committee: committee,
+		self:      slices.Index(committee.Members, r.cfg.Self),
+		agreement: agreement,
+		proposeAt: protocols.Never,
+		joined:    make(map[module.MemberID]bool),
+		greeted:   make(map[module.MemberID]bool),
+	}
+	r.handleAgreement(effects, out)
+	for _, id := range r.peers.reachable(committee.Has) {
+		r.greet(now, id, out)
+		r.seat.message(msgJoined, nil).send(out, id)
+	}
+	return nil
+}
+
+// greet sends a member what it may have missed of this committee: the last votes and the pending command.
+func (r *Replica) greet(now protocols.Time, id module.MemberID, out *Effects) {
+	r.handleAgreement(r.seat.agreement.PeerUp(now, id), out)
+	if r.seat.pending != nil {
+		r.seat.message(msgCommand, codec.Write(r.seat.pending.form)).send(out, id)
+	}
+}
+
+// handleCommitteeMessage handles a message for the current committee and drops one for any other. The sender of an
+// early message repeats it when this member has joined; the sender of a late one learns of the switch from an extent.
+func (r *Replica) handleCommitteeMessage(now protocols.Time, from module.MemberID, m message, out *Effects) {
+	s := r.seat
+	if s == nil || m.number != uint64(s.committee.Number) {
+		return
+	}
+	if !s.committee.Has(from) {
+		out.Blame(from, agree.FaultNotMember, "")
+		return
+	}
+	s.joined[from] = true
+	switch {
+	case m.kind == msgAgreement:
+		r.handleAgreement(s.agreement.Step(now, from, m.body), out)
+	case m.kind == msgCommand:
+		r.handleCommand(now, from, m.body, out)
+	case r.peers.get(from).isUp && !s.greeted[from]:
+		s.greeted[from] = true
+		r.greet(now, from, out)
+	}
+}
+
+// handleCommand adds a member's command to the mempool. The sender need not be its author.
+func (r *Replica) handleCommand(now protocols.Time, from module.MemberID, body []byte, out *Effects) {
+	var cmd Command
+	if !codec.Read(body, cmd.form) {
+		out.Blame(from, FaultBadMessage, "malformed command")
+		return
+	}
+	if err := r.state.authenticate(&cmd); err != nil {
+		out.Blame(from, FaultBadCommand, err.Error())
+		return
+	}
+	r.mempool.add(now, &cmd, from == r.state.committee.Members[cmd.Author])
+}
+
+// handleAgreement adds the effects of the agreement to out and commits the entry that it has decided.
+func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
+	number := uint64(r.seat.committee.Number)
+	for _, record := range effects.Persist {
+		r.voteRecords.set(number, record)
+		record.Key = voteKey(number, record.Key)
+		out.Persist = append(out.Persist, record)
+	}
+	for _, envelope := range effects.Send {
+		m := r.seat.message(msgAgreement, envelope.Body)
+		envelope.Body = codec.Write(m.form)
+		out.Send = append(out.Send, envelope)
+	}
+	out.Faults = append(out.Faults, effects.Faults...)
+	for _, event := range effects.Out {
+		switch event := event.(type) {
+		case agree.Decided:
+			entry := decodeProof(event.Proof)
+			if entry == nil {
+				// More than f members are faulty. No state precedes the zero entry, so this member stops at it.
+				r.unapplied = append(r.unapplied, new(Entry))
+				continue
+			}
+			r.commit(entry, event.Proof, out)
+		case agree.Ahead:
+			p := r.peers.get(event.Peer)
+			p.length = max(p.length, event.Slot)
+		default:
+			out.Out = append(out.Out, event)
+		}
+	}
+}
+
+// host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
+type host struct{ r *Replica }
+
+// proposalTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
+//
+// Votes for a block arrive one by one, as it spreads through the Bitcoin network. Proposing each of them at once would
+// cost up to t entries and would not bring the decision any sooner (R8).
+func (h host) proposalTime(now protocols.Time) protocols.Time {
+	r := h.r
+	if r.state.isClosing() {
+		return now
+	}
+	decides := len(r.state.decisions(r.mempool.batch(now))) > 0
+	return r.mempool.readyAt(func(cmd *Command) protocols.Time {
+		if cmd.hasOnlyFindings() && !decides {
+			return r.cfg.FindingDelay
+		}
+		return 0
+	})
+}
+
+// Propose returns the next entry, or nil if none is due. Followers call it too, to find out whether the leader is late.
+func (h host) Propose(now protocols.Time) []byte {
+	r := h.r
+	if !r.UpToDate() || now < r.seat.proposeAt {
+		return nil
+	}
+	entry := Entry{PrevState: r.state.hash, NextCommittee: r.state.next.ID}
+	if !entry.isClosing() {
+		entry.Commands = r.mempool.batch(now)
+	}
+	return codec.Write(entry.form)
+}
+
+// Valid validates a proposed entry against the state. Applying a closing entry ends the agreement, so no honest member
+// ever votes for an entry after it.
+func (h host) Valid(_ protocols.Time, data []byte) agree.Validity {
+	if !h.r.UpToDate() {
+		return agree.NotYet
+	}
+	var entry Entry
+	if !codec.Read(data, entry.form) || h.r.state.validate(&entry) != nil {
+		return agree.Never
+	}
+	return agree.Yes
+}

@@ -1,0 +1,175 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A snapshot is the state as a tree of blobs (R9):
+//
+//	root     the hashes of the image's chunks; the hash of the root is the state hash
+//	image    the ledger and the modules' snapshots, which name the leaves by hash
+//	leaves   the chunks of the requests, and the modules' blobs
+//
+// An entry therefore certifies every byte of the state before it. A node can check each blob as it arrives, and no part
+// of a module's state escapes the hash. The leaves are hashed once, and not again after each entry.
+
+// chunkSize is the size in bytes of a chunk of the image or of a request.
+const chunkSize = 128 << 10
+
+// errBadSnapshot means that certified bytes do not decode, so they come from a release with other formats.
+var errBadSnapshot = errors.New("snapshot does not decode to the state that it was taken from")
+
+// A chunked is a value of any length, which a snapshot holds as a list of blobs. The zero value is empty.
+type chunked struct {
+	data   []byte
+	hashes []module.Hash // of the chunks of data; only the last chunk can be shorter than chunkSize, and none is empty
+}
+
+func newChunked(data []byte) chunked {
+	v := chunked{data: data}
+	for chunk := range slices.Chunk(data, chunkSize) {
+		v.hashes = append(v.hashes, hashBlob(chunk))
+	}
+	return v
+}
+
+// extend appends at most chunkSize bytes to a value that has only full chunks.
+func (v *chunked) extend(chunk []byte) {
+	if len(chunk) > 0 {
+		v.data = append(v.data, chunk...)
+		v.hashes = append(v.hashes, hashBlob(chunk))
+	}
+}
+
+// form describes the hashes alone. After decoding, load brings the data.
+func (v *chunked) form(c *codec.Codec) { hashesForm(c, 3, &v.hashes) }
+
+// root returns the blob that lists the chunks.
+func (v *chunked) root() []byte { return codec.Write(v.form) }
+
+// store adds the chunks to blobs.
+func (v *chunked) store(blobs blobSet) {
+	for i, hash := range v.hashes {
+		blobs[hash] = v.data[i*chunkSize : min((i+1)*chunkSize, len(v.data))]
+	}
+}
+
+// load joins the chunks, all of which must be in blobs.
+func (v *chunked) load(blobs blobSet) {
+	v.data = bytes.Join(protocols.Map(v.hashes, func(hash module.Hash) []byte { return blobs[hash] }), nil)
+}
+
+// An image is the middle level of a snapshot.
+type image struct {
+	ledger  ledger
+	modules []moduleImage // the modules in force, in order
+	blobs   []module.Hash // what the modules list, in ascending order
+}
+
+type moduleImage struct {
+	ModuleVersion
+	snapshot []byte
+}
+
+func (im *image) form(c *codec.Codec) {
+	im.ledger.form(c)
+	codec.List(c, 1, &im.modules, func(m *moduleImage) {
+		m.form(c)
+		codec.Bytes(c, 4, &m.snapshot)
+	})
+	hashesForm(c, 4, &im.blobs)
+}
+
+// encode returns the image of the state.
+func (s *state) encode() chunked {
+	im := image{ledger: s.ledger, blobs: protocols.SortedIDs(s.blobs)}
+	for _, v := range s.versions.inForce {
+		im.modules = append(im.modules, moduleImage{v, s.installed[v.Name].Snapshot()})
+	}
+	return newChunked(codec.Write(im.form))
+}
+
+// snapshot returns all blobs of the state's snapshot.
+func (s *state) snapshot() blobSet {
+	blobs := maps.Clone(s.blobs)
+	for _, body := range s.requests.bodies() {
+		body.store(blobs)
+	}
+	s.encoded.store(blobs)
+	blobs.add(s.encoded.root())
+	return blobs
+}
+
+// readSnapshot walks down the tree from a certified state hash. It returns the image if blobs holds the whole snapshot,
+// and otherwise the hashes that are missing on the first incomplete level.
+func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.Hash, err error) {
+	if !blobs.has(hash) {
+		return nil, []module.Hash{hash}, nil
+	}
+	var encoded chunked
+	if !codec.Read(blobs[hash], encoded.form) {
+		return nil, nil, errBadSnapshot
+	}
+	if missing := blobs.missing(encoded.hashes); len(missing) > 0 {
+		return nil, missing, nil
+	}
+	encoded.load(blobs)
+	im = new(image)
+	if !codec.Read(encoded.data, im.form) {
+		return nil, nil, errBadSnapshot
+	}
+	leaves := slices.Clone(im.blobs)
+	for _, body := range im.ledger.requests.bodies() {
+		leaves = append(leaves, body.hashes...)
+	}
+	if missing := blobs.missing(leaves); len(missing) > 0 {
+		return nil, missing, nil
+	}
+	return im, nil, nil
+}
+
+// restore replaces the state by the snapshot with a certified hash, which blobs must hold completely.
+//
+// It returns a *VersionError if this release cannot run the snapshot; the state is then unchanged. After any other
+// error the state must not be used again.
+func (s *state) restore(hash module.Hash, blobs blobSet) error {
+	im, missing, err := readSnapshot(hash, blobs)
+	if err != nil {
+		return err
+	}
+	if len(missing) > 0 {
+		return fmt.Errorf("snapshot lacks blob %v", missing[0])
+	}
+	for _, m := range im.modules {
+		if err := supports(s.installed, m.ModuleVersion); err != nil {
+			return err
+		}
+	}
+
+	s.ledger = im.ledger
+	for _, body := range s.requests.bodies() {
+		body.load(blobs)
+	}
+	s.blobs = blobs // seal keeps a copy with those that the modules list.
+	s.versions.inForce = protocols.Map(im.modules, func(m moduleImage) ModuleVersion { return m.ModuleVersion })
+	return contain(func() error {
+		for _, m := range im.modules {
+			if err := s.installed[m.Name].Restore(m.snapshot); err != nil {
+				return fmt.Errorf("restore module %q: %w", m.Name, err)
+			}
+		}
+		s.seal()
+		if s.hash != hash {
+			return errBadSnapshot
+		}
+		return nil
+	})
+}

@@ -1,0 +1,242 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A state is the replicated state. It depends only on the entries that were applied to it.
+type state struct {
+	verify protocols.Verify
+
+	// installed holds every module that this release can run, by name. Only those that are in force are ever called.
+	installed map[string]module.Module
+
+	// versions is the built-in module, which lists the modules in force. It is one of installed.
+	versions *versionTable
+
+	ledger
+
+	// blobs holds the content of the blobs that the modules list. During an entry it also holds those put since.
+	blobs blobSet
+
+	// The following fields are derived from the others, by seal.
+	encoded chunked          // the image; see snapshot.go
+	hash    module.Hash      // what the next entry must have as its PrevState
+	next    module.Committee // what the next entry must name; the zero value if no committee is ready (M6)
+}
+
+// A ledger is the part of the state that belongs to no module.
+type ledger struct {
+	committee module.Committee
+	firstSlot uint64       // slot of the committee's first entry; at most slot
+	slot      uint64       // number of entries applied, which is also the slot of the next entry
+	seqs      []uint64     // by member: number of its commands that this committee has applied
+	findings  tally        // by member: the findings of its last command, without those decided since
+	requests  requestTable // the open requests
+}
+
+func (l *ledger) form(c *codec.Codec) {
+	c.Fixed(l.committee.ID[:], l.committee.Federation[:])
+	codec.Int(c, 4, &l.committee.Number)
+	membersForm(c, &l.committee.Members)
+	codec.Int(c, 8, &l.firstSlot, &l.slot)
+	codec.List(c, 1, &l.seqs, func(seq *uint64) { codec.Int(c, 8, seq) })
+	l.findings.form(c)
+	l.requests.form(c, l.committee)
+}
+
+// install makes a committee the current one, from firstSlot on.
+func (l *ledger) install(committee module.Committee, firstSlot uint64) {
+	l.committee = committee
+	l.firstSlot = firstSlot
+	l.seqs = make([]uint64, len(committee.Members))
+	l.findings = make(tally, len(committee.Members))
+}
+
+// decisions returns the findings that the commands of a valid entry would decide, without changing the state.
+func (l *ledger) decisions(commands []Command) []decision {
+	return l.findings.with(commands).decisions(l.committee)
+}
+
+// newState returns the state of an empty log, which the caller must seal or restore. The modules must be in their
+// initial state. It returns an error if their names are not valid and distinct, or if two are governors.
+func newState(founders module.Committee, charter []ModuleVersion, modules []module.Module,
+	verify protocols.Verify) (*state, error) {
+	versions, err := newVersionTable(charter)
+	if err != nil {
+		return nil, err
+	}
+	if len(modules) >= maxModules {
+		return nil, fmt.Errorf("more than %d modules", maxModules-1)
+	}
+	s := &state{verify: verify, versions: versions, installed: map[string]module.Module{Name: versions}}
+	governors := 0
+	for _, m := range modules {
+		if !isName(m.Name()) || s.installed[m.Name()] != nil {
+			return nil, fmt.Errorf("invalid or duplicate module name %q", m.Name())
+		}
+		s.installed[m.Name()] = m
+		if _, ok := m.(module.Governor); ok {
+			governors++
+		}
+	}
+	if governors > 1 {
+		return nil, fmt.Errorf("%d modules are governors, and a log has at most one", governors)
+	}
+	s.install(founders, 0)
+	s.requests = newRequestTable()
+	s.blobs = make(blobSet)
+	return s, nil
+}
+
+// modules returns the modules in force, lower modules first.
+func (s *state) modules() []module.Module {
+	return protocols.Map(s.versions.inForce, func(v ModuleVersion) module.Module { return s.installed[v.Name] })
+}
+
+// module returns a module that is in force, or ErrUnknownModule.
+func (s *state) module(name string) (module.Module, error) {
+	if s.versions.of(name) == 0 {
+		return nil, ErrUnknownModule
+	}
+	return s.installed[name], nil
+}
+
+// seal drops the blobs that no module lists, and computes the derived fields. It ends every change of the state.
+func (s *state) seal() {
+	listed := make(blobSet)
+	s.next = module.Committee{}
+	for _, m := range s.modules() {
+		for _, hash := range blobsOf(m) {
+			content, ok := s.blobs[hash]
+			if !ok {
+				panic(fmt.Sprintf("module %q lists blob %v, which it has not put", m.Name(), hash))
+			}
+			listed[hash] = content
+		}
+		if governor, ok := m.(module.Governor); ok && len(governor.NextMembers()) > 0 {
+			s.next = module.NewCommittee(s.committee.Federation, s.committee.Number+1, governor.NextMembers())
+		}
+	}
+	s.blobs = listed
+	s.encoded = s.encode()
+	s.hash = hashBlob(s.encoded.root())
+}
+
+// blobsOf returns the hashes of the blobs that a module lists.
+func blobsOf(m module.Module) []module.Hash {
+	if owner, ok := m.(module.BlobOwner); ok {
+		return owner.Blobs()
+	}
+	return nil
+}
+
+// isClosing reports whether the next entry must be a closing entry (M6).
+func (s *state) isClosing() bool { return len(s.next.Members) > 0 }
+
+// precedes reports whether both hashes of an entry match this state.
+func (s *state) precedes(entry *Entry) bool {
+	return entry.PrevState == s.hash && entry.NextCommittee == s.next.ID
+}
+
+// validate checks whether entry can be the next entry of the log (R2). It does not look at findings or operations.
+// Package agree enforces the size limit.
+func (s *state) validate(entry *Entry) error {
+	if !s.precedes(entry) {
+		return errWrongHash
+	}
+	if entry.isClosing() != (len(entry.Commands) == 0) {
+		return errCommandCount
+	}
+	seen := make(map[int]bool)
+	for _, cmd := range entry.Commands {
+		if seen[cmd.Author] {
+			return errDuplicateAuthor
+		}
+		seen[cmd.Author] = true
+		if err := s.authenticate(&cmd); err != nil {
+			return fmt.Errorf("command of member %d: %w", cmd.Author, err)
+		}
+		if cmd.Seq != s.seqs[cmd.Author]+1 {
+			return fmt.Errorf("command of member %d: %w", cmd.Author, errWrongSeq)
+		}
+	}
+	return nil
+}
+
+// authenticate returns ErrTooLarge or errBadSignature if cmd cannot be part of any entry of this committee.
+func (s *state) authenticate(cmd *Command) error {
+	if cmd.size() > MaxCommandSize {
+		return ErrTooLarge
+	}
+	if cmd.Author >= len(s.seqs) ||
+		!s.verify(s.committee.Members[cmd.Author], cmd.preimage(s.committee.ID), cmd.Signature[:]) {
+		return errBadSignature
+	}
+	return nil
+}
+
+// check returns the error with which a module would refuse a proposal. Check changes nothing, so a panic in it is just
+// another refusal (R10).
+func (s *state) check(name string, p module.Proposal) error {
+	m, err := s.module(name)
+	if err != nil {
+		return err
+	}
+	return contain(func() error { return m.Check(view{s, name}, p) })
+}
+
+// checkFinding is check for the blob of a finding.
+func (s *state) checkFinding(blob []byte) error {
+	var p payload
+	if !codec.Read(blob, p.form) {
+		return ErrMalformed
+	}
+	return s.check(p.module, module.Proposal{Kind: module.Finding, Body: p.body})
+}
+
+// hosts reports whether the module that an encoded payload names accepts statements of a guest.
+func (s *state) hosts(guest module.MemberID, data []byte) bool {
+	var p payload
+	if !codec.Read(data, p.form) || s.versions.of(p.module) == 0 {
+		return false
+	}
+	host, ok := s.installed[p.module].(module.Host)
+	return ok && host.IsGuest(guest)
+}
+
+// parseRelay decodes a guest's statement, and checks that its module hosts the guest and that the guest signed it.
+func (s *state) parseRelay(data []byte) (guestStatement, error) {
+	var g guestStatement
+	switch {
+	case !codec.Read(data, g.form):
+		return guestStatement{}, ErrMalformed
+	case !s.hosts(g.guest, g.payload):
+		return guestStatement{}, ErrNotGuest
+	case !s.verify(g.guest, g.preimage(s.committee.ID), g.signature[:]):
+		return guestStatement{}, module.ErrForged
+	}
+	return g, nil
+}
+
+// A view implements module.View for one module.
+type view struct {
+	state *state
+	name  string
+}
+
+func (v view) Committee() module.Committee     { return v.state.committee }
+func (v view) Version() uint32                 { return v.state.versions.of(v.name) }
+func (v view) IsOpen(id module.RequestID) bool { return v.state.requests.find(id) != nil }
+
+func (v view) Blob(hash module.Hash) []byte {
+	if !slices.Contains(blobsOf(v.state.installed[v.name]), hash) {
+		return nil
+	}
+	return v.state.blobs[hash]
+}

@@ -1,0 +1,224 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// newTestState returns the initial state of four members, of which three decide.
+func newTestState(tb testing.TB) *state {
+	tb.Helper()
+	blocks := newToyChain()
+	founders := newCommittee(4)
+	modules := []module.Module{newToyRoster(founders.Members), blocks, newToyPayouts(blocks)}
+	s, err := newState(founders, testCharter, modules, drivetest.Verify)
+	if err != nil {
+		tb.Fatalf("NewState: %v", err)
+	}
+	s.seal()
+	return s
+}
+
+// opsByAuthor describes an entry.
+type opsByAuthor map[int][]Op
+
+// nextEntry returns a valid entry.
+func nextEntry(s *state, ops opsByAuthor) *Entry {
+	entry := &Entry{PrevState: s.hash, NextCommittee: s.next.ID}
+	for author, seq := range s.seqs {
+		if _, ok := ops[author]; ok {
+			cmd := Command{Author: author, Seq: seq + 1, Ops: ops[author]}
+			entry.Commands = append(entry.Commands, sign(s.committee, cmd))
+		}
+	}
+	return entry
+}
+
+// apply validates and applies entries, and returns their events.
+func apply(tb testing.TB, s *state, entries ...opsByAuthor) []module.Event {
+	tb.Helper()
+	var all []module.Event
+	for _, ops := range entries {
+		entry := nextEntry(s, ops)
+		if err := s.validate(entry); err != nil {
+			tb.Fatalf("Validate(slot %d): %v", s.slot, err)
+		}
+		x, err := s.apply(entry, nil)
+		if err != nil {
+			tb.Fatalf("Apply(slot %d): %v", s.slot, err)
+		}
+		all = append(all, x.events...)
+	}
+	return all
+}
+
+func openList(tb testing.TB, reference string, outputs int) Op {
+	return openOp(payoutName, newList(tb, reference, outputs, 5*autoLimit))
+}
+
+func TestValidate(t *testing.T) {
+	committee := newCommittee(4)
+	otherCommittee := module.Committee{ID: module.Hash{2}, Members: committee.Members}
+	tests := []struct {
+		name   string
+		change func(e *Entry)
+		want   error
+	}{
+		{"valid", func(*Entry) {}, nil},
+		{"garbage operation", func(e *Entry) {
+			e.Commands[0] = sign(committee, Command{Seq: 1, Ops: []Op{{Kind: 99}}})
+		}, nil},
+		{"wrong state hash", func(e *Entry) { e.PrevState[0]++ }, errWrongHash},
+		{"next committee", func(e *Entry) { e.NextCommittee[0]++ }, errWrongHash},
+		{"no commands", func(e *Entry) { e.Commands = nil }, errCommandCount},
+		{"two commands of one member", func(e *Entry) {
+			e.Commands[1] = sign(committee, Command{Seq: 2})
+		}, errDuplicateAuthor},
+		{"used sequence number", func(e *Entry) { e.Commands[0] = sign(committee, Command{}) }, errWrongSeq},
+		{"gap in the sequence", func(e *Entry) { e.Commands[0] = sign(committee, Command{Seq: 2}) }, errWrongSeq},
+		{"changed after signing", func(e *Entry) { e.Commands[0].Nonce++ }, errBadSignature},
+		{"unknown author", func(e *Entry) { e.Commands[0].Author = 4 }, errBadSignature},
+		{"other committee", func(e *Entry) { e.Commands[0] = sign(otherCommittee, e.Commands[0]) }, errBadSignature},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			s := newTestState(t)
+			entry := nextEntry(s, opsByAuthor{0: nil, 1: nil})
+			tt.change(entry)
+			if got := s.validate(entry); !errors.Is(got, tt.want) {
+				t.Errorf("Validate() = %v, want %v", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestApplySkipsBadOperations(t *testing.T) {
+	var tooMany, tooLarge []opsByAuthor
+	for i := range MaxOpenRequests / 256 {
+		var ops []Op
+		for j := range 256 {
+			ops = append(ops, openList(t, fmt.Sprint(i, "/", j), 1))
+		}
+		tooMany = append(tooMany, opsByAuthor{0: ops})
+	}
+	for i := range 34 {
+		tooLarge = append(tooLarge, opsByAuthor{0: {openList(t, fmt.Sprint(i), 2400)}})
+	}
+	rent := openList(t, "rent", 1)
+	stranger := guestStatement{guest: "stranger", payload: encodePayload("chain", make([]byte, 8))}
+	tests := []struct {
+		name   string
+		before []opsByAuthor
+		op     Op
+		want   error
+	}{
+		{"unknown kind", nil, Op{Kind: 99}, ErrMalformed},
+		{"short ID", nil, Op{Kind: OpYes, Body: "short"}, ErrMalformed},
+		{"empty statement", nil, Op{Kind: OpStatement}, ErrMalformed},
+		{"unknown module", nil, statementOp("bonds", nil), ErrUnknownModule},
+		{"statement refused by the module", nil, statementOp("chain", nil), errChainMalformed},
+		{"request refused by the module", nil, openOp("chain", nil), errChainMalformed},
+		{"stranger", nil, Op{Kind: OpRelay, Body: string(codec.Write(stranger.form))}, ErrNotGuest},
+		{"same content", []opsByAuthor{{0: {rent}}}, rent, ErrAlreadyOpen},
+		{"another's request", []opsByAuthor{{1: {rent}}}, requestOp(OpWithdraw, 1), ErrNotAuthor},
+		{"too many requests", tooMany, rent, ErrOverQuota},
+		{"too many bytes", tooLarge, openList(t, "rent", 2400), ErrOverQuota},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			s := newTestState(t)
+			apply(t, s, tt.before...)
+			events := apply(t, s, opsByAuthor{0: {tt.op}, 2: {rent}})
+			if got := eventsOf[Skipped](events); len(got) != 1 || got[0].Count != 1 || !errors.Is(got[0].Err, tt.want) {
+				t.Errorf("Skipped events = %v, want one operation with error %q", got, tt.want)
+			}
+			if got := len(eventsOf[Opened](events)); got != 1 {
+				t.Errorf("requests opened = %d, want 1, by the other member", got)
+			}
+		})
+	}
+}
+
+func TestRequestEndsOnce(t *testing.T) {
+	open := []Op{openList(t, "rent", 1)}
+	yes, no, withdraw := []Op{requestOp(OpYes, 1)}, []Op{requestOp(OpNo, 1)}, []Op{requestOp(OpWithdraw, 1)}
+	all := opsByAuthor{0: yes, 1: yes, 2: yes, 3: yes}
+	tests := []struct {
+		name    string
+		entries []opsByAuthor // after member 3 has opened request 1
+		want    []Outcome
+	}{
+		{"below the threshold", []opsByAuthor{{0: yes, 1: yes, 2: no}}, nil},
+		{"repeated vote", []opsByAuthor{{0: yes}, {0: yes}, {0: yes}}, nil},
+		{"one by one", []opsByAuthor{{0: yes}, {1: yes}, {2: yes}}, []Outcome{Approved}},
+		{"votes after approval", []opsByAuthor{all, all}, []Outcome{Approved}},
+		{"votes after refusal", []opsByAuthor{{0: no, 1: no}, all}, []Outcome{Refused}},
+		{"votes after withdrawal", []opsByAuthor{{3: withdraw}, all}, []Outcome{Withdrawn}},
+		{"withdrawal with the third vote", []opsByAuthor{{0: yes, 1: yes, 2: yes, 3: withdraw}}, []Outcome{Withdrawn}},
+		{"change of mind with the third vote", []opsByAuthor{{2: yes, 3: yes}, {0: yes, 3: no}}, nil},
+		{"same content again", []opsByAuthor{{0: yes, 1: yes}, {3: withdraw}, {3: open}, all}, []Outcome{Withdrawn}},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			s := newTestState(t)
+			apply(t, s, opsByAuthor{3: open})
+			ended := eventsOf[Ended](apply(t, s, tt.entries...))
+			got := protocols.Map(ended, func(e Ended) Outcome { return e.Outcome })
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("outcomes = %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestTallyDecisions(t *testing.T) {
+	a, b := module.Hash{1}, module.Hash{2}
+	tests := []struct {
+		name  string
+		tally tally
+		want  []module.Hash
+	}{
+		{"below the threshold", tally{{a}, {a}, {b}, nil}, nil},
+		{"listed three times", tally{{a, a, a}, nil, nil, nil}, nil},
+		{"first voter reverses the order", tally{{a, b}, {b, a}, {b, a}, nil}, []module.Hash{b, a}},
+	}
+	for _, tt := range tests {
+		got := protocols.Map(tt.tally.decisions(newCommittee(4)), func(d decision) module.Hash { return d.finding })
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: decisions = %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestCommandSize(t *testing.T) {
+	cmd := Command{Findings: []module.Hash{{}}, Ops: []Op{{}, requestOp(OpYes, 1)}}
+	entry := Entry{Commands: []Command{cmd}}
+	if got, want := entryOverhead+cmd.size(), len(codec.Write(entry.form)); got != want {
+		t.Errorf("computed size = %d, want %d", got, want)
+	}
+}
+
+// One author has more requests than fit in a command. A later request of another author must not wait for them.
+func TestAuthorsAreReviewedInTurn(t *testing.T) {
+	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
+	var flood []Op
+	for i := range maxReviews + 1 {
+		flood = append(flood, openOp(payoutName, newList(t, fmt.Sprint(i), 1, 100)))
+	}
+	apply(t, r.state, opsByAuthor{3: flood}, opsByAuthor{1: flood[:1]})
+
+	votes := r.reviewer.votes(0, nil, new(problemSet), new(Effects))
+	if got, want := len(votes), maxReviews; got != want {
+		t.Fatalf("votes = %d, want %d", got, want)
+	}
+	if got, want := votes[1], requestOp(OpYes, r.state.requests.lastID); got != want {
+		t.Errorf("second vote = %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,205 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The reasons of the waits that a replica reports (R10).
+const (
+	WaitStopped  = "stopped"        // this node has diverged or halted
+	WaitSnapshot = "snapshot"       // the entries that this node lacks are pruned
+	WaitEntries  = "entries"        // peers have entries that this node lacks
+	WaitBlob     = "blob"           // the next entry decides a finding that this node lacks
+	WaitQuorum   = "quorum"         // fewer than t members are reachable
+	WaitVoting   = "not_voting"     // this member abstains from the agreement
+	WaitCommand  = "command"        // the log has not yet applied this node's command or statement
+	WaitBudget   = "command_budget" // this member's command exceeds its rate limit
+	WaitClosing  = "closing_entry"  // the next committee is ready
+	WaitVotes    = "votes"          // requests are open
+	WaitUpgrade  = "upgrade"        // this release has a newer version of a module than some members
+	WaitProblem  = "local_problem"  // see Failed
+	WaitRelease  = "release"        // this node has departed and may not switch off yet
+)
+
+// A Status describes a replica for its operator.
+type Status struct {
+	Slot      uint64      // number of entries applied, which is also the slot of the next entry
+	Committed uint64      // number of entries that this node knows to be committed; at least Slot
+	Oldest    uint64      // slot of the oldest entry that this node keeps
+	State     module.Hash // hash of the state
+	Committee module.Committee
+
+	// Round and Leader belong to the open slot. They are zero unless this node takes part in the agreement.
+	Round  uint32
+	Leader module.MemberID
+
+	// NotVoting tells why this node casts no votes in the agreement, and is nil if it votes. It is ErrNotMember,
+	// ErrBehind, the same error as Stopped, or a reason of package agree.
+	NotVoting error
+
+	// Stopped is ErrDiverged or the error of [Halted] if this node applies no more entries, and otherwise nil.
+	Stopped error
+
+	// Versions lists the modules of this release: those in force in their order, and then the others by name.
+	Versions []VersionStatus
+
+	// Waits lists what the log is waiting for, and then what the reactors that are a [module.Waiter] report.
+	Waits []module.Wait
+}
+
+// A VersionStatus compares the version of a module that is in force with the versions that this release runs.
+type VersionStatus struct {
+	ModuleVersion  // Version is 0 if the module is not in force
+	Oldest, Newest uint32
+}
+
+// Status returns the present status. It changes nothing.
+func (r *Replica) Status(now protocols.Time) Status {
+	status := Status{
+		Slot:      r.state.slot,
+		Committed: r.history.length(),
+		Oldest:    r.history.first,
+		State:     r.state.hash,
+		Committee: r.state.committee,
+		Stopped:   r.stopped,
+		Versions:  r.state.versionStatus(),
+	}
+	if r.seat != nil {
+		view := r.seat.agreement.View()
+		status.Round, status.Leader, status.NotVoting = view.Round, view.Leader, view.Abstains
+	}
+	if r.stopped != nil {
+		status.NotVoting = r.stopped
+		status.Waits = []module.Wait{{Reason: WaitStopped, Until: "a corrected program starts: " + r.stopped.Error()}}
+		return status
+	}
+
+	status.Waits = r.catchUpWaits()
+	if status.NotVoting != nil {
+		until := "this member votes again: " + status.NotVoting.Error()
+		status.Waits = append(status.Waits, module.Wait{Reason: WaitVoting, Until: until})
+	}
+	switch {
+	case !r.state.committee.Has(r.cfg.Self):
+		status.NotVoting = ErrNotMember
+	case r.seat == nil || !r.UpToDate():
+		status.NotVoting = ErrBehind
+	}
+	if !r.downloader.isNeeded {
+		status.Waits = slices.Concat(status.Waits, r.logWaits(now), r.problems.waits(), r.reactors.waits(now))
+	}
+	return status
+}
+
+// catchUpWaits returns what this node lacks of the log.
+func (r *Replica) catchUpWaits() []module.Wait {
+	var waits []module.Wait
+	if sources := r.downloader.sources(r.state.slot); len(sources) > 0 || r.downloader.isNeeded {
+		waits = append(waits, module.Wait{Reason: WaitSnapshot, Until: "a peer sends a snapshot", Members: sources})
+	}
+	if ahead := r.follower.ahead(); len(ahead) > 0 {
+		until := fmt.Sprintf("a peer sends the entries from slot %d on", r.history.length())
+		waits = append(waits, module.Wait{Reason: WaitEntries, Until: until, Members: ahead})
+	}
+	for _, d := range r.follower.missing {
+		until := fmt.Sprintf("a peer sends finding %v", d.finding)
+		waits = append(waits, module.Wait{Reason: WaitBlob, Until: until, Members: d.voters})
+	}
+	return waits
+}
+
+// logWaits returns what the committee has yet to do.
+func (r *Replica) logWaits(now protocols.Time) []module.Wait {
+	var waits []module.Wait
+	add := func(reason, until string, members ...module.MemberID) {
+		waits = append(waits, module.Wait{Reason: reason, Until: until, Members: members})
+	}
+	committee := r.state.committee
+	reachable := append(r.peers.reachable(anybody), r.cfg.Self)
+	away := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
+		return slices.Contains(reachable, id)
+	})
+	if len(committee.Members)-len(away) < committee.Threshold() {
+		add(WaitQuorum, fmt.Sprintf("%d members are reachable", committee.Threshold()), away...)
+	}
+	switch s := r.seat; {
+	case s != nil && s.pending != nil && r.mempool[s.self].budget.When(cost(s.pending)) > now:
+		add(WaitBudget, fmt.Sprintf("this member has saved up the %d bytes that its command costs", cost(s.pending)))
+	case s != nil && s.pending != nil:
+		add(WaitCommand, "an entry has this member's command")
+	case r.relay.sent != nil:
+		add(WaitCommand, "a member relays this node's statement")
+	}
+	if r.state.isClosing() {
+		add(WaitClosing, fmt.Sprintf("committee %d decides its closing entry", committee.Number))
+	}
+	if open := r.state.requests.open; len(open) > 0 {
+		owing := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
+			return !slices.ContainsFunc(open, func(req *request) bool { return req.votes[id] == 0 })
+		})
+		add(WaitVotes, fmt.Sprintf("members vote on the open requests (%d)", len(open)), owing...)
+	}
+	if r.lineage.hasReleased(r.cfg.Self, r.state.slot+1) && !r.lineage.hasReleased(r.cfg.Self, r.state.slot) {
+		add(WaitRelease, fmt.Sprintf("committee %d decides its first entry", committee.Number))
+	}
+	return waits
+}
+
+func (s *state) versionStatus() []VersionStatus {
+	names := protocols.Map(s.versions.inForce, func(v ModuleVersion) string { return v.Name })
+	for _, name := range slices.Sorted(maps.Keys(s.installed)) {
+		if s.versions.of(name) == 0 {
+			names = append(names, name)
+		}
+	}
+	return protocols.Map(names, func(name string) VersionStatus {
+		r := rangeOf(s.installed[name])
+		return VersionStatus{ModuleVersion: ModuleVersion{name, s.versions.of(name)}, Oldest: r.oldest, Newest: r.newest}
+	})
+}
+
+// A problem is a kind of local failure in one module, such as a statement that the log refuses.
+type problem struct{ module, part string }
+
+func (p problem) wrap(err error) error { return fmt.Errorf("module %q: %s: %w", p.module, p.part, err) }
+
+func (p problem) wait(err error) module.Wait {
+	return module.Wait{Reason: WaitProblem, Until: "this problem is gone: " + p.wrap(err).Error()}
+}
+
+// A problemSet holds the problems that one consultation of the reactors has met. The zero value is empty.
+type problemSet struct {
+	order []problem
+	first map[problem]error // the first error of each
+}
+
+// add records a problem, unless err is nil.
+func (s *problemSet) add(name, part string, err error) {
+	p := problem{name, part}
+	if err == nil || s.first[p] != nil {
+		return
+	}
+	if s.first == nil {
+		s.first = make(map[problem]error)
+	}
+	s.order = append(s.order, p)
+	s.first[p] = err
+}
+
+// emitNew emits Failed for the problems that the previous consultation did not have.
+func (s *problemSet) emitNew(previous problemSet, out *Effects) {
+	for _, p := range s.order {
+		if previous.first[p] == nil {
+			out.Out = append(out.Out, Failed{Err: p.wrap(s.first[p])})
+		}
+	}
+}
+
+func (s *problemSet) waits() []module.Wait {
+	return protocols.Map(s.order, func(p problem) module.Wait { return p.wait(s.first[p]) })
+}

@@ -1,0 +1,389 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// addApplicant starts a new node with an empty disk, whose Bitcoin node has the same blocks as that of another member.
+func (c *cluster) addApplicant(like int) int {
+	i := c.addNode()
+	c.members[i].node.blocks = slices.Clone(c.members[like].node.blocks)
+	c.start(i)
+	return i
+}
+
+// change has the first of the voters open a request to the roster, and all of them vote for it.
+func (c *cluster) change(request []byte, voters ...int) {
+	c.Helper()
+	c.vote(c.open(voters[0], rosterName, request), true, voters...)
+}
+
+// leave has a node's operator ask to leave.
+func (c *cluster) leave(i int) Ticket {
+	c.Helper()
+	return c.must(c.Nodes[i].M.Submit(c.Now, rosterName, c.members[i].roster.Leave(idOf(i))))
+}
+
+// hasCommittee reports whether each of the honest members sees exactly them as the committee.
+func (c *cluster) hasCommittee(members ...int) bool {
+	want := protocols.Map(members, idOf)
+	return !slices.ContainsFunc(members, func(i int) bool {
+		return !c.faulty[i] && !(c.Up(i) && slices.Equal(c.Nodes[i].M.state.committee.Members, want))
+	})
+}
+
+func (c *cluster) waitCommittee(members ...int) {
+	c.Helper()
+	c.Until(patience+timeLimit, func() bool { return c.hasCommittee(members...) })
+	if !c.hasCommittee(members...) {
+		c.Fatalf("committee = %q, want members %v", c.Nodes[members[0]].M.state.committee.Members, members)
+	}
+}
+
+// Each newcomer starts with an empty disk and follows the log through all earlier committees, whose members are gone.
+// A block and a payout race each switch, and in half of the runs members crash at random points.
+func TestReplaceAllFounders(t *testing.T) {
+	for _, n := range []int{2, 4, 7} {
+		for seed := range seeds(2) {
+			t.Run(fmt.Sprintf("n=%d/seed=%d", n, seed), func(t *testing.T) {
+				c := newCluster(t, n, seed)
+				c.startAll()
+				for founder := range n {
+					acting := indexes(founder, founder+n)
+					newcomer := c.addApplicant(founder)
+					c.change(admitRequest(idOf(newcomer), idOf(founder)), acting...)
+					c.waitFor("the admission", func(m *member) bool { return len(m.ended) == 2*founder+1 })
+
+					c.Run(protocols.Time(c.Rand.IntN(1000)))
+					for _, i := range indexes(founder, newcomer+1) {
+						if c.Up(i) {
+							c.showBlocks(i, "main", 1)
+						} else {
+							c.members[i].node.blocks = nil
+						}
+					}
+					reference := fmt.Sprint("payout ", founder)
+					c.submit(founder+1, payoutName, newList(t, reference, 1, 100))
+					if seed%2 == 1 {
+						c.crashOnce(slices.DeleteFunc(indexes(founder, newcomer+1), func(i int) bool {
+							return i == founder+1 // It would forget its operator's request.
+						}))
+					}
+
+					c.waitCommittee(indexes(founder+1, newcomer+1)...)
+					c.waitPaid(reference)
+					c.waitHeight(2 + founder)
+					c.waitIdle()
+					c.Crash = nil
+					if !c.members[founder].isReleased || c.Up(founder) {
+						t.Fatalf("founder %d is still running, want it released", founder)
+					}
+				}
+			})
+		}
+	}
+}
+
+// crashOnce makes one of the candidates crash at a random point of a batch of effects, and restart soon after.
+func (c *cluster) crashOnce(candidates []int) {
+	victim := candidates[c.Rand.IntN(len(candidates))]
+	c.Crash = func(i int, effects Effects) int {
+		if i != victim || len(effects.Persist) == 0 || c.Rand.IntN(4) > 0 {
+			return -1
+		}
+		c.After(second/2, -1, func() { c.start(victim) })
+		c.Crash = nil
+		return c.Rand.IntN(4)
+	}
+}
+
+// One honest member is cut off while the closing entry is voted on, and the faulty member shows its precommit to the leaver
+// alone. Then the faulty member falls silent, so the leaver is the only honest holder of the closing certificate.
+func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
+	const leaver, bad, informed, cutOff = 0, 1, 2, 3
+	const agreePrevote, agreeWish = 1, 3 // the first bytes of these messages of package agree
+	tests := []struct {
+		name          string
+		stopsAtSwitch bool
+		wantProgress  bool
+	}{
+		{"leaver stays until it is released", false, true},
+		{"leaver stops at the switch, against M7", true, false},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, 4, 1)
+			c.startAll()
+			newcomer := c.addApplicant(0)
+			isClosing := func(i int) bool { return c.Up(i) && c.Nodes[i].M.state.isClosing() }
+			hasSwitched := func(i int) bool { return c.Nodes[i].M.state.committee.Number == 1 }
+			c.drop = func(from, to int, m message) bool {
+				switch {
+				case hasSwitched(from):
+					return true // The network delays these messages, and PeerUp repeats them below.
+				case !isClosing(from) || m.kind != msgAgreement:
+					return false
+				case from == bad && to != leaver && m.body[0] != agreePrevote && m.body[0] != agreeWish:
+					return true
+				}
+				return to == cutOff
+			}
+			c.change(admitRequest(idOf(newcomer), idOf(leaver)), 0, 1, 2)
+			c.Until(timeLimit, func() bool { return hasSwitched(leaver) })
+			c.faulty[bad] = true
+			c.stop(bad)
+			c.Run(minute)
+			if !hasSwitched(leaver) || hasSwitched(informed) || hasSwitched(cutOff) || hasSwitched(newcomer) {
+				t.Fatal("the attack has failed: want the leaver alone to have switched")
+			}
+
+			c.drop = nil
+			if tt.stopsAtSwitch {
+				c.stop(leaver)
+			}
+			c.reconnect()
+			c.submit(informed, payoutName, newList(t, "rent", 1, 100))
+			c.Run(timeLimit)
+			if _, got := c.members[newcomer].paid["rent"]; got != tt.wantProgress {
+				t.Errorf("paid under the new committee = %t, want %t", got, tt.wantProgress)
+			}
+			if got := c.members[leaver].isReleased; got != tt.wantProgress {
+				t.Errorf("leaver released = %t, want %t", got, tt.wantProgress)
+			}
+		})
+	}
+}
+
+// reconnect tells all running nodes that messages between them were lost.
+func (c *cluster) reconnect() {
+	for i := range c.Nodes {
+		for j := range c.Nodes {
+			if i != j && c.Up(i) && c.Up(j) {
+				c.Do(i, c.Nodes[i].M.PeerUp(c.Now, idOf(j)))
+			}
+		}
+	}
+}
+
+// Five members become four, so the threshold drops from four to three.
+func TestRequestsSurviveSwitch(t *testing.T) {
+	const leaver = 0
+	tests := []struct {
+		name    string
+		author  int
+		yes, no []int
+		want    Outcome
+	}{
+		{"enough votes for the new threshold", 1, []int{1, 2, 3}, nil, Approved},
+		{"the leaver's yes goes", 1, []int{leaver, 1, 2}, nil, stillOpen},
+		{"the leaver's no goes", 1, nil, []int{leaver}, stillOpen},
+		{"the leaver's request goes", leaver, []int{1, 2, 3}, nil, Orphaned},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, 5, 1)
+			c.startAll()
+			id := c.pay(tt.author, "rent", 5*autoLimit)
+			c.vote(id, true, tt.yes...)
+			c.vote(id, false, tt.no...)
+			c.waitIdle()
+			c.leave(leaver)
+			c.waitCommittee(1, 2, 3, 4)
+			c.waitIdle()
+			if got := c.members[1].ended[id]; got != tt.want {
+				t.Fatalf("outcome after the switch = %q, want %q", got, tt.want)
+			}
+
+			if tt.want == stillOpen {
+				c.vote(id, false, 4)
+				c.waitIdle()
+				c.vote(id, true, 1, 2, 3)
+				c.waitPaid("rent")
+			}
+		})
+	}
+}
+
+func TestLeaveWaitsForFourMembers(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.leave(0)
+	c.waitIdle()
+	if !c.hasCommittee(0, 1, 2, 3) {
+		t.Fatalf("committee = %q, want the founders", c.Nodes[1].M.state.committee.Members)
+	}
+	c.change(admitRequest(idOf(c.addApplicant(0)), ""), 1, 2, 3)
+	c.waitCommittee(1, 2, 3, 4)
+	c.waitIdle()
+}
+
+// Member 3 never acknowledges the ceremony that admits node 4. Payouts go on, and operators can get rid of it.
+func TestBlockerIsOvercome(t *testing.T) {
+	const blocker = 3
+	tests := []struct {
+		name string
+		cure func(c *cluster) []byte
+		want []int
+	}{
+		{"removed", func(*cluster) []byte { return removeRequest(idOf(blocker)) }, []int{0, 1, 2, 4}},
+		{
+			name: "replaced",
+			cure: func(c *cluster) []byte { return admitRequest(idOf(c.addApplicant(0)), idOf(blocker)) },
+			want: []int{0, 1, 2, 5, 4},
+		},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, 4, 1)
+			c.startAll()
+			c.faulty[blocker] = true
+			c.change(admitRequest(idOf(c.addApplicant(0)), ""), 0, 1, 2)
+			c.Run(2 * patience)
+			c.pay(0, "rent", 100)
+			c.waitPaid("rent")
+			if !c.hasCommittee(0, 1, 2, blocker) {
+				t.Fatalf("committee = %q, want the founders", c.Nodes[0].M.state.committee.Members)
+			}
+			c.change(tt.cure(c), 0, 1, 2)
+			c.waitCommittee(tt.want...)
+		})
+	}
+}
+
+// The faulty members keep attacking and never acknowledge the ceremony. They must be voted out without any operator (L3).
+func TestSwitchUnderAttack(t *testing.T) {
+	for _, attack := range attacks {
+		t.Run(attack.name, func(t *testing.T) {
+			c := newCluster(t, 7, 1)
+			c.startAll()
+			attack.begin(c)
+			newcomer := c.addApplicant(0)
+			c.change(admitRequest(idOf(newcomer), idOf(0)), indexes(0, 5)...)
+			c.waitCommittee(1, 2, 3, 4, newcomer)
+			c.pay(newcomer, "rent", 100)
+			c.waitPaid("rent")
+		})
+	}
+}
+
+// The applicant never starts. A timer in an idle log drops it, and the member that it was to replace stays.
+func TestVanishedApplicantIsDropped(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.change(admitRequest(idOf(c.addNode()), idOf(0)), 1, 2, 3)
+	c.Run(patience + timeLimit)
+	want := module.Committee{Number: 1, Members: c.founders.Members}
+	if got := c.Nodes[0].M.state.committee; got.Number != want.Number || !slices.Equal(got.Members, want.Members) {
+		t.Errorf("committee %d = %q, want committee %d = %q", got.Number, got.Members, want.Number, want.Members)
+	}
+	c.waitIdle()
+}
+
+func TestApplicantLeaves(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.faulty[3] = true // It blocks the ceremony, so the applicant stays one.
+	applicant := c.addApplicant(0)
+	c.change(admitRequest(idOf(applicant), ""), 0, 1, 2)
+	c.waitFor("the admission", func(m *member) bool { return m.roster.IsGuest(idOf(applicant)) })
+	ticket := c.leave(applicant)
+	c.waitFor("the applicant to go", func(m *member) bool { return !m.roster.IsGuest(idOf(applicant)) })
+	if err := c.confirmed(applicant, ticket).Err; err != nil {
+		t.Errorf("result of the guest's statement = %v, want nil", err)
+	}
+}
+
+// Member 3 goes back to a disk from before two switches. It must find the present committee and vote in it again.
+func TestRestoreAcrossSwitches(t *testing.T) {
+	for seed := range seeds(2) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			c := newCluster(t, 4, seed)
+			c.startAll()
+			backup := maps.Clone(c.Nodes[3].Disk)
+			for founder := range 2 {
+				c.change(admitRequest(idOf(c.addApplicant(3)), idOf(founder)), indexes(founder, founder+4)...)
+				c.waitCommittee(indexes(founder+1, founder+5)...)
+				c.waitIdle()
+			}
+			c.restore(3, backup)
+			c.waitCommittee(2, 3, 4, 5)
+			c.Until(timeLimit, func() bool { return c.Nodes[3].M.seat != nil })
+			if !c.Nodes[3].M.seat.agreement.View().Restored {
+				t.Error("agreement of the present committee: Restored = false, want true")
+			}
+			c.waitIdle()
+			if err := c.Nodes[3].M.seat.agreement.View().Abstains; err != nil {
+				t.Fatalf("restored member abstains: %v", err)
+			}
+			c.stop(2)
+			c.pay(3, "rent", 100)
+			c.waitPaid("rent")
+		})
+	}
+}
+
+// A faulty member serves a new node an entry that only the faulty member has signed, under the names of a quorum.
+func TestFollowerChecksCertificates(t *testing.T) {
+	const bad = 3
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	follower := c.addNode()
+	c.Start(follower)
+
+	forged := bytes.Clone(c.Nodes[bad].M.history.proof(0))
+	forged[len(forged)-1]++
+	proofs := byteList{forged}
+	answer := message{kind: msgEntries, body: codec.Write(proofs.form)}
+	effects := c.Nodes[follower].M.Step(c.Now, idOf(bad), encode(answer))
+	if got := effects.Faults; len(got) != 1 || got[0].Kind != agree.FaultBadCertificate {
+		t.Errorf("faults = %v, want %s", got, agree.FaultBadCertificate)
+	}
+	if got := c.Nodes[follower].M.history.length(); got != 0 {
+		t.Errorf("length of the log = %d, want 0", got)
+	}
+}
+
+func TestClosingEntry(t *testing.T) {
+	s := newTestState(t)
+	yes := []Op{requestOp(OpYes, 1)}
+	apply(t, s, opsByAuthor{0: {openOp(rosterName, admitRequest(idOf(4), ""))}})
+	apply(t, s, opsByAuthor{0: yes, 1: yes, 2: yes})
+
+	ack := statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())
+	relay := func(signer int) Op {
+		g := guestStatement{guest: idOf(4), payload: []byte(ack.Body)}
+		g.signature = signature(drivetest.Sign(idOf(signer), g.preimage(s.committee.ID)))
+		return Op{Kind: OpRelay, Body: string(codec.Write(g.form))}
+	}
+	apply(t, s, opsByAuthor{0: {ack}, 1: {ack}, 2: {ack}, 3: {ack, relay(3), relay(4)}})
+	if got := s.next.Members; got != nil {
+		t.Fatalf("next committee after a forged acknowledgement = %q, want none", got)
+	}
+	apply(t, s, opsByAuthor{0: {relay(4)}})
+
+	withCommand := nextEntry(s, opsByAuthor{0: nil})
+	if got := s.validate(withCommand); !errors.Is(got, errCommandCount) {
+		t.Errorf("Validate(closing entry with a command) = %v, want %v", got, errCommandCount)
+	}
+	withCommand.NextCommittee = module.Hash{}
+	if got := s.validate(withCommand); !errors.Is(got, errWrongHash) {
+		t.Errorf("Validate(entry that puts off the switch) = %v, want %v", got, errWrongHash)
+	}
+
+	old := sign(s.committee, Command{Seq: 1})
+	apply(t, s, opsByAuthor{})
+	if got := s.validate(&Entry{PrevState: s.hash, Commands: []Command{old}}); !errors.Is(got, errBadSignature) {
+		t.Errorf("Validate(command for the old committee) = %v, want %v", got, errBadSignature)
+	}
+}

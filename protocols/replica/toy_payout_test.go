@@ -1,0 +1,186 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds a toy module with requests: it pays lists of recipients, at most once for each reference.
+
+// payoutName identifies the module in the log.
+const payoutName = "payout"
+
+// maxAmount is the number of satoshis that can ever exist. Bounding each total by it rules out overflow.
+const maxAmount = 21_000_000 * 100_000_000
+
+// Errors for statements and proposals that the module refuses.
+var (
+	errPayoutMalformed = errors.New("payout: malformed statement or proposal")
+	errReferenceUsed   = errors.New("payout: reference is already used")
+)
+
+// A payoutList is a request to pay one or more recipients.
+type payoutList struct {
+	Reference string // chosen by the application, 1 to 255 bytes; of all lists with one reference, at most one is paid
+	Outputs   []payoutOutput
+}
+
+// An payoutOutput is a payment to one recipient.
+type payoutOutput struct {
+	Address string // at most 255 bytes
+	Amount  uint64 // in satoshis
+}
+
+// Total returns the sum of the amounts in satoshis. It saturates just above 21 million bitcoins.
+func (l *payoutList) Total() uint64 {
+	var total uint64
+	for _, o := range l.Outputs {
+		if o.Amount > maxAmount-total {
+			return maxAmount + 1
+		}
+		total += o.Amount
+	}
+	return total
+}
+
+// Encode returns the list as the body of a request, or errPayoutMalformed if it is invalid.
+func (l *payoutList) Encode() ([]byte, error) {
+	if !l.isValid() {
+		return nil, errPayoutMalformed
+	}
+	return codec.Write(l.form), nil
+}
+
+func (l *payoutList) isValid() bool {
+	for _, o := range l.Outputs {
+		if len(o.Address) > 255 {
+			return false
+		}
+	}
+	return len(l.Reference) > 0 && len(l.Reference) <= 255 && l.Total() > 0 && l.Total() <= maxAmount
+}
+
+func (l *payoutList) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &l.Reference)
+	codec.Items(c, &l.Outputs, func(o *payoutOutput) {
+		codec.Bytes(c, 1, &o.Address)
+		codec.Int(c, 8, &o.Amount)
+	})
+}
+
+// paid is the event for a list that has been paid.
+type paid struct{ List payoutList }
+
+// funds is what the module needs from the module below it. It must depend only on replicated state.
+type funds interface {
+	// Received returns the satoshis that the federation has received in total.
+	Received() uint64
+}
+
+// toyPayouts is the replicated state of the payouts. It implements [module.Module].
+type toyPayouts struct {
+	funds funds
+
+	used  []string     // references of all decided lists, sorted; never shrinks
+	queue []payoutList // decided lists that are not yet paid, oldest first
+	spent uint64       // total of all paid lists, in satoshis; never decreases
+}
+
+// newToyPayouts returns a module without payouts.
+func newToyPayouts(funds funds) *toyPayouts { return &toyPayouts{funds: funds} }
+
+// Name returns "payout".
+func (m *toyPayouts) Name() string { return payoutName }
+
+// Apply returns errPayoutMalformed, because the module has no statements.
+func (m *toyPayouts) Apply(module.Env, module.MemberID, []byte) error { return errPayoutMalformed }
+
+// Check returns errPayoutMalformed or errReferenceUsed if a list cannot be queued.
+func (m *toyPayouts) Check(_ module.View, p module.Proposal) error {
+	_, err := m.parse(p)
+	return err
+}
+
+// Decide queues a list.
+func (m *toyPayouts) Decide(_ module.Env, p module.Proposal) error {
+	list, err := m.parse(p)
+	if err != nil {
+		return err
+	}
+	i, _ := slices.BinarySearch(m.used, list.Reference)
+	m.used = slices.Insert(m.used, i, list.Reference)
+	m.queue = append(m.queue, list)
+	return nil
+}
+
+// parse decodes a proposal and checks it against the state.
+func (m *toyPayouts) parse(p module.Proposal) (payoutList, error) {
+	var list payoutList
+	if p.Kind != module.Request || !codec.Read(p.Body, list.form) || !list.isValid() {
+		return payoutList{}, errPayoutMalformed
+	}
+	if _, found := slices.BinarySearch(m.used, list.Reference); found {
+		return payoutList{}, errReferenceUsed
+	}
+	return list, nil
+}
+
+// EndEntry pays queued lists in order, for as long as the funds cover them.
+func (m *toyPayouts) EndEntry(env module.Env) {
+	for len(m.queue) > 0 && m.spent+m.queue[0].Total() <= m.funds.Received() {
+		list := m.queue[0]
+		m.queue = m.queue[1:]
+		m.spent += list.Total()
+		env.Emit(paid{List: list})
+	}
+}
+
+// Snapshot returns the used references, the queue and the total paid.
+func (m *toyPayouts) Snapshot() []byte { return codec.Write(m.form) }
+
+// Restore replaces the state by a snapshot.
+func (m *toyPayouts) Restore(snapshot []byte) error {
+	restored := toyPayouts{funds: m.funds}
+	if err := codec.Parse(snapshot, restored.form); err != nil {
+		return err
+	}
+	*m = restored
+	return nil
+}
+
+func (m *toyPayouts) form(c *codec.Codec) {
+	codec.List(c, 4, &m.used, func(reference *string) { codec.Bytes(c, 1, reference) })
+	codec.List(c, 4, &m.queue, func(l *payoutList) { c.Sized(3, func() { l.form(c) }) })
+	codec.Int(c, 8, &m.spent)
+}
+
+// payoutReactor is a member's policy for payouts. It implements [module.Reactor].
+type payoutReactor struct {
+	state *toyPayouts
+	limit uint64 // largest total that needs no operator, in satoshis
+}
+
+// newPayoutReactor returns a reactor that approves any list with a total of at most limit satoshis, and leaves larger ones to
+// the operator.
+func newPayoutReactor(state *toyPayouts, limit uint64) *payoutReactor {
+	return &payoutReactor{state: state, limit: limit}
+}
+
+// Desired returns nothing, because the module has neither statements nor findings.
+func (r *payoutReactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+// Review approves a list that is within the limit.
+func (r *payoutReactor) Review(_ module.Local, request module.Proposal) error {
+	list, err := r.state.parse(request)
+	if err != nil {
+		return err
+	}
+	if list.Total() > r.limit {
+		return fmt.Errorf("payout: total exceeds %d satoshis: %w", r.limit, module.ErrUndecided)
+	}
+	return nil
+}

@@ -1,0 +1,392 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds a toy governor. Members admit applicants and remove members by request. The module then fixes a target,
+// and hands over once every member of the target has acknowledged it.
+
+// rosterName identifies the module in the log.
+const rosterName = "roster"
+
+// Lower limits for the size of the committee.
+const (
+	minMembers     = 2 // for removeRequest
+	minSafeMembers = 4 // for any other reason; the smallest committee that survives a faulty member
+)
+
+// Errors for statements and proposals that the module refuses.
+var (
+	errRosterMalformed = errors.New("roster: malformed statement or proposal")
+	errKnown           = errors.New("roster: node is already a member or an applicant")
+	errUnknown         = errors.New("roster: node is not a member or an applicant, or is already leaving")
+	errSize            = errors.New("roster: committee would be too large or too small")
+	errWrongOccasion   = errors.New("roster: message is for another ceremony or admission")
+)
+
+// An applicant is a node that has been admitted and is not yet in the committee.
+type applicant struct {
+	id        module.MemberID
+	replaces  module.MemberID // the member that goes when this one enters; empty for none
+	admission uint64          // distinguishes this admission from earlier ones of the same node; positive
+}
+
+// ceremonyStarted is the event for a new target.
+type ceremonyStarted struct {
+	Number uint64
+	Target []module.MemberID
+}
+
+// toyRoster is the replicated state of the membership. It implements [module.Module], [module.Governor],
+// [module.Switcher] and [module.Host].
+type toyRoster struct {
+	members    []module.MemberID // the acting committee
+	applicants []applicant       // in the order in which they enter; none is a member
+	admissions uint64            // number of admissions so far
+
+	// departing holds the members that go at the next switch. It grows until then, and leaves at least minMembers.
+	departing []module.MemberID
+
+	// waiting holds the members that will depart once minSafeMembers would remain, oldest first. None is departing.
+	waiting []module.MemberID
+
+	// target is the next committee, or empty if no reconfiguration runs. Between entries, it has no departing member
+	// and no dropped applicant.
+	target []module.MemberID
+
+	// isStale is true from the removal or replacement of a member of the target until the end of that entry.
+	isStale bool
+
+	ceremony uint64            // number of ceremonies so far, which is the number of the running one
+	acked    []module.MemberID // the members of the target that have acknowledged the running ceremony
+}
+
+// newToyRoster returns the module of a federation that consists of its founders.
+func newToyRoster(founders []module.MemberID) *toyRoster {
+	return &toyRoster{members: slices.Clone(founders)}
+}
+
+// Name returns "roster".
+func (m *toyRoster) Name() string { return rosterName }
+
+// IsGuest reports whether a node is an applicant.
+func (m *toyRoster) IsGuest(id module.MemberID) bool { return m.admission(id) > 0 }
+
+// admission returns the number of an applicant's admission, or 0 for any other node.
+func (m *toyRoster) admission(id module.MemberID) uint64 {
+	for _, a := range m.applicants {
+		if a.id == id {
+			return a.admission
+		}
+	}
+	return 0
+}
+
+// owesAck reports whether the running ceremony waits for a node.
+func (m *toyRoster) owesAck(id module.MemberID) bool {
+	return slices.Contains(m.target, id) && !slices.Contains(m.acked, id)
+}
+
+// isStaying reports whether a node is a member that is not departing.
+func (m *toyRoster) isStaying(id module.MemberID) bool {
+	return slices.Contains(m.members, id) && !slices.Contains(m.departing, id)
+}
+
+// Apply executes an acknowledgement or a wish to leave.
+func (m *toyRoster) Apply(_ module.Env, from module.MemberID, statement []byte) error {
+	var msg rosterMessage
+	if !codec.Read(statement, msg.form) {
+		return errRosterMalformed
+	}
+	switch {
+	case msg.op == opAck && msg.occasion == m.ceremony:
+		if m.owesAck(from) {
+			m.acked = append(m.acked, from)
+		}
+	case msg.op == opLeave && msg.occasion == m.admission(from):
+		m.release(from)
+	case msg.op == opAck || msg.op == opLeave:
+		return errWrongOccasion
+	default:
+		return errRosterMalformed
+	}
+	return nil
+}
+
+// Check returns an error if a proposal cannot take effect now.
+func (m *toyRoster) Check(_ module.View, p module.Proposal) error {
+	_, err := m.parse(p)
+	return err
+}
+
+// parse decodes a proposal and checks it against the state.
+func (m *toyRoster) parse(p module.Proposal) (rosterMessage, error) {
+	var msg rosterMessage
+	switch {
+	case !codec.Read(p.Body, msg.form):
+		return rosterMessage{}, errRosterMalformed
+	case p.Kind == module.Request && msg.op == opAdmit:
+		return msg, m.checkAdmit(msg.node, msg.replaces)
+	case p.Kind == module.Request && msg.op == opRemove:
+		return msg, m.checkRemove(msg.node)
+	case p.Kind == module.Finding && msg.op == opOverdue:
+		return msg, m.checkOverdue(msg.node, msg.occasion)
+	}
+	return rosterMessage{}, errRosterMalformed
+}
+
+func (m *toyRoster) checkAdmit(id, replaces module.MemberID) error {
+	switch {
+	case id == "":
+		return errRosterMalformed
+	case slices.Contains(m.members, id) || m.IsGuest(id):
+		return errKnown
+	case replaces != "" && !m.isStaying(replaces):
+		return errUnknown
+	case len(m.members)+len(m.applicants) >= protocols.MaxMembers:
+		return errSize
+	}
+	return nil
+}
+
+func (m *toyRoster) checkRemove(id module.MemberID) error {
+	switch {
+	case m.IsGuest(id):
+		return nil
+	case !m.isStaying(id):
+		return errUnknown
+	case len(m.members)-len(m.departing) <= minMembers:
+		return errSize
+	}
+	return nil
+}
+
+func (m *toyRoster) checkOverdue(id module.MemberID, ceremony uint64) error {
+	switch {
+	case ceremony != m.ceremony || !m.owesAck(id):
+		return errWrongOccasion
+	case !m.IsGuest(id) && !m.isStaying(id) || slices.Contains(m.waiting, id):
+		return errUnknown
+	}
+	return nil
+}
+
+// Decide admits or removes a node.
+func (m *toyRoster) Decide(_ module.Env, p module.Proposal) error {
+	msg, err := m.parse(p)
+	if err != nil {
+		return err
+	}
+	switch msg.op {
+	case opAdmit:
+		m.admit(msg.node, msg.replaces)
+	case opRemove:
+		m.remove(msg.node)
+	case opOverdue:
+		m.release(msg.node)
+	}
+	return nil
+}
+
+// admit adds an applicant. One that replaces a member of the target goes to the head of the line: that member may be
+// blocking the ceremony, and the target may have room for only one applicant.
+func (m *toyRoster) admit(id, replaces module.MemberID) {
+	m.admissions++
+	position := len(m.applicants)
+	if slices.Contains(m.target, replaces) {
+		position = 0
+		m.isStale = true
+	}
+	m.applicants = slices.Insert(m.applicants, position, applicant{id: id, replaces: replaces, admission: m.admissions})
+}
+
+// remove drops an applicant or marks a staying member as departing.
+func (m *toyRoster) remove(id module.MemberID) {
+	if m.isStaying(id) {
+		m.departing = append(m.departing, id)
+	}
+	m.applicants = slices.DeleteFunc(m.applicants, func(a applicant) bool { return a.id == id })
+	m.waiting = slices.DeleteFunc(m.waiting, func(other module.MemberID) bool { return other == id })
+	m.isStale = m.isStale || slices.Contains(m.target, id)
+}
+
+// release removes an applicant at once, and a member as soon as enough others would remain.
+func (m *toyRoster) release(id module.MemberID) {
+	switch {
+	case m.IsGuest(id):
+		m.remove(id)
+	case m.isStaying(id) && !slices.Contains(m.waiting, id):
+		m.waiting = append(m.waiting, id)
+	}
+}
+
+// EndEntry starts a ceremony if a change is due and none runs, or if the target is stale.
+func (m *toyRoster) EndEntry(env module.Env) {
+	for len(m.waiting) > 0 && len(m.members)-len(m.departing) > minSafeMembers {
+		m.remove(m.waiting[0])
+	}
+	if m.isStale || len(m.target) == 0 && len(m.departing)+len(m.applicants) > 0 {
+		m.target = m.chooseTarget()
+		m.isStale = false
+		m.ceremony++
+		m.acked = nil
+		env.Emit(ceremonyStarted{Number: m.ceremony, Target: slices.Clone(m.target)})
+	}
+}
+
+// chooseTarget returns the staying members with as many applicants as is safe. Nothing is known yet about the
+// applicants, so together with f faulty members they must stay below the target's threshold.
+func (m *toyRoster) chooseTarget() []module.MemberID {
+	f := protocols.MaxFaulty(len(m.members))
+	for count := min(max(1, f), len(m.applicants)); ; count-- {
+		target := slices.DeleteFunc(slices.Clone(m.members), func(id module.MemberID) bool { return !m.isStaying(id) })
+		for _, a := range m.applicants[:count] {
+			target = slices.DeleteFunc(target, func(id module.MemberID) bool { return id == a.replaces })
+			target = append(target, a.id)
+		}
+		if count == 0 || count+f < (module.Committee{Members: target}).Threshold() {
+			return target
+		}
+	}
+}
+
+// NextMembers returns the target once all its members have acknowledged the ceremony.
+func (m *toyRoster) NextMembers() []module.MemberID {
+	if len(m.target) == 0 || len(m.acked) < len(m.target) {
+		return nil
+	}
+	return m.target
+}
+
+// Switch ends the reconfiguration. Applicants that were not in the target keep their place in line.
+func (m *toyRoster) Switch(env module.Env) {
+	committee := env.Committee()
+	m.members = slices.Clone(committee.Members)
+	m.applicants = slices.DeleteFunc(m.applicants, func(a applicant) bool { return committee.Has(a.id) })
+	m.waiting = slices.DeleteFunc(m.waiting, func(id module.MemberID) bool { return !committee.Has(id) })
+	m.departing = nil
+	m.target = nil
+	m.acked = nil
+}
+
+// Snapshot returns the whole state.
+func (m *toyRoster) Snapshot() []byte { return codec.Write(m.form) }
+
+// Restore replaces the state by a snapshot.
+func (m *toyRoster) Restore(snapshot []byte) error {
+	var restored toyRoster
+	if err := codec.Parse(snapshot, restored.form); err != nil {
+		return err
+	}
+	*m = restored
+	return nil
+}
+
+// form omits isStale, which is false between entries.
+func (m *toyRoster) form(c *codec.Codec) {
+	for _, ids := range []*[]module.MemberID{&m.members, &m.departing, &m.waiting, &m.target, &m.acked} {
+		codec.List(c, 1, ids, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
+	}
+	codec.List(c, 1, &m.applicants, func(a *applicant) {
+		codec.Bytes(c, 1, &a.id)
+		codec.Bytes(c, 1, &a.replaces)
+		codec.Int(c, 8, &a.admission)
+	})
+	codec.Int(c, 8, &m.admissions, &m.ceremony)
+}
+
+// rosterReactor acknowledges ceremonies and names those who do not. It implements [module.Reactor] and [module.Timer].
+type rosterReactor struct {
+	state    *toyRoster
+	self     module.MemberID
+	patience protocols.Time // how long a node may take to acknowledge, in milliseconds
+
+	ceremony  uint64         // the newest ceremony that this process has seen
+	dueAt     protocols.Time // when the time for that ceremony runs out
+	isOverdue bool           // whether it had run out at the last Tick
+}
+
+// newRosterReactor returns the reactor of node self. It gives others patience milliseconds to acknowledge a ceremony.
+func newRosterReactor(state *toyRoster, self module.MemberID, patience protocols.Time) *rosterReactor {
+	return &rosterReactor{state: state, self: self, patience: patience}
+}
+
+// Tick returns when the running ceremony becomes overdue.
+func (r *rosterReactor) Tick(local module.Local) protocols.Time {
+	now := local.Now()
+	if r.ceremony != r.state.ceremony {
+		r.ceremony = r.state.ceremony
+		r.dueAt = now + r.patience
+	}
+	r.isOverdue = now >= r.dueAt
+	if r.isOverdue || len(r.state.target) == 0 {
+		return protocols.Never
+	}
+	return r.dueAt
+}
+
+// Desired returns this node's acknowledgement if it is owed, and a finding for each other node that is overdue.
+func (r *rosterReactor) Desired(module.Local) (statements, findings [][]byte) {
+	for _, id := range r.state.target {
+		switch {
+		case !r.state.owesAck(id):
+		case id == r.self:
+			statements = append(statements, rosterMessage{op: opAck, occasion: r.ceremony}.encode())
+		case r.isOverdue:
+			findings = append(findings, rosterMessage{op: opOverdue, node: id, occasion: r.ceremony}.encode())
+		}
+	}
+	return statements, findings
+}
+
+// Review leaves every request to the operator.
+func (r *rosterReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+
+// A rosterOp is the first byte of a message. The values are part of the wire format.
+type rosterOp uint8
+
+const (
+	opAdmit   rosterOp = 1 // a request
+	opRemove  rosterOp = 2 // a request
+	opOverdue rosterOp = 3 // a finding: the node has not acknowledged a ceremony in time
+	opAck     rosterOp = 4 // a statement
+	opLeave   rosterOp = 5 // a statement
+)
+
+// A rosterMessage is any of the module's statements and proposals.
+type rosterMessage struct {
+	op       rosterOp
+	node     module.MemberID // whom a proposal is about
+	replaces module.MemberID // for opAdmit; empty for none
+	occasion uint64          // the ceremony for opOverdue and opAck; the admission for opLeave, or 0 for a member
+}
+
+func (m *rosterMessage) form(c *codec.Codec) {
+	codec.Int(c, 1, &m.op)
+	codec.Bytes(c, 1, &m.node)
+	codec.Bytes(c, 1, &m.replaces)
+	codec.Int(c, 8, &m.occasion)
+}
+
+func (m rosterMessage) encode() []byte { return codec.Write(m.form) }
+
+// admitRequest returns the request to admit a node in place of a member, or in addition if replaces is empty.
+// Each ID has at most 255 bytes.
+func admitRequest(id, replaces module.MemberID) []byte {
+	return rosterMessage{op: opAdmit, node: id, replaces: replaces}.encode()
+}
+
+// removeRequest returns the request to remove a member or an applicant. The ID has at most 255 bytes.
+func removeRequest(id module.MemberID) []byte { return rosterMessage{op: opRemove, node: id}.encode() }
+
+// Leave returns the statement with which a member or an applicant asks to go. An applicant's names its admission, so
+// that a member cannot relay it again after a later one.
+func (m *toyRoster) Leave(self module.MemberID) []byte {
+	return rosterMessage{op: opLeave, occasion: m.admission(self)}.encode()
+}

@@ -1,0 +1,271 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Name is the name of the built-in module, which is always in force. Its version covers the rules and formats of this
+// package (U1), and its requests are upgrades; see [UpgradeRequest].
+const Name = "replica"
+
+// maxModules bounds the modules that a federation runs and that a member announces, including the built-in module.
+const maxModules = 64
+
+// A ModuleVersion names one version of a module. Versions start at 1, and version 0 means that the module is absent.
+type ModuleVersion struct {
+	Name    string
+	Version uint32
+}
+
+func (v *ModuleVersion) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &v.Name)
+	codec.Int(c, 4, &v.Version)
+}
+
+func isName(name string) bool { return name != "" && len(name) <= maxNameSize }
+
+// UpgradeRequest returns the request to module [Name] that adds a module or raises its version by one (U2). For a name
+// that no module can have, it returns a request that is refused as malformed.
+func UpgradeRequest(v ModuleVersion) []byte {
+	if !isName(v.Name) {
+		return nil
+	}
+	return codec.Write(v.form)
+}
+
+// A versionRange is the versions of one module that a release can run.
+type versionRange struct {
+	name           string
+	oldest, newest uint32
+}
+
+// rangeOf returns the versions of a module.
+func rangeOf(m module.Module) versionRange {
+	r := versionRange{name: m.Name(), oldest: 1, newest: 1}
+	if versioned, ok := m.(module.Versioned); ok {
+		r.oldest, r.newest = versioned.Versions()
+	}
+	return r
+}
+
+func (r versionRange) includes(v ModuleVersion) bool {
+	return r.name == v.Name && r.oldest <= v.Version && v.Version <= r.newest
+}
+
+// supports returns a *VersionError unless one of the installed modules can run a version (U3).
+func supports(installed map[string]module.Module, v ModuleVersion) error {
+	var r versionRange
+	if m := installed[v.Name]; m != nil {
+		r = rangeOf(m)
+	}
+	if !r.includes(v) {
+		return &VersionError{ModuleVersion: v, Oldest: r.oldest, Newest: r.newest}
+	}
+	return nil
+}
+
+// An announcement is the only statement of the built-in module: all that a member's release can run.
+type announcement []versionRange
+
+func (a *announcement) form(c *codec.Codec) {
+	codec.List(c, 1, (*[]versionRange)(a), func(r *versionRange) {
+		codec.Bytes(c, 1, &r.name)
+		codec.Int(c, 4, &r.oldest, &r.newest)
+		c.Check(isName(r.name))
+	})
+	c.Check(len(*a) <= maxModules)
+}
+
+// A versionTable is the built-in module (U1, U2). Its only proposal is a ModuleVersion. As a finding it needs the
+// announcements of all members, and as a request those of t members.
+type versionTable struct {
+	// inForce lists the modules with a positive version: the built-in module, those of the charter, and then those that
+	// were added. It is part of the image rather than of Snapshot, because it says which modules the image has.
+	inForce []ModuleVersion
+
+	// announced holds the last announcement of each member of the committee that has made one.
+	announced map[module.MemberID]announcement
+
+	// decided holds the upgrades that take effect at the end of this entry, at most one for each module.
+	decided []ModuleVersion
+}
+
+// newVersionTable returns the table of an empty log. The built-in module has version 1 unless the charter lists it.
+func newVersionTable(charter []ModuleVersion) (*versionTable, error) {
+	t := &versionTable{inForce: []ModuleVersion{{Name, 1}}, announced: make(map[module.MemberID]announcement)}
+	for _, v := range charter {
+		if !isName(v.Name) || v.Version == 0 || v.Name != Name && t.of(v.Name) != 0 {
+			return nil, fmt.Errorf("the charter lists module %q twice, or with an invalid name or version", v.Name)
+		}
+		t.set(v)
+	}
+	return t, nil
+}
+
+// of returns the version of a module that is in force, or 0.
+func (t *versionTable) of(name string) uint32 {
+	if i := indexOf(t.inForce, name); i >= 0 {
+		return t.inForce[i].Version
+	}
+	return 0
+}
+
+func indexOf(versions []ModuleVersion, name string) int {
+	return slices.IndexFunc(versions, func(v ModuleVersion) bool { return v.Name == name })
+}
+
+func (t *versionTable) set(v ModuleVersion) {
+	if i := indexOf(t.inForce, v.Name); i >= 0 {
+		t.inForce[i] = v
+	} else {
+		t.inForce = append(t.inForce, v)
+	}
+}
+
+func (t *versionTable) takeDecided() []ModuleVersion {
+	decided := t.decided
+	t.decided = nil
+	return decided
+}
+
+// lacking returns the members that have not announced a version.
+func (t *versionTable) lacking(committee module.Committee, v ModuleVersion) []module.MemberID {
+	return slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
+		return slices.ContainsFunc(t.announced[id], func(r versionRange) bool { return r.includes(v) })
+	})
+}
+
+func (t *versionTable) Name() string        { return Name }
+func (t *versionTable) EndEntry(module.Env) {}
+
+func (t *versionTable) Apply(_ module.Env, from module.MemberID, statement []byte) error {
+	var a announcement
+	if !codec.Read(statement, a.form) {
+		return ErrMalformed
+	}
+	t.announced[from] = a
+	return nil
+}
+
+func (t *versionTable) Check(view module.View, p module.Proposal) error {
+	_, err := t.parse(view.Committee(), p)
+	return err
+}
+
+func (t *versionTable) Decide(env module.Env, p module.Proposal) error {
+	v, err := t.parse(env.Committee(), p)
+	if err == nil {
+		t.decided = append(t.decided, v)
+	}
+	return err
+}
+
+// parse decodes a proposal and checks it against the state.
+func (t *versionTable) parse(committee module.Committee, p module.Proposal) (ModuleVersion, error) {
+	var v ModuleVersion
+	if !codec.Read(p.Body, v.form) {
+		return v, ErrMalformed
+	}
+	current := t.of(v.Name)
+	needed := committee.Threshold()
+	if p.Kind == module.Finding {
+		needed = len(committee.Members)
+	}
+	switch {
+	case current == 0 && p.Kind == module.Finding:
+		return v, ErrUnknownModule // Only operators add a module.
+	case v.Version == 0 || current > 0 && v.Version != current+1 || indexOf(t.decided, v.Name) >= 0:
+		return v, ErrNotNewer
+	case current == 0 && len(t.inForce)+len(t.decided) >= maxModules:
+		return v, ErrTooLarge
+	case len(committee.Members)-len(t.lacking(committee, v)) < needed:
+		return v, ErrNotAnnounced
+	}
+	return v, nil
+}
+
+func (t *versionTable) Switch(env module.Env) {
+	maps.DeleteFunc(t.announced, func(id module.MemberID, _ announcement) bool { return !env.Committee().Has(id) })
+}
+
+func (t *versionTable) Snapshot() []byte { return codec.Write(t.form) }
+
+func (t *versionTable) Restore(snapshot []byte) error {
+	clear(t.announced)
+	return codec.Parse(snapshot, t.form)
+}
+
+func (t *versionTable) form(c *codec.Codec) {
+	ids := slices.Sorted(maps.Keys(t.announced))
+	codec.List(c, 1, &ids, func(id *module.MemberID) {
+		codec.Bytes(c, 1, id)
+		a := t.announced[*id]
+		a.form(c)
+		if c.Reading() {
+			t.announced[*id] = a
+		}
+	})
+}
+
+// A versionReactor is the reactor of the built-in module.
+type versionReactor struct {
+	table *versionTable
+	own   announcement // sorted by name
+}
+
+func newVersionReactor(s *state) *versionReactor {
+	r := &versionReactor{table: s.versions}
+	for _, name := range slices.Sorted(maps.Keys(s.installed)) {
+		r.own = append(r.own, rangeOf(s.installed[name]))
+	}
+	return r
+}
+
+// available returns the next versions of the modules in force, as far as this release can run them.
+func (r *versionReactor) available() []ModuleVersion {
+	var versions []ModuleVersion
+	for _, own := range r.own {
+		next := ModuleVersion{Name: own.name, Version: r.table.of(own.name) + 1}
+		if next.Version > 1 && own.includes(next) {
+			versions = append(versions, next)
+		}
+	}
+	return versions
+}
+
+// Desired announces this release and proposes its upgrades. They pass Check once all members have announced them.
+func (r *versionReactor) Desired(local module.Local) (statements, findings [][]byte) {
+	if !slices.Equal(r.table.announced[local.Self()], r.own) {
+		statements = append(statements, codec.Write(r.own.form))
+	}
+	for _, v := range r.available() {
+		findings = append(findings, codec.Write(v.form))
+	}
+	return statements, findings
+}
+
+// Review leaves an early upgrade to the operator, because it stops the members that lack the version.
+func (r *versionReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+
+func (r *versionReactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
+	for _, v := range r.available() {
+		waits = append(waits, module.Wait{
+			Reason:  WaitUpgrade,
+			Until:   fmt.Sprintf("all members run a release with version %d of module %q", v.Version, v.Name),
+			Members: r.table.lacking(local.Committee(), v),
+		})
+	}
+	return waits
+}
+
+func (r *versionReactor) Describe(request []byte) string {
+	var v ModuleVersion
+	codec.Read(request, v.form)
+	return fmt.Sprintf("run version %d of module %q", v.Version, v.Name)
+}
