@@ -102,7 +102,7 @@ func TestCoreIsPure(t *testing.T) {
 
 // Members of a demonstration, of the simulator and of tests lie. What a signer runs holds no code for that.
 func TestOnlyDemonstrationsLie(t *testing.T) {
-	liars := []string{"internal/legacy/puppet", "crypto/chilldkg/cheat"}
+	liars := []string{"internal/legacy/puppet", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {

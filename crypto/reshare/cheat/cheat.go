@@ -1,0 +1,33 @@
+// Package cheat makes dealings with a bad share, so that tests and demonstrations can show that the other members cope.
+// No part of a signer imports it.
+package cheat
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/crypto/reshare"
+)
+
+// As in package reshare, which derives the encryption nonce of a dealing and proves that the dealer knows it.
+var (
+	tagSeed    = secp.NewTag("frostfed/v1/reshare seed")
+	tagNonce   = secp.NewTag("frostfed/v1/reshare nonce")
+	nonceProof = secp.NewSchnorr("frostfed/v1/reshare nonce pok")
+)
+
+// Spoil returns a copy of a dealer's own honest dealing, in which the share of the last key for the receiver victim is
+// bad. The copy passes all public checks, so only the victim can notice. Spoil works for every suite.
+func Spoil(session *reshare.Session, dealer int, hostSecret, dealing []byte, victim int) ([]byte, error) {
+	body := slices.Clone(dealing[:len(dealing)-secp.SignatureSize])
+	ciphertexts := body[len(body)-secp.ScalarSize*len(session.Receivers()):]
+	clear(ciphertexts[secp.ScalarSize*victim:][:secp.ScalarSize]) // zero is a valid scalar in every suite
+
+	id, hash := session.ID(), sha256.Sum256(body)
+	seed := tagSeed.Hash(hostSecret, id[:])
+	message := slices.Concat(id[:], binary.BigEndian.AppendUint32(nil, uint32(dealer)), hash[:])
+	proof, err := nonceProof.Sign(secp.ReduceScalar(tagNonce.Hash(seed[:])), message, [32]byte{})
+	return append(body, proof[:]...), err
+}
