@@ -259,10 +259,3 @@ func TestRecordVectors(t *testing.T) {
 	}
 	t.Logf("testdata/vectors.json: %d records", len(records))
 }
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
