@@ -4,7 +4,6 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"fmt"
-	"testing"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/protocols"
@@ -51,32 +50,12 @@ func (m member) sign(preimage []byte) ([64]byte, error) {
 	return [64]byte(ed25519.Sign(m.identity, preimage)), nil
 }
 
-func (m member) echo() *echo.Machine {
+// echo returns a broadcast machine of this member in the ceremony.
+func (m member) echo(among ...module.MemberID) *echo.Machine {
 	return must(echo.New(echo.Config{
-		Federation: ceremony.ID(), Self: m.ID, Members: ids, Sign: m.sign, Verify: protocols.VerifyIdentity,
+		Federation: ceremony.ID(), Self: m.ID, Members: among, Sign: m.sign, Verify: protocols.VerifyIdentity,
 		Admit: func(protocols.NodeID, string) bool { return true },
 	}))
-}
-
-// equivocation runs two copies of the culprit, and returns what the victim reports.
-func equivocation(topic string) (faults []protocols.Fault) {
-	witness := members[victim].echo()
-	for _, payload := range []string{"yes", "no"} {
-		for _, msg := range must(members[culprit].echo().Broadcast(0, topic, []byte(payload))).Send {
-			if msg.To == ids[victim] {
-				faults = append(faults, witness.Step(0, ids[culprit], msg.Body).Faults...)
-			}
-		}
-	}
-	return faults
-}
-
-func TestEquivocationConvicts(t *testing.T) {
-	e, _ := FromCeremony(ceremony, equivocation("topic")[0])
-	verdict, err := must(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
-	if err != nil || verdict.Culprit != ids[culprit] {
-		t.Fatalf("Verify = %+v, %v, want a verdict against member %d", verdict, err, culprit)
-	}
 }
 
 func bytes32(label ...any) []byte {

@@ -1,0 +1,227 @@
+package evidence
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var kinds = []string{
+	echo.FaultEquivocation, dkg.FaultDealing, dkg.FaultShare, dkg.FaultComplaint, dkg.FaultSigned,
+	sign.FaultBadPartial, agree.FaultDoubleVotes, KindBadDealing,
+}
+
+func eachKind(t *testing.T, test func(t *testing.T, kind string, e *Evidence)) {
+	all := allEvidence()
+	for _, kind := range kinds {
+		t.Run(kind, func(t *testing.T) {
+			if all[kind] == nil {
+				t.Fatal("the offence left no evidence, want some")
+			}
+			test(t, kind, all[kind])
+		})
+	}
+}
+
+// verifyBytes is what an outsider does.
+func verifyBytes(b []byte) (Verdict, error) {
+	e, err := Decode(b)
+	if err != nil {
+		return Verdict{}, err
+	}
+	return e.Verify(protocols.VerifyIdentity)
+}
+
+func mustProveNothing(t *testing.T, what string, e *Evidence) {
+	t.Helper()
+	if verdict, err := verifyBytes(e.Bytes()); !errors.Is(err, ErrProof) {
+		t.Errorf("Verify with %s = %+v, %v, want ErrProof", what, verdict, err)
+	}
+}
+
+// TestEveryOffenceConvictsFromTheFileAlone checks rule D11 and its like for all other kinds.
+func TestEveryOffenceConvictsFromTheFileAlone(t *testing.T) {
+	seen := make(map[module.Hash]bool)
+	eachKind(t, func(t *testing.T, kind string, e *Evidence) {
+		verdict, err := must(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
+		if err != nil || verdict.Culprit != ids[culprit] || verdict.Kind != kind || verdict.Federation != federation {
+			t.Fatalf("Verify = %+v, %v, want a verdict against member %d in this federation", verdict, err, culprit)
+		}
+		if direct := must(e.Verify(protocols.VerifyIdentity)); direct != verdict {
+			t.Errorf("verdict before encoding = %+v, want %+v", direct, verdict)
+		}
+		if seen[verdict.ID] {
+			t.Errorf("ID %v is that of another kind, want a new one", verdict.ID)
+		}
+		seen[verdict.ID] = true
+		t.Logf("%d bytes: the culprit %s", len(e.Bytes()), verdict.Summary)
+	})
+}
+
+// TestChangedEvidenceProvesNothing shows that no byte of any evidence is free: a signature covers it, or a proof.
+func TestChangedEvidenceProvesNothing(t *testing.T) {
+	eachKind(t, func(t *testing.T, _ string, e *Evidence) {
+		original := e.Bytes()
+		for i := range original {
+			changed := bytes.Clone(original)
+			changed[i] ^= 1 << (i % 8)
+			if verdict, err := verifyBytes(changed); err == nil {
+				t.Fatalf("Verify with a change of byte %d of %d = %+v, want an error", i, len(original), verdict)
+			}
+		}
+		for _, changed := range [][]byte{original[:len(original)-1], append(original, 0)} {
+			if verdict, err := verifyBytes(changed); err == nil {
+				t.Errorf("Verify of %d instead of %d bytes = %+v, want an error", len(changed), len(original), verdict)
+			}
+		}
+	})
+}
+
+// TestInventedScopeProvesNothing moves true proofs into well-formed scopes that the culprit never signed.
+func TestInventedScopeProvesNothing(t *testing.T) {
+	for name, change := range map[string]func(*Ceremony){
+		"another federation":  func(c *Ceremony) { c.Federation[0]++ },
+		"another number":      func(c *Ceremony) { c.Number++ },
+		"a missing member":    func(c *Ceremony) { c.Participants = c.Participants[:3] },
+		"members in reverse":  func(c *Ceremony) { slices.Reverse(c.Participants) },
+		"a negated host key":  func(c *Ceremony) { c.Participants[victim].HostKey[0] ^= 1 },
+		"an honest scapegoat": func(c *Ceremony) { c.Participants[0].ID, c.Participants[culprit].ID = ids[culprit], ids[0] },
+	} {
+		invented := ceremony
+		invented.Participants = slices.Clone(ceremony.Participants)
+		change(&invented)
+		inventedIDs := protocols.Map(invented.Participants, func(p Participant) module.MemberID { return p.ID })
+		inventedCommittee := module.NewCommittee(invented.Federation, uint32(invented.Number-2), inventedIDs)
+		for kind, e := range allEvidence() {
+			e.ceremony, e.committee = invented, inventedCommittee
+			isCommittee := e.source == sourceSign || e.source == sourceAgree
+			if e.source == sourceReshare || isCommittee && inventedCommittee.ID == committee.ID {
+				continue // the change does not concern this scope
+			}
+			mustProveNothing(t, name+" for "+kind, e)
+		}
+	}
+}
+
+// TestHonestDealerCannotBeFramed checks rule D11 against an accuser that owns the receivers' host keys, and may invent
+// the session, the dealer's index and the dealer's name.
+func TestHonestDealerCannotBeFramed(t *testing.T) {
+	honest, bad := newResharing(true), newResharing(false)
+	complaint, dealer := bad.complaint(), ids[culprit]
+
+	// Both dealings have the same nonce, so the proof in the complaint is true for the honest dealing too.
+	mustProveNothing(t, "good shares", FromDealing(honest.session, dealer, honest.dealing, honest.sig, complaint))
+	mustProveNothing(t, "an unsigned dealing", FromDealing(honest.session, dealer, bad.dealing, honest.sig, complaint))
+	mustProveNothing(t, "a scapegoat", FromDealing(bad.session, ids[0], bad.dealing, bad.sig, complaint))
+
+	otherIndex := bytes.Clone(complaint)
+	otherIndex[7]++
+	mustProveNothing(t, "another index", FromDealing(honest.session, dealer, honest.dealing, honest.sig, otherIndex))
+
+	// Against another public share, every share of the honest dealing would look bad.
+	slices.Reverse(honest.params.Keys[0].PublicShares)
+	invented := must(reshare.NewSession(honest.params))
+	mustProveNothing(t, "invented public shares", FromDealing(invented, dealer, honest.dealing, honest.sig, complaint))
+}
+
+func TestDoubleVotesNeedTwoSlotsAndAMember(t *testing.T) {
+	e, _ := FromCommittee(committee, doubleVotes(members[culprit], committee, 3, 3))
+	mustProveNothing(t, "one slot", e)
+
+	others := module.NewCommittee(federation, 6, ids[2:])
+	e, _ = FromCommittee(others, doubleVotes(members[culprit], others, 3, 4))
+	mustProveNothing(t, "a signer outside the committee", e)
+}
+
+func TestProofsOfOneOffenceHaveOneID(t *testing.T) {
+	id := func(signer int, scope module.Committee, slots ...uint64) module.Hash {
+		e, _ := FromCommittee(scope, doubleVotes(members[signer], scope, slots...))
+		return must(e.Verify(protocols.VerifyIdentity)).ID
+	}
+	first := id(culprit, committee, 3, 4)
+	if again := id(culprit, committee, 8, 9); again != first {
+		t.Errorf("ID of a second proof = %v, want %v", again, first)
+	}
+	if id(0, committee, 3, 4) == first || id(culprit, module.NewCommittee(federation, 6, ids), 3, 4) == first {
+		t.Errorf("another culprit or committee has the ID %v, want another", first)
+	}
+}
+
+func TestSuspicionIsNoEvidence(t *testing.T) {
+	for _, fault := range []protocols.Fault{
+		{Kind: dkg.FaultComplaint}, {Kind: sign.FaultBadPartial}, {Kind: agree.FaultTwoVotes, Proof: []byte{1}},
+	} {
+		_, inCeremony := FromCeremony(ceremony, fault)
+		_, inCommittee := FromCommittee(committee, fault)
+		if inCeremony || inCommittee {
+			t.Errorf("%+v became evidence, want none", fault)
+		}
+	}
+	mustProveNothing(t, "an empty proof", &Evidence{source: sourceAgree, committee: committee})
+}
+
+func TestSummaryHasNoBytesOfTheCulprit(t *testing.T) {
+	e, _ := FromCeremony(ceremony, equivocation("\x1b[2J\nguilty: älice"))
+	summary := must(e.Verify(protocols.VerifyIdentity)).Summary
+	if strings.ContainsFunc(summary, func(r rune) bool { return r < ' ' || r > '~' }) {
+		t.Errorf("summary = %q, want printable ASCII", summary)
+	}
+}
+
+func TestParseTakesExactlyOneBlock(t *testing.T) {
+	e, _ := FromCeremony(ceremony, equivocation("topic"))
+	file := string(e.PEM())
+	mailed := "See below.\r\n" + strings.ReplaceAll(file, "\n", "\r\n") + "\r\n"
+	if got, err := Parse([]byte(mailed)); err != nil || !bytes.Equal(got.Bytes(), e.Bytes()) {
+		t.Errorf("Parse of a mailed file = %v, want the same evidence", err)
+	}
+	for name, text := range map[string]string{
+		"nothing":      "",
+		"two blocks":   file + file,
+		"another type": strings.ReplaceAll(file, "EVIDENCE", "CHARTER"),
+		"a huge file":  file + strings.Repeat("\n", MaxFileSize),
+	} {
+		if _, err := Parse([]byte(text)); !errors.Is(err, ErrMalformed) {
+			t.Errorf("Parse of %s = %v, want ErrMalformed", name, err)
+		}
+	}
+	if _, err := Decode(append(e.Bytes(), make([]byte, MaxSize)...)); !errors.Is(err, ErrMalformed) {
+		t.Errorf("Decode of more than MaxSize = %v, want ErrMalformed", err)
+	}
+}
+
+// FuzzEvidence checks that evidence has one encoding, and that no input convicts anybody but the culprit.
+func FuzzEvidence(f *testing.F) {
+	all := allEvidence()
+	for _, kind := range kinds {
+		f.Add(all[kind].Bytes())
+	}
+	f.Add(all[KindBadDealing].PEM())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		e, err := Decode(b)
+		if err == nil && !bytes.Equal(e.Bytes(), b) {
+			t.Fatalf("evidence encodes as %x, want %x", e.Bytes(), b)
+		}
+		if err != nil {
+			if e, err = Parse(b); err != nil {
+				return
+			}
+		}
+		verdict, err := e.Verify(protocols.VerifyIdentity)
+		if err == nil && (verdict.Culprit != ids[culprit] || verdict.Federation != federation) {
+			t.Fatalf("verdict = %+v, want an error or the true culprit", verdict)
+		}
+		// A faulty member can sign anything, so the code behind the signature checks must not panic either.
+		_, _ = e.Verify(func(protocols.NodeID, []byte, []byte) bool { return true })
+	})
+}
