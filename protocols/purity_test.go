@@ -112,7 +112,7 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 			case slices.Contains(liars, target):
 				found++
 				allowed = isBelow(dir, []string{"internal/legacy/demo", "internal/legacy/sim", "test"}) ||
-					isBelow(dir, liars)
+					isBelow(dir, liars) || dir == "crypto/internal/memcheck/cases"
 			case target == "internal/legacy/demo":
 				allowed = dir == "cmd/node"
 			}

@@ -34,6 +34,8 @@ var operations = []namedCase{
 	{"BIP 445 nonce generation", func() { newNonce(secret()) }},
 	{"ChillDKG and BIP 445 signature", func() { sign(generateKey()) }},
 	{"ChillDKG complaint", complain},
+	{"resharing and acknowledgement", func() { reshareKey() }},
+	{"resharing complaint", complainAboutResharing},
 }
 
 // controls leak on purpose. Valgrind must report each of them, or its silence about the operations means nothing.
@@ -45,6 +47,7 @@ var controls = []namedCase{
 	{"branch on an ECDH key", func() { branchOn(secp.ECDH(secretScalar(), publicPoint())[0]) }},
 	{"branch on a host key", func() { branchOn(newHostKey().Secret()[0]) }},
 	{"branch on a share from ChillDKG", func() { branchOn(generateKey()[0].SecShare.Bytes()[0]) }},
+	{"branch on a reshared share", func() { branchOn(reshareKey()[0]) }},
 }
 
 // The compiler cannot remove a computation that writes to sink or reads from table.

@@ -1,0 +1,64 @@
+//go:build memcheck
+
+package main
+
+import (
+	"errors"
+	"log"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/crypto/reshare/cheat"
+)
+
+// dealShares has two members of a 2-of-3 key deal to two receivers. With spoil, the second dealer cheats receiver 0.
+func dealShares(spoil bool) (session *reshare.Session, dealings []*reshare.Dealing, receiver []byte) {
+	outputs, hostKeys := generateKey(), [][]byte{secret(), secret()}
+	key, _ := reshare.FromChillDKG(outputs[0])
+	params := reshare.Params{OldThreshold: 2, Keys: []reshare.Key{key}, NewThreshold: 2}
+	for _, hostKey := range hostKeys {
+		public, err := chilldkg.HostPubkeyGen(hostKey)
+		check(err)
+		params.Receivers = append(params.Receivers, public)
+	}
+	session, err := reshare.NewSession(params)
+	check(err)
+	for dealer, hostKey := range hostKeys {
+		_, share := reshare.FromChillDKG(outputs[dealer])
+		encoded, err := session.Deal(dealer, hostKey, [][]byte{share})
+		check(err)
+		if spoil && dealer == 1 {
+			encoded, err = cheat.Spoil(session, dealer, hostKey, encoded, 0)
+			check(err)
+		}
+		dealing, err := session.CheckDealing(dealer, encoded)
+		check(err)
+		dealings = append(dealings, dealing)
+	}
+	return session, dealings, hostKeys[0]
+}
+
+// reshareKey runs a resharing and returns the new share of receiver 0.
+func reshareKey() []byte {
+	session, dealings, receiver := dealShares(false)
+	transcript, err := session.Combine(dealings)
+	check(err)
+	_, err = transcript.Acknowledge(receiver, [32]byte(secret()))
+	check(err)
+	_, shares, err := transcript.Shares(receiver)
+	check(err)
+	return shares[0]
+}
+
+// complainAboutResharing has receiver 0 check one good dealing and complain about one bad dealing.
+func complainAboutResharing() {
+	session, dealings, receiver := dealShares(true)
+	transcript, err := session.Combine(dealings)
+	check(err)
+	if _, _, err := transcript.Shares(receiver); !errors.Is(err, reshare.ErrShare) {
+		log.Fatalf("Shares with a bad share returned %v, want ErrShare", err)
+	}
+	complaint, err := session.Complain(dealings, receiver, [32]byte(secret()))
+	check(err)
+	check(session.VerifyComplaint(dealings[1], complaint))
+}

@@ -1,0 +1,31 @@
+//go:build !toygroup
+
+package reshare
+
+import (
+	"fmt"
+	"testing"
+)
+
+// BenchmarkResharing measures each step of one member, for one key at 11 of 16. The cost grows linearly with the keys.
+func BenchmarkResharing(b *testing.B) {
+	for _, suite := range allSuites {
+		c := newCommittee(suite, 0, 11, 16)
+		c.generateKey()
+		h := c.handOver(11, 16)
+		dealing, dealings := h.deal(0), h.dealings(last(11, 16)...)
+		transcript := must(h.Combine(dealings))
+		run := func(step string, f func()) {
+			b.Run(fmt.Sprintf("suite=%d/%s", suite, step), func(b *testing.B) {
+				for b.Loop() {
+					f()
+				}
+			})
+		}
+		run("Deal", func() { h.deal(0) })
+		run("CheckDealing", func() { must(h.CheckDealing(0, dealing)) })
+		run("Combine", func() { must(h.Combine(dealings)) })
+		run("Acknowledge", func() { must(transcript.Acknowledge(h.to.hostSecrets[0], [32]byte{})) })
+		run("Keys", func() { transcript.Keys() })
+	}
+}
