@@ -24,6 +24,12 @@
 //
 //	virtual bytes = 10.5 + 57.5*inputs + 43*outputs   (all outputs P2TR, counts < 253)
 //
+// # Signing for other software
+//
+// A Root is a threshold key without a network or a fixed layout of paths. PSBT.Slots finds the key paths and leaves
+// that a Root can sign in any PSBT, and PSBT.WithSignatures adds the signatures. BIP322Sighash, EncodeBIP322 and
+// VerifyBIP322 sign and verify messages for an address.
+//
 // # What is not guaranteed
 //
 // Nothing here knows the chain: whether a coin exists, is unspent or deep enough

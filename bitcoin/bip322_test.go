@@ -1,0 +1,87 @@
+package bitcoin
+
+import (
+	"encoding/base64"
+	"errors"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+// The test vectors of BIP 322. Both signatures are of "Hello World".
+const (
+	bip322Segwit          = "bc1q9vza2e8x573nczrlzms0wvx3gsqjx7vavgkx0l"
+	bip322SegwitSignature = "AkcwRAIgZRfIY3p7/DoVTty6YZbWS71bc5Vct9p9Fia83eRmw2QCICK/ENGfwLtptFluMGs2KsqoNSk89pO7F29z" +
+		"JLUx9a/sASECx/EgAxlkQpQ9hYjgGu6EBCPMVPwVIVJqO4XCsMvViHI="
+	bip322Taproot          = "bc1ppv609nr0vr25u07u95waq5lucwfm6tde4nydujnu8npg4q75mr5sxq8lt3"
+	bip322TaprootSignature = "AUHd69PrJQEv+oKTfZ8l+WROBHuy9HKrbFCJu7U1iK2iiEy1vMU5EfMtjc+VSHM7aU0SDbak5IUZRVno2P5mjSaf" +
+		"AQ=="
+)
+
+func TestBIP322TransactionsMatchTheVectors(t *testing.T) {
+	script := noError(ParseAddress(Mainnet, bip322Segwit))
+	for message, want := range map[string]string{
+		"":            "1e9654e951a5ba44c8604c4de6c67fd78a27e81dcadcfe1edf638ba3aaebaed6",
+		"Hello World": "88737ae86f2077145f93cc4b153ae9a1cb8d56afa511988c149c5c8c9d93bddf",
+	} {
+		if tx, _ := bip322ToSign(script, []byte(message)); tx.TxHash().String() != want {
+			t.Errorf("to_sign of %q = %v, want %s", message, tx.TxHash(), want)
+		}
+	}
+}
+
+func TestBIP322VectorsVerifyOnlyForTheirAddressAndMessage(t *testing.T) {
+	signatures := map[string]string{bip322Segwit: bip322SegwitSignature, bip322Taproot: bip322TaprootSignature}
+	for signer, signature := range signatures {
+		for address := range signatures {
+			for _, message := range []string{"Hello World", ""} {
+				err := VerifyBIP322(noError(ParseAddress(Mainnet, address)), []byte(message), signature)
+				if want := address == signer && message != ""; (err == nil) != want {
+					t.Errorf("signature of %s for %s and %q: error %v, want valid = %v",
+						signer, address, message, err, want)
+				}
+			}
+		}
+	}
+}
+
+func TestBIP322RefusesWeakSignatures(t *testing.T) {
+	script := noError(noError(testRoot().Derive(nil)).Taproot(nil)).Script()
+	message, secret := []byte("a message"), txscript.TweakTaprootPrivKey(*rootSecret, nil)
+	hash := noError(BIP322Sighash(script, message))
+	valid := EncodeBIP322([64]byte(noError(schnorr.Sign(secret, hash[:])).Serialize()))
+	if err := VerifyBIP322(script, message, valid); err != nil {
+		t.Fatalf("our own signature: %v", err)
+	}
+
+	tx, spent := bip322ToSign(script, message)
+	shared := txscript.NewTxSigHashes(tx, fetcher(tx, []*wire.TxOut{spent}))
+	none := noError(txscript.RawTxInTaprootSignature(tx, shared, 0, 0, script, nil, txscript.SigHashNone, rootSecret))
+	encode := base64.StdEncoding.EncodeToString
+	for name, signature := range map[string]string{
+		"SIGHASH_NONE":   encode(append([]byte{1, 65}, none...)),
+		"trailing byte":  encode(append(noError(base64.StdEncoding.DecodeString(valid)), 0)),
+		"empty witness":  encode([]byte{0}),
+		"empty element":  encode([]byte{1, 0}),
+		"invalid base64": "?",
+	} {
+		if err := VerifyBIP322(script, message, signature); !errors.Is(err, ErrBIP322) {
+			t.Errorf("%s: error %v, want %v", name, err, ErrBIP322)
+		}
+	}
+}
+
+// FuzzBIP322 checks that nobody finds a signature of a message that the vectors' keys never signed.
+func FuzzBIP322(f *testing.F) {
+	f.Add(bip322SegwitSignature)
+	f.Add(bip322TaprootSignature)
+	f.Fuzz(func(t *testing.T, signature string) {
+		for _, address := range []string{bip322Segwit, bip322Taproot} {
+			if VerifyBIP322(noError(ParseAddress(Mainnet, address)), []byte("never signed"), signature) == nil {
+				t.Errorf("%q verifies for %s", signature, address)
+			}
+		}
+	})
+}
