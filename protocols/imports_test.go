@@ -42,7 +42,7 @@ var layers = map[string]layer{
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
 	"modules/keys": {pure: true, imports: application +
-		"protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
+		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
 
 	"p2p": {imports: "p2p/... protocols internal/repeat"},

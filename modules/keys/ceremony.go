@@ -1,0 +1,155 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// none is the hash of a blob that does not exist yet.
+var none module.Hash
+
+// A ceremony is one attempt to generate a key and, in a reconfiguration, to reshare all live keys (K2, K3).
+type ceremony struct {
+	number uint64
+	order  Order
+
+	// reconfiguration is the number that the membership has given to the target, and 0 for a signer key.
+	reconfiguration uint64
+
+	// participants receive shares: the target in a reconfiguration, and otherwise the committee.
+	participants []dkg.Member
+
+	// record and public are the result of the key generation. They are zero until a key record is in the log.
+	record module.Hash
+	public []byte
+
+	// sessions cover every live key once in a reconfiguration. Otherwise there are none.
+	sessions []*session
+}
+
+func (c *ceremony) form(cd *codec.Codec) {
+	codec.Int(cd, 8, &c.number, &c.reconfiguration)
+	c.order.form(cd)
+	formParticipants(cd, &c.participants)
+	cd.Fixed(c.record[:])
+	codec.Bytes(cd, 1, &c.public)
+	codec.List(cd, 2, &c.sessions, func(s **session) { codec.New(cd, s).form(cd) })
+}
+
+func (c *ceremony) isReconfiguration() bool { return strings.HasPrefix(c.order.Name, TreasuryPrefix) }
+
+// serves reports whether the ceremony deals to the present target of a reconfiguration.
+func (c *ceremony) serves(change membership.Reconfiguration) bool {
+	return c.isReconfiguration() && c.reconfiguration == change.Number
+}
+
+// isComplete reports whether every participant holds a verified share of every key (K5).
+func (c *ceremony) isComplete() bool {
+	return c.record != none && !slices.ContainsFunc(c.sessions, func(s *session) bool { return !s.isComplete() })
+}
+
+// indexOf returns the index of a participant, or -1.
+func (c *ceremony) indexOf(id module.MemberID) int {
+	return slices.IndexFunc(c.participants, func(p dkg.Member) bool { return p.ID == id })
+}
+
+func (c *ceremony) participantIDs() []module.MemberID {
+	return protocols.Map(c.participants, func(p dkg.Member) module.MemberID { return p.ID })
+}
+
+// context returns what identifies the ceremony in all signatures of its key generation, and in evidence.
+func (c *ceremony) context(view module.View) evidence.Ceremony {
+	return evidence.Ceremony{Federation: view.Committee().Federation, Number: c.number, Participants: c.participants}
+}
+
+// generationParams returns the parameters of the ceremony's key generation.
+func (c *ceremony) generationParams(view module.View) dkg.Params {
+	return dkg.Params{
+		Ceremony:     c.context(view).ID(),
+		Suite:        c.order.Suite,
+		Threshold:    protocols.Threshold(len(c.participants)),
+		Participants: c.participants,
+	}
+}
+
+// startReconfiguration replaces any running ceremony. An interrupted signer key stays first in the queue (K7).
+func (m *Module) startReconfiguration(env module.Env, change membership.Reconfiguration) {
+	m.start(env, &ceremony{
+		order:           Order{Name: fmt.Sprint(TreasuryPrefix, env.Committee().Number+1), Suite: Bitcoin},
+		reconfiguration: change.Number,
+		sessions:        planSessions(m.keys),
+	}, change.Target)
+}
+
+// start gives a ceremony its number and its participants, and makes it the running ceremony.
+func (m *Module) start(env module.Env, c *ceremony, participants []module.MemberID) {
+	m.ceremonies++
+	c.number = m.ceremonies
+	for _, id := range participants {
+		c.participants = append(c.participants, dkg.Member{ID: id, HostKey: m.members.Card(id).Host})
+	}
+	m.running = c
+
+	event := CeremonyStarted{Number: c.number, Key: c.order, Participants: c.participantIDs()}
+	for _, s := range c.sessions {
+		event.Inherited += len(s.keys)
+	}
+	env.Emit(event)
+}
+
+// applyKeyRecord takes the result of the key generation. All participants have signed it, so anybody may bring it.
+func (m *Module) applyKeyRecord(env module.Env, s statement) error {
+	c := m.running
+	switch {
+	case s.ceremony > m.ceremonies:
+		return ErrStale
+	case c == nil || c.number != s.ceremony || c.record != none:
+		return nil // Every member brings the record, so all but the first come late.
+	}
+	params := c.generationParams(env)
+	key, err := dkg.VerifyRecord(params, s.body)
+	if err != nil {
+		return fmt.Errorf("keys: key record: %w: %w", module.ErrForged, err)
+	}
+	result := record{keys: []reshare.Key{reshare.Key(key)}, generation: &params, data: s.body}
+	c.record, c.public = env.PutBlob(result.encode()), bytes.Clone(key.Public)
+	if !c.isReconfiguration() {
+		m.queue = slices.Delete(m.queue, 0, 1)
+		m.finish(env)
+	}
+	return nil
+}
+
+// finish ends the running ceremony, which is complete, and makes its key live.
+func (m *Module) finish(env module.Env) {
+	c, committee := m.running, env.Committee()
+	key := Key{
+		Name:      c.order.Name,
+		Kind:      Signer,
+		Suite:     c.order.Suite,
+		Public:    c.public,
+		Committee: committee.Number,
+		Record:    c.record,
+		request:   c.order.Request,
+	}
+	if c.isReconfiguration() {
+		key.Kind = Treasury
+	}
+	if key.Suite == Bitcoin {
+		key.ChainCode = bitcoin.ChainCode(committee.Federation, [33]byte(key.Public))
+	}
+	m.keys = append(m.keys, key)
+	m.running = nil
+	env.Emit(KeyCreated{Key: key.clone()})
+}

@@ -1,0 +1,540 @@
+package keys
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+var full = flag.Bool("full", false, "run more seeds and larger committees")
+
+// Durations in virtual time.
+const (
+	second    protocols.Time = 1000
+	timeLimit                = 120 * second
+	patience                 = 600 * second // for a node that owes a step
+)
+
+// A cluster is a federation in virtual time. Its nodes run the real replica, membership and keys, and all threshold
+// cryptography is real. Only identity signatures are cheap fakes. The test fails if two nodes reach different states,
+// or if an honest node is blamed, fails, or sends a statement that the log takes for a forgery.
+type cluster struct {
+	*drivetest.World[*node, module.Event]
+	charter *membership.Charter
+	members []*member // the founders in the order of committee 0, then the other nodes
+
+	keepEntries uint64                 // for replica.Config
+	states      map[uint64]module.Hash // by slot
+	signers     map[module.Hash][]int  // by signing task: the nodes that list it
+	muteSigning bool                   // whether signing tasks are left undone
+}
+
+// A member is what survives the restart of a node, besides its disk.
+type member struct {
+	secrets *memberkey.Keys
+	card    *membership.Card
+	id      module.MemberID
+	events  []module.Event // of the running process
+
+	isFaulty bool
+
+	// tamper, if set, replaces the statements that the keys' reactor desires.
+	tamper func(n *node, local module.Local, statements [][]byte) [][]byte
+
+	// intercept, if set, sees each input of the keys' reactor first, and returns true to swallow it.
+	intercept func(n *node, input module.Input, out *module.Effects) bool
+}
+
+func newMember(tb testing.TB, i int) *member {
+	seed := module.Sum("test seed", fmt.Append(nil, i))
+	secrets, err := memberkey.Derive(seed[:], 0)
+	if err != nil {
+		tb.Fatalf("Derive(seed %d): %v", i, err)
+	}
+	card, err := membership.NewCard(secrets, fmt.Sprint("node", i), 1, nil, func() [32]byte { return seed })
+	if err != nil {
+		tb.Fatalf("NewCard(node %d): %v", i, err)
+	}
+	return &member{secrets: secrets, card: card, id: card.NodeID()}
+}
+
+func (m *member) sign(preimage []byte) ([64]byte, error) {
+	return [64]byte(drivetest.Sign(m.id, preimage)), nil
+}
+
+// newCluster returns n founders that have not started.
+func newCluster(tb testing.TB, n int, seed uint64) *cluster {
+	c := &cluster{
+		World:   drivetest.New[*node, module.Event](tb, seed),
+		states:  make(map[uint64]module.Hash),
+		signers: make(map[module.Hash][]int),
+	}
+	for i := range n {
+		c.members = append(c.members, newMember(tb, i))
+	}
+	cards := protocols.Map(c.members, func(m *member) *membership.Card { return m.card })
+	modules := []membership.ModuleSpec{{Name: membership.Name, Version: 1}, {Name: Name, Version: 1}}
+	var err error
+	if c.charter, err = membership.NewCharter("test", "regtest", cards, modules); err != nil {
+		tb.Fatalf("NewCharter: %v", err)
+	}
+	founders := c.charter.Committee().Members
+	slices.SortFunc(c.members, func(a, b *member) int {
+		return slices.Index(founders, a.id) - slices.Index(founders, b.id)
+	})
+	for _, m := range c.members {
+		c.Join(m.id)
+	}
+	c.Restore, c.Out = c.newNode, c.record
+	c.Fault = func(i int, fault protocols.Fault) {
+		if culprit := c.Index(fault.Culprit); !c.members[culprit].isFaulty {
+			tb.Fatalf("node %d blames honest node %d: %s (%s)", i, culprit, fault.Kind, fault.Detail)
+		}
+	}
+	return c
+}
+
+// found returns a running federation of n members whose first treasury key is usable.
+func found(tb testing.TB, n int) *cluster {
+	tb.Helper()
+	c := newCluster(tb, n, 1)
+	c.startAll()
+	c.waitUsable("treasury/1")
+	return c
+}
+
+func (c *cluster) node(i int) *node { return c.Nodes[i].M }
+
+// running returns the honest nodes that run.
+func (c *cluster) running() (nodes []*node) {
+	for i, m := range c.members {
+		if c.Up(i) && !m.isFaulty {
+			nodes = append(nodes, c.node(i))
+		}
+	}
+	return nodes
+}
+
+// witness returns an honest member that runs.
+func (c *cluster) witness() *node {
+	return protocols.Find(c.running(), func(n *node) bool { return n.replica.Committee().Has(n.id) })
+}
+
+func (c *cluster) record(i int, event module.Event) {
+	m := c.members[i]
+	m.events = append(m.events, event)
+	switch event := event.(type) {
+	case replica.Applied:
+		if want, ok := c.states[event.Slot]; ok && event.State != want {
+			c.Fatalf("node %d: state after slot %d = %v, want %v", i, event.Slot, event.State, want)
+		}
+		c.states[event.Slot] = event.State
+	case replica.Skipped:
+		if author := c.Index(event.Author); !c.members[author].isFaulty && !errors.Is(event.Err, ErrStale) {
+			c.Logf("the log skipped a statement that node %d sent or relayed: %v", author, event.Err)
+			if !slices.ContainsFunc(c.members, func(m *member) bool { return m.isFaulty }) {
+				c.Fail()
+			}
+		}
+	case replica.Diverged, replica.Halted:
+		c.Fatalf("node %d stopped: %+v", i, event)
+	case replica.Released:
+		c.After(0, i, func() { c.stop(i) })
+	case *evidence.Evidence:
+		if err := c.node(i).watchdog.Report(event); err != nil {
+			c.Fatalf("node %d: the membership refuses its evidence: %v", i, err)
+		}
+		c.node(i).wakeAt = 0
+	}
+}
+
+func (c *cluster) startAll() {
+	for i := range c.members {
+		c.start(i)
+	}
+}
+
+// start starts a node from its disk and connects it to the running nodes.
+func (c *cluster) start(i int) {
+	c.Start(i)
+	for j := range c.members {
+		if j != i && c.Up(j) {
+			c.Do(i, c.node(i).peerUp(c.Now, c.members[j].id))
+			c.Do(j, c.node(j).peerUp(c.Now, c.members[i].id))
+		}
+	}
+}
+
+func (c *cluster) stop(i int) {
+	c.Stop(i)
+	for j := range c.members {
+		if c.Up(j) {
+			c.node(j).replica.PeerDown(c.Now, c.members[i].id)
+		}
+	}
+}
+
+// waitFor runs until a condition holds at all honest nodes that run, and fails the test after a time limit.
+func (c *cluster) waitFor(limit protocols.Time, what string, holds func(*node) bool) {
+	c.Helper()
+	lagging := func() *node { return protocols.Find(c.running(), func(n *node) bool { return !holds(n) }) }
+	c.Until(limit, func() bool { return lagging() == nil })
+	if n := lagging(); n != nil {
+		c.Fatalf("node %d: timed out waiting for %s; waits: %+v", n.index, what, n.replica.Status(c.Now).Waits)
+	}
+}
+
+// waitUsable waits until a key is usable and all members have their shares of all keys, and returns that key.
+func (c *cluster) waitUsable(name string) Key {
+	c.Helper()
+	c.waitFor(timeLimit, "key "+name, func(n *node) bool {
+		key, _ := n.state.Key(name)
+		lacksShare := func(key Key) bool { return n.reactor.holding(key) == nil }
+		return key.Usable && !(n.replica.Committee().Has(n.id) && slices.ContainsFunc(n.state.keys, lacksShare))
+	})
+	key, _ := c.witness().state.Key(name)
+	return key
+}
+
+// open has a member open a request and returns its number.
+func (c *cluster) open(author *node, name string, body []byte) (id module.RequestID) {
+	c.Helper()
+	ticket, err := author.replica.Open(c.Now, name, body, replica.OpenOptions{})
+	if err != nil {
+		c.Fatalf("node %d: Open: %v", author.index, err)
+	}
+	c.waitFor(timeLimit, "a request to open", func(n *node) bool {
+		for _, e := range eventsOf[replica.Confirmed](author.member) {
+			if e.Ticket == ticket {
+				id = e.Request
+			}
+		}
+		return slices.ContainsFunc(n.replica.Requests(), func(r replica.Request) bool { return r.ID == id })
+	})
+	return id
+}
+
+// approve has all honest members vote for a request, and returns the error of its Decide.
+func (c *cluster) approve(id module.RequestID) (err error) {
+	c.Helper()
+	witness := c.witness()
+	for _, n := range c.running() {
+		if _, err := n.replica.Vote(c.Now, id, true); err != nil && !errors.Is(err, replica.ErrNotMember) {
+			c.Fatalf("node %d: Vote(%d): %v", n.index, id, err)
+		}
+	}
+	c.waitFor(timeLimit, "a request to end", func(*node) bool {
+		return slices.ContainsFunc(eventsOf[replica.Ended](witness.member), func(e replica.Ended) bool {
+			err = e.Err
+			return e.ID == id
+		})
+	})
+	return err
+}
+
+// decide opens a request and has it approved.
+func (c *cluster) decide(name string, body []byte) {
+	c.Helper()
+	if err := c.approve(c.open(c.witness(), name, body)); err != nil {
+		c.Fatalf("an approved request to module %s was refused: %v", name, err)
+	}
+}
+
+// newKey makes a signer key.
+func (c *cluster) newKey(name string, suite Suite) Key {
+	c.Helper()
+	c.decide(Name, NewKeyRequest(name, suite))
+	return c.waitUsable(name)
+}
+
+// addNode adds a node that has not started, and returns its index.
+func (c *cluster) addNode() int {
+	m := newMember(c, len(c.members))
+	c.members = append(c.members, m)
+	c.Join(m.id)
+	return len(c.members) - 1
+}
+
+// admit decides the admission of a node, which replaces a member unless that is empty.
+func (c *cluster) admit(i int, replaces module.MemberID) {
+	c.Helper()
+	c.decide(membership.Name, membership.AdmitRequest(c.members[i].card, replaces))
+}
+
+// join starts a new node, admits it, and waits for the committee that has it.
+func (c *cluster) join(replaces module.MemberID) {
+	c.Helper()
+	i, next := c.addNode(), c.witness().replica.Committee().Number+1
+	c.start(i)
+	c.admit(i, replaces)
+	c.waitUsable(fmt.Sprint(TreasuryPrefix, next))
+}
+
+// offerSigning notes that a node lists a task. When t members do, they sign, and one of them learns the result.
+func (c *cluster) offerSigning(n *node, task module.SigningTask) {
+	if c.muteSigning {
+		return
+	}
+	committee := n.replica.Committee()
+	signers := slices.DeleteFunc(c.signers[task.ID], func(i int) bool {
+		if !c.Up(i) || i == n.index || c.node(i).replica.Committee().ID != committee.ID {
+			return true
+		}
+		_, ok := c.node(i).reactor.Share(task.Key)
+		return !ok
+	})
+	c.signers[task.ID] = append(signers, n.index)
+	if len(c.signers[task.ID]) >= committee.Threshold() {
+		signature := c.signWith(task.Key, task.Items[0].Message, protocols.Map(c.signers[task.ID], c.node))
+		n.reactor.Signed(n.local(Name), task.ID, [][]byte{signature})
+		n.wakeAt = 0
+		delete(c.signers, task.ID)
+	}
+}
+
+// signWith runs package sign among some members, with the shares that their reactors give out.
+func (c *cluster) signWith(public, message []byte, signers []*node) (signature []byte) {
+	c.Helper()
+	type step struct {
+		from    module.MemberID
+		effects protocols.Effects[sign.Event]
+	}
+	var steps []step
+	machines := make(map[module.MemberID]*sign.Machine)
+	for _, n := range signers {
+		committee := n.replica.Committee()
+		machine, err := sign.New(sign.Config{
+			Self: n.id, Members: committee.Members, Federation: committee.ID, Sign: n.sign, Verify: drivetest.Verify,
+			Rand: rand.NewChaCha8(module.Sum("test nonces", fmt.Append(nil, c.Rand.Uint64()))),
+		})
+		key, ok := n.reactor.Share(public)
+		if err != nil || !ok {
+			c.Fatalf("node %d: sign.New = %v, and has a share of %x: %t", n.index, err, public, ok)
+		}
+		if err := machine.AddKey(key); err != nil {
+			c.Fatalf("node %d: AddKey(%x): %v", n.index, public, err)
+		}
+		machines[n.id] = machine
+		items := []sign.Item{{Message: message}}
+		steps = append(steps, step{n.id, machine.ApproveWithCoordinator(0, [32]byte{1}, key.ID, items, signers[0].id)})
+	}
+	for ; len(steps) > 0; steps = steps[1:] {
+		from, effects := steps[0].from, steps[0].effects
+		for _, event := range effects.Out {
+			if signed, ok := event.(sign.Signed); ok {
+				return signed.Signatures[0]
+			}
+		}
+		for _, job := range effects.Work {
+			steps = append(steps, step{from, machines[from].Done(0, job.ID, job.Run())})
+		}
+		for _, envelope := range effects.Send {
+			if to := machines[envelope.To]; to != nil {
+				steps = append(steps, step{envelope.To, to.Step(0, from, bytes.Clone(envelope.Body))})
+			}
+		}
+		if len(steps) == 1 && machines[signers[0].id].Deadline() == 0 {
+			steps = append(steps, step{signers[0].id, machines[signers[0].id].Tick(0)})
+		}
+	}
+	c.Fatalf("%d members could not sign with key %x", len(signers), public)
+	return nil
+}
+
+// mustSign checks that the newest t honest members can sign with a key as it was when it was made.
+func (c *cluster) mustSign(key Key) {
+	c.Helper()
+	committee := c.witness().replica.Committee()
+	signers := slices.DeleteFunc(c.running(), func(n *node) bool { return !committee.Has(n.id) })
+	message := module.Sum("test message", key.Public)
+	signature := c.signWith(key.Public, message[:], signers[len(signers)-committee.Threshold():])
+	if !key.verify(message[:], signature) {
+		c.Fatalf("the signature of committee %d is invalid under key %q", committee.Number, key.Name)
+	}
+}
+
+func (c *cluster) ids(nodes ...int) []module.MemberID {
+	return slices.Sorted(slices.Values(protocols.Map(nodes, func(i int) module.MemberID { return c.members[i].id })))
+}
+
+// waitOwing waits until all honest nodes see that exactly these nodes owe a step.
+func (c *cluster) waitOwing(nodes ...int) {
+	c.Helper()
+	c.Run(20 * second)
+	for _, n := range c.running() {
+		if got := protocols.Map(n.reactor.Owing(), c.Index); !slices.Equal(n.reactor.Owing(), c.ids(nodes...)) {
+			c.Fatalf("node %d: Owing = nodes %v, want %v", n.index, got, nodes)
+		}
+	}
+}
+
+func eventsOf[T any](m *member) (found []T) {
+	for _, event := range m.events {
+		if event, ok := event.(T); ok {
+			found = append(found, event)
+		}
+	}
+	return found
+}
+
+// A node is one process. It wires replica and reactors together as a real member does.
+type node struct {
+	*member
+	cluster *cluster
+	index   int
+
+	replica  *replica.Replica
+	roster   *membership.Module
+	watchdog *membership.Reactor
+	state    *Module
+	reactor  *Reactor
+
+	wakeAt protocols.Time // when the reactors must advance
+}
+
+// The prefixes of records, messages and jobs.
+const (
+	ofReplica    = "r"
+	ofKeys       = "k"
+	ofMembership = "m"
+)
+
+func (c *cluster) newNode(i int, records []protocols.Record) (*node, module.Effects) {
+	m := c.members[i]
+	m.events = nil
+	n := &node{member: m, cluster: c, index: i, roster: membership.New(c.charter, drivetest.Verify)}
+	n.state = New(n.roster, drivetest.Verify)
+	n.reactor = NewReactor(n.state, ReactorConfig{HostSecret: m.secrets.Host.Secret, Sign: m.sign})
+	n.watchdog = membership.NewReactor(n.roster, membership.ReactorConfig{
+		Owing:    n.reactor.Owing,
+		Timeouts: membership.Timeouts{MemberSteps: patience, ApplicantSteps: patience},
+	})
+	owned := func(prefix string) (own []protocols.Record) {
+		for _, r := range records {
+			if key, ok := strings.CutPrefix(r.Key, prefix); ok {
+				own = append(own, protocols.Record{Key: key, Value: r.Value})
+			}
+		}
+		return own
+	}
+	r, effects, err := replica.New(replica.Config{
+		Self:     m.id,
+		Founders: c.charter.Committee(),
+		Charter:  []replica.ModuleVersion{{Name: membership.Name, Version: 1}, {Name: Name, Version: 1}},
+		Modules: []module.Instance{
+			{Module: n.roster, Reactor: n.watchdog},
+			{Module: n.state, Reactor: tamperedReactor{n.reactor, n}},
+		},
+		Sign:        m.sign,
+		Verify:      drivetest.Verify,
+		Date:        func() int64 { return 1_800_000_000_000 + int64(c.Now) },
+		Nonce:       c.Rand.Uint64(),
+		KeepEntries: c.keepEntries,
+		KeepTime:    protocols.Time(min(1, c.keepEntries)),
+	}, owned(ofReplica))
+	if err = errors.Join(err, n.reactor.Start(owned(ofKeys)), n.watchdog.Start(owned(ofMembership))); err != nil {
+		c.Fatalf("node %d does not start: %v", i, err)
+	}
+	n.replica = r
+	return n, prefixed(ofReplica, effects)
+}
+
+type tamperedReactor struct {
+	*Reactor
+	node *node
+}
+
+func (r tamperedReactor) Desired(local module.Local) (statements, findings [][]byte) {
+	statements, findings = r.Reactor.Desired(local)
+	if r.node.tamper != nil {
+		statements = r.node.tamper(r.node, local, statements)
+	}
+	return statements, findings
+}
+
+func prefixed(prefix string, e module.Effects) module.Effects {
+	for i := range e.Persist {
+		e.Persist[i].Key = prefix + e.Persist[i].Key
+	}
+	for i := range e.Send {
+		e.Send[i].Body = append([]byte(prefix), e.Send[i].Body...)
+	}
+	for i := range e.Work {
+		e.Work[i].ID = prefix + e.Work[i].ID
+	}
+	return e
+}
+
+func (n *node) local(name string) module.Local { return n.replica.Local(n.cluster.Now, name) }
+
+func (n *node) handle(input module.Input) (out module.Effects) {
+	n.wakeAt = 0
+	if n.intercept == nil || !n.intercept(n, input, &out) {
+		out = n.reactor.Handle(n.local(Name), input)
+	}
+	return prefixed(ofKeys, out)
+}
+
+func (n *node) peerUp(now protocols.Time, id module.MemberID) module.Effects {
+	out := prefixed(ofReplica, n.replica.PeerUp(now, id))
+	out.Append(n.handle(module.PeerUp{Peer: id}))
+	return out
+}
+
+func (n *node) Step(now protocols.Time, from module.MemberID, body []byte) module.Effects {
+	n.watchdog.Heard(now, from)
+	if string(body[:1]) == ofKeys {
+		return n.handle(module.Message{From: from, Body: body[1:]})
+	}
+	return prefixed(ofReplica, n.replica.Step(now, from, body[1:]))
+}
+
+func (n *node) Done(_ protocols.Time, id string, result any) module.Effects {
+	return n.handle(module.JobDone{ID: id[1:], Result: result})
+}
+
+func (n *node) Deadline() protocols.Time { return min(n.wakeAt, n.replica.Deadline()) }
+
+func (n *node) Tick(now protocols.Time) module.Effects {
+	out := prefixed(ofReplica, n.replica.Tick(now))
+	n.wakeAt = protocols.Never
+	if !n.replica.UpToDate() {
+		return out
+	}
+	if n.index == 1 { // One node keeps dropping its caches, so that nothing outside the snapshot can matter.
+		if err := n.state.Restore(n.state.Snapshot()); err != nil {
+			n.cluster.Fatalf("Restore(Snapshot()): %v", err)
+		}
+	}
+	advance := func(prefix, name string, service module.Service) {
+		effects, changed, deadline := service.Advance(n.local(name))
+		out.Append(prefixed(prefix, effects))
+		n.wakeAt = min(n.wakeAt, deadline)
+		if changed {
+			n.replica.Refresh(now)
+		}
+	}
+	advance(ofKeys, Name, n.reactor)
+	advance(ofMembership, membership.Name, n.watchdog)
+	if err := n.reactor.failure(); err != nil && !n.isFaulty {
+		n.cluster.Fatalf("node %d has failed: %v", n.index, err)
+	}
+	for _, task := range n.reactor.Signing(n.local(Name)) {
+		n.cluster.offerSigning(n, task)
+	}
+	return out
+}

@@ -1,0 +1,174 @@
+package keys
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A peer can make this node repeat all its broadcast messages four times at once, and then once in ten seconds.
+const (
+	resendSeconds = 10
+	resendBurst   = 4
+)
+
+// A message travels between the reactors of two nodes. An empty body asks the receiver to send all its messages of the
+// ceremony again. Any other body is a message of package echo.
+type message struct {
+	ceremony uint64
+	body     []byte
+}
+
+func (m *message) form(c *codec.Codec) {
+	codec.Int(c, 8, &m.ceremony)
+	c.Rest(&m.body)
+}
+
+// A generation is this node's part in the key generation of one ceremony: package dkg on top of package echo (K2).
+type generation struct {
+	context evidence.Ceremony
+	peers   []*peer // the other members and participants
+	journal journal
+
+	broadcast *echo.Machine
+	machine   *dkg.Machine
+
+	// err is a local failure that kept this node from broadcasting.
+	err error
+}
+
+// A peer is another node in a generation.
+type peer struct {
+	id module.MemberID
+
+	// needsResend is true from the peer's request, or a loss of messages, until the budget allows the resending.
+	needsResend bool
+	budget      protocols.Bucket
+}
+
+// openGeneration starts or resumes the key generation of the running ceremony.
+func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*generation, error) {
+	c, committee, verify := r.state.running, local.Committee(), r.state.verify
+	g := &generation{context: c.context(local), journal: r.journal}
+	machine, started, err := dkg.New(dkg.Config{
+		Params: c.generationParams(local), Self: local.Self(), HostSecret: r.cfg.HostSecret, Notary: g.context.Notary(verify),
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	// Only the committee's echoes count, so delivery does not depend on applicants.
+	guests := slices.DeleteFunc(c.participantIDs(), committee.Has)
+	nodes := slices.Concat(committee.Members, guests)
+	broadcast, restored, err := echo.Restore(echo.Config{
+		Federation: g.context.ID(), Self: local.Self(), Members: nodes, Guests: guests,
+		Sign: r.cfg.Sign, Verify: verify, Admit: machine.Admits,
+	}, r.journal.records(c.number))
+	if err != nil {
+		return nil, err
+	}
+	g.machine, g.broadcast = machine, broadcast
+
+	// Peers that opened the ceremony earlier have sent messages that this node has dropped (M6).
+	for _, node := range nodes {
+		if node != local.Self() {
+			budget := protocols.Bucket{Rate: 1, Burst: resendBurst * resendSeconds}
+			g.peers = append(g.peers, &peer{id: node, budget: budget})
+			g.send(node, nil, out)
+		}
+	}
+	g.routeBroadcast(local.Now(), restored, out)
+	g.routeMachine(local.Now(), started, out)
+	return g, nil
+}
+
+func (g *generation) send(to module.MemberID, body []byte, out *module.Effects) {
+	m := message{ceremony: g.context.Number, body: body}
+	out.Send = append(out.Send, protocols.Envelope{To: to, Body: codec.Write(m.form)})
+}
+
+// peer returns another member or participant, or nil.
+func (g *generation) peer(id module.MemberID) *peer {
+	return protocols.Find(g.peers, func(p *peer) bool { return p.id == id })
+}
+
+// receive handles the body of a message of this ceremony.
+func (g *generation) receive(now protocols.Time, from module.MemberID, body []byte, out *module.Effects) {
+	switch p := g.peer(from); {
+	case p == nil:
+	case len(body) == 0:
+		p.needsResend = true
+	default:
+		g.routeBroadcast(now, g.broadcast.Step(now, from, body), out)
+	}
+}
+
+// peerUp makes up for messages that were lost, which may include this node's own request to resend.
+func (g *generation) peerUp(id module.MemberID, out *module.Effects) {
+	if p := g.peer(id); p != nil {
+		p.needsResend = true
+		g.send(id, nil, out)
+	}
+}
+
+// advance does what is due, and returns when it must be called again.
+func (g *generation) advance(now protocols.Time, out *module.Effects) protocols.Time {
+	deadline := protocols.Never
+	for _, p := range g.peers {
+		switch {
+		case !p.needsResend:
+		case p.budget.Take(now, resendSeconds):
+			p.needsResend = false
+			g.routeBroadcast(now, g.broadcast.Resync(now, p.id), out)
+		default:
+			deadline = min(deadline, p.budget.When(resendSeconds))
+		}
+	}
+	if g.broadcast.Deadline() <= now {
+		g.routeBroadcast(now, g.broadcast.Tick(now), out)
+	}
+	return min(deadline, g.broadcast.Deadline())
+}
+
+// routeBroadcast carries out the effects of package echo, and gives what it delivers to package dkg.
+func (g *generation) routeBroadcast(now protocols.Time, e echo.Effects, out *module.Effects) {
+	g.journal.persist(g.context.Number, e.Persist, out)
+	for _, envelope := range e.Send {
+		g.send(envelope.To, envelope.Body, out)
+	}
+	g.report(e.Faults, out)
+	for _, d := range e.Out {
+		g.routeMachine(now, g.machine.Delivered(d.Sender, d.Topic, d.Payload, d.Signature), out)
+	}
+}
+
+// routeMachine carries out the effects of package dkg, and gives what it broadcasts to package echo.
+func (g *generation) routeMachine(now protocols.Time, e dkg.Effects, out *module.Effects) {
+	out.Work = append(out.Work, e.Work...)
+	g.report(e.Faults, out)
+	for _, event := range e.Out {
+		if b, ok := event.(dkg.Broadcast); ok {
+			effects, err := g.broadcast.Broadcast(now, b.Topic, b.Payload)
+			if err != nil {
+				g.err = fmt.Errorf("key generation: %w", err)
+			}
+			g.routeBroadcast(now, effects, out)
+		}
+	}
+}
+
+// report passes faults on. A proof means something only together with the ceremony, so it leaves as evidence.
+func (g *generation) report(faults []protocols.Fault, out *module.Effects) {
+	for _, fault := range faults {
+		if proof, ok := evidence.FromCeremony(g.context, fault); ok {
+			out.Out = append(out.Out, proof)
+		}
+		out.Blame(fault.Culprit, fault.Kind, fault.Detail)
+	}
+}

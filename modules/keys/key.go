@@ -1,0 +1,150 @@
+package keys
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Suite is a signature scheme: [Bitcoin], or a ciphersuite of RFC 9591.
+type Suite = rfc9591.Suite
+
+// Bitcoin is the suite of keys that make BIP 340 signatures, by BIP 445.
+const Bitcoin Suite = 0
+
+// A Kind tells what a key may sign (K1).
+type Kind uint8
+
+const (
+	// Treasury keys hold the federation's coins and sign only what the log has decided. Each committee makes one.
+	Treasury Kind = iota + 1
+
+	// Signer keys sign what the members' validators approve, outside the log. They are made on request.
+	Signer
+)
+
+// String returns "treasury" or "signer".
+func (k Kind) String() string {
+	if k == Treasury {
+		return "treasury"
+	}
+	return "signer"
+}
+
+// TreasuryPrefix begins the name of every treasury key. The number of the committee that made the key follows.
+const TreasuryPrefix = "treasury/"
+
+// A Key is the public part of a threshold key. Only Usable, Record and Position ever change.
+type Key struct {
+	// Name is unique among the live keys.
+	Name  string
+	Kind  Kind
+	Suite Suite
+
+	// Public is the public key in the encoding of its suite. For a Bitcoin key that is a compressed point of 33 bytes.
+	Public []byte
+
+	// ChainCode is the BIP 32 chain code of a Bitcoin key, and zero in other suites (K6).
+	ChainCode [32]byte
+
+	// Committee is the number of the first committee that held the key. A threshold of that committee, or of any later
+	// committee, can sign with the key for ever.
+	Committee uint32
+
+	// Usable is true once the log holds a signature by the key. Until then nobody may rely on the key (K6).
+	Usable bool
+
+	// Record is the hash of the blob from which the current committee's shares follow (K9). A record of resharing
+	// covers several keys, and Position is the index of this key among them.
+	Record   module.Hash
+	Position int
+
+	// request is the request that the key was made for, and 0 for a treasury key.
+	request module.RequestID
+}
+
+func (k *Key) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &k.Name)
+	codec.Int(c, 1, &k.Kind)
+	codec.Int(c, 1, &k.Suite)
+	codec.Bytes(c, 1, &k.Public)
+	c.Fixed(k.ChainCode[:], k.Record[:])
+	codec.Int(c, 4, &k.Committee)
+	c.Bool(&k.Usable)
+	codec.Int(c, 1, &k.Position)
+	codec.Int(c, 8, &k.request)
+}
+
+// clone returns a copy that shares no memory with the state.
+func (k Key) clone() Key {
+	k.Public = bytes.Clone(k.Public)
+	return k
+}
+
+// Keys returns the live keys, oldest first. The list includes keys that are not usable yet.
+func (m *Module) Keys() []Key {
+	keys := make([]Key, len(m.keys))
+	for i, key := range m.keys {
+		keys[i] = key.clone()
+	}
+	return keys
+}
+
+// Key returns the live key with that name, which may not be usable yet.
+func (m *Module) Key(name string) (Key, bool) {
+	if i := m.indexOfName(name); i >= 0 {
+		return m.keys[i].clone(), true
+	}
+	return Key{}, false
+}
+
+// Treasury returns the current treasury key, which is the newest usable one. It returns false until the founding is
+// complete.
+func (m *Module) Treasury() (Key, bool) {
+	for _, key := range slices.Backward(m.keys) {
+		if key.Kind == Treasury && key.Usable {
+			return key.clone(), true
+		}
+	}
+	return Key{}, false
+}
+
+// Queued returns the keys that members have decided to make and that do not exist yet, in the order in which they will
+// be made.
+func (m *Module) Queued() []Order { return slices.Clone(m.queue) }
+
+// An Order describes a key that a ceremony will make.
+type Order struct {
+	Name  string
+	Suite Suite
+
+	// Request is the request that was decided, and 0 for a treasury key.
+	Request module.RequestID
+}
+
+func (o *Order) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &o.Name)
+	codec.Int(c, 1, &o.Suite)
+	codec.Int(c, 8, &o.Request)
+}
+
+// indexOfName returns the index of a live key, or -1.
+func (m *Module) indexOfName(name string) int {
+	return slices.IndexFunc(m.keys, func(key Key) bool { return key.Name == name })
+}
+
+// indexOfPublic returns the index of a live key, or -1.
+func (m *Module) indexOfPublic(public []byte) int {
+	return slices.IndexFunc(m.keys, func(key Key) bool { return bytes.Equal(key.Public, public) })
+}
+
+// suiteName returns the name of a suite for people.
+func suiteName(suite Suite) string {
+	if suite == Bitcoin {
+		return "bitcoin"
+	}
+	return suite.String()
+}

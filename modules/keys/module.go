@@ -1,0 +1,211 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors for statements and findings that the module refuses.
+var (
+	ErrStale  = errors.New("keys: it is about another ceremony or other dealings")
+	ErrSender = errors.New("keys: the sender has no such part in the ceremony")
+)
+
+// Membership is what this module needs from the module that chooses the committee. *membership.Module implements it.
+type Membership interface {
+	// Reconfiguration returns the running reconfiguration, if there is one.
+	Reconfiguration() (membership.Reconfiguration, bool)
+
+	// Ready reports that the target of that reconfiguration holds all keys and can take over.
+	Ready(number uint64)
+
+	// Card returns the card of a member or an applicant.
+	Card(id module.MemberID) *membership.Card
+
+	// Convict reports that a member has provably cheated.
+	Convict(env module.Env, id module.MemberID, kind string)
+}
+
+// Module is the replicated state of the keys. It must come after the membership in the list of modules.
+type Module struct {
+	members Membership
+	verify  protocols.Verify
+	users   []User
+
+	state
+}
+
+var _ interface {
+	module.Module
+	module.Switcher
+	module.Host
+	module.BlobOwner
+	module.Versioned
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds.
+type state struct {
+	// keys holds the live keys, oldest first. Every record among them belongs to the current committee.
+	keys []Key
+
+	// queue holds the signer keys that were decided and do not exist yet. Only the first can be in the making.
+	queue []Order
+
+	// ceremonies is the number of ceremonies that have started, and so the number of the newest.
+	ceremonies uint64
+
+	// running is the ceremony that runs, or nil. The ceremony of a reconfiguration runs until the switch.
+	running *ceremony
+
+	// convicted holds the members that have dealt a bad share since the last switch. They deal no more (K4).
+	convicted []module.MemberID
+}
+
+func (s *state) form(c *codec.Codec) {
+	codec.List(c, 4, &s.keys, func(key *Key) { key.form(c) })
+	codec.List(c, 1, &s.queue, func(order *Order) { order.form(c) })
+	codec.Int(c, 8, &s.ceremonies)
+	formIDs(c, &s.convicted)
+	if c.More(s.running != nil) {
+		codec.New(c, &s.running).form(c)
+	}
+}
+
+// New returns the module of a federation that has no key yet. verify checks signatures by identity keys. Jobs call it
+// too, so it must be safe for concurrent use.
+func New(members Membership, verify protocols.Verify) *Module {
+	return &Module{members: members, verify: verify}
+}
+
+// Name returns "keys".
+func (m *Module) Name() string { return Name }
+
+// IsGuest reports whether a node takes part in the running ceremony.
+func (m *Module) IsGuest(id module.MemberID) bool {
+	return m.running != nil && m.running.indexOf(id) >= 0
+}
+
+// Apply executes a step of the running ceremony, or a key proof. A step that the state no longer needs is ignored
+// before any of its cryptography is checked.
+func (m *Module) Apply(env module.Env, from module.MemberID, raw []byte) error {
+	var s statement
+	switch {
+	case !codec.Read(raw, s.form):
+		return ErrMalformed
+	case s.op == opKeyProof:
+		return m.applyKeyProof(env, s)
+	case s.op == opKeyRecord:
+		return m.applyKeyRecord(env, s)
+	}
+	session, err := m.session(s.ceremony, s.session)
+	switch {
+	case err != nil || session.isComplete():
+		return err
+	case s.op == opDealing:
+		return m.applyDealing(env, session, from, s)
+	case s.op == opComplaint:
+		return m.applyComplaint(env, session, s)
+	}
+	return m.applyAck(env, session, from, s)
+}
+
+// Check returns an error if a proposal cannot take effect now.
+func (m *Module) Check(view module.View, p module.Proposal) error {
+	err := ErrMalformed
+	switch p.Kind {
+	case module.Request:
+		_, err = m.checkRequest(p)
+	case module.Finding:
+		_, _, err = m.checkTranscript(view, p.Body)
+	}
+	return err
+}
+
+// Decide queues a new key, retires a key, or accepts the transcript of a resharing session.
+func (m *Module) Decide(env module.Env, p module.Proposal) error {
+	err := ErrMalformed
+	switch p.Kind {
+	case module.Request:
+		err = m.decideRequest(env, p)
+	case module.Finding:
+		err = m.decideTranscript(env, p.Body)
+	}
+	return err
+}
+
+// EndEntry starts the ceremony that is due (K7), and tells the membership when its target is ready (K5).
+func (m *Module) EndEntry(env module.Env) {
+	change, isChanging := m.members.Reconfiguration()
+	switch {
+	case isChanging && (m.running == nil || !m.running.serves(change)):
+		m.startReconfiguration(env, change)
+	case isChanging && m.running.isComplete():
+		m.members.Ready(change.Number)
+	case m.running == nil && len(m.queue) > 0:
+		m.start(env, &ceremony{order: m.queue[0]}, env.Committee().Members)
+	}
+}
+
+// Switch ends a reconfiguration: the live keys get their new records, and the fresh treasury key becomes live.
+func (m *Module) Switch(env module.Env) {
+	for _, s := range m.running.sessions {
+		for position, i := range s.keys {
+			m.keys[i].Record, m.keys[i].Position = s.record, position
+		}
+	}
+	m.convicted = nil
+	m.finish(env)
+}
+
+// Versions returns 1 and 1.
+func (m *Module) Versions() (oldest, newest uint32) { return 1, 1 }
+
+// Upgrade abandons an incomplete ceremony, so that no ceremony mixes two versions. EndEntry starts it again (U2).
+func (m *Module) Upgrade(module.Env) {
+	if m.running != nil && !m.running.isComplete() {
+		m.running = nil
+	}
+}
+
+// Blobs returns the records of the live keys, and all that the running ceremony has collected.
+func (m *Module) Blobs() []module.Hash {
+	var hashes []module.Hash
+	add := func(hash module.Hash) {
+		if hash != none && !slices.Contains(hashes, hash) {
+			hashes = append(hashes, hash)
+		}
+	}
+	for _, key := range m.keys {
+		add(key.Record)
+	}
+	if m.running != nil {
+		add(m.running.record)
+		for _, s := range m.running.sessions {
+			add(s.transcript)
+			add(s.record)
+			for _, d := range s.dealings {
+				add(d.blob)
+			}
+		}
+	}
+	return hashes
+}
+
+// Snapshot returns the whole state. It has about 130 bytes for each key, and more while a ceremony runs.
+func (m *Module) Snapshot() []byte { return codec.Write(m.form) }
+
+// Restore replaces the state by a snapshot.
+func (m *Module) Restore(snapshot []byte) error {
+	var restored state
+	if err := codec.Parse(snapshot, restored.form); err != nil {
+		return fmt.Errorf("keys: snapshot: %w", err)
+	}
+	m.state = restored
+	return nil
+}

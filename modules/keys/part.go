@@ -1,0 +1,168 @@
+package keys
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A part is this node's work in one resharing session. It follows from the state and the host secret, so nothing is
+// stored, and a restart gives the same statements.
+type part struct {
+	ceremony uint64
+	index    int // of the session
+
+	// dealing is the statement that brings this member's dealing.
+	dealing *future[[]byte]
+
+	// response is this node's response to the dealings that basis identifies.
+	response *future[response]
+	basis    module.Hash
+}
+
+// A response is what a node computes from t dealings.
+type response struct {
+	record  []byte // the session's record without acknowledgements
+	finding []byte // proposes that record as the transcript
+
+	// A participant has either a complaint, which is a whole statement, or an acknowledgement.
+	complaint []byte
+	ack       *[reshare.AckSize]byte
+}
+
+// owesDealing reports whether a session waits for a dealing that this node could give.
+func (m *Module) owesDealing(committee module.Committee, s *session, id module.MemberID) bool {
+	dealer := slices.Index(committee.Members, id)
+	return dealer >= 0 && s.needsDealings(committee) && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)
+}
+
+// advancePart starts the job that a session calls for, if any.
+func (r *Reactor) advancePart(local module.Local, s *session, p *part, out *module.Effects) error {
+	committee := local.Committee()
+	switch {
+	case s.isComplete():
+		p.dealing, p.response = nil, nil
+	case s.needsDealings(committee):
+		if p.dealing == nil && r.state.owesDealing(committee, s, local.Self()) {
+			return r.startDealing(local, s, p, out)
+		}
+	case p.response == nil || p.basis != s.basis():
+		return r.startResponse(local, s, p, out)
+	}
+	return nil
+}
+
+// startDealing starts the job that deals this member's shares, unless these are still being computed.
+func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *module.Effects) error {
+	if slices.ContainsFunc(s.keys, func(i int) bool { return r.holding(r.state.keys[i]) == nil }) {
+		return nil
+	}
+	params, err := r.state.sessionParams(local, s)
+	if err != nil {
+		return err
+	}
+	var shares [][]byte
+	for _, i := range s.keys {
+		key := r.state.keys[i]
+		shares = append(shares, bytes.Clone(r.holding(key).secrets[key.Position]))
+	}
+	cfg, dealer := r.cfg, slices.Index(local.Committee().Members, local.Self())
+	st := statement{op: opDealing, ceremony: p.ceremony, session: p.index}
+	p.dealing = startJob(&r.jobs, out, func() (_ []byte, err error) {
+		defer wipe(shares)
+		hostSecret := cfg.HostSecret()
+		defer clear(hostSecret[:])
+		if st.body, err = params.Deal(dealer, hostSecret[:], shares); err != nil {
+			return nil, err
+		}
+		if st.signature, err = cfg.Sign(evidence.DealingPreimage(params.Federation(), params.ID(), st.body)); err != nil {
+			return nil, err
+		}
+		return st.encode(), nil
+	})
+	return nil
+}
+
+// startResponse starts the job that sums up the dealings and, for a participant, checks its shares.
+func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *module.Effects) error {
+	params, err := r.state.sessionParams(local, s)
+	if err != nil {
+		return err
+	}
+	job := responseJob{params: params, finding: transcriptFinding{ceremony: p.ceremony, session: p.index, basis: s.basis()}}
+	for _, d := range s.dealings {
+		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, local.Blob(d.blob))
+	}
+	if r.state.running.indexOf(local.Self()) >= 0 {
+		job.hostSecret = r.cfg.HostSecret
+	}
+	p.response, p.basis = startJob(&r.jobs, out, job.run), job.finding.basis
+	return nil
+}
+
+// A responseJob holds all that a response depends on.
+type responseJob struct {
+	params     *reshare.Session
+	finding    transcriptFinding // without the record
+	dealers    []int
+	dealings   [][]byte
+	hostSecret func() [32]byte // nil for a departing member, which receives no share
+}
+
+func (j responseJob) run() (r response, err error) {
+	dealings := make([]*reshare.Dealing, len(j.dealings))
+	for i, raw := range j.dealings {
+		if dealings[i], err = j.params.CheckDealing(j.dealers[i], raw); err != nil {
+			return response{}, err
+		}
+	}
+	transcript, err := j.params.Combine(dealings)
+	if err != nil {
+		return response{}, err
+	}
+	j.finding.record = record{keys: transcript.Keys(), data: transcript.Bytes()}.encode()
+	r = response{record: j.finding.record, finding: codec.Write(j.finding.form)}
+	if j.hostSecret == nil {
+		return r, nil
+	}
+
+	hostSecret := j.hostSecret()
+	defer clear(hostSecret[:])
+	var aux [32]byte // A constant keeps the statement the same across restarts.
+	ack, err := transcript.Acknowledge(hostSecret[:], aux)
+	if !errors.Is(err, reshare.ErrShare) {
+		r.ack = &ack
+		return r, err
+	}
+	st := statement{op: opComplaint, ceremony: j.finding.ceremony, session: j.finding.session}
+	if st.body, err = j.params.Complain(dealings, hostSecret[:], aux); err != nil {
+		return response{}, err
+	}
+	r.complaint = st.encode()
+	return r, nil
+}
+
+// currentResponse returns this node's response to the session's present dealings, if it is ready.
+func (p *part) currentResponse(s *session) (response, bool) {
+	r, ok := p.response.get()
+	return r, ok && !s.isComplete() && p.basis == s.basis()
+}
+
+// verdict returns the complaint or acknowledgement that the state lacks of a participant, or nil.
+func (p *part) verdict(view module.View, s *session, receiver int) []byte {
+	r, ok := p.currentResponse(s)
+	switch {
+	case !ok:
+		return nil
+	case r.ack == nil:
+		return r.complaint
+	case s.hasAck(receiver) || !bytes.Equal(view.Blob(s.transcript), r.record):
+		return nil
+	}
+	return statement{op: opAck, ceremony: p.ceremony, session: p.index, subject: s.transcript, signature: *r.ack}.encode()
+}

@@ -1,0 +1,100 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds both halves of rule K6: a new key becomes usable when the log shows a signature by it.
+
+const tagChallenge = "frostfed/v1/keys/proof"
+
+// challenge returns the message that a key signs to prove that it works. It is also the ID of that signing task.
+func (k *Key) challenge(view module.View) module.Hash {
+	federation := view.Committee().Federation
+	return module.Sum(tagChallenge, codec.Write(func(c *codec.Codec) {
+		c.Fixed(federation[:])
+		codec.Int(c, 1, &k.Suite)
+		c.Fixed(k.Public)
+	}))
+}
+
+// verify reports whether signature is the untweaked key's signature on a message.
+func (k *Key) verify(message, signature []byte) bool {
+	if k.Suite == Bitcoin {
+		return memberkey.Verify(k.Public, message, signature)
+	}
+	return rfc9591.Verify(k.Suite, k.Public, message, signature)
+}
+
+// unproven returns the key that waits for a signature on this challenge, or nil.
+func (m *Module) unproven(view module.View, challenge module.Hash) *Key {
+	i := slices.IndexFunc(m.keys, func(key Key) bool { return !key.Usable && key.challenge(view) == challenge })
+	if i < 0 {
+		return nil
+	}
+	return &m.keys[i]
+}
+
+func (m *Module) applyKeyProof(env module.Env, s statement) error {
+	key := m.unproven(env, s.subject)
+	if key == nil {
+		return nil // Every member brings the proof, so all but the first come late.
+	}
+	if !key.verify(s.subject[:], s.body) {
+		return fmt.Errorf("keys: key proof: %w", module.ErrForged)
+	}
+	key.Usable = true
+	env.Emit(KeyUsable{Key: key.clone()})
+	return nil
+}
+
+// Signing returns a task for each key that is not usable yet, once this member has its share.
+func (r *Reactor) Signing(local module.Local) []module.SigningTask {
+	var tasks []module.SigningTask
+	for _, key := range r.state.keys {
+		if key.Usable || r.holding(key) == nil {
+			continue
+		}
+		if challenge := key.challenge(local); r.proofs[challenge] == nil {
+			items := []module.SigningItem{{Message: challenge[:]}}
+			tasks = append(tasks, module.SigningTask{ID: challenge, Key: bytes.Clone(key.Public), Items: items})
+		}
+	}
+	return tasks
+}
+
+// Signed takes the signature on a challenge, which this member then brings to the log.
+func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
+	r.proofs[task] = signatures[0]
+	r.changed = true
+	return module.Effects{}
+}
+
+// Signatures returns the signature on a challenge until the log shows it.
+func (r *Reactor) Signatures(task module.Hash) [][]byte {
+	if signature := r.proofs[task]; signature != nil {
+		return [][]byte{signature}
+	}
+	return nil
+}
+
+// proofStatements returns the key proofs that this member has and the state lacks.
+func (r *Reactor) proofStatements(view module.View) (statements [][]byte) {
+	for _, key := range r.state.keys {
+		if key.Usable {
+			continue
+		}
+		challenge := key.challenge(view)
+		if signature := r.proofs[challenge]; signature != nil {
+			statements = append(statements, statement{op: opKeyProof, subject: challenge, body: signature}.encode())
+		}
+	}
+	return statements
+}

@@ -1,0 +1,221 @@
+package keys
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// FaultMalformed is the kind of fault for a peer's message that does not decode.
+const FaultMalformed = "malformed_message"
+
+// ReactorConfig gives a reactor the use of one node's secrets. Jobs call both functions, so they must be safe for
+// concurrent use.
+type ReactorConfig struct {
+	// HostSecret returns a copy of the secret of the node's host key.
+	HostSecret func() [32]byte
+
+	// Sign signs with the node's identity key.
+	Sign func(preimage []byte) ([64]byte, error)
+}
+
+// A Reactor plays one node's part in ceremonies, and holds that node's shares in memory.
+type Reactor struct {
+	state *Module
+	cfg   ReactorConfig
+
+	jobs    jobs
+	journal journal
+
+	// holdings has an entry for each live record while this node is in the committee.
+	holdings map[module.Hash]*future[*holding]
+
+	// proofs holds the signatures on challenges that the log does not show yet.
+	proofs map[module.Hash][]byte
+
+	// role is this node's part in the ceremony that Advance saw last, or nil if it had none.
+	role *role
+
+	// changed is true if the result of Desired, Signing or Share may have changed since the last Advance.
+	changed bool
+}
+
+var _ interface {
+	module.Reactor
+	module.Service
+	module.Signer
+	module.Waiter
+	module.Describer
+} = (*Reactor)(nil)
+
+// A role is what one node does in one ceremony.
+type role struct {
+	ceremony  uint64
+	committee module.Committee
+
+	// generation is nil once the key record is in the log, or if the key generation could not be opened.
+	generation *generation
+
+	// parts has an entry for each resharing session.
+	parts []*part
+
+	// err is a local failure that keeps this node from doing its part.
+	err error
+}
+
+// NewReactor returns one node's reactor for a module.
+func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
+	return &Reactor{
+		state:    state,
+		cfg:      cfg,
+		jobs:     jobs{running: make(map[string]func(any))},
+		journal:  make(journal),
+		holdings: make(map[module.Hash]*future[*holding]),
+		proofs:   make(map[module.Hash][]byte),
+	}
+}
+
+// Start takes the records of an interrupted key generation.
+func (r *Reactor) Start(records []protocols.Record) error { return r.journal.load(records) }
+
+// currentRole returns this node's role in the running ceremony, or nil. The state may have moved since the last Advance.
+func (r *Reactor) currentRole() *role {
+	if c := r.state.running; c != nil && r.role != nil && r.role.ceremony == c.number {
+		return r.role
+	}
+	return nil
+}
+
+// currentGeneration returns the key generation that the state waits for, or nil.
+func (r *Reactor) currentGeneration() *generation {
+	if role := r.currentRole(); role != nil && r.state.running.record == none {
+		return role.generation
+	}
+	return nil
+}
+
+// Handle takes a message, news of a peer or the result of a job. It drops messages of other ceremonies: a node asks for
+// them again when it opens a ceremony.
+func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
+	var out module.Effects
+	g := r.currentGeneration()
+	switch input := input.(type) {
+	case module.Message:
+		var m message
+		if !codec.Read(input.Body, m.form) {
+			out.Blame(input.From, FaultMalformed, "")
+		} else if g != nil && g.context.Number == m.ceremony {
+			g.receive(local.Now(), input.From, m.body, &out)
+			r.changed = r.changed || g.machine.Record() != nil
+		}
+	case module.PeerUp:
+		if g != nil {
+			g.peerUp(input.Peer, &out)
+		}
+	case module.JobDone:
+		if !r.jobs.finish(input) && g != nil {
+			g.routeMachine(local.Now(), g.machine.Done(input.ID, input.Result), &out)
+		}
+		r.changed = true
+	}
+	return out
+}
+
+// Advance brings the reactor in line with the state: it computes missing shares, and does its part in the ceremony.
+func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
+	r.advanceShares(local, &out)
+	maps.DeleteFunc(r.proofs, func(challenge module.Hash, _ []byte) bool {
+		return r.state.unproven(local, challenge) == nil
+	})
+	deadline = r.advanceCeremony(local, &out)
+
+	// Echo's records are needed until the key record is in the log, or the ceremony is replaced.
+	finished := r.state.ceremonies
+	if c := r.state.running; c != nil && c.record == none {
+		finished--
+	}
+	r.journal.prune(finished, &out)
+
+	changed, r.changed = r.changed, false
+	return out, changed, deadline
+}
+
+func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (deadline protocols.Time) {
+	c := r.state.running
+	if c == nil || c.indexOf(local.Self()) < 0 && !local.Committee().Has(local.Self()) {
+		r.role = nil
+		return protocols.Never
+	}
+	if r.currentRole() == nil {
+		r.openRole(local, out)
+	}
+	for i, s := range c.sessions {
+		if err := r.advancePart(local, s, r.role.parts[i], out); err != nil {
+			r.role.err = err
+		}
+	}
+	r.role.generation = r.currentGeneration()
+	if r.role.generation == nil {
+		return protocols.Never
+	}
+	return r.role.generation.advance(local.Now(), out)
+}
+
+// openRole joins the running ceremony.
+func (r *Reactor) openRole(local module.Local, out *module.Effects) {
+	c := r.state.running
+	r.role = &role{ceremony: c.number, committee: local.Committee()}
+	for i := range c.sessions {
+		r.role.parts = append(r.role.parts, &part{ceremony: c.number, index: i})
+	}
+	if c.record == none {
+		r.role.generation, r.role.err = r.openGeneration(local, out)
+	}
+	r.changed = true
+}
+
+// Desired returns the steps that the state lacks of this node, the small ones first, and its transcripts.
+func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+	statements = r.proofStatements(local)
+	role := r.currentRole()
+	if role == nil {
+		return statements, nil
+	}
+	c := r.state.running
+	var large [][]byte
+	if g := r.currentGeneration(); g != nil && g.machine.Record() != nil && role.committee.Has(local.Self()) {
+		large = append(large, statement{op: opKeyRecord, ceremony: c.number, body: g.machine.Record()}.encode())
+	}
+	for i, s := range c.sessions {
+		p := role.parts[i]
+		if dealing, ok := p.dealing.get(); ok && r.state.owesDealing(role.committee, s, local.Self()) {
+			large = append(large, dealing)
+		}
+		if response, ok := p.currentResponse(s); ok && s.transcript == none {
+			findings = append(findings, response.finding)
+		}
+		if verdict := p.verdict(local, s, c.indexOf(local.Self())); verdict != nil {
+			statements = append(statements, verdict)
+		}
+	}
+	return slices.Concat(statements, large), findings
+}
+
+// Review leaves every request to the operator or the application (K7, K8).
+func (r *Reactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+
+// Describe returns one line about a request.
+func (r *Reactor) Describe(body []byte) string {
+	request, err := ParseRequest(body)
+	switch {
+	case err != nil:
+		return "malformed request about a key"
+	case request.Action == NewKey:
+		return fmt.Sprintf("make the %s signer key %q", suiteName(request.Suite), request.Name)
+	}
+	return fmt.Sprintf("retire the key %q, which later committees will be unable to use", request.Name)
+}

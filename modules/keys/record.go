@@ -1,0 +1,77 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// errRecord reports a blob that is not what the state says. It cannot occur within the fault model.
+var errRecord = errors.New("keys: corrupt record")
+
+// A record is the public result of a key generation or of a resharing session, and is stored as a blob. It needs no
+// older record: with a participant's host secret, it gives that participant's share of each of its keys (K9).
+type record struct {
+	// keys holds the keys with their public shares. These also follow from data, but take up to seconds to compute.
+	keys []reshare.Key
+
+	// generation holds the parameters of the key generation, or nil if the keys were reshared.
+	generation *dkg.Params
+
+	// data is the record of package dkg or of package reshare. It contains the encrypted shares.
+	data []byte
+}
+
+func (r *record) form(c *codec.Codec) {
+	codec.List(c, 1, &r.keys, func(key *reshare.Key) {
+		codec.Bytes(c, 1, &key.Public)
+		codec.List(c, 1, &key.PublicShares, func(share *[]byte) { c.Next(len(key.Public), share) })
+	})
+	isGenerated := r.generation != nil
+	c.Bool(&isGenerated)
+	if isGenerated {
+		params := codec.New(c, &r.generation)
+		c.Fixed(params.Ceremony[:])
+		codec.Int(c, 1, &params.Suite)
+		codec.Int(c, 1, &params.Threshold)
+		formParticipants(c, &params.Participants)
+	}
+	c.Rest(&r.data)
+}
+
+func formParticipants(c *codec.Codec, participants *[]dkg.Member) {
+	codec.List(c, 1, participants, func(p *dkg.Member) {
+		codec.Bytes(c, 1, &p.ID)
+		c.Fixed(p.HostKey[:])
+	})
+}
+
+func (r record) encode() []byte { return codec.Write(r.form) }
+
+// loadRecord decodes a blob that the state lists. The result shares memory with the blob.
+func loadRecord(view module.View, hash module.Hash) (record, error) {
+	var r record
+	if !codec.Read(view.Blob(hash), r.form) || len(r.keys) == 0 {
+		return record{}, fmt.Errorf("%w: blob %v", errRecord, hash)
+	}
+	return r, nil
+}
+
+// secretShares returns a participant's share of each key, in order. It is slow. The caller clears the shares.
+func (r record) secretShares(hostSecret [32]byte) ([][]byte, error) {
+	defer clear(hostSecret[:])
+	if r.generation != nil {
+		share, err := dkg.RecoverShare(*r.generation, r.data, hostSecret)
+		return [][]byte{share}, err
+	}
+	transcript, err := reshare.OpenRecord(r.data)
+	if err != nil {
+		return nil, err
+	}
+	_, shares, err := transcript.Shares(hostSecret[:])
+	return shares, err
+}

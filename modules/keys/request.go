@@ -1,0 +1,173 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// MaxKeys is the number of live and queued keys at which NewKey is refused. Treasury keys count, but the limit
+	// never stops a reconfiguration from making one (K8).
+	MaxKeys = 64
+
+	// MaxName is the length in bytes of the longest name of a key.
+	MaxName = 64
+)
+
+// Errors for requests that the module refuses.
+var (
+	ErrMalformed = errors.New("keys: malformed statement or proposal")
+	ErrName      = errors.New("keys: invalid name")
+	ErrSuite     = errors.New("keys: unknown suite")
+	ErrExists    = errors.New("keys: a key with this name exists or is being made")
+	ErrLimit     = errors.New("keys: too many keys")
+	ErrUnknown   = errors.New("keys: unknown key")
+	ErrInUse     = errors.New("keys: key is in use")
+	ErrResharing = errors.New("keys: keys are being reshared")
+)
+
+// An Action is what a request asks for.
+type Action uint8
+
+// The actions.
+const (
+	NewKey Action = iota + 1 // make a signer key (K7)
+	Retire                   // stop using a key and handing it on (K8)
+)
+
+// A Request is the content of a request to this module.
+type Request struct {
+	Action Action
+	Name   string
+	Suite  Suite // only for NewKey
+}
+
+func (r *Request) form(c *codec.Codec) {
+	codec.Int(c, 1, &r.Action)
+	c.Check(r.Action == NewKey || r.Action == Retire)
+	if r.Action == NewKey {
+		codec.Int(c, 1, &r.Suite)
+	}
+	name := []byte(r.Name)
+	c.Rest(&name)
+	r.Name = string(name)
+}
+
+// NewKeyRequest encodes the request to make a signer key. See [CheckName] for valid names.
+func NewKeyRequest(name string, suite Suite) []byte {
+	return codec.Write((&Request{Action: NewKey, Name: name, Suite: suite}).form)
+}
+
+// RetireRequest encodes the request to retire a key.
+func RetireRequest(name string) []byte {
+	return codec.Write((&Request{Action: Retire, Name: name}).form)
+}
+
+// ParseRequest decodes a request, or returns ErrMalformed. It does not check name and suite.
+func ParseRequest(body []byte) (Request, error) {
+	var r Request
+	if !codec.Read(body, r.form) {
+		return Request{}, ErrMalformed
+	}
+	return r, nil
+}
+
+// CheckName returns an error that wraps ErrName unless a signer key may have this name. A name has 1 to MaxName
+// lower-case ASCII letters, digits and the characters "._-/", so that operators cannot confuse two names. It begins
+// with a letter or a digit, and not with TreasuryPrefix.
+func CheckName(name string) error {
+	const alphanumeric, punctuation = "abcdefghijklmnopqrstuvwxyz0123456789", "._-/"
+	switch {
+	case name == "" || len(name) > MaxName:
+		return fmt.Errorf("%w: it must have 1 to %d characters", ErrName, MaxName)
+	case strings.Trim(name, alphanumeric+punctuation) != "":
+		return fmt.Errorf("%w: it may contain only a-z, 0-9 and %q", ErrName, punctuation)
+	case !strings.Contains(alphanumeric, name[:1]):
+		return fmt.Errorf("%w: it must begin with a letter or a digit", ErrName)
+	case strings.HasPrefix(name, TreasuryPrefix):
+		return fmt.Errorf("%w: %q is reserved for treasury keys", ErrName, TreasuryPrefix)
+	}
+	return nil
+}
+
+// A User is a module that can depend on a key, as a wallet does while the key holds coins.
+type User interface {
+	// InUse returns why a key must not be retired, or nil. The answer must depend on the replicated state alone.
+	InUse(key Key) error
+}
+
+// AddUser lets a module veto the retirement of keys (K8). All members must add the same users before the log starts.
+func (m *Module) AddUser(user User) { m.users = append(m.users, user) }
+
+// checkRequest decodes a request and checks it against the state.
+func (m *Module) checkRequest(p module.Proposal) (Request, error) {
+	r, err := ParseRequest(p.Body)
+	switch {
+	case err != nil:
+		return r, err
+	case r.Action == NewKey:
+		return r, m.checkNewKey(r.Name, r.Suite)
+	}
+	return r, m.checkRetire(r.Name, p.ID)
+}
+
+func (m *Module) checkNewKey(name string, suite Suite) error {
+	if err := CheckName(name); err != nil {
+		return err
+	}
+	switch {
+	case suite != Bitcoin && !suite.Valid():
+		return ErrSuite
+	case m.indexOfName(name) >= 0 || slices.ContainsFunc(m.queue, func(o Order) bool { return o.Name == name }):
+		return ErrExists
+	case len(m.keys)+len(m.queue) >= MaxKeys:
+		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
+	}
+	return nil
+}
+
+// checkRetire checks the request with number id, which is 0 while the request is being opened.
+func (m *Module) checkRetire(name string, id module.RequestID) error {
+	i := m.indexOfName(name)
+	if i < 0 {
+		return ErrUnknown
+	}
+	key := m.keys[i]
+	current, isFounded := m.Treasury()
+	switch {
+	case id != 0 && id < key.request:
+		return fmt.Errorf("%w: the request is about an earlier key with this name", ErrUnknown)
+	case m.running != nil && m.running.isReconfiguration():
+		return ErrResharing
+	case key.Kind == Treasury && (!isFounded || key.Committee >= current.Committee):
+		return fmt.Errorf("%w: it is the current treasury key, or the next", ErrInUse)
+	}
+	for _, user := range m.users {
+		if err := user.InUse(key.clone()); err != nil {
+			return fmt.Errorf("%w: %w", ErrInUse, err)
+		}
+	}
+	return nil
+}
+
+// decideRequest queues a new key or retires a key.
+func (m *Module) decideRequest(env module.Env, p module.Proposal) error {
+	r, err := m.checkRequest(p)
+	if err != nil {
+		return err
+	}
+	switch r.Action {
+	case NewKey:
+		m.queue = append(m.queue, Order{Name: r.Name, Suite: r.Suite, Request: p.ID})
+	case Retire:
+		i := m.indexOfName(r.Name)
+		env.Emit(KeyRetired{Key: m.keys[i]})
+		m.keys = slices.Delete(m.keys, i, i+1)
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds the steps by which the log takes a session from its first dealing to its record.
+
+// applyDealing takes a member's dealing if the session still needs one (K3).
+func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, st statement) error {
+	committee := env.Committee()
+	dealer := slices.Index(committee.Members, from)
+	switch {
+	case dealer < 0 || slices.Contains(m.convicted, from):
+		return ErrSender
+	case !s.needsDealings(committee) || s.dealingOf(dealer) != nil:
+		return nil
+	}
+	params, err := m.sessionParams(env, s)
+	if err != nil {
+		return err
+	}
+	if !m.verify(from, evidence.DealingPreimage(committee.Federation, params.ID(), st.body), st.signature[:]) {
+		return fmt.Errorf("keys: signature on a dealing: %w", module.ErrForged)
+	}
+	if _, err := params.CheckDealing(dealer, st.body); err != nil {
+		return fmt.Errorf("keys: dealing: %w: %w", module.ErrForged, err)
+	}
+	blob := env.PutBlob(bytes.Clone(st.body))
+	s.dealings = append(s.dealings, &dealing{dealer: dealer, signature: st.signature, blob: blob})
+	return nil
+}
+
+// checkTranscript decodes a finding, and returns it with the session that waits for it.
+//
+// The module does not compute the transcript, because that takes seconds in a large committee. Each voter has computed
+// it in a job, and each receiver computes it again before it acknowledges.
+func (m *Module) checkTranscript(view module.View, raw []byte) (*session, transcriptFinding, error) {
+	var f transcriptFinding
+	if !codec.Read(raw, f.form) {
+		return nil, f, ErrMalformed
+	}
+	s, err := m.session(f.ceremony, f.session)
+	switch {
+	case err != nil:
+		return nil, f, err
+	case len(s.dealings) != view.Committee().Threshold() || s.transcript != none || f.basis != s.basis():
+		return nil, f, ErrStale
+	}
+	return s, f, nil
+}
+
+func (m *Module) decideTranscript(env module.Env, raw []byte) error {
+	s, f, err := m.checkTranscript(env, raw)
+	if err != nil {
+		return err
+	}
+	s.transcript = env.PutBlob(bytes.Clone(f.record))
+	return nil
+}
+
+// applyComplaint convicts the dealer if a complaint proves a bad share. Otherwise it convicts nobody (K4).
+func (m *Module) applyComplaint(env module.Env, s *session, st statement) error {
+	params, err := m.sessionParams(env, s)
+	if err != nil {
+		return err
+	}
+	_, dealer, ok := params.ComplaintParties(st.body)
+	if !ok {
+		return ErrMalformed
+	}
+	d := s.dealingOf(dealer)
+	if d == nil {
+		return ErrStale
+	}
+	if d.parsed == nil {
+		if d.parsed, err = params.CheckDealing(dealer, env.Blob(d.blob)); err != nil {
+			return fmt.Errorf("%w: %w", errRecord, err)
+		}
+	}
+	if err := params.VerifyComplaint(d.parsed, st.body); err != nil {
+		return fmt.Errorf("keys: complaint: %w: %w", module.ErrForged, err)
+	}
+
+	culprit := env.Committee().Members[dealer]
+	env.Emit(DealerConvicted{Ceremony: m.running.number, Dealer: culprit})
+	env.Emit(evidence.FromDealing(params, culprit, env.Blob(d.blob), d.signature, st.body))
+	m.convicted = append(m.convicted, culprit)
+	for _, s := range m.running.sessions {
+		s.void(dealer)
+	}
+	m.members.Convict(env, culprit, evidence.KindBadDealing)
+	return nil
+}
+
+// void removes a dealer's dealing, if the session has it, together with all that was built on it.
+func (s *session) void(dealer int) {
+	if i := slices.Index(s.dealings, s.dealingOf(dealer)); i >= 0 {
+		s.dealings = slices.Delete(s.dealings, i, i+1)
+		s.transcript, s.parsedTranscript, s.acks = none, nil, nil
+	}
+}
+
+// applyAck takes a participant's acknowledgement of the present transcript. The last one completes the session (K5).
+func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, st statement) error {
+	receiver := m.running.indexOf(from)
+	switch {
+	case receiver < 0:
+		return ErrSender
+	case s.transcript == none || s.transcript != st.subject:
+		return ErrStale
+	case s.hasAck(receiver):
+		return nil
+	}
+	if s.parsedTranscript == nil {
+		r, err := loadRecord(env, s.transcript)
+		if err != nil {
+			return err
+		}
+		if s.parsedTranscript, err = reshare.ParseTranscript(r.data); err != nil {
+			return fmt.Errorf("%w: %w", errRecord, err)
+		}
+	}
+	if !s.parsedTranscript.VerifyAck(receiver, st.signature) {
+		return fmt.Errorf("keys: acknowledgement: %w", module.ErrForged)
+	}
+	acks := append(slices.Clone(s.acks), ack{receiver: receiver, signature: st.signature})
+	if len(acks) == len(m.running.participants) {
+		return s.complete(env, acks)
+	}
+	s.acks = acks
+	return nil
+}
+
+// complete makes the record from the transcript and all acknowledgements, and forgets everything else.
+func (s *session) complete(env module.Env, acks []ack) error {
+	signatures := make([][reshare.AckSize]byte, len(acks))
+	for _, a := range acks {
+		signatures[a.receiver] = a.signature
+	}
+	r, err := loadRecord(env, s.transcript)
+	if err != nil {
+		return err
+	}
+	if r.data, err = s.parsedTranscript.Record(signatures); err != nil {
+		return fmt.Errorf("%w: %w", errRecord, err)
+	}
+	*s = session{keys: s.keys, record: env.PutBlob(r.encode())}
+	return nil
+}

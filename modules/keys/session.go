@@ -1,0 +1,148 @@
+package keys
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagBasis = "frostfed/v1/keys/dealings"
+
+// keysPerSession keeps a dealing small enough for one command: among 128 members it has 216 KiB.
+const keysPerSession = 32
+
+// A session reshares some keys of one suite. It collects t dealings, then their transcript, and then the
+// acknowledgements of all participants. The record replaces these three.
+type session struct {
+	// keys holds indices into the live keys. No key is made or retired during a reconfiguration, so they stay valid.
+	keys []int
+
+	// dealings holds at most t dealings, in log order. Each has another dealer, and no dealer is convicted.
+	dealings []*dealing
+
+	// transcript is the blob that members have computed from exactly these dealings, or none.
+	transcript module.Hash
+
+	// acks holds the valid acknowledgements of that transcript, in log order. Each has another receiver.
+	acks []ack
+
+	// record is the blob of the result, and none until the session is complete.
+	record module.Hash
+
+	// These two fields are caches, which are filled on first use. They are not part of the state.
+	params           *reshare.Session
+	parsedTranscript *reshare.Transcript
+}
+
+// A dealing is a member's dealing that has passed all public checks.
+type dealing struct {
+	dealer    int      // index in the committee
+	signature [64]byte // by the dealer's identity key; it turns a complaint into evidence for outsiders
+	blob      module.Hash
+
+	// parsed is a cache, so that a false complaint cannot make members decode the dealing again.
+	parsed *reshare.Dealing
+}
+
+// An ack is a participant's signature on a transcript.
+type ack struct {
+	receiver  int // index among the participants
+	signature [reshare.AckSize]byte
+}
+
+func (s *session) form(c *codec.Codec) {
+	codec.List(c, 1, &s.keys, func(i *int) { codec.Int(c, 4, i) })
+	codec.List(c, 1, &s.dealings, func(item **dealing) {
+		d := codec.New(c, item)
+		codec.Int(c, 1, &d.dealer)
+		c.Fixed(d.signature[:], d.blob[:])
+	})
+	codec.List(c, 1, &s.acks, func(a *ack) {
+		codec.Int(c, 1, &a.receiver)
+		c.Fixed(a.signature[:])
+	})
+	c.Fixed(s.transcript[:], s.record[:])
+}
+
+// planSessions puts each key, oldest first, into the first session of its suite that has room (K3).
+func planSessions(keys []Key) []*session {
+	var sessions []*session
+	for i, key := range keys {
+		hasRoom := func(s *session) bool { return keys[s.keys[0]].Suite == key.Suite && len(s.keys) < keysPerSession }
+		if s := protocols.Find(sessions, hasRoom); s != nil {
+			s.keys = append(s.keys, i)
+		} else {
+			sessions = append(sessions, &session{keys: []int{i}})
+		}
+	}
+	return sessions
+}
+
+func (s *session) isComplete() bool { return s.record != none }
+
+// needsDealings reports whether the session is incomplete and has fewer than t dealings.
+func (s *session) needsDealings(committee module.Committee) bool {
+	return !s.isComplete() && len(s.dealings) < committee.Threshold()
+}
+
+// dealingOf returns the dealing of a member of the committee, or nil.
+func (s *session) dealingOf(dealer int) *dealing {
+	return protocols.Find(s.dealings, func(d *dealing) bool { return d.dealer == dealer })
+}
+
+// hasAck reports whether a participant has acknowledged the present transcript.
+func (s *session) hasAck(receiver int) bool {
+	return slices.ContainsFunc(s.acks, func(a ack) bool { return a.receiver == receiver })
+}
+
+// basis returns a hash that identifies the present dealings.
+func (s *session) basis() module.Hash {
+	var hashes []byte
+	for _, d := range s.dealings {
+		hashes = append(hashes, d.blob[:]...)
+	}
+	return module.Sum(tagBasis, hashes)
+}
+
+// session returns a session of the running ceremony, or ErrStale.
+func (m *Module) session(ceremony uint64, index int) (*session, error) {
+	if m.running == nil || m.running.number != ceremony || index >= len(m.running.sessions) {
+		return nil, ErrStale
+	}
+	return m.running.sessions[index], nil
+}
+
+// sessionParams returns the public parameters of a session of the running ceremony.
+func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, error) {
+	if s.params != nil {
+		return s.params, nil
+	}
+	c, committee := m.running, view.Committee()
+	params := reshare.Params{
+		Suite:        m.keys[s.keys[0]].Suite,
+		Federation:   committee.Federation,
+		Ceremony:     uint32(c.number),
+		OldThreshold: committee.Threshold(),
+		NewThreshold: protocols.Threshold(len(c.participants)),
+		Receivers:    protocols.Map(c.participants, func(p dkg.Member) [33]byte { return p.HostKey }),
+	}
+	for _, i := range s.keys {
+		key := m.keys[i]
+		r, err := loadRecord(view, key.Record)
+		if err != nil {
+			return nil, err
+		}
+		params.Keys = append(params.Keys, r.keys[key.Position])
+	}
+	session, err := reshare.NewSession(params)
+	if err != nil {
+		return nil, fmt.Errorf("keys: %w", err)
+	}
+	s.params = session
+	return session, nil
+}

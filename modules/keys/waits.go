@@ -1,0 +1,125 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The reasons for which this module waits.
+const (
+	WaitGeneration = "key_generation"   // participants must broadcast; one that has cheated stays listed
+	WaitDealings   = "dealings"         // members must deal their shares
+	WaitTranscript = "transcript"       // members must sum up the dealings
+	WaitAcks       = "acknowledgements" // participants must check their new shares
+	WaitKeyProof   = "key_proof"        // the committee must sign with a new key
+	WaitQueued     = "key_queued"       // another ceremony comes first
+	WaitFailed     = "keys_failed"      // a local error keeps this node from doing its part
+)
+
+// Waits returns what the running ceremony, the queued keys and the unproven keys are waiting for.
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
+	if err := r.failure(); err != nil {
+		until := fmt.Sprintf("the operator restarts or replaces this node, which has failed: %v", err)
+		waits = append(waits, module.Wait{Reason: WaitFailed, Until: until, Members: []module.MemberID{local.Self()}})
+	}
+	waits = append(waits, r.ceremonyWaits(local.Committee())...)
+	for _, order := range r.state.queue {
+		if c := r.state.running; c == nil || c.order != order {
+			until := fmt.Sprintf("the ceremonies before that of key %q have ended", order.Name)
+			waits = append(waits, module.Wait{Reason: WaitQueued, Until: until})
+		}
+	}
+	for _, key := range r.state.keys {
+		if !key.Usable {
+			until := fmt.Sprintf("the committee has signed with the new key %q", key.Name)
+			waits = append(waits, module.Wait{Reason: WaitKeyProof, Until: until})
+		}
+	}
+	return waits
+}
+
+// Owing returns the nodes that owe a step in the running ceremony, as far as this node can see, in ascending order. A
+// step is owed from when all that it needs is there until it is done right (M3).
+func (r *Reactor) Owing() []module.MemberID {
+	role := r.currentRole()
+	if role == nil {
+		return nil
+	}
+	var owing []module.MemberID
+	for _, wait := range r.ceremonyWaits(role.committee) {
+		owing = append(owing, wait.Members...)
+	}
+	slices.Sort(owing)
+	return slices.Compact(owing)
+}
+
+// ceremonyWaits returns one wait for the key generation and one for each session, unless these are complete.
+func (r *Reactor) ceremonyWaits(committee module.Committee) (waits []module.Wait) {
+	c := r.state.running
+	if c == nil {
+		return nil
+	}
+	if c.record == none {
+		wait := module.Wait{Reason: WaitGeneration}
+		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the members that "+
+			"block it are removed", c.number, c.order.Name)
+		if g := r.currentGeneration(); g != nil {
+			wait.Members = g.machine.Waiting()
+		}
+		waits = append(waits, wait)
+	}
+	for i, s := range c.sessions {
+		if !s.isComplete() {
+			wait := r.state.sessionWait(committee, s)
+			wait.Until += fmt.Sprintf(" in session %d of ceremony %d", i, c.number)
+			waits = append(waits, wait)
+		}
+	}
+	return waits
+}
+
+// sessionWait returns what an incomplete session is waiting for.
+func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait {
+	switch {
+	case s.needsDealings(committee):
+		dealers := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
+			return !m.owesDealing(committee, s, id)
+		})
+		until := fmt.Sprintf("%d members have dealt", committee.Threshold())
+		return module.Wait{Reason: WaitDealings, Until: until, Members: dealers}
+	case s.transcript == none:
+		until := fmt.Sprintf("%d members have voted for the transcript", committee.Threshold())
+		return module.Wait{Reason: WaitTranscript, Until: until}
+	}
+	wait := module.Wait{Reason: WaitAcks, Until: "all participants have acknowledged their shares"}
+	for receiver, participant := range m.running.participants {
+		if !s.hasAck(receiver) {
+			wait.Members = append(wait.Members, participant.ID)
+		}
+	}
+	return wait
+}
+
+// failure returns a local error that keeps this node from holding its shares or from doing its part, or nil.
+func (r *Reactor) failure() (err error) {
+	for _, key := range r.state.keys {
+		if err := r.holdings[key.Record].failure(); err != nil {
+			return fmt.Errorf("share of key %q: %w", key.Name, err)
+		}
+	}
+	role := r.currentRole()
+	if role == nil {
+		return nil
+	}
+	if g := r.currentGeneration(); g != nil {
+		err = g.err
+	}
+	for _, p := range role.parts {
+		err = cmp.Or(err, p.dealing.failure(), p.response.failure())
+	}
+	return cmp.Or(role.err, err)
+}
