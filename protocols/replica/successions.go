@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A node that has missed several switches may have no peer left: the members no longer talk to it if it was removed,
+// and it does not know the members that came later. The methods in this file let its driver fetch the closing entries
+// from any node, outside the links of members.
+
+// Committees returns all committees of which this node has a proof, indexed by number. The last one can be ahead of
+// [Replica.Committee]. The caller must not modify the result.
+func (r *Replica) Committees() []module.Committee { return slices.Clip(r.lineage.committees) }
+
+// Successions returns the closing entries of the committees from a number on, as many as fit in maxSize bytes. It
+// returns nil if there are none.
+func (r *Replica) Successions(from uint32, maxSize int) []byte {
+	var o offer
+	size := len(codec.Write(o.form))
+	for _, s := range r.lineage.successions[min(uint64(from), uint64(len(r.lineage.successions))):] {
+		if size += len(codec.Write(s.form)); size > maxSize {
+			break
+		}
+		o.successions = append(o.successions, s)
+	}
+	if len(o.successions) == 0 {
+		return nil
+	}
+	return codec.Write(o.form)
+}
+
+// LearnSuccessions extends [Replica.Committees] by what Successions has returned at any node. It stops at the first
+// entry that the newest committee has not certified.
+func (r *Replica) LearnSuccessions(data []byte) Effects {
+	var out Effects
+	var o offer
+	if !codec.Read(data, o.form) {
+		return out
+	}
+	for _, s := range o.successions {
+		if !r.lineage.continues(s) {
+			break
+		}
+		r.lineage.add(s, &out)
+	}
+	return out
+}
+
+// IsReleased reports whether this node has departed and may switch off (M7). That is so after [Released]. It is also so
+// if the committee that took over from this node has a closing entry, because that is one of its certificates.
+func (r *Replica) IsReleased() bool {
+	for number, committee := range slices.Backward(r.lineage.committees) {
+		if committee.Has(r.cfg.Self) {
+			return r.isReleased || number+1 < len(r.lineage.successions)
+		}
+	}
+	return false
+}

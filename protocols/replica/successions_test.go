@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+)
+
+// TestAbsentMemberLearnsItsRemovalFromClosingEntries checks rule R9: closing entries from any node prove the newest
+// committee, and damaged entries prove nothing.
+func TestAbsentMemberLearnsItsRemovalFromClosingEntries(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.stop(0)
+	for founder := range 2 {
+		newcomer := c.addApplicant(1)
+		c.change(admitRequest(idOf(newcomer), idOf(founder)), indexes(1, newcomer)...)
+		c.waitCommittee(indexes(founder+1, newcomer+1)...)
+		c.waitIdle()
+	}
+	source := c.Nodes[2].M
+	absent, _ := c.newReplica(0, nil)
+
+	all := source.Successions(0, 1<<20)
+	damaged := slices.Clone(all)
+	damaged[len(damaged)/4] ^= 1
+	for name, data := range map[string][]byte{"damaged": damaged, "later": source.Successions(1, 1<<20), "no": nil} {
+		if out := absent.LearnSuccessions(data); len(out.Persist) > 0 || len(absent.Committees()) != 1 {
+			t.Fatalf("after %s entries the node knows %d committees, want 1", name, len(absent.Committees()))
+		}
+	}
+
+	// One entry at a time. The first closing entry alone does not release the node (M7).
+	for number, wantReleased := range []bool{false, true} {
+		out := absent.LearnSuccessions(source.Successions(uint32(number), len(all)-1))
+		if len(out.Persist) != 1 || absent.IsReleased() != wantReleased {
+			t.Fatalf("closing entry %d: %d records, released = %t; want 1 record, released = %t",
+				number, len(out.Persist), absent.IsReleased(), wantReleased)
+		}
+	}
+	if got, want := absent.Committees()[2].ID, source.Committee().ID; got != want {
+		t.Errorf("newest committee = %v, want %v", got, want)
+	}
+	if rest := source.Successions(2, 1<<20); rest != nil {
+		t.Errorf("Successions of the newest committee = %x, want nil", rest)
+	}
+}
