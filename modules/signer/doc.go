@@ -1,0 +1,18 @@
+// Package signer signs with the federation's signer keys whatever a threshold of validators approve. Requests do not
+// pass through the log, so a signature takes two round trips and the log does not grow.
+//
+//	proposer                                every member
+//	  Propose ── request ──────────────────▶  emits Validate; the application answers with Verdict
+//	          ◀── answer, and nonces ──────   lists a signing task once it has approved
+//	          ── signers and their nonces ─▶
+//	          ◀── partial signatures ──────
+//	  Finished ── end ─────────────────────▶  forgets the request
+//
+// The nonces and partial signatures belong to package sign, which runs the tasks that [Reactor.Signing] lists.
+//
+// Only the proposer stores a request and its result. Other members hold a request in memory while it is open, and the
+// proposer sends it again whenever they may have lost it.
+//
+// The reactor emits the events [Validate], [ValidationCancelled] and [Finished]. Labels such as G4 refer to the rules
+// in docs/spec/signer.md, which also says what a validator must look out for.
+package signer

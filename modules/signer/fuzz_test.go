@@ -1,0 +1,130 @@
+package signer
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// wantConsistent recounts what each proposer uses at a node.
+func (n *node) wantConsistent() {
+	r, want := n.reactor, NewReactor(n.cfg)
+	for _, e := range r.all {
+		if e.review != nil {
+			want.charge(e.Proposer, share{open: 1, bytes: e.size()})
+		}
+	}
+	for _, e := range r.tickets {
+		want.charge(e.Proposer, share{validations: 1})
+	}
+	if !maps.Equal(r.shares, want.shares) || len(r.byID) != len(r.all) {
+		n.cluster.Fatalf("%s has shares %+v and %d of %d entries by ID, want %+v and all",
+			n.id, r.shares, len(r.byID), len(r.all), want.shares)
+	}
+}
+
+// FuzzMessage checks that no message of a faulty member keeps an honest request from being signed.
+func FuzzMessage(f *testing.F) {
+	data, _ := keyPathPSBT(1)
+	id := newCluster(f, 4, 4).nodes[0].propose(hashProposal("a"))
+	request := Request{Key: "app", PublicKey: appPublic.SerializeCompressed(), Deadline: startDate + minute}
+	for _, request.Payload = range []Payload{{Kind: PSBT, Data: data}, {Kind: BIP322, Path: []uint32{1}}} {
+		f.Add(codec.Write((&message{typ: msgRequest, request: request}).form))
+	}
+	for _, typ := range []messageType{msgEnd, msgInventory, msgVerdict, msgSignatures} {
+		m := message{typ: typ, id: id, verdict: Verdict{Refuse, "no"}, signatures: [][]byte{make([]byte, 64)}}
+		f.Add(codec.Write(m.form))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		c := newCluster(t, 4, 4)
+		faulty := c.nodes[3]
+		faulty.disconnect()
+		id := c.nodes[0].propose(hashProposal("a"))
+		for range 4 {
+			for _, n := range c.nodes[:3] {
+				n.receive(faulty, body)
+				n.wantConsistent()
+			}
+			c.run(hop)
+		}
+		c.nodes[0].wantSignature(id)
+	})
+}
+
+// FuzzOperations runs honest members through arbitrary proposals, verdicts, restarts and outages. Every request ends
+// exactly once, nobody is blamed, and nothing is left behind.
+func FuzzOperations(f *testing.F) {
+	f.Add([]byte{0, 7, 7, 8, 3, 12, 7, 21, 1, 15})
+	f.Add([]byte{10, 0, 16, 7, 14, 4, 1, 31, 5, 11, 0, 63})
+	f.Fuzz(func(t *testing.T, operations []byte) {
+		c := newCluster(t, 4, 4)
+		proposed := make(map[*node][]module.Hash)
+		for _, op := range operations[:min(len(operations), 64)] {
+			n, choice := c.nodes[op>>3&3], op>>5
+			switch op & 7 {
+			case 0:
+				proposal := hashProposal("a")
+				proposal.Deadline = n.Date() + 10*second
+				proposed[n] = append(proposed[n], n.propose(proposal))
+			case 1:
+				if own := proposed[n]; len(own) > 0 {
+					n.cancel(own[int(choice)%len(own)])
+				}
+			case 2:
+				if n.validator = always(Vote(choice), "reason"); choice == 0 {
+					n.validator = hang
+				}
+			case 3:
+				n.restart()
+			case 4:
+				n.disconnect()
+			case 5:
+				n.reconnect()
+			case 6:
+				n.do(n.reactor.Verdict(n, Ticket(choice), Verdict{Vote: Approve}))
+			case 7:
+				c.run(hop << choice)
+			}
+			n.wantConsistent()
+		}
+		c.run(11 * second)
+		for _, n := range c.nodes {
+			n.wantConsistent()
+			if len(n.finished) != len(proposed[n]) || len(n.reactor.open)+len(n.tasks)+len(n.faults) > 0 {
+				t.Fatalf("%s: %d of %d requests finished, %d are open, faults %+v",
+					n.id, len(n.finished), len(proposed[n]), len(n.reactor.open), n.faults)
+			}
+			for _, status := range n.finished {
+				if n.wantState(status.ID, status.State); status.State == Signed {
+					n.wantSignature(status.ID)
+				}
+			}
+		}
+	})
+}
+
+// FuzzStart checks that a damaged record is an error, or else a request that the reactor can work with.
+func FuzzStart(f *testing.F) {
+	c := newCluster(f, 2, 2)
+	id := c.nodes[0].propose(hashProposal("a"))
+	f.Add(c.nodes[0].disk[id.String()])
+	c.run(4 * hop)
+	f.Add(c.nodes[0].disk[id.String()])
+	f.Fuzz(func(t *testing.T, value []byte) {
+		c := newCluster(t, 2, 2)
+		n := c.nodes[0]
+		n.reactor = NewReactor(n.cfg)
+		if n.reactor.Start([]protocols.Record{{Key: id.String(), Value: value}}) == nil {
+			n.settle()
+			c.run(second)
+			n.reactor.List(n, Query{})
+			n.wantConsistent()
+		}
+		if err := (Module{}).Restore(value); (err == nil) != (len(value) == 0) {
+			t.Errorf("restoring a snapshot of %d bytes: error %v", len(value), err)
+		}
+	})
+}

@@ -1,0 +1,59 @@
+package signer
+
+import "errors"
+
+// Durations, in milliseconds.
+const (
+	second = 1000
+	minute = 60 * second
+	hour   = 60 * minute
+
+	// DefaultLifetime and MaxLifetime are the default and the longest time from a proposal to its deadline (G5).
+	DefaultLifetime = 10 * minute
+	MaxLifetime     = 24 * hour
+
+	// DefaultRetention is how long a proposer keeps a finished request unless Config says otherwise (G10).
+	DefaultRetention = 24 * hour
+
+	// clockTolerance is how far a proposer's clock may be ahead before members refuse a request of MaxLifetime.
+	clockTolerance = 10 * minute
+
+	// After the verdict Later, the validator is asked again after a delay that doubles from firstRetry to lastRetry.
+	firstRetry = 250
+	lastRetry  = 30 * second
+)
+
+// Limits of one request, in bytes.
+const (
+	MaxPayload        = 512 << 10
+	MaxContext        = 64 << 10
+	MaxIdempotencyKey = 128
+	MaxReason         = 256 // a longer reason is cut off
+)
+
+// Limits that each member applies to each proposer separately (G6).
+const (
+	// MaxOpen and MaxOpenBytes bound the open requests. Together they fit into a link's send buffer, so sending all
+	// of them again cannot overflow it.
+	MaxOpen      = 256
+	MaxOpenBytes = 2 << 20
+
+	// MaxValidations bounds the Validate events that have not been answered.
+	MaxValidations = 32
+)
+
+// DefaultMaxStoredBytes bounds the requests that a proposer keeps unless Config says otherwise. It is enough for about
+// 300,000 signatures of single messages.
+const DefaultMaxStoredBytes = 256 << 20
+
+// Errors of the reactor's methods. A method that returns an error has changed nothing.
+var (
+	ErrNotMember      = errors.New("this node is not a member of the committee")
+	ErrUnknownKey     = errors.New("no usable key has this name")
+	ErrTreasuryKey    = errors.New("a treasury key signs only what the log decides")
+	ErrInvalid        = errors.New("invalid request")
+	ErrLimit          = errors.New("limit reached")
+	ErrIdempotency    = errors.New("the idempotency key belongs to a different request")
+	ErrUnknownRequest = errors.New("unknown request")
+	ErrNotProposer    = errors.New("only the proposer can cancel a request")
+)

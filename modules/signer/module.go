@@ -1,0 +1,42 @@
+package signer
+
+import (
+	"errors"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Name is the name of this module in the log.
+const Name = "signer"
+
+var errNotInLog = errors.New("requests to sign do not pass through the log")
+
+// Module is the replicated half of the signer. It has no state and refuses all operations. It gives the [Reactor] a
+// name and a version in the log.
+type Module struct{}
+
+// Name implements [module.Module].
+func (Module) Name() string { return Name }
+
+// Apply implements [module.Module].
+func (Module) Apply(module.Env, module.MemberID, []byte) error { return errNotInLog }
+
+// Check implements [module.Module].
+func (Module) Check(module.View, module.Proposal) error { return errNotInLog }
+
+// Decide implements [module.Module].
+func (Module) Decide(module.Env, module.Proposal) error { return errNotInLog }
+
+// EndEntry implements [module.Module].
+func (Module) EndEntry(module.Env) {}
+
+// Snapshot implements [module.Module].
+func (Module) Snapshot() []byte { return nil }
+
+// Restore implements [module.Module].
+func (Module) Restore(snapshot []byte) error {
+	if len(snapshot) > 0 {
+		return errors.New("the signer's snapshot is not empty")
+	}
+	return nil
+}

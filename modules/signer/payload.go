@@ -1,0 +1,118 @@
+package signer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// A Kind tells how to read a [Payload] and its result. A validator must check the kind, because the same signature can
+// be requested under several kinds (G13).
+type Kind uint8
+
+const (
+	// BIP340 asks a Bitcoin key to sign 32 bytes as they are. The result is the 64-byte signature. The bytes may be
+	// the sighash of any transaction, so approve only a hash that you have computed yourself.
+	BIP340 Kind = iota + 1
+
+	// BIP322 asks a Bitcoin key to sign a message for the Taproot address whose internal key is at Path. The result is
+	// a "simple" signature in base64.
+	BIP322
+
+	// PSBT asks a Bitcoin key to sign each input of a PSBT that names it; see [bitcoin.PSBT.Slots]. The PSBT is of
+	// version 0 or 2, in binary or base64. The result is a binary PSBT of version 0 with the signatures added.
+	PSBT
+
+	// RFC9591 asks a key of any other suite to sign a message as it is. The result is the signature.
+	RFC9591
+)
+
+// String returns the name of the kind in lower case.
+func (k Kind) String() string {
+	return enumName([]string{BIP340: "bip340", BIP322: "bip322", PSBT: "psbt", RFC9591: "rfc9591"}, k)
+}
+
+// enumName returns the name of a value, or its number if it has no name.
+func enumName[T ~uint8](names []string, value T) string {
+	if int(value) < len(names) && names[value] != "" {
+		return names[value]
+	}
+	return fmt.Sprint(uint8(value))
+}
+
+// A Payload is what a request asks to have signed. Fields that its kind does not use must be empty.
+type Payload struct {
+	Kind Kind
+
+	// Data is the message or the PSBT, of at most MaxPayload bytes.
+	Data []byte
+
+	// Path is an unhardened BIP 32 path of at most bitcoin.MaxDepth steps, for BIP340 and BIP322. If it is empty, the
+	// key itself is used.
+	Path []uint32
+
+	// Taproot makes BIP340 sign for the Taproot output key whose internal key is at Path. BIP322 always does.
+	Taproot bool
+
+	// MerkleRoot is the 32-byte root of that output's script tree. It is empty for an output without scripts.
+	MerkleRoot []byte
+}
+
+// Packet decodes a payload of kind PSBT. The caller owns the result.
+func (p Payload) Packet() (*psbt.Packet, error) {
+	if p.Kind != PSBT {
+		return nil, fmt.Errorf("a payload of kind %v is not a PSBT", p.Kind)
+	}
+	decoded, err := bitcoin.DecodePSBT(p.Data)
+	if err != nil {
+		return nil, err
+	}
+	return decoded.Packet(), nil
+}
+
+// check returns an error if the payload is too large or has fields that do not fit its kind.
+func (p *Payload) check() error {
+	derives := p.Kind == BIP340 || p.Kind == BIP322
+	switch {
+	case p.Kind < BIP340 || p.Kind > RFC9591:
+		return fmt.Errorf("unknown kind of payload %v", p.Kind)
+	case len(p.Data) > MaxPayload:
+		return fmt.Errorf("the payload has %d bytes, at most %d are allowed", len(p.Data), MaxPayload)
+	case p.Kind == BIP340 && len(p.Data) != 32:
+		return fmt.Errorf("a BIP 340 message has 32 bytes, not %d", len(p.Data))
+	case !derives && (len(p.Path) > 0 || p.Taproot || len(p.MerkleRoot) > 0):
+		return fmt.Errorf("a payload of kind %v takes no path and no tweak", p.Kind)
+	case len(p.Path) > bitcoin.MaxDepth:
+		return fmt.Errorf("the path has %d steps, at most %d are allowed", len(p.Path), bitcoin.MaxDepth)
+	case len(p.MerkleRoot) > 0 && (len(p.MerkleRoot) != 32 || !p.tweaked()):
+		return errors.New("a Merkle root has 32 bytes and needs the Taproot tweak")
+	}
+	return nil
+}
+
+// tweaked reports whether a message is signed by a Taproot output key.
+func (p *Payload) tweaked() bool { return p.Taproot || p.Kind == BIP322 }
+
+func (p *Payload) form(c *codec.Codec) {
+	codec.Int(c, 1, &p.Kind)
+	codec.Bytes(c, 4, &p.Data)
+	codec.List(c, 1, &p.Path, func(index *uint32) { codec.Int(c, 4, index) })
+	c.Bool(&p.Taproot)
+	codec.Bytes(c, 1, &p.MerkleRoot)
+	c.Check(p.check() == nil)
+}
+
+func (p Payload) clone() Payload {
+	p.Data, p.Path, p.MerkleRoot = bytes.Clone(p.Data), slices.Clone(p.Path), bytes.Clone(p.MerkleRoot)
+	return p
+}
+
+func (p *Payload) equal(other *Payload) bool {
+	return bytes.Equal(codec.Write(p.form), codec.Write(other.form))
+}

@@ -1,0 +1,121 @@
+package signer
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A plan holds the signatures that a payload needs. Each member computes it from the payload and the key alone (G12).
+type plan struct {
+	key   keys.Key
+	kind  Kind
+	items []module.SigningItem
+
+	signingKey []byte         // that the signature verifies under, for all kinds but PSBT
+	packet     *bitcoin.PSBT  // for PSBT
+	slots      []bitcoin.Slot // for PSBT, one for each item
+}
+
+// newPlan returns the plan for a payload that has passed its check. It can take a second for a large PSBT.
+func newPlan(key keys.Key, payload Payload) (*plan, error) {
+	if (payload.Kind == RFC9591) == (key.Suite == keys.Bitcoin) {
+		return nil, fmt.Errorf("the suite of this key cannot sign a payload of kind %v", payload.Kind)
+	}
+	p := &plan{key: key, kind: payload.Kind}
+	if payload.Kind == RFC9591 {
+		p.signingKey, p.items = key.Public, []module.SigningItem{{Message: payload.Data}}
+		return p, nil
+	}
+	root, err := bitcoin.NewRoot([33]byte(key.Public), key.ChainCode)
+	if err != nil {
+		return nil, err
+	}
+	if payload.Kind == PSBT {
+		err = p.addPSBT(root, payload.Data)
+	} else {
+		err = p.addMessage(root, payload)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *plan) addPSBT(root bitcoin.Root, data []byte) (err error) {
+	if p.packet, err = bitcoin.DecodePSBT(data); err != nil {
+		return err
+	}
+	if p.slots, err = p.packet.Slots(root); err != nil {
+		return err
+	}
+	for _, slot := range p.slots {
+		p.addItem(slot.Key, slot.Sighash)
+	}
+	return nil
+}
+
+func (p *plan) addMessage(root bitcoin.Root, payload Payload) error {
+	key, err := root.Derive(payload.Path)
+	if err == nil && payload.tweaked() {
+		key, err = key.Taproot(payload.MerkleRoot)
+	}
+	if err != nil {
+		return err
+	}
+	var hash [32]byte
+	if payload.Kind == BIP340 {
+		hash = [32]byte(payload.Data)
+	} else if hash, err = bitcoin.BIP322Sighash(key.Script(), payload.Data); err != nil {
+		return err
+	}
+	public := key.PublicKey()
+	p.signingKey = public[:]
+	p.addItem(key, hash)
+	return nil
+}
+
+func (p *plan) addItem(key bitcoin.TweakedKey, hash [32]byte) {
+	p.items = append(p.items, module.SigningItem{Message: hash[:], Tweaks: key.Tweaks, XOnly: key.XOnly})
+}
+
+// verify reports whether there is one valid signature for each item. It may run in a job.
+func (p *plan) verify(signatures [][]byte) bool {
+	return slices.EqualFunc(p.items, signatures, func(item module.SigningItem, signature []byte) bool {
+		if p.kind == RFC9591 {
+			return rfc9591.Verify(p.key.Suite, p.key.Public, item.Message, signature)
+		}
+		key, err := bip445.NewTweakCtx(p.key.Public)
+		if err == nil {
+			key, err = key.ApplyAll(protocols.Map(item.Tweaks, func(t [32]byte) []byte { return t[:] }), item.XOnly)
+		}
+		return err == nil && key.Verify(item.Message, signature)
+	})
+}
+
+// result puts verified signatures into the form that the kind of the payload promises.
+func (p *plan) result(signatures [][]byte) ([]byte, error) {
+	if p.kind == PSBT {
+		return p.packet.WithSignatures(p.slots, signatures)
+	}
+	if p.kind == BIP322 {
+		return []byte(bitcoin.EncodeBIP322([64]byte(signatures[0]))), nil
+	}
+	return signatures[0], nil
+}
+
+// cloneSlots returns slots that share no memory with the plan, so that a validator cannot change what is signed.
+func (p *plan) cloneSlots() []bitcoin.Slot {
+	return protocols.Map(p.slots, func(s bitcoin.Slot) bitcoin.Slot {
+		s.Spent.PkScript, s.Path, s.Leaf = bytes.Clone(s.Spent.PkScript), slices.Clone(s.Path), bytes.Clone(s.Leaf)
+		s.Key.Tweaks, s.Key.XOnly = slices.Clone(s.Key.Tweaks), slices.Clone(s.Key.XOnly)
+		return s
+	})
+}

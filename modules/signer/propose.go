@@ -1,0 +1,253 @@
+package signer
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Proposal is what an application gives to [Reactor.Propose].
+type Proposal struct {
+	// Key is the name of a signer key.
+	Key     string
+	Payload Payload
+
+	// Context is passed to the validators. It has at most MaxContext bytes.
+	Context []byte
+
+	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero means DefaultLifetime from now.
+	Deadline int64
+
+	// IdempotencyKey, unless it is empty, makes a repeated proposal return the first request instead of opening a
+	// second one (G9). It has at most MaxIdempotencyKey bytes, and is not sent to other members.
+	IdempotencyKey string
+}
+
+// Finished reports that a request of this member has ended. Its record is in the same effects.
+type Finished struct{ Status Status }
+
+// An ownRequest is what only the proposer knows of a request.
+type ownRequest struct {
+	idempotencyKey string
+	state          State
+	reason         string // why the request ended without a signature
+
+	// created and finished are in Unix milliseconds. finished is 0 while the request is open.
+	created, finished int64
+
+	// verdicts holds the latest verdict of each node. While the request is open it may include nodes that are not
+	// members in this member's state; they do not count.
+	verdicts map[module.MemberID]Verdict
+
+	// offered holds the signatures that other members have sent and that are not verified yet. A nil element marks a
+	// member whose signatures were taken for verification: it gets no second try. verifying is true during that job.
+	offered   map[module.MemberID][][]byte
+	verifying bool
+
+	// signatures and result are set if the state is Signed.
+	signatures [][]byte
+	result     []byte
+
+	// stored is what the request counts towards Config.MaxStoredBytes. Only the store sets it.
+	stored int
+}
+
+func newOwnRequest() *ownRequest {
+	return &ownRequest{
+		state: Open, verdicts: make(map[module.MemberID]Verdict), offered: make(map[module.MemberID][][]byte),
+	}
+}
+
+// Propose opens a request and sends it to all members. A [Finished] event follows when it ends.
+//
+// If the idempotency key is known and key, payload and context are the same, Propose returns the status of the first
+// request, which may have ended already. That request keeps its deadline.
+//
+// Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit.
+func (r *Reactor) Propose(local module.Local, p Proposal) (status Status, fx module.Effects, err error) {
+	if err := p.check(); err != nil {
+		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if e := r.store.byIdempotencyKey[p.IdempotencyKey]; e != nil {
+		if e.Key != p.Key || !e.Payload.equal(&p.Payload) || !bytes.Equal(e.Context, p.Context) {
+			return status, fx, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
+		}
+		return r.status(local, e), fx, nil
+	}
+	e, err := r.newEntry(local, p)
+	if err != nil {
+		return status, fx, err
+	}
+	r.add(e)
+	r.store.save(&fx, e)
+	send(&fx, message{typ: msgRequest, request: e.Request}, otherMembers(local)...)
+	return r.status(local, e), fx, nil
+}
+
+func (p *Proposal) check() error {
+	switch {
+	case len(p.Context) > MaxContext:
+		return fmt.Errorf("the context has %d bytes, at most %d are allowed", len(p.Context), MaxContext)
+	case len(p.IdempotencyKey) > MaxIdempotencyKey:
+		return fmt.Errorf("the idempotency key has more than %d bytes", MaxIdempotencyKey)
+	}
+	return p.Payload.check()
+}
+
+// newEntry returns the entry for a proposal that this member may open now. It changes nothing.
+func (r *Reactor) newEntry(local module.Local, p Proposal) (*entry, error) {
+	now := local.Date()
+	deadline := cmp.Or(p.Deadline, now+DefaultLifetime)
+	key, ok := r.cfg.Keys.Key(p.Key)
+	switch {
+	case !local.Committee().Has(local.Self()):
+		return nil, ErrNotMember
+	case !ok || !key.Usable:
+		return nil, fmt.Errorf("%w: %q", ErrUnknownKey, p.Key)
+	case key.Kind != keys.Signer:
+		return nil, ErrTreasuryKey
+	case deadline <= now || deadline > now+MaxLifetime:
+		return nil, fmt.Errorf("%w: the deadline must be within the next %d hours", ErrInvalid, MaxLifetime/hour)
+	}
+	request := Request{
+		Proposer: local.Self(), Key: key.Name, PublicKey: key.Public, Payload: p.Payload, Context: p.Context,
+		Deadline: deadline, serial: r.position + 1,
+	}.clone()
+	if err := r.checkQuota(&request); err != nil {
+		return nil, err
+	}
+	if r.store.bytes >= r.cfg.MaxStoredBytes {
+		return nil, fmt.Errorf("%w: stored requests take %d bytes, and each is kept for %d s after it has ended",
+			ErrLimit, r.store.bytes, r.cfg.Retention/second)
+	}
+	plan, err := newPlan(key, request.Payload)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	request.ID = request.hash(local.Committee().Federation)
+	own := newOwnRequest()
+	own.idempotencyKey, own.created = p.IdempotencyKey, now
+	return &entry{Request: request, position: request.serial, review: &review{plan: plan}, own: own}, nil
+}
+
+// Cancel ends an open request of this member, and asks the other members to stop signing it. A signature may exist all
+// the same (G8). If the request has ended already, Cancel returns its status and does nothing.
+//
+// Errors are ErrUnknownRequest and ErrNotProposer.
+func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx module.Effects, err error) {
+	e := r.byID[id]
+	switch {
+	case e == nil:
+		return status, fx, ErrUnknownRequest
+	case e.own == nil:
+		return status, fx, ErrNotProposer
+	case e.own.state == Open:
+		r.finish(local, &fx, e, Cancelled, "the proposer cancelled the request")
+	}
+	return r.status(local, e), fx, nil
+}
+
+// announce sends all open requests of this member to nodes that may lack them (G1). The inventory goes first, so that
+// requests whose end was missed no longer count against the quota.
+func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
+	var ids []module.Hash
+	for _, e := range r.open {
+		if e.own != nil {
+			ids = append(ids, e.ID)
+		}
+	}
+	send(fx, message{typ: msgInventory, open: ids}, receivers...)
+	for _, id := range ids {
+		send(fx, message{typ: msgRequest, request: r.byID[id].Request}, receivers...)
+	}
+}
+
+// handleAnswer notes a verdict or signatures of another node. Advance acts on them.
+func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
+	if m.typ == msgVerdict {
+		o.verdicts[from] = m.verdict.printable()
+	} else if _, repeated := o.offered[from]; !repeated {
+		o.offered[from] = m.signatures
+	}
+}
+
+// advanceOwn ends an open request of this member if it can no longer be signed (G7), and else verifies what other
+// members have offered.
+func (r *Reactor) advanceOwn(local module.Local, fx *module.Effects, e *entry) {
+	committee := local.Committee()
+	refusals := len(e.own.voters(committee, Refuse))
+	switch _, hasKey := r.key(&e.Request); {
+	case local.Date() >= e.Deadline:
+		r.finish(local, fx, e, Expired, "the deadline has passed")
+	case !committee.Has(local.Self()):
+		r.finish(local, fx, e, Failed, ErrNotMember.Error())
+	case !hasKey:
+		r.finish(local, fx, e, Failed, "the key has been retired")
+	case refusals > len(committee.Members)-committee.Threshold():
+		r.finish(local, fx, e, Refused, fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members)))
+	default:
+		r.verifyOffer(committee, fx, e)
+	}
+}
+
+// voters returns the members whose latest verdict has this vote.
+func (o *ownRequest) voters(committee module.Committee, vote Vote) (members []module.MemberID) {
+	for _, id := range committee.Members {
+		if o.verdicts[id].Vote == vote {
+			members = append(members, id)
+		}
+	}
+	return members
+}
+
+// verifyOffer starts to verify one member's signatures. This is how a proposer that has not approved its own request,
+// and so takes no part in signing it, gets the result (G4).
+func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e *entry) {
+	own, plan := e.own, e.review.plan
+	if own.verifying || plan == nil {
+		return
+	}
+	for _, member := range committee.Members {
+		signatures := own.offered[member]
+		if signatures == nil {
+			continue
+		}
+		own.offered[member], own.verifying = nil, true
+		run := func() bool { return plan.verify(signatures) }
+		startJob(r, fx, run, func(local module.Local, fx *module.Effects, valid bool) {
+			own.verifying = false
+			if !valid {
+				fx.Blame(member, FaultBadSignature, "the signatures of a request do not verify")
+			} else if own.state == Open {
+				r.finishSigned(local, fx, e, signatures)
+			}
+		})
+		return
+	}
+}
+
+// finishSigned ends an open request of this member with verified signatures.
+func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry, signatures [][]byte) {
+	result, err := e.review.plan.result(signatures)
+	if err != nil {
+		r.finish(local, fx, e, Failed, "the signed PSBT cannot be encoded")
+		return
+	}
+	e.own.signatures, e.own.result = signatures, result
+	r.finish(local, fx, e, Signed, "")
+}
+
+// finish ends an open request of this member for good.
+func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state State, reason string) {
+	own, committee := e.own, local.Committee()
+	own.state, own.reason, own.finished, own.offered = state, reason, local.Date(), nil
+	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
+	r.closeEntry(fx, e)
+	r.store.save(fx, e)
+	send(fx, message{typ: msgEnd, id: e.ID}, otherMembers(local)...)
+	fx.Out = append(fx.Out, Finished{r.status(local, e)})
+}

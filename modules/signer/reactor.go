@@ -1,0 +1,259 @@
+package signer
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sort"
+	"strconv"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Keys is what the signer needs of [keys.Module].
+type Keys interface {
+	Key(name string) (keys.Key, bool)
+}
+
+// Config configures a [Reactor].
+type Config struct {
+	Keys Keys
+
+	// HasValidator tells whether the driver answers Validate events. If not, this member refuses every request (G3).
+	HasValidator bool
+
+	// Retention is how many milliseconds a finished request is kept. Zero means DefaultRetention.
+	Retention int64
+
+	// MaxStoredBytes bounds this member's own requests, open and finished. Zero means DefaultMaxStoredBytes.
+	MaxStoredBytes int
+}
+
+// A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
+// It implements [module.Service], [module.Signer] and [module.Waiter].
+//
+// After each input, including Propose, Cancel and Verdict, the driver must call Advance and Signing.
+type Reactor struct {
+	cfg Config
+
+	// byID, all and open hold the same entries, except that open lacks the finished ones. The slices are sorted by
+	// position. Only add, closeEntry and remove change them.
+	byID      map[module.Hash]*entry
+	all, open []*entry
+
+	// position is the highest position of any entry so far.
+	position uint64
+
+	// shares holds what each proposer uses at this member. It has no element for a proposer that uses nothing.
+	shares map[module.MemberID]share
+
+	// tickets holds the entry of each Validate event that has not been answered. That entry may have ended.
+	tickets    map[Ticket]*entry
+	lastTicket Ticket
+
+	// jobs holds the continuation of each running job.
+	jobs    map[string]func(module.Local, *module.Effects, any)
+	lastJob uint64
+
+	// announced is the committee to which this process last sent all its open requests.
+	announced module.Hash
+
+	store store
+}
+
+// An entry is a request as this member knows it.
+type entry struct {
+	Request
+
+	// position orders the entries by arrival. It survives a restart only for this member's own requests.
+	position uint64
+
+	// review is this member's part as validator and signer. It is nil once the request has ended.
+	review *review
+
+	// own is nil unless this member is the proposer. Only such an entry is kept after the request has ended.
+	own *ownRequest
+}
+
+// A share is what one proposer uses at this member (G6).
+type share struct {
+	open, bytes int // open requests, and the sum of their sizes
+	validations int // unanswered tickets
+	decoding    int // running jobs that compute a plan: 0 or 1
+}
+
+// NewReactor returns a reactor without requests. Call Start before any other method.
+func NewReactor(cfg Config) *Reactor {
+	cfg.Retention = cmp.Or(cfg.Retention, DefaultRetention)
+	cfg.MaxStoredBytes = cmp.Or(cfg.MaxStoredBytes, DefaultMaxStoredBytes)
+	return &Reactor{
+		cfg:     cfg,
+		byID:    make(map[module.Hash]*entry),
+		shares:  make(map[module.MemberID]share),
+		tickets: make(map[Ticket]*entry),
+		jobs:    make(map[string]func(module.Local, *module.Effects, any)),
+		store:   store{byIdempotencyKey: make(map[string]*entry)},
+	}
+}
+
+// Desired implements [module.Reactor]. The signer puts nothing into the log.
+func (*Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+// Review implements [module.Reactor]. The log holds no requests of this module.
+func (*Reactor) Review(module.Local, module.Proposal) error { return errNotInLog }
+
+// Handle implements [module.Service].
+func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effects) {
+	switch input := input.(type) {
+	case module.Message:
+		r.handleMessage(local, &fx, input)
+	case module.PeerUp:
+		if local.Committee().Has(input.Peer) {
+			r.announce(&fx, input.Peer)
+		}
+		for _, e := range r.open {
+			if e.Proposer == input.Peer {
+				repeatAnswer(&fx, e)
+			}
+		}
+	case module.JobDone:
+		if then := r.jobs[input.ID]; then != nil {
+			delete(r.jobs, input.ID)
+			then(local, &fx, input.Result)
+		}
+	}
+	return fx
+}
+
+func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in module.Message) {
+	var m message
+	if err := codec.Parse(in.Body, m.form); err != nil {
+		fx.Blame(in.From, FaultMalformed, err.Error())
+		return
+	}
+	switch m.typ {
+	case msgRequest:
+		r.handleRequest(local, fx, in.From, m.request)
+	case msgEnd:
+		if e := r.byID[m.id]; e != nil && e.own == nil && e.Proposer == in.From {
+			r.remove(fx, e)
+		}
+	case msgInventory:
+		for _, e := range slices.Clone(r.open) {
+			if e.own == nil && e.Proposer == in.From && !slices.Contains(m.open, e.ID) {
+				r.remove(fx, e)
+			}
+		}
+	case msgVerdict, msgSignatures:
+		if e := r.byID[m.id]; e != nil && e.own != nil && e.review != nil {
+			e.own.handleAnswer(in.From, m)
+		}
+	}
+}
+
+// Advance implements [module.Service].
+func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
+	deadline = protocols.Never
+	for _, e := range slices.Clone(r.open) {
+		if local.Date() < e.Deadline {
+			r.advanceReview(local, &fx, e)
+		} else if e.own == nil {
+			r.remove(&fx, e)
+		}
+		if e.own != nil {
+			r.advanceOwn(local, &fx, e)
+		}
+		if e.review != nil {
+			deadline = min(deadline, clockAt(local, e.Deadline), e.review.deadline(local.Now()))
+		}
+	}
+	if committee := local.Committee(); committee.ID != r.announced {
+		r.announced = committee.ID
+		r.announce(&fx, otherMembers(local)...)
+	}
+	return fx, false, min(deadline, r.prune(local, &fx))
+}
+
+// clockAt converts a future date to the monotonic clock. It looks at most a minute ahead, because the date can jump.
+func clockAt(local module.Local, date int64) protocols.Time {
+	return local.Now() + protocols.Time(min(date-local.Date(), minute))
+}
+
+func otherMembers(local module.Local) []module.MemberID {
+	members := slices.Clone(local.Committee().Members)
+	return slices.DeleteFunc(members, func(id module.MemberID) bool { return id == local.Self() })
+}
+
+// key returns the key of a request, if this member's state has it and it is usable.
+func (r *Reactor) key(request *Request) (keys.Key, bool) {
+	key, ok := r.cfg.Keys.Key(request.Key)
+	return key, ok && key.Usable && bytes.Equal(key.Public, request.PublicKey)
+}
+
+// add stores an entry whose position is higher than all others. The entry is open if it has a review.
+func (r *Reactor) add(e *entry) {
+	r.position = e.position
+	r.byID[e.ID], r.all = e, append(r.all, e)
+	if e.review != nil {
+		r.open = append(r.open, e)
+		r.charge(e.Proposer, share{open: 1, bytes: e.size()})
+	}
+}
+
+// closeEntry ends this member's part in reviewing and signing an open request.
+func (r *Reactor) closeEntry(fx *module.Effects, e *entry) {
+	if e.review.ticket != 0 {
+		fx.Out = append(fx.Out, ValidationCancelled{e.review.ticket})
+	}
+	e.review, r.open = nil, without(r.open, e)
+	r.charge(e.Proposer, share{open: -1, bytes: -e.size()})
+}
+
+// remove forgets an entry.
+func (r *Reactor) remove(fx *module.Effects, e *entry) {
+	if e.review != nil {
+		r.closeEntry(fx, e)
+	}
+	delete(r.byID, e.ID)
+	r.all = without(r.all, e)
+}
+
+// without removes an entry from a slice that holds it and is sorted by position.
+func without(entries []*entry, e *entry) []*entry {
+	i := search(entries, e.position)
+	if i == 0 { // the usual case for a long history, which must not be moved each time
+		entries[0] = nil
+		return entries[1:]
+	}
+	return slices.Delete(entries, i, i+1)
+}
+
+// search returns the index of the first entry that has at least this position.
+func search(entries []*entry, position uint64) int {
+	return sort.Search(len(entries), func(i int) bool { return entries[i].position >= position })
+}
+
+// charge adds to a proposer's share. Negative values release it.
+func (r *Reactor) charge(proposer module.MemberID, change share) {
+	s := r.shares[proposer]
+	s.open += change.open
+	s.bytes += change.bytes
+	s.validations += change.validations
+	s.decoding += change.decoding
+	if s == (share{}) {
+		delete(r.shares, proposer)
+	} else {
+		r.shares[proposer] = s
+	}
+}
+
+// startJob has the driver call run outside the loop. then gets the result as part of a later input.
+func startJob[T any](r *Reactor, fx *module.Effects, run func() T, then func(module.Local, *module.Effects, T)) {
+	r.lastJob++
+	id := strconv.FormatUint(r.lastJob, 10)
+	r.jobs[id] = func(local module.Local, fx *module.Effects, result any) { then(local, fx, result.(T)) }
+	fx.Work = append(fx.Work, protocols.Job{ID: id, Run: func() any { return run() }})
+}

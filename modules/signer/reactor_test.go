@@ -1,0 +1,669 @@
+package signer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var (
+	_ module.Module  = Module{}
+	_ module.Reactor = (*Reactor)(nil)
+	_ module.Service = (*Reactor)(nil)
+	_ module.Signer  = (*Reactor)(nil)
+	_ module.Waiter  = (*Reactor)(nil)
+)
+
+// wantSignature checks that a request of kind BIP340 has ended with a valid signature by the key "app".
+func (n *node) wantSignature(id module.Hash) {
+	n.cluster.Helper()
+	status := n.wantState(id, Signed)
+	if !must(schnorr.ParseSignature(status.Result)).Verify(status.Payload.Data, appPublic) {
+		n.cluster.Fatalf("the signature at %s does not verify", n.id)
+	}
+}
+
+// receiveRequest delivers a request that a faulty proposer has made up, and returns its ID.
+func (n *node) receiveRequest(from *node, text string, change func(*Request)) module.Hash {
+	request := Request{
+		Proposer: from.id, Key: "app", PublicKey: appPublic.SerializeCompressed(), Payload: hashProposal(text).Payload,
+		Deadline: n.Date() + minute,
+	}
+	if change != nil {
+		change(&request)
+	}
+	n.receiveMessage(from, message{typ: msgRequest, request: request})
+	return request.hash(n.committee.Federation)
+}
+
+func (n *node) receiveMessage(from *node, m message) { n.receive(from, codec.Write(m.form)) }
+
+// lastVerdict returns the verdict in the last message that was sent.
+func (c *cluster) lastVerdict() Verdict {
+	var m message
+	if !codec.Read(c.queue[len(c.queue)-1].Body, m.form) {
+		c.Fatal("the last message does not decode")
+	}
+	return m.verdict
+}
+
+func verdictOf(status Status, n *node) Verdict {
+	return protocols.Find(status.Verdicts, func(v MemberVerdict) bool { return v.Member == n.id }).Verdict
+}
+
+// TestSignatureTakesTwoRoundTrips checks rule G4: the proposer has the signature after four hops, also with f members
+// dead, and the number of messages is linear.
+func TestSignatureTakesTwoRoundTrips(t *testing.T) {
+	for _, size := range []int{2, 4, 7, 16} {
+		for _, dead := range []int{0, protocols.MaxFaulty(size)} {
+			c := newCluster(t, size, size)
+			for _, n := range c.nodes[:dead] {
+				n.disconnect()
+			}
+			proposer := c.nodes[size-1]
+			id := proposer.propose(hashProposal("a"))
+			c.run(4 * hop)
+			proposer.wantSignature(id)
+			c.run(minute)
+			if limit := 4 * (size - 1); c.frames > limit {
+				t.Errorf("%d members sent %d messages, want at most %d", size, c.frames, limit)
+			}
+			for _, n := range c.nodes[:size-1] {
+				n.wantUnknown(id)
+			}
+			if len(proposer.finished) != 1 {
+				t.Errorf("the proposer emitted Finished %d times, want once", len(proposer.finished))
+			}
+		}
+	}
+}
+
+// TestProposerNeedNotApprove checks rule G4: a proposer whose own validator hangs or refuses gets the signature from
+// the other members.
+func TestProposerNeedNotApprove(t *testing.T) {
+	for _, validator := range []func(Validate) (Verdict, bool){hang, always(Refuse, "no")} {
+		c := newCluster(t, 4, 4)
+		c.nodes[0].validator = validator
+		id := c.nodes[0].propose(hashProposal("a"))
+		c.run(2500)
+		c.nodes[0].wantSignature(id)
+	}
+}
+
+// TestFalseSignatureIsNotAResult checks rule G4: the proposer verifies what members send, once for each member.
+func TestFalseSignatureIsNotAResult(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	proposer, faulty := c.nodes[0], c.nodes[1]
+	other := c.sign("app", hashProposal("another message").Payload)
+	id := proposer.propose(hashProposal("a"))
+	for range 3 {
+		proposer.receiveMessage(faulty, message{typ: msgSignatures, id: id, signatures: [][]byte{other}})
+	}
+	proposer.wantState(id, Open)
+	if f := proposer.faults; len(f) != 1 || f[0].Culprit != faulty.id || f[0].Kind != FaultBadSignature {
+		t.Errorf("faults = %+v, want one %s of %s", f, FaultBadSignature, faulty.id)
+	}
+	c.run(4 * hop)
+	proposer.wantSignature(id)
+}
+
+// TestRequestSurvivesAFailureAtAnyMoment checks rule G1: whenever the proposer or a needed member restarts or loses
+// messages, the request is signed.
+func TestRequestSurvivesAFailureAtAnyMoment(t *testing.T) {
+	failures := map[string]func(*node){
+		"restart":       (*node).restart,
+		"lost messages": func(n *node) { n.disconnect(); n.reconnect() },
+	}
+	for name, fail := range failures {
+		for victim := range 2 {
+			for hops := range protocols.Time(6) {
+				t.Run(fmt.Sprintf("%s of node %d after %d hops", name, victim, hops), func(t *testing.T) {
+					c := newCluster(t, 4, 4)
+					c.nodes[3].disconnect()
+					id := c.nodes[0].propose(hashProposal("a"))
+					c.run(hops * hop)
+					fail(c.nodes[victim])
+					c.run(5000)
+					c.nodes[0].wantSignature(id)
+				})
+			}
+		}
+	}
+}
+
+// TestProposerFetchesTheSignatureThatItMissed checks rule G1: members keep a signature while its proposer is away.
+func TestProposerFetchesTheSignatureThatItMissed(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	proposer := c.nodes[0]
+	proposer.validator = hang
+	id := proposer.propose(hashProposal("a"))
+	c.run(hop)
+	proposer.disconnect()
+	c.run(minute)
+	proposer.restart()
+	c.run(2 * hop)
+	proposer.wantSignature(id)
+}
+
+// TestLostVerdictIsRepeated checks rule G1: it is enough that either end of the link learns of the loss.
+func TestLostVerdictIsRepeated(t *testing.T) {
+	for informed := range 2 {
+		c := newCluster(t, 2, 2)
+		c.nodes[1].validator = always(Refuse, "no")
+		id := c.nodes[0].propose(hashProposal("a"))
+		c.run(hop)
+		c.queue = nil
+		c.nodes[informed].peerUp(c.nodes[1-informed])
+		c.run(2 * hop)
+		c.nodes[0].wantState(id, Refused)
+	}
+}
+
+// TestRequestContinuesAcrossASwitch checks rules G1 and G7: the newcomer gets the request, and the departed member's
+// refusal no longer counts.
+func TestRequestContinuesAcrossASwitch(t *testing.T) {
+	c := newCluster(t, 4, 5)
+	proposer, stays, refuses, departs, newcomer := c.nodes[0], c.nodes[1], c.nodes[2], c.nodes[3], c.nodes[4]
+	refuses.validator, departs.validator = hang, always(Refuse, "no")
+	id := proposer.propose(hashProposal("a"))
+	c.run(minute)
+	proposer.wantState(id, Open)
+
+	next := committeeOf(2, proposer, stays, refuses, newcomer)
+	for _, n := range c.nodes[:4] {
+		n.switchTo(next)
+	}
+	refuses.do(refuses.reactor.Verdict(refuses, refuses.hanging[0], Verdict{Refuse, "no"}))
+	c.run(2 * hop)
+	newcomer.wantWait(id, WaitMembership)
+	newcomer.switchTo(next)
+	c.run(3 * hop)
+	proposer.wantSignature(id)
+	if len(stays.asked) != 1 {
+		t.Errorf("a staying member's validator was asked %d times, want once", len(stays.asked))
+	}
+}
+
+// TestOnlyTheProposerEndsARequest checks rule G1: another member's end or inventory does not touch it.
+func TestOnlyTheProposerEndsARequest(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	setValidators(hang, c.nodes...)
+	id := c.nodes[0].propose(hashProposal("a"))
+	c.run(hop)
+	for _, n := range c.nodes[:2] {
+		n.receiveMessage(c.nodes[3], message{typ: msgEnd, id: id})
+		n.receiveMessage(c.nodes[3], message{typ: msgInventory})
+		n.wantState(id, Open)
+	}
+	if _, _, err := c.nodes[1].reactor.Cancel(c.nodes[1], id); !errors.Is(err, ErrNotProposer) {
+		t.Errorf("cancelling another member's request: error %v, want %v", err, ErrNotProposer)
+	}
+}
+
+// TestMemberWaitsForAKeyThatItLacks checks rule G2: a member that is behind in the log does not refuse, and does not
+// take an older key of the same name for the right key.
+func TestMemberWaitsForAKeyThatItLacks(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	proposer, behind := c.nodes[0], c.nodes[1]
+	key := behind.keys["app"]
+	older, unusable := key, key
+	older.Public, unusable.Usable = append([]byte{key.Public[0] ^ 1}, key.Public[1:]...), false
+	wantWaiting := func(id module.Hash) {
+		t.Helper()
+		behind.settle()
+		c.run(second)
+		behind.wantWait(id, WaitKey)
+		if got := verdictOf(proposer.wantState(id, Open), behind); got.Vote != Later || len(behind.asked) > 0 {
+			t.Fatalf("verdict = %+v after %d validations, want Later after none", got, len(behind.asked))
+		}
+	}
+	behind.keys["app"] = older
+	id := proposer.propose(hashProposal("a"))
+	wantWaiting(id)
+	delete(behind.keys, "app")
+	wantWaiting(id)
+	behind.keys["app"] = unusable
+	wantWaiting(id)
+	behind.keys["app"] = key
+	behind.settle()
+	c.run(3 * hop)
+	proposer.wantSignature(id)
+}
+
+// TestMemberRefusesWithoutAskingItsValidator checks rules G2, G5 and G12 against a faulty proposer: a treasury key, a
+// deadline out of range and an invalid payload never reach the validator.
+func TestMemberRefusesWithoutAskingItsValidator(t *testing.T) {
+	for reason, change := range map[string]func(*Request){
+		"treasury":      func(r *Request) { r.Key = "treasury/1" },
+		"has passed":    func(r *Request) { r.Deadline = startDate },
+		"too far ahead": func(r *Request) { r.Deadline += MaxLifetime + clockTolerance },
+		"bad PSBT":      func(r *Request) { r.Payload.Kind = PSBT },
+		"suite":         func(r *Request) { r.Payload.Kind = RFC9591 },
+	} {
+		c := newCluster(t, 2, 2)
+		n := c.nodes[1]
+		n.receiveRequest(c.nodes[0], "a", change)
+		got := c.lastVerdict()
+		if got.Vote != Refuse || !strings.Contains(got.Reason, reason) || len(n.asked)+len(n.tasks) > 0 {
+			t.Errorf("verdict %+v, %d validations, %d tasks; want only a refusal that says %q",
+				got, len(n.asked), len(n.tasks), reason)
+		}
+	}
+}
+
+// TestOutsiderCannotAskForSignatures checks rule G2: the request of an applicant or a departed member is not validated.
+func TestOutsiderCannotAskForSignatures(t *testing.T) {
+	c := newCluster(t, 2, 3)
+	n := c.nodes[0]
+	n.wantWait(n.receiveRequest(c.nodes[2], "a", nil), WaitMembership)
+	if len(n.asked)+len(n.tasks) > 0 {
+		t.Errorf("an outsider caused %d validations and %d tasks, want none", len(n.asked), len(n.tasks))
+	}
+}
+
+// TestNothingIsSignedWithoutAValidator checks rule G3: a member without a validator refuses, and says why.
+func TestNothingIsSignedWithoutAValidator(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	for _, n := range c.nodes[2:] {
+		n.cfg.HasValidator = false
+		n.restart()
+	}
+	id := c.nodes[0].propose(hashProposal("a"))
+	c.run(2 * hop)
+	if got := verdictOf(c.nodes[0].wantState(id, Refused), c.nodes[3]); !strings.Contains(got.Reason, "no validator") {
+		t.Errorf("verdict = %+v, want a reason that names the missing validator", got)
+	}
+}
+
+// TestLaterIsRetriedWithBackoff checks rule G3: the delay doubles up to 30 s, and an unchanged verdict is sent once.
+func TestLaterIsRetriedWithBackoff(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	proposer, n := c.nodes[0], c.nodes[1]
+	n.validator = always(Later, "unknown order")
+	id := proposer.propose(hashProposal("a"))
+	c.run(100 * second)
+	var delays []protocols.Time
+	for i, at := range n.askedAt[1:] {
+		delays = append(delays, at-n.askedAt[i])
+	}
+	if want := []protocols.Time{250, 500, 1000, 2000, 4000, 8000, 16000, 30000, 30000}; !slices.Equal(delays, want) {
+		t.Errorf("delays between validations = %v, want %v", delays, want)
+	}
+	if got := verdictOf(proposer.wantState(id, Open), n); got != (Verdict{Later, "unknown order"}) || c.frames != 2 {
+		t.Errorf("verdict at the proposer = %+v after %d messages, want Later after 2", got, c.frames)
+	}
+	n.wantWait(id, WaitRetry)
+	n.validator = always(Approve, "")
+	c.run(lastRetry)
+	proposer.wantSignature(id)
+}
+
+// TestHangingValidatorDelaysOnlyItsOwnVote checks rule G3: the request is signed without that member, whose validation
+// is then cancelled.
+func TestHangingValidatorDelaysOnlyItsOwnVote(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	n := c.nodes[1]
+	n.validator = hang
+	id := c.nodes[0].propose(hashProposal("a"))
+	c.run(4 * hop)
+	c.nodes[0].wantSignature(id)
+	c.run(hop)
+	if len(n.hanging) != 1 || !slices.Equal(n.cancelled, n.hanging) {
+		t.Errorf("cancelled tickets = %v, want %v", n.cancelled, n.hanging)
+	}
+}
+
+// TestReasonIsMadePrintable checks rule G3: neither a validator nor a faulty member can put control characters or a
+// long text into a status.
+func TestReasonIsMadePrintable(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	setValidators(hang, c.nodes...)
+	c.nodes[1].validator = always(0, "a"+strings.Repeat("é", 40_000))
+	id := c.nodes[0].propose(hashProposal("a"))
+	c.nodes[0].receiveMessage(c.nodes[2], message{typ: msgVerdict, id: id, verdict: Verdict{Later, "a\x1b[2J\nb"}})
+	c.run(2 * hop)
+	status := c.nodes[0].wantState(id, Open)
+	for i, want := range map[int]Verdict{1: {Refuse, "a" + strings.Repeat("é", 127)}, 2: {Later, "a [2J b"}} {
+		if got := verdictOf(status, c.nodes[i]); got != want {
+			t.Errorf("verdict of member %d = %q, want %q", i, got, want)
+		}
+	}
+}
+
+// TestEachMemberEnforcesTheDeadline checks rule G5: a member stops by its own clock without the proposer, even before
+// Advance is called.
+func TestEachMemberEnforcesTheDeadline(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	proposer, n := c.nodes[0], c.nodes[1]
+	setValidators(hang, c.nodes[2:]...)
+	id := proposer.propose(hashProposal("a"))
+	c.run(hop)
+	proposer.disconnect()
+	c.run(DefaultLifetime - hop - 1)
+	proposer.wantState(id, Open)
+	if got := len(n.reactor.Signing(n)); got != 1 {
+		t.Fatalf("%d tasks just before the deadline, want 1", got)
+	}
+	n.skew = 1
+	if got := len(n.reactor.Signing(n)); got != 0 {
+		t.Errorf("%d tasks at the deadline, want none", got)
+	}
+	c.run(1)
+	proposer.wantState(id, Expired)
+	for _, n := range c.nodes[1:] {
+		n.wantUnknown(id)
+	}
+}
+
+// TestRequestExpiresWhileItsProposerIsOff checks rule G5: a restart does not extend the deadline.
+func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	proposer := c.nodes[0]
+	id := proposer.propose(hashProposal("a"))
+	proposer.skew = DefaultLifetime
+	proposer.restart()
+	c.run(second)
+	proposer.wantState(id, Expired)
+	if got := len(c.nodes[1].asked); got != 0 {
+		t.Errorf("the expired request was validated %d times, want never", got)
+	}
+}
+
+// TestProposerIsToldOfItsLimits checks rule G6: Propose refuses at the count and at the size, until a request ends.
+func TestProposerIsToldOfItsLimits(t *testing.T) {
+	large := Proposal{Key: "app", Payload: Payload{Kind: BIP322, Data: make([]byte, MaxPayload)}}
+	for fit, proposal := range map[int]Proposal{MaxOpen: hashProposal("a"), MaxOpenBytes / MaxPayload: large} {
+		n := newCluster(t, 2, 2).nodes[0]
+		n.validator = hang
+		var id module.Hash
+		for range fit {
+			id = n.propose(proposal)
+		}
+		if _, _, err := n.reactor.Propose(n, proposal); !errors.Is(err, ErrLimit) {
+			t.Errorf("proposal %d: error %v, want %v", fit+1, err, ErrLimit)
+		}
+		n.cancel(id)
+		n.propose(proposal)
+	}
+}
+
+// TestFloodUsesOnlyItsProposersShare checks rule G6: a faulty proposer fills its quota and its validations, also by
+// ending requests whose validators still run, and another proposer is served at once.
+func TestFloodUsesOnlyItsProposersShare(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	n, faulty := c.nodes[1], c.nodes[3]
+	n.validator = hang
+	var last module.Hash
+	for i := range MaxOpen + 1 {
+		last = n.receiveRequest(faulty, fmt.Sprint(i), nil)
+	}
+	n.wantUnknown(last)
+	if got := c.lastVerdict(); got.Vote != Later || len(n.faults) != 1 || n.faults[0].Kind != FaultOverQuota {
+		t.Errorf("beyond the quota: verdict %+v and faults %+v, want Later and %s", got, n.faults, FaultOverQuota)
+	}
+	n.receiveMessage(faulty, message{typ: msgInventory})
+	queued := n.receiveRequest(faulty, "more", nil)
+	n.wantWait(queued, WaitQueue)
+	if len(n.asked) != MaxValidations {
+		t.Errorf("%d validations are running, want %d", len(n.asked), MaxValidations)
+	}
+
+	faulty.disconnect()
+	n.validator = always(Approve, "")
+	id := c.nodes[0].propose(hashProposal("a"))
+	c.run(4 * hop)
+	c.nodes[0].wantSignature(id)
+
+	n.do(n.reactor.Verdict(n, n.hanging[0], Verdict{Vote: Refuse}))
+	n.wantWait(queued, WaitProposer)
+}
+
+// TestOnePSBTOfAProposerIsDecodedAtATime checks rule G6: a proposer cannot fill the driver's queue of jobs.
+func TestOnePSBTOfAProposerIsDecodedAtATime(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	n, jobs := c.nodes[0], 0
+	data, _ := keyPathPSBT(1)
+	for serial := range uint64(6) {
+		from := c.nodes[1+serial%2]
+		m := message{typ: msgRequest, request: Request{
+			Key: "app", PublicKey: n.keys["app"].Public, Payload: Payload{Kind: PSBT, Data: data},
+			Deadline: n.Date() + minute, serial: serial,
+		}}
+		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.form)})
+		fx, _, _ := n.reactor.Advance(n)
+		jobs += len(fx.Work)
+		m = message{typ: msgInventory}
+		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.form)})
+	}
+	if jobs != 2 {
+		t.Errorf("two proposers have %d jobs running, want 2", jobs)
+	}
+}
+
+// TestRequestIsRefusedWhenAThresholdIsImpossible checks rule G7: n-t refusals leave it open, one more ends it, and the
+// reasons survive a restart.
+func TestRequestIsRefusedWhenAThresholdIsImpossible(t *testing.T) {
+	c := newCluster(t, 7, 8)
+	proposer, last := c.nodes[0], c.nodes[3]
+	setValidators(hang, c.nodes...)
+	setValidators(always(Refuse, "too much"), c.nodes[1:3]...)
+	id := proposer.propose(hashProposal("a"))
+	for _, from := range []*node{c.nodes[1], c.nodes[7]} { // a second time, and from outside the committee
+		proposer.receiveMessage(from, message{typ: msgVerdict, id: id, verdict: Verdict{Vote: Refuse}})
+	}
+	c.run(second)
+	proposer.wantState(id, Open)
+	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Refuse, "too much"}))
+	c.run(hop)
+	proposer.restart()
+	var want []MemberVerdict
+	for _, n := range c.nodes[1:4] {
+		want = append(want, MemberVerdict{n.id, Verdict{Refuse, "too much"}})
+	}
+	if got := proposer.wantState(id, Refused).Verdicts; !slices.Equal(got, want) {
+		t.Errorf("verdicts = %v, want %v", got, want)
+	}
+}
+
+// TestRequestFailsWithoutItsKeyOrProposer checks rule G7: the proposer ends the request, and members stop signing it
+// without being told.
+func TestRequestFailsWithoutItsKeyOrProposer(t *testing.T) {
+	for name, change := range map[string]func(*node){
+		"key retired":       func(n *node) { delete(n.keys, "app") },
+		"proposer departed": func(n *node) { n.switchTo(committeeOf(2, n.cluster.nodes[1:]...)) },
+	} {
+		c := newCluster(t, 4, 4)
+		setValidators(hang, c.nodes[2:]...)
+		id := c.nodes[0].propose(hashProposal("a"))
+		c.run(second)
+		for _, n := range c.nodes {
+			change(n)
+			n.settle()
+		}
+		if status := c.nodes[0].wantState(id, Failed); status.Reason == "" || len(c.nodes[1].tasks) > 0 {
+			t.Errorf("%s: reason %q and %d tasks, want a reason and none", name, status.Reason, len(c.nodes[1].tasks))
+		}
+	}
+}
+
+// TestCancelledRequestStaysCancelled checks rule G8: neither late approvals, nor a signature, nor a restart revive it,
+// and a member that missed the end learns of it.
+func TestCancelledRequestStaysCancelled(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	proposer, away, late := c.nodes[0], c.nodes[1], c.nodes[2]
+	signature := c.sign("app", hashProposal("a").Payload)
+	setValidators(hang, c.nodes[2:]...)
+	id := proposer.propose(hashProposal("a"))
+	c.run(second)
+	away.disconnect()
+	proposer.cancel(id)
+	c.run(hop)
+	late.do(late.reactor.Verdict(late, late.hanging[0], Verdict{Vote: Approve}))
+	proposer.receiveMessage(late, message{typ: msgSignatures, id: id, signatures: [][]byte{signature}})
+	proposer.do(proposer.reactor.Signed(proposer, id, [][]byte{signature}))
+	proposer.restart()
+	away.reconnect()
+	c.run(hop)
+	if status := proposer.wantState(id, Cancelled); status.Result != nil {
+		t.Errorf("the cancelled request has result %x, want none", status.Result)
+	}
+	for _, n := range c.nodes {
+		if len(n.tasks) > 0 {
+			t.Errorf("%s still signs the cancelled request", n.id)
+		}
+	}
+}
+
+// TestCancelDoesNotUndoASignature checks rule G8: Cancel reports that the request was signed.
+func TestCancelDoesNotUndoASignature(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	id := c.nodes[0].propose(hashProposal("a"))
+	c.run(4 * hop)
+	c.nodes[0].cancel(id)
+	c.nodes[0].wantSignature(id)
+}
+
+// TestIdempotencyKeySurvivesRestarts checks rule G9: a retry returns the first request and its result, and other
+// content is an error.
+func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	n, proposal := c.nodes[0], hashProposal("a")
+	proposal.IdempotencyKey = "order 17"
+	id := n.propose(proposal)
+	for _, want := range []State{Open, Signed} {
+		n.restart()
+		proposal.Deadline = n.Date() + hour
+		status, fx, err := n.reactor.Propose(n, proposal)
+		if err != nil || status.ID != id || status.State != want || len(fx.Send)+len(fx.Persist) > 0 {
+			t.Fatalf("retry = request %v in state %v, error %v; want %v in state %v without effects",
+				status.ID, status.State, err, id, want)
+		}
+		c.run(second)
+	}
+	for name, change := range map[string]func(*Proposal){
+		"key":     func(p *Proposal) { p.Key = "other" },
+		"message": func(p *Proposal) { p.Payload = hashProposal("b").Payload },
+		"tweak":   func(p *Proposal) { p.Payload.Taproot = true },
+		"context": func(p *Proposal) { p.Context = []byte("other") },
+	} {
+		other := proposal
+		change(&other)
+		if _, _, err := n.reactor.Propose(n, other); !errors.Is(err, ErrIdempotency) {
+			t.Errorf("retry with another %s: error %v, want %v", name, err, ErrIdempotency)
+		}
+	}
+	if n.propose(hashProposal("a")) == n.propose(hashProposal("a")) {
+		t.Error("two proposals without an idempotency key became one request")
+	}
+}
+
+// TestResultsAreKeptForTheWholeRetention checks rule G10: a full store refuses new requests, and forgets a request and
+// its idempotency key only when the retention is over.
+func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	n, proposal := c.nodes[0], hashProposal("a")
+	proposal.IdempotencyKey = "order 17"
+	n.cfg.Retention, n.cfg.MaxStoredBytes = hour, 1
+	n.restart()
+	id := n.propose(proposal)
+	c.run(4 * hop)
+	result := n.wantState(id, Signed).Result
+	n.restart()
+	c.run(hour - 1)
+	if _, _, err := n.reactor.Propose(n, hashProposal("b")); !errors.Is(err, ErrLimit) {
+		t.Errorf("proposal to a full store: error %v, want %v", err, ErrLimit)
+	}
+	if waits := n.reactor.Waits(n); len(waits) != 1 || waits[0].Reason != WaitLimit {
+		t.Errorf("waits = %+v, want %s", waits, WaitLimit)
+	}
+	if got := n.wantState(id, Signed).Result; !bytes.Equal(got, result) {
+		t.Errorf("result just before the end of the retention = %x, want %x", got, result)
+	}
+	c.run(1)
+	n.wantUnknown(id)
+	if stored := n.reactor.Usage(n).StoredBytes; stored != 0 || len(n.disk) != 0 {
+		t.Errorf("after the retention %d bytes and %d records are stored, want none", stored, len(n.disk))
+	}
+	n.wantState(n.propose(proposal), Open)
+}
+
+// TestListReturnsEachRequestOnce checks rule G11: pages cover all requests in order, also across a restart, and filters
+// apply.
+func TestListReturnsEachRequestOnce(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	n := c.nodes[0]
+	setValidators(hang, c.nodes...)
+	var own []module.Hash
+	for i := range 7 {
+		own = append(own, n.propose(hashProposal(fmt.Sprint(i))))
+	}
+	n.cancel(own[2])
+	foreign := c.nodes[1].propose(hashProposal("b"))
+	for _, test := range []struct {
+		query Query
+		want  []module.Hash
+	}{
+		{Query{PageSize: 3}, append(slices.Clone(own), foreign)},
+		{Query{PageSize: 1, Proposer: n.id}, own},
+		{Query{State: Cancelled}, own[2:3]},
+		{Query{Key: "other"}, nil},
+	} {
+		var got []module.Hash
+		for query, more := test.query, true; more; more = query.Cursor != 0 {
+			n.restart()
+			c.run(hop)
+			var page []Status
+			if page, query.Cursor = n.reactor.List(n, query); query.PageSize > 0 && len(page) > query.PageSize {
+				t.Errorf("query %+v: a page of %d requests", test.query, len(page))
+			}
+			got = append(got, protocols.Map(page, func(s Status) module.Hash { return s.ID })...)
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("query %+v = %v, want %v", test.query, got, test.want)
+		}
+	}
+}
+
+// TestEveryOpenRequestSaysWhatItWaitsFor checks rule G11: the proposer names the members that have not approved.
+func TestEveryOpenRequestSaysWhatItWaitsFor(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	proposer, slow := c.nodes[0], c.nodes[2]
+	setValidators(hang, c.nodes[2:]...)
+	id := proposer.propose(hashProposal("a"))
+	c.run(2 * hop)
+	if got, want := proposer.wantWait(id, WaitApprovals).Members, ids(c.nodes[2:]...); !slices.Equal(got, want) {
+		t.Errorf("the proposer waits for %q, want %q", got, want)
+	}
+	c.nodes[1].wantWait(id, WaitProposer)
+	slow.wantWait(id, WaitValidator)
+	slow.do(slow.reactor.Verdict(slow, slow.hanging[0], Verdict{Vote: Approve}))
+	c.run(hop)
+	proposer.wantWait(id, WaitSignatures)
+	c.run(second)
+	for _, n := range c.nodes {
+		if waits := n.reactor.Waits(n); waits != nil {
+			t.Errorf("waits at %s after the signature = %+v, want none", n.id, waits)
+		}
+	}
+}
+
+// TestLogAcceptsNothingForTheSigner checks rule G1: statements and proposals for this module are refused.
+func TestLogAcceptsNothingForTheSigner(t *testing.T) {
+	var m Module
+	request := module.Proposal{Kind: module.Request}
+	if m.Apply(nil, "member", nil) == nil || m.Check(nil, request) == nil || m.Decide(nil, request) == nil {
+		t.Error("the module accepted an operation, want an error")
+	}
+	if m.Restore(m.Snapshot()) != nil || m.Restore([]byte{1}) == nil {
+		t.Error("Restore must accept the module's own snapshot and nothing else")
+	}
+}

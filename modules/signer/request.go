@@ -1,0 +1,64 @@
+package signer
+
+import (
+	"bytes"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagRequest = "frostfed/v1/signer/request"
+
+// A Request asks for the signatures of one payload by one signer key. It never changes.
+type Request struct {
+	// ID is the hash of the federation and of all other fields. It is also the ID of the signing task.
+	ID module.Hash
+
+	// Proposer is the member that sent the request. The transport has authenticated it.
+	Proposer module.MemberID
+
+	// Key is the name of the key. PublicKey is that key before any derivation, because a name can be used again after
+	// its key has been retired.
+	Key       string
+	PublicKey []byte
+
+	Payload Payload
+
+	// Context is for the validators, for example the number of an order. It is not signed, and the proposer can put
+	// anything into it.
+	Context []byte
+
+	// Deadline is the time in Unix milliseconds from which no honest member signs the request (G5).
+	Deadline int64
+
+	// serial tells apart requests of one proposer that are equal in all other fields.
+	serial uint64
+}
+
+// form is what the proposer sends. The receiver knows the proposer and computes the ID.
+func (r *Request) form(c *codec.Codec) {
+	codec.Int(c, 8, &r.serial)
+	codec.Int(c, 8, &r.Deadline)
+	codec.Bytes(c, 1, &r.Key)
+	codec.Bytes(c, 1, &r.PublicKey)
+	r.Payload.form(c)
+	codec.Bytes(c, 4, &r.Context)
+	c.Check(len(r.Context) <= MaxContext)
+}
+
+// hash returns the ID of the request in a federation.
+func (r *Request) hash(federation module.Hash) module.Hash {
+	return module.Sum(tagRequest, codec.Write(func(c *codec.Codec) {
+		c.Fixed(federation[:])
+		codec.Bytes(c, 1, &r.Proposer)
+		r.form(c)
+	}))
+}
+
+// size is what the request counts towards MaxOpenBytes.
+func (r *Request) size() int { return len(r.Payload.Data) + len(r.Context) }
+
+func (r Request) clone() Request {
+	r.PublicKey, r.Payload, r.Context = bytes.Clone(r.PublicKey), r.Payload.clone(), bytes.Clone(r.Context)
+	return r
+}

@@ -1,0 +1,239 @@
+package signer
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A review is this member's progress with an open request, whoever proposed it. It lives in memory only.
+type review struct {
+	// plan is nil until the key is known and the payload has been decoded.
+	plan *plan
+
+	// ticket is not 0 while the validator is being asked.
+	ticket Ticket
+
+	// verdict is what the proposer was last told. It never changes once it is Approve or Refuse.
+	verdict Verdict
+
+	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
+	retryAt, backoff protocols.Time
+
+	// signatures is nil until this member has the verified signatures of another member's request.
+	signatures [][]byte
+}
+
+func (v *review) decided() bool { return v.verdict.Vote == Approve || v.verdict.Vote == Refuse }
+
+// deadline returns when the review can go on without any input.
+func (v *review) deadline(now protocols.Time) protocols.Time {
+	if v.retryAt > now {
+		return v.retryAt
+	}
+	return protocols.Never
+}
+
+// handleRequest takes a request from its proposer. The proposer and the key are checked later, because this member may
+// be behind in the log (G2).
+func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from module.MemberID, request Request) {
+	request.Proposer = from
+	request.ID = request.hash(local.Committee().Federation)
+	if known := r.byID[request.ID]; known != nil {
+		repeatAnswer(fx, known)
+		return
+	}
+	reject := func(vote Vote, reason string) {
+		send(fx, message{typ: msgVerdict, id: request.ID, verdict: Verdict{vote, reason}}, from)
+	}
+	switch full := r.checkQuota(&request); {
+	case request.Deadline <= local.Date():
+		reject(Refuse, "the deadline has passed by this member's clock")
+	case request.Deadline > local.Date()+MaxLifetime+clockTolerance:
+		reject(Refuse, "the deadline is too far ahead by this member's clock")
+	case full != nil:
+		// Not a refusal: if messages were lost, the proposer's next inventory frees the quota.
+		reject(Later, full.Error())
+		fx.Blame(from, FaultOverQuota, full.Error())
+	default:
+		r.add(&entry{Request: request, position: r.position + 1, review: new(review)})
+	}
+}
+
+// checkQuota returns an error if a new request does not fit into its proposer's share (G6).
+func (r *Reactor) checkQuota(request *Request) error {
+	switch used := r.shares[request.Proposer]; {
+	case used.open >= MaxOpen:
+		return fmt.Errorf("%w: a member may have %d open requests", ErrLimit, MaxOpen)
+	case used.bytes+request.size() > MaxOpenBytes:
+		return fmt.Errorf("%w: a member's open requests may have %d bytes together", ErrLimit, MaxOpenBytes)
+	}
+	return nil
+}
+
+// obstacle returns what keeps this member from validating and signing a request in the present state of the log. The
+// reason is empty if nothing does.
+func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
+	committee := local.Committee()
+	switch _, hasKey := r.key(&e.Request); {
+	case !committee.Has(local.Self()) || !committee.Has(e.Proposer):
+		return module.Wait{Reason: WaitMembership, Until: "the log shows the proposer and this node as members"}
+	case !hasKey:
+		return module.Wait{Reason: WaitKey, Until: "the log shows the key as usable"}
+	}
+	return module.Wait{}
+}
+
+// advanceReview takes the next step towards this member's verdict.
+func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry) {
+	v := e.review
+	if v.decided() || v.ticket != 0 {
+		return
+	}
+	if wait := r.obstacle(local, e); wait.Reason != "" {
+		answer(fx, e, Verdict{Later, "waiting until " + wait.Until})
+		return
+	}
+	if v.plan == nil {
+		r.decode(fx, e)
+	}
+	switch {
+	case v.plan == nil: // a job is decoding the payload, or it was refused
+	case !r.cfg.HasValidator:
+		answer(fx, e, Verdict{Refuse, "this member has no validator"})
+	case v.retryAt <= local.Now() && r.shares[e.Proposer].validations < MaxValidations:
+		r.lastTicket++
+		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
+		r.charge(e.Proposer, share{validations: 1})
+		fx.Out = append(fx.Out, Validate{v.ticket, e.clone(), bytes.Clone(v.plan.signingKey), v.plan.cloneSlots()})
+	}
+}
+
+// decode computes the plan of a request whose key is known, or refuses the request. A PSBT is decoded by a job, and
+// each proposer has at most one such job.
+func (r *Reactor) decode(fx *module.Effects, e *entry) {
+	key, _ := r.key(&e.Request)
+	if key.Kind != keys.Signer {
+		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
+		return
+	}
+	type decoded struct {
+		plan *plan
+		err  error
+	}
+	run := func() (d decoded) {
+		d.plan, d.err = newPlan(key, e.Payload)
+		return d
+	}
+	accept := func(fx *module.Effects, d decoded) {
+		e.review.plan = d.plan
+		if d.err != nil {
+			answer(fx, e, Verdict{Refuse, d.err.Error()})
+		}
+	}
+	if e.Payload.Kind != PSBT {
+		accept(fx, run())
+	} else if r.shares[e.Proposer].decoding == 0 {
+		r.charge(e.Proposer, share{decoding: 1})
+		startJob(r, fx, run, func(_ module.Local, fx *module.Effects, d decoded) {
+			r.charge(e.Proposer, share{decoding: -1})
+			if e.review != nil {
+				accept(fx, d)
+			}
+		})
+	}
+}
+
+// Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
+// as Refuse.
+func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (fx module.Effects) {
+	e := r.tickets[ticket]
+	if e == nil {
+		return fx
+	}
+	delete(r.tickets, ticket)
+	r.charge(e.Proposer, share{validations: -1})
+	v := e.review
+	if v == nil {
+		return fx
+	}
+	v.ticket = 0
+	if verdict.Vote == Later {
+		v.backoff = min(max(2*v.backoff, firstRetry), lastRetry)
+		v.retryAt = local.Now() + v.backoff
+	} else if verdict.Vote != Approve {
+		verdict.Vote = Refuse
+	}
+	answer(&fx, e, verdict)
+	return fx
+}
+
+// answer sets this member's verdict, and tells the proposer if it has changed.
+func answer(fx *module.Effects, e *entry, verdict Verdict) {
+	verdict = verdict.printable()
+	if verdict == e.review.verdict {
+		return
+	}
+	e.review.verdict = verdict
+	if e.own != nil {
+		e.own.verdicts[e.Proposer] = verdict
+	} else {
+		send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict}, e.Proposer)
+	}
+}
+
+// repeatAnswer sends the proposer again all that this member has told it about a request.
+func repeatAnswer(fx *module.Effects, e *entry) {
+	if e.own != nil {
+		return
+	}
+	if e.review.verdict.Vote != 0 {
+		send(fx, message{typ: msgVerdict, id: e.ID, verdict: e.review.verdict}, e.Proposer)
+	}
+	if e.review.signatures != nil {
+		send(fx, message{typ: msgSignatures, id: e.ID, signatures: e.review.signatures}, e.Proposer)
+	}
+}
+
+// Signing implements [module.Signer]. It lists the open requests that this member's validator has approved.
+func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
+	for _, e := range r.open {
+		v := e.review
+		// The deadline is checked here too, because Advance is not called while this member catches up with the log.
+		due := v.verdict.Vote == Approve && v.signatures == nil && local.Date() < e.Deadline
+		if due && r.obstacle(local, e).Reason == "" {
+			tasks = append(tasks, module.SigningTask{
+				ID: e.ID, Key: e.PublicKey, Items: v.plan.items, Coordinator: e.Proposer,
+			})
+		}
+	}
+	return tasks
+}
+
+// Signed implements [module.Signer].
+func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
+	switch e := r.byID[task]; {
+	case e == nil || e.review == nil || e.review.plan == nil:
+	case e.own != nil:
+		r.finishSigned(local, &fx, e, signatures)
+	case e.review.signatures == nil:
+		e.review.signatures = signatures
+		send(&fx, message{typ: msgSignatures, id: e.ID, signatures: signatures}, e.Proposer)
+	}
+	return fx
+}
+
+// Signatures implements [module.Signer].
+func (r *Reactor) Signatures(task module.Hash) [][]byte {
+	switch e := r.byID[task]; {
+	case e == nil:
+		return nil
+	case e.own != nil:
+		return e.own.signatures
+	default:
+		return e.review.signatures
+	}
+}

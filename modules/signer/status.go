@@ -1,0 +1,231 @@
+package signer
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A State tells whether and how a request has ended. Only Open ever changes.
+//
+// No state promises that a signature does not exist: members may have signed before they learnt of the end (G8).
+type State uint8
+
+// The states of a request.
+const (
+	Open      State = iota + 1
+	Signed          // the proposer has the verified signatures
+	Refused         // so many members refused that fewer than a threshold remain
+	Expired         // the deadline has passed
+	Cancelled       // the proposer has withdrawn the request
+	Failed          // the key was retired, or the proposer has left the committee
+)
+
+// String returns the name of the state in lower case.
+func (s State) String() string {
+	return enumName([]string{
+		Open: "open", Signed: "signed", Refused: "refused",
+		Expired: "expired", Cancelled: "cancelled", Failed: "failed",
+	}, s)
+}
+
+// Reasons of the [module.Wait] values that this package reports (G11).
+const (
+	WaitMembership = "signer_membership" // this member's log does not show the proposer or this node as a member
+	WaitKey        = "signer_key"        // this member's log does not show the key as usable
+	WaitQueue      = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
+	WaitValidator  = "signer_validator"  // this member's validator is running
+	WaitRetry      = "signer_retry"      // this member's validator said Later
+	WaitApprovals  = "signer_approvals"  // the proposer knows of fewer approvals than the threshold
+	WaitSignatures = "signer_signatures" // enough members have approved, and they are signing
+	WaitProposer   = "signer_proposer"   // this member has answered, and the proposer has not ended the request
+	WaitLimit      = "signer_limit"      // Propose returns ErrLimit
+)
+
+// A Status is a copy of what this member knows of a request. It knows its own requests until their retention is over,
+// and those of other members while they are open.
+type Status struct {
+	Request
+	State State
+
+	// Reason says why the request has ended without a signature.
+	Reason string
+
+	// Verdicts holds the latest verdict of each member that has answered, ordered by member ID. For another member's
+	// request it holds only this member's verdict.
+	Verdicts []MemberVerdict
+
+	// Wait says what an open request is waiting for.
+	Wait module.Wait
+
+	// Result is set in the state Signed. Its form depends on the [Kind] of the payload.
+	Result []byte
+
+	// IdempotencyKey, Created and Finished are known only to the proposer. The times are in Unix milliseconds, and
+	// Finished is 0 while the request is open.
+	IdempotencyKey    string
+	Created, Finished int64
+}
+
+// A MemberVerdict is the verdict of one member.
+type MemberVerdict struct {
+	Member module.MemberID
+	Verdict
+}
+
+// Get returns the status of a request, or ErrUnknownRequest.
+func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
+	e := r.byID[id]
+	if e == nil {
+		return Status{}, ErrUnknownRequest
+	}
+	return r.status(local, e), nil
+}
+
+// Limits of one page of [Reactor.List].
+const (
+	MaxPageSize = 500
+
+	// maxPageBytes ends a page early once its payloads, contexts and results are this large.
+	maxPageBytes = 2 << 20
+)
+
+// A Query selects a page of requests. A filter with the zero value matches every request.
+type Query struct {
+	Key      string
+	Proposer module.MemberID
+	State    State
+
+	// Cursor is 0 for the first page, and else the cursor that List returned with the page before.
+	Cursor uint64
+
+	// PageSize is the largest number of requests to return. Zero, or more than MaxPageSize, means MaxPageSize.
+	PageSize int
+}
+
+func (q Query) matches(e *entry) bool {
+	state := Open
+	if e.own != nil {
+		state = e.own.state
+	}
+	return (q.Key == "" || q.Key == e.Key) && (q.Proposer == "" || q.Proposer == e.Proposer) &&
+		(q.State == 0 || q.State == state)
+}
+
+// List returns a page of requests in the order of their arrival, and the cursor of the next page, which is 0 after the
+// last page. A page of large requests can be shorter than the query allows.
+func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64) {
+	if q.PageSize <= 0 || q.PageSize > MaxPageSize {
+		q.PageSize = MaxPageSize
+	}
+	size := 0
+	for _, e := range r.all[search(r.all, q.Cursor):] {
+		if !q.matches(e) {
+			continue
+		}
+		if len(page) == q.PageSize || size >= maxPageBytes {
+			return page, e.position
+		}
+		status := r.status(local, e)
+		page, size = append(page, status), size+e.size()+len(status.Result)
+	}
+	return page, 0
+}
+
+func (r *Reactor) status(local module.Local, e *entry) Status {
+	s := Status{Request: e.clone(), State: Open}
+	if e.review != nil {
+		s.Wait = r.wait(local, e)
+	}
+	own := e.own
+	if own == nil {
+		if e.review.verdict.Vote != 0 {
+			s.Verdicts = []MemberVerdict{{local.Self(), e.review.verdict}}
+		}
+		return s
+	}
+	s.State, s.Reason, s.Result = own.state, own.reason, bytes.Clone(own.result)
+	s.IdempotencyKey, s.Created, s.Finished = own.idempotencyKey, own.created, own.finished
+	for _, id := range slices.Sorted(maps.Keys(own.verdicts)) {
+		if own.state != Open || local.Committee().Has(id) {
+			s.Verdicts = append(s.Verdicts, MemberVerdict{id, own.verdicts[id]})
+		}
+	}
+	return s
+}
+
+// wait returns what an open request is waiting for.
+func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
+	if e.own != nil {
+		return e.own.wait(local.Committee())
+	}
+	if obstacle := r.obstacle(local, e); obstacle.Reason != "" {
+		return obstacle
+	}
+	switch v := e.review; {
+	case v.decided():
+		return module.Wait{
+			Reason: WaitProposer, Until: "the proposer ends the request", Members: []module.MemberID{e.Proposer},
+		}
+	case v.ticket != 0:
+		return module.Wait{Reason: WaitValidator, Until: "this member's validator answers"}
+	case v.retryAt > local.Now():
+		return module.Wait{Reason: WaitRetry, Until: "this member's validator is asked again"}
+	}
+	return module.Wait{Reason: WaitQueue, Until: "the proposer's requests are decoded and a validation is free"}
+}
+
+func (o *ownRequest) wait(committee module.Committee) module.Wait {
+	t := committee.Threshold()
+	if approvers := o.voters(committee, Approve); len(approvers) >= t {
+		return module.Wait{Reason: WaitSignatures, Until: fmt.Sprintf("%d members sign", t), Members: approvers}
+	}
+	undecided := append(o.voters(committee, 0), o.voters(committee, Later)...)
+	return module.Wait{Reason: WaitApprovals, Until: fmt.Sprintf("%d members approve", t), Members: undecided}
+}
+
+// Waits implements [module.Waiter]. It returns one wait for each reason; Get and List show the wait of each request.
+func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	for _, e := range r.open {
+		wait := r.wait(local, e)
+		i := slices.IndexFunc(waits, func(w module.Wait) bool { return w.Reason == wait.Reason })
+		if i < 0 {
+			waits = append(waits, wait)
+			continue
+		}
+		members := append(waits[i].Members, wait.Members...)
+		slices.Sort(members)
+		waits[i].Members = slices.Compact(members)
+	}
+	switch usage := r.Usage(local); {
+	case usage.StoredBytes >= usage.MaxStoredBytes:
+		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "the retention of finished requests is over"})
+	case usage.Open >= MaxOpen:
+		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "an open request of this member ends"})
+	}
+	return waits
+}
+
+// Usage tells how close this member is to its limits, for metrics.
+type Usage struct {
+	// Open and OpenBytes cover this member's own requests. Their limits are MaxOpen and MaxOpenBytes.
+	Open, OpenBytes int
+
+	StoredBytes, MaxStoredBytes int
+
+	// Incoming counts the open requests of other members, and Validations the unanswered Validate events.
+	Incoming, Validations int
+}
+
+// Usage returns the present usage.
+func (r *Reactor) Usage(local module.Local) Usage {
+	own := r.shares[local.Self()]
+	return Usage{
+		Open: own.open, OpenBytes: own.bytes, StoredBytes: r.store.bytes, MaxStoredBytes: r.cfg.MaxStoredBytes,
+		Incoming: protocols.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
+	}
+}

@@ -1,0 +1,82 @@
+package signer
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// Validate asks the application's validator about a request. The driver must answer each such event with exactly one
+// call of [Reactor.Verdict], even after [ValidationCancelled]. The receiver owns all slices.
+//
+// The validator can be asked about one request several times: after Later, and after a restart (G3).
+type Validate struct {
+	Ticket  Ticket
+	Request Request
+
+	// SigningKey is the key that the signature will verify under, after derivation and tweak. It is x-only for a
+	// Bitcoin key, and nil for a PSBT.
+	SigningKey []byte
+
+	// Slots lists every signature that will be added to a PSBT. [Payload.Packet] returns the PSBT.
+	Slots []bitcoin.Slot
+}
+
+// ValidationCancelled says that a verdict is no longer needed, because the request has ended. The driver should
+// interrupt the validator.
+type ValidationCancelled struct{ Ticket Ticket }
+
+// A Ticket names one [Validate] event within one process.
+type Ticket uint64
+
+// A Vote is what a validator says about a request.
+type Vote uint8
+
+const (
+	// Approve lets this member sign the request until it ends.
+	Approve Vote = iota + 1
+
+	// Refuse keeps this member from signing. The validator is not asked again by this process.
+	Refuse
+
+	// Later has the validator asked again, after a delay that doubles from 250 ms to 30 s.
+	Later
+)
+
+// String returns the name of the vote in lower case.
+func (v Vote) String() string {
+	return enumName([]string{Approve: "approve", Refuse: "refuse", Later: "later"}, v)
+}
+
+// A Verdict is a vote with its reason.
+type Verdict struct {
+	Vote Vote
+
+	// Reason is sent to the proposer, so it must hold no secret. It is cut to MaxReason bytes, and characters that
+	// cannot be printed become spaces.
+	Reason string
+}
+
+func (v *Verdict) form(c *codec.Codec) {
+	codec.Int(c, 1, &v.Vote)
+	codec.Bytes(c, 2, &v.Reason)
+	c.Check(v.Vote >= Approve && v.Vote <= Later && len(v.Reason) <= MaxReason)
+}
+
+// printable returns the verdict with a reason that is safe to show in a terminal or a log.
+func (v Verdict) printable() Verdict {
+	var reason strings.Builder
+	for _, r := range v.Reason {
+		if !unicode.IsPrint(r) {
+			r = ' '
+		}
+		if reason.Len()+utf8.RuneLen(r) > MaxReason {
+			break
+		}
+		reason.WriteRune(r)
+	}
+	return Verdict{v.Vote, reason.String()}
+}

@@ -1,0 +1,80 @@
+package signer
+
+import (
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Kinds of [protocols.Fault] that this package reports. They carry no proof.
+const (
+	FaultMalformed    = "signer_malformed"     // a message does not decode
+	FaultOverQuota    = "signer_over_quota"    // a proposer has more open requests than G6 allows
+	FaultBadSignature = "signer_bad_signature" // a member sent signatures that do not verify
+)
+
+// A messageType is the first byte of a message. All messages go from a proposer to a member or back, so the cost of a
+// request is linear in the number of members (G4).
+type messageType uint8
+
+const (
+	msgRequest    messageType = iota + 1 // proposer to member: an open request
+	msgEnd                               // proposer to member: this request has ended
+	msgInventory                         // proposer to member: all requests but these have ended
+	msgVerdict                           // member to proposer
+	msgSignatures                        // member to proposer: the result, in case another member coordinated
+)
+
+// maxSignatureSize is the length of a signature in the suites P-256 and secp256k1. All others have 64 bytes.
+const maxSignatureSize = 65
+
+// A message has the fields that its type needs.
+type message struct {
+	typ        messageType
+	request    Request
+	id         module.Hash
+	open       []module.Hash
+	verdict    Verdict
+	signatures [][]byte
+}
+
+func (m *message) form(c *codec.Codec) {
+	codec.Int(c, 1, &m.typ)
+	switch m.typ {
+	case msgRequest:
+		m.request.form(c)
+	case msgEnd:
+		c.Fixed(m.id[:])
+	case msgInventory:
+		codec.List(c, 2, &m.open, func(id *module.Hash) { c.Fixed(id[:]) })
+		c.Check(len(m.open) <= MaxOpen)
+	case msgVerdict:
+		c.Fixed(m.id[:])
+		m.verdict.form(c)
+	case msgSignatures:
+		c.Fixed(m.id[:])
+		formSignatures(c, &m.signatures)
+		c.Check(len(m.signatures) > 0)
+	default:
+		c.Check(false)
+	}
+}
+
+func formSignatures(c *codec.Codec, signatures *[][]byte) {
+	n := len(*signatures)
+	codec.Int(c, 2, &n)
+	c.Check(n <= bitcoin.MaxPSBTSignatures)
+	codec.Repeat(c, n, signatures, func(signature *[]byte) {
+		codec.Bytes(c, 1, signature)
+		c.Check(len(*signature) <= maxSignatureSize)
+	})
+}
+
+// send sends a message to each of the receivers.
+func send(fx *module.Effects, m message, receivers ...module.MemberID) {
+	body := codec.Write(m.form)
+	for _, to := range receivers {
+		fx.Send = append(fx.Send, protocols.Envelope{To: to, Body: body})
+	}
+}
