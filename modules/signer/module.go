@@ -16,25 +16,25 @@ var errNotInLog = errors.New("requests to sign do not pass through the log")
 type Module struct{}
 
 // Name implements [module.Module].
-func (Module) Name() string { return Name }
+func (m Module) Name() string { return Name }
 
 // Apply implements [module.Module].
-func (Module) Apply(module.Env, module.MemberID, []byte) error { return errNotInLog }
+func (m Module) Apply(module.Env, module.MemberID, []byte) error { return errNotInLog }
 
 // Check implements [module.Module].
-func (Module) Check(module.View, module.Proposal) error { return errNotInLog }
+func (m Module) Check(module.View, module.Proposal) error { return errNotInLog }
 
 // Decide implements [module.Module].
-func (Module) Decide(module.Env, module.Proposal) error { return errNotInLog }
+func (m Module) Decide(module.Env, module.Proposal) error { return errNotInLog }
 
 // EndEntry implements [module.Module].
-func (Module) EndEntry(module.Env) {}
+func (m Module) EndEntry(module.Env) {}
 
 // Snapshot implements [module.Module].
-func (Module) Snapshot() []byte { return nil }
+func (m Module) Snapshot() []byte { return nil }
 
 // Restore implements [module.Module].
-func (Module) Restore(snapshot []byte) error {
+func (m Module) Restore(snapshot []byte) error {
 	if len(snapshot) > 0 {
 		return errors.New("the signer's snapshot is not empty")
 	}

@@ -241,7 +241,7 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 	r.finish(local, fx, e, Signed, "")
 }
 
-// finish ends an open request of this member for good.
+// finish ends an open request of this member. The state is final.
 func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state State, reason string) {
 	own, committee := e.own, local.Committee()
 	own.state, own.reason, own.finished, own.offered = state, reason, local.Date(), nil
