@@ -1,0 +1,60 @@
+package core
+
+import (
+	"io"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Config holds the parameters of a Core. Charter, Keys, Rand and Date are required.
+type Config struct {
+	Charter *membership.Charter
+	Keys    *memberkey.Keys
+
+	// Invitation is how this node learned of the federation, or nil for a founder. The node talks to the committee that
+	// the invitation names until its own log has reached that committee.
+	Invitation *membership.Invitation
+
+	// Modules holds the application's own modules, in their initial state.
+	Modules []module.Instance
+
+	// HasValidator tells whether the driver answers signer.Validate events.
+	HasValidator bool
+
+	// Rand is a cryptographically secure source of randomness that never fails.
+	Rand io.Reader
+
+	// Date returns the wall clock in Unix milliseconds.
+	Date func() int64
+
+	// Restored must be true at the first start after the database was restored from a backup.
+	Restored bool
+
+	Tuning Tuning
+}
+
+// Tuning holds the parameters that tests and simulations change. The zero value selects the defaults.
+type Tuning struct {
+	// Timeouts are those after which a member votes to remove another (M3).
+	Timeouts membership.Timeouts
+
+	// Heartbeat, RequestLifetime, KeepEntries and KeepTime are described in replica.Config.
+	Heartbeat       protocols.Time
+	RequestLifetime protocols.Time
+	KeepEntries     uint64
+	KeepTime        protocols.Time
+}
+
+// BuiltinModules returns the modules that the charter of a new federation lists before the application's own.
+func BuiltinModules() []membership.ModuleSpec {
+	return []membership.ModuleSpec{
+		{Name: membership.Name, Version: 1},
+		{Name: keys.Name, Version: 1},
+		{Name: signer.Name, Version: 1},
+	}
+}

@@ -1,0 +1,274 @@
+package core
+
+import (
+	"crypto/ed25519"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Prefixes of the keys of records. They keep the records of the parts apart.
+const (
+	peersPrefix   = "peers/"
+	replicaPrefix = "log/"
+	reactorPrefix = "reactor/" // followed by the module's name; see reactor.prefix
+)
+
+// Effects is what the driver must do after a call. Its envelopes are frames for direct links. Its events are those of
+// the replica and of all modules and reactors, [RosterChanged], and an [*evidence.Evidence] for each proof of cheating.
+type Effects = protocols.Effects[module.Event]
+
+// ErrStopped is returned by [Core.Call] after the replica has diverged or halted.
+var ErrStopped = errors.New("this member has stopped applying the log")
+
+// A Core is one member's whole protocol stack. It is not safe for concurrent use.
+//
+// The exported fields are for reading, and for the operator's calls such as Replica.Vote. They never change.
+type Core struct {
+	Replica    *replica.Replica
+	Peers      *peers.Machine
+	Membership *membership.Module
+	Keys       *keys.Module
+	Signer     *signer.Reactor
+
+	cfg  Config
+	self module.MemberID
+
+	membershipReactor *membership.Reactor
+	keysReactor       *keys.Reactor
+	reactors          []*reactor // of all modules, built-in modules first
+
+	// sessions belongs to the current committee. It is nil if this node is not a member, has stopped, or has not been
+	// up to date since its start or the last switch.
+	sessions *sessions
+
+	roster  []*membership.Card       // the nodes that were last given to Peers and to the driver
+	up      map[module.MemberID]bool // the peers that Peers has last reported as up
+	stopped bool                     // whether the replica has diverged or halted; never reset
+
+	// deadline is when the reactors want to advance next. It is in the past if an input awaits a Tick.
+	deadline protocols.Time
+}
+
+// New returns a member that resumes from records, which are empty at the first start. It returns an error if the
+// configuration is invalid or a record is corrupt.
+func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Effects, error) {
+	c := &Core{
+		cfg:  cfg,
+		self: protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey)),
+		up:   make(map[module.MemberID]bool),
+	}
+	instances := append(c.builtinModules(), cfg.Modules...)
+
+	var nonce [8]byte
+	if _, err := io.ReadFull(cfg.Rand, nonce[:]); err != nil {
+		return nil, Effects{}, fmt.Errorf("draw the nonce of this process: %w", err)
+	}
+	log, logEffects, err := replica.New(replica.Config{
+		Self:            c.self,
+		Founders:        cfg.Charter.Committee(),
+		Charter:         protocols.Map(cfg.Charter.Modules, moduleVersion),
+		Modules:         instances,
+		Sign:            c.sign,
+		Verify:          protocols.VerifyIdentity,
+		Date:            cfg.Date,
+		Nonce:           binary.BigEndian.Uint64(nonce[:]),
+		Restored:        cfg.Restored,
+		Heartbeat:       cfg.Tuning.Heartbeat,
+		RequestLifetime: cfg.Tuning.RequestLifetime,
+		KeepEntries:     cfg.Tuning.KeepEntries,
+		KeepTime:        cfg.Tuning.KeepTime,
+	}, below(replicaPrefix, records))
+	if err != nil {
+		return nil, Effects{}, err
+	}
+	network, networkEffects, err := peers.New(now, peers.Config{
+		Self:          c.self,
+		Federation:    cfg.Charter.ID(),
+		Identity:      cfg.Keys.Identity,
+		OverlaySecret: cfg.Keys.OverlaySecret,
+		Rand:          cfg.Rand,
+	}, below(peersPrefix, records))
+	if err != nil {
+		return nil, Effects{}, err
+	}
+	c.Replica, c.Peers = log, network
+
+	for _, instance := range instances {
+		r := newReactor(instance, log)
+		if err := r.start(records); err != nil {
+			return nil, Effects{}, err
+		}
+		c.reactors = append(c.reactors, r)
+	}
+
+	var out Effects
+	c.fromPeers(now, networkEffects, &out)
+	c.fromReplica(now, logEffects, &out)
+	c.updateRoster(now, &out)
+	return c, out, nil
+}
+
+// builtinModules creates the modules that every federation has. Each gets the modules below it as arguments.
+func (c *Core) builtinModules() []module.Instance {
+	c.Membership = membership.New(c.cfg.Charter, protocols.VerifyIdentity)
+	c.Keys = keys.New(c.Membership, protocols.VerifyIdentity)
+
+	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{HostSecret: c.cfg.Keys.Host.Secret, Sign: c.sign})
+	c.membershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
+		Owing:    c.keysReactor.Owing,
+		Timeouts: c.cfg.Tuning.Timeouts,
+	})
+	c.Signer = signer.NewReactor(signer.Config{Keys: c.Keys, HasValidator: c.cfg.HasValidator})
+
+	return []module.Instance{
+		{Module: c.Membership, Reactor: c.membershipReactor},
+		{Module: c.Keys, Reactor: c.keysReactor},
+		{Module: signer.Module{}, Reactor: c.Signer},
+	}
+}
+
+func moduleVersion(spec membership.ModuleSpec) replica.ModuleVersion {
+	return replica.ModuleVersion{Name: spec.Name, Version: spec.Version}
+}
+
+// sign signs with this node's identity key.
+func (c *Core) sign(preimage []byte) ([64]byte, error) {
+	return [64]byte(ed25519.Sign(c.cfg.Keys.Identity, preimage)), nil
+}
+
+// Step takes a frame from a direct link, and owns it from now on. The driver has authenticated the sender.
+func (c *Core) Step(now protocols.Time, from protocols.NodeID, p protocols.Protocol, frame []byte) (out Effects) {
+	c.fromPeers(now, c.Peers.Step(now, from, p, frame), &out)
+	return out
+}
+
+// LinkUp reports an authenticated connection to a node.
+func (c *Core) LinkUp(now protocols.Time, id protocols.NodeID) (out Effects) {
+	c.fromPeers(now, c.Peers.LinkUp(now, id), &out)
+	return out
+}
+
+// LinkDown reports that there is no longer a connection to a node.
+func (c *Core) LinkDown(now protocols.Time, id protocols.NodeID) (out Effects) {
+	c.fromPeers(now, c.Peers.LinkDown(now, id), &out)
+	return out
+}
+
+// Done takes the result of a job.
+func (c *Core) Done(now protocols.Time, jobID string, result any) (out Effects) {
+	c.deadline = now
+	if s := c.sessions; s != nil {
+		if id, ok := strings.CutPrefix(jobID, s.jobPrefix()); ok {
+			c.fromSessions(now, s.machine.Done(now, id, result), &out)
+		}
+	}
+	for _, r := range c.reactors {
+		if id, ok := strings.CutPrefix(jobID, r.prefix); ok {
+			c.handle(now, r, module.JobDone{ID: id, Result: result}, &out)
+		}
+	}
+	return out
+}
+
+// Tick does all that is due. The parts run from the log upwards, so each sees the entries that were just applied, and
+// the network runs last, so that all their messages leave together.
+func (c *Core) Tick(now protocols.Time) (out Effects) {
+	c.deadline = protocols.Never
+	c.fromReplica(now, c.Replica.Tick(now), &out)
+	c.updateRoster(now, &out)
+	c.advanceReactors(now, &out)
+	c.updateSessions(now, &out)
+	c.fromPeers(now, c.Peers.Tick(now), &out)
+	return out
+}
+
+// Deadline returns when Tick must be called next, or protocols.Never. That time may be in the past.
+func (c *Core) Deadline() protocols.Time {
+	deadline := min(c.deadline, c.Replica.Deadline(), c.Peers.Deadline())
+	if c.sessions != nil {
+		deadline = min(deadline, c.sessions.machine.Deadline())
+	}
+	return deadline
+}
+
+// Waits returns everything that this member is waiting for (R10).
+func (c *Core) Waits(now protocols.Time) []module.Wait {
+	waits := c.Replica.Status(now).Waits
+	if c.sessions != nil {
+		waits = append(waits, c.sessions.waits()...)
+	}
+	return waits
+}
+
+// fromReplica routes the effects of the replica.
+func (c *Core) fromReplica(now protocols.Time, fx replica.Effects, out *Effects) {
+	persist(replicaPrefix, fx.Persist, out)
+	for _, message := range fx.Send {
+		c.send(now, message, out)
+	}
+	for _, event := range fx.Out {
+		c.emit(event, out)
+	}
+	c.reportFaults(c.Replica.Committee(), fx.Faults, out)
+}
+
+// Vouch is replica.Replica.Vouch.
+func (c *Core) Vouch(now protocols.Time) (out Effects, err error) {
+	fx, err := c.Replica.Vouch(now)
+	c.fromReplica(now, fx, &out)
+	return out, err
+}
+
+// emit passes an event to the driver, and acts on the events that concern other parts.
+func (c *Core) emit(event module.Event, out *Effects) {
+	out.Out = append(out.Out, event)
+	switch event := event.(type) {
+	case replica.Diverged, replica.Halted:
+		c.stopped = true
+	case *evidence.Evidence:
+		c.deadline = 0
+		if err := c.membershipReactor.Report(event); err != nil {
+			out.Out = append(out.Out, replica.Failed{Err: fmt.Errorf("report evidence: %w", err)})
+		}
+	}
+}
+
+// reportFaults passes on faults within a committee, and turns their proofs into evidence.
+func (c *Core) reportFaults(committee module.Committee, faults []protocols.Fault, out *Effects) {
+	out.Faults = append(out.Faults, faults...)
+	for _, fault := range faults {
+		if found, ok := evidence.FromCommittee(committee, fault); ok {
+			c.emit(found, out)
+		}
+	}
+}
+
+// persist adds records to out, with a prefix before each key.
+func persist(prefix string, records []protocols.Record, out *Effects) {
+	for _, record := range records {
+		record.Key = prefix + record.Key
+		out.Persist = append(out.Persist, record)
+	}
+}
+
+// below returns the records whose keys begin with a prefix, without that prefix.
+func below(prefix string, records []protocols.Record) (found []protocols.Record) {
+	for _, record := range records {
+		if key, ok := strings.CutPrefix(record.Key, prefix); ok {
+			found = append(found, protocols.Record{Key: key, Value: record.Value})
+		}
+	}
+	return found
+}

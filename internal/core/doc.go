@@ -1,0 +1,10 @@
+// Package core wires the protocols and modules of one member into a single deterministic machine. It contains no rule
+// of the federation: it only routes inputs to the parts and collects their effects.
+//
+//	peers ── Log ──────────── replica ── applies entries to ── membership, keys, signer, the application's modules
+//	  ├───── Echo, Module ─── services (reactors with messages of their own, such as key generation)
+//	  └───── Sign ─────────── signing sessions, one set for each committee
+//
+// The daemon and the simulator drive a [Core] in the same way; package drive lists their duties. They call
+// [Core.Tick] after each batch of inputs, and whenever the clock reaches [Core.Deadline].
+package core

@@ -1,0 +1,94 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+)
+
+// RosterChanged tells the driver which nodes to connect to. The list does not include this node. [New] emits the first.
+type RosterChanged struct{ Peers []*membership.Card }
+
+// updateRoster gives Peers and the driver the members, the applicants and the members that have just departed. A node
+// that joins late begins with the committee of its invitation, because the founders may all have left.
+func (c *Core) updateRoster(now protocols.Time, out *Effects) {
+	if c.stopped {
+		return
+	}
+	roster := c.Membership.Peers()
+	if invitation := c.cfg.Invitation; invitation != nil && c.Replica.Committee().Number < invitation.Number {
+		roster = invitation.Members
+	}
+	if slices.Equal(roster, c.roster) {
+		return
+	}
+	c.roster = roster
+	isSelf := func(card *membership.Card) bool { return card.NodeID() == c.self }
+	others := slices.DeleteFunc(slices.Clone(roster), isSelf)
+	out.Out = append(out.Out, RosterChanged{Peers: others})
+	c.fromPeers(now, c.Peers.SetRoster(now, protocols.Map(roster, func(card *membership.Card) peers.Peer {
+		return peers.Peer{ID: card.NodeID(), Overlay: card.Overlay}
+	})), out)
+}
+
+// send queues a message for a peer.
+func (c *Core) send(now protocols.Time, message protocols.Envelope, out *Effects) {
+	c.fromPeers(now, c.Peers.Send(now, message), out)
+}
+
+// fromPeers routes the effects of the network.
+func (c *Core) fromPeers(now protocols.Time, fx peers.Effects, out *Effects) {
+	persist(peersPrefix, fx.Persist, out)
+	out.Send = append(out.Send, fx.Send...)
+	out.Faults = append(out.Faults, fx.Faults...)
+	for _, event := range fx.Out {
+		c.deadline = now
+		switch event := event.(type) {
+		case peers.Received:
+			c.receive(now, event, out)
+		case peers.Up:
+			c.peerUp(now, event.Peer, out)
+		case peers.Down:
+			c.peerDown(now, event.Peer, out)
+		}
+	}
+}
+
+func (c *Core) receive(now protocols.Time, message peers.Received, out *Effects) {
+	c.membershipReactor.Heard(now, message.From)
+	switch message.Protocol {
+	case protocols.Log:
+		c.fromReplica(now, c.Replica.Step(now, message.From, message.Body), out)
+	case protocols.Sign:
+		if c.sessions != nil {
+			c.fromSessions(now, c.sessions.step(now, message.From, message.Body), out)
+		}
+	default:
+		c.deliver(now, message.From, message.Body, out)
+	}
+}
+
+func (c *Core) peerUp(now protocols.Time, id module.MemberID, out *Effects) {
+	c.up[id] = true
+	c.fromReplica(now, c.Replica.PeerUp(now, id), out)
+	if c.sessions != nil {
+		c.fromSessions(now, c.sessions.peerUp(now, id), out)
+	}
+	for _, r := range c.reactors {
+		c.handle(now, r, module.PeerUp{Peer: id}, out)
+	}
+}
+
+func (c *Core) peerDown(now protocols.Time, id module.MemberID, out *Effects) {
+	delete(c.up, id)
+	c.Replica.PeerDown(now, id)
+	if c.sessions != nil {
+		c.fromSessions(now, c.sessions.machine.PeerDown(now, id), out)
+	}
+	for _, r := range c.reactors {
+		c.handle(now, r, module.PeerDown{Peer: id}, out)
+	}
+}

@@ -1,0 +1,143 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A reactor is a module's reactor, as far as the replica does not drive it: its messages, records, jobs and signatures.
+type reactor struct {
+	name    string
+	log     *replica.Replica
+	service module.Service // nil if the reactor is not a service
+	signer  module.Signer  // nil if the reactor signs nothing
+
+	// prefix begins the key of each record and the ID of each job, and header begins each message. Both contain the
+	// length of the name, so that no module's prefix or header begins with that of another module.
+	prefix string
+	header []byte
+
+	// running is true from the first Tick at which the module is in force (U1). The reactor gets no input
+	// before that.
+	running bool
+}
+
+func newReactor(instance module.Instance, log *replica.Replica) *reactor {
+	name := instance.Module.Name()
+	r := &reactor{
+		name:   name,
+		log:    log,
+		prefix: fmt.Sprintf("%s%d/%s/", reactorPrefix, len(name), name),
+		header: append([]byte{byte(len(name))}, name...),
+	}
+	r.service, _ = instance.Reactor.(module.Service)
+	r.signer, _ = instance.Reactor.(module.Signer)
+	return r
+}
+
+// start gives a service its own records.
+func (r *reactor) start(records []protocols.Record) error {
+	if r.service == nil {
+		return nil
+	}
+	if err := r.service.Start(below(r.prefix, records)); err != nil {
+		return fmt.Errorf("start module %q: %w", r.name, err)
+	}
+	return nil
+}
+
+func (r *reactor) local(now protocols.Time) module.Local { return r.log.Local(now, r.name) }
+
+// Call gives an input of the driver to the reactor of a module, such as a request or a verdict for the signer, and
+// routes the effects. It returns the error of call, replica.ErrUnknownModule or [ErrStopped].
+func (c *Core) Call(
+	now protocols.Time, name string, call func(module.Local) (module.Effects, error),
+) (out Effects, err error) {
+	i := slices.IndexFunc(c.reactors, func(r *reactor) bool { return r.name == name })
+	switch {
+	case c.stopped:
+		return out, ErrStopped
+	case i < 0 || c.reactors[i].local(now).Version() == 0:
+		return out, fmt.Errorf("%w: %q", replica.ErrUnknownModule, name)
+	}
+	fx, err := call(c.reactors[i].local(now))
+	c.fromReactor(now, c.reactors[i], fx, &out)
+	c.deadline = now
+	return out, err
+}
+
+// deliver hands a message to the service that its header names. The sender may run a module that this node does not
+// run yet, so an unknown name is not a fault.
+func (c *Core) deliver(now protocols.Time, from module.MemberID, message []byte, out *Effects) {
+	for _, r := range c.reactors {
+		if body, ok := bytes.CutPrefix(message, r.header); ok {
+			c.handle(now, r, module.Message{From: from, Body: body}, out)
+		}
+	}
+}
+
+func (c *Core) handle(now protocols.Time, r *reactor, input module.Input, out *Effects) {
+	if r.service != nil && r.running && !c.stopped {
+		c.fromReactor(now, r, r.service.Handle(r.local(now), input), out)
+	}
+}
+
+// advanceReactors starts the reactors whose modules have come into force, and lets all services do what is due. It does
+// nothing while the replica has entries to apply, because a service would act on a state that is already outdated.
+func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
+	if c.stopped {
+		return
+	}
+	for _, r := range c.reactors {
+		if !r.running && r.local(now).Version() > 0 {
+			r.running = true
+			for _, id := range slices.Sorted(maps.Keys(c.up)) {
+				c.handle(now, r, module.PeerUp{Peer: id}, out)
+			}
+		}
+		if r.running && r.service != nil && c.Replica.UpToDate() {
+			fx, changed, deadline := r.service.Advance(r.local(now))
+			c.fromReactor(now, r, fx, out)
+			c.deadline = min(c.deadline, deadline)
+			if changed {
+				c.Replica.Refresh(now)
+			}
+		}
+	}
+}
+
+// fromReactor routes the effects of a reactor.
+func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, out *Effects) {
+	persist(r.prefix, fx.Persist, out)
+	for _, message := range fx.Send {
+		if message.Protocol != protocols.Echo {
+			message.Protocol = protocols.Module
+		}
+		message.Body = slices.Concat(r.header, message.Body)
+		if len(message.Body) > peers.MaxMessage {
+			err := fmt.Errorf("module %q: a message of %d bytes is %w", r.name, len(message.Body), replica.ErrTooLarge)
+			c.emit(replica.Failed{Err: err}, out)
+			continue
+		}
+		c.send(now, message, out)
+	}
+	for _, job := range fx.Work {
+		out.Work = append(out.Work, protocols.Job{ID: r.prefix + job.ID, Run: job.Run})
+	}
+	out.Faults = append(out.Faults, fx.Faults...)
+	for _, event := range fx.Out {
+		c.emit(event, out)
+	}
+}
+
+// signers returns the running reactors that sign.
+func (c *Core) signers() []*reactor {
+	return slices.DeleteFunc(slices.Clone(c.reactors), func(r *reactor) bool { return r.signer == nil || !r.running })
+}

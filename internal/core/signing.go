@@ -1,0 +1,233 @@
+package core
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Reasons why a signing task waits (R10).
+const (
+	WaitShare   = "key_share"       // this member does not have its share of the key yet
+	WaitSigners = "signers"         // too few members have contributed to the signature
+	WaitFailed  = "signing_stopped" // this member has given up on the task in this committee
+)
+
+// A sessions value runs the signing sessions of one committee. It keeps them in step with the tasks that the reactors list.
+// Shares and signer indices change with each committee, so all sessions and nonces are dropped at a switch (M6).
+//
+// A message is the committee's number in 4 bytes, followed by a message of package sign. The number alone announces
+// that the sender has reached that committee, and asks the receiver to repeat what the sender has dropped until then.
+type sessions struct {
+	committee module.Committee
+	machine   *sign.Machine
+	share     func(public []byte) (sign.Key, bool)
+
+	keyIDs map[string][32]byte   // by public key: the keys that were added to machine
+	tasks  map[module.Hash]*task // the tasks that reactors listed at the last update
+
+	// resent holds the members whose announcement was answered since they were last reported up. An answer is much
+	// larger than an announcement, so a member gets only one.
+	resent map[module.MemberID]bool
+}
+
+// A task is a module.SigningTask that a reactor lists.
+type task struct {
+	owner   *reactor
+	started bool              // whether the machine has been told to sign it
+	failure string            // why the machine has given up; empty if it has not
+	missing []module.MemberID // the signers that the newest session of this coordinator waits for
+}
+
+type signEffects = protocols.Effects[sign.Event]
+
+// update starts the tasks that are new, and cancels the tasks that are no longer listed.
+func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffects) {
+	previous := s.tasks
+	s.tasks = make(map[module.Hash]*task)
+	for _, r := range signers {
+		for _, wanted := range r.signer.Signing(r.local(now)) {
+			t := previous[wanted.ID]
+			if t == nil {
+				t = &task{owner: r}
+			}
+			delete(previous, wanted.ID)
+			s.tasks[wanted.ID] = t
+			if !t.started {
+				fx.Append(s.start(now, t, wanted))
+			}
+		}
+	}
+	for _, id := range protocols.SortedIDs(previous) {
+		fx.Append(s.machine.Cancel(now, id))
+	}
+	return fx
+}
+
+// start hands a task to the machine if this member has its share of the key.
+func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask) signEffects {
+	if _, added := s.keyIDs[string(wanted.Key)]; !added {
+		key, ok := s.share(wanted.Key)
+		if !ok {
+			return signEffects{}
+		}
+		if err := s.machine.AddKey(key); err != nil {
+			t.started, t.failure = true, err.Error()
+			return signEffects{}
+		}
+		s.keyIDs[string(wanted.Key)] = key.ID
+	}
+	t.started = true
+	items := protocols.Map(wanted.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
+	return s.machine.ApproveWithCoordinator(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
+}
+
+// header returns the beginning of every message of this committee.
+func (s *sessions) header() []byte { return binary.BigEndian.AppendUint32(nil, s.committee.Number) }
+
+// step handles a message, unless it belongs to another committee.
+func (s *sessions) step(now protocols.Time, from module.MemberID, message []byte) signEffects {
+	body, ok := bytes.CutPrefix(message, s.header())
+	switch {
+	case ok && len(body) > 0:
+		return s.machine.Step(now, from, body)
+	case ok && s.committee.Has(from) && !s.resent[from]:
+		s.resent[from] = true
+		return s.machine.Resync(now, from)
+	}
+	return signEffects{}
+}
+
+// peerUp announces this committee to a member. Its own announcement tells when it can receive.
+func (s *sessions) peerUp(now protocols.Time, id module.MemberID) signEffects {
+	if !s.committee.Has(id) {
+		return signEffects{}
+	}
+	delete(s.resent, id)
+	fx := s.machine.PeerUp(now, id)
+	fx.Send = append(fx.Send, protocols.Envelope{To: id, Protocol: protocols.Sign})
+	fx.Append(s.machine.Resync(now, id))
+	return fx
+}
+
+// waits returns one wait for each reason that holds for any task.
+func (s *sessions) waits() []module.Wait {
+	var noShare, running int
+	missing := make(map[module.MemberID]bool)
+	failures := make(map[string]bool)
+	for _, t := range s.tasks {
+		switch {
+		case !t.started:
+			noShare++
+		case t.failure != "":
+			failures[t.failure] = true
+		default:
+			running++
+			for _, id := range t.missing {
+				missing[id] = true
+			}
+		}
+	}
+	var waits []module.Wait
+	if noShare > 0 {
+		until := fmt.Sprintf("this member has computed its share of the key; signing tasks: %d", noShare)
+		waits = append(waits, module.Wait{Reason: WaitShare, Until: until})
+	}
+	if running > 0 {
+		until := fmt.Sprintf("%d members sign; signing tasks: %d", s.committee.Threshold(), running)
+		members := slices.Sorted(maps.Keys(missing))
+		waits = append(waits, module.Wait{Reason: WaitSigners, Until: until, Members: members})
+	}
+	if len(failures) > 0 {
+		causes := strings.Join(slices.Sorted(maps.Keys(failures)), ", ")
+		until := "the task is withdrawn, this member restarts or the committee changes; cause: " + causes
+		waits = append(waits, module.Wait{Reason: WaitFailed, Until: until})
+	}
+	return waits
+}
+
+// updateSessions gives the current committee its sessions if this node is a member, and lets them do what is due.
+func (c *Core) updateSessions(now protocols.Time, out *Effects) {
+	committee := c.Replica.Committee()
+	if c.sessions != nil && (c.sessions.committee.ID != committee.ID || c.stopped) {
+		c.sessions.update(now, nil) // Cancelling the tasks wipes their nonces.
+		c.sessions = nil
+	}
+	if c.Replica.UpToDate() && committee.Has(c.self) {
+		if c.sessions == nil {
+			c.openSessions(now, committee, out)
+		}
+		c.fromSessions(now, c.sessions.update(now, c.signers()), out)
+	}
+	if c.sessions != nil {
+		c.fromSessions(now, c.sessions.machine.Tick(now), out)
+	}
+}
+
+func (c *Core) openSessions(now protocols.Time, committee module.Committee, out *Effects) {
+	machine, err := sign.New(sign.Config{
+		Self: c.self, Members: committee.Members, Federation: committee.ID,
+		Rand: c.cfg.Rand, Sign: c.sign, Verify: protocols.VerifyIdentity,
+	})
+	if err != nil {
+		panic("core: the log has installed an invalid committee: " + err.Error())
+	}
+	c.sessions = &sessions{
+		committee: committee, machine: machine, share: c.keysReactor.Share,
+		keyIDs: make(map[string][32]byte), resent: make(map[module.MemberID]bool),
+	}
+	for _, id := range committee.Members {
+		if c.up[id] {
+			c.fromSessions(now, c.sessions.peerUp(now, id), out)
+		} else {
+			c.fromSessions(now, machine.PeerDown(now, id), out)
+		}
+	}
+}
+
+// fromSessions routes the effects of the signing sessions.
+func (c *Core) fromSessions(now protocols.Time, fx signEffects, out *Effects) {
+	s := c.sessions
+	for _, message := range fx.Send {
+		message.Body = append(s.header(), message.Body...)
+		c.send(now, message, out)
+	}
+	for _, job := range fx.Work {
+		out.Work = append(out.Work, protocols.Job{ID: s.jobPrefix() + job.ID, Run: job.Run})
+	}
+	c.reportFaults(s.committee, fx.Faults, out)
+	for _, event := range fx.Out {
+		switch event := event.(type) {
+		case sign.Signed:
+			if t := s.tasks[event.Request]; t != nil {
+				r := t.owner
+				c.fromReactor(now, r, r.signer.Signed(r.local(now), event.Request, event.Signatures), out)
+				c.Replica.Refresh(now)
+			}
+		case sign.Progress:
+			if t := s.tasks[event.Request]; t != nil {
+				t.missing = event.Waiting
+			}
+		case sign.Failed:
+			if t := s.tasks[event.Request]; t != nil {
+				t.failure = event.Reason
+			}
+		case sign.Wanted:
+			for _, r := range c.signers() {
+				if signatures := r.signer.Signatures(event.Request); signatures != nil {
+					c.fromSessions(now, s.machine.Show(now, event, signatures), out)
+				}
+			}
+		}
+	}
+}
+
+// jobPrefix keeps the result of a job from reaching the sessions of a later committee.
+func (s *sessions) jobPrefix() string { return fmt.Sprintf("sign/%d/", s.committee.Number) }
