@@ -196,7 +196,16 @@ func PublicKey(secret *[32]byte) [32]byte {
 }
 
 // SetBoot replaces Config.Boot, when it turned out that peers have seen a later one.
-func (m *Machine) SetBoot(boot uint64) { m.cfg.Boot = boot }
+// Peers refuse the handshakes that are under way, so these begin again.
+func (m *Machine) SetBoot(boot uint64) {
+	m.cfg.Boot = boot
+	for _, p := range m.order {
+		if p.asking != nil {
+			p.drop(p.asking)
+			p.askDue = true
+		}
+	}
+}
 
 // Send seals a message of 1 to MaxMessage bytes for a peer, or begins a handshake and
 // holds the message for it, within bounds. try is how often the message was sent

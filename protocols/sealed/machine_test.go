@@ -465,12 +465,11 @@ func TestSetBoot(t *testing.T) {
 	if len(w.nodes[bob].take()) != 0 {
 		t.Fatal("an earlier boot was answered")
 	}
-	w.Run(abandonAfter)
-	w.nodes[alice].take()
 	w.nodes[alice].SetBoot(9)
+	w.Run(askSpacing) // the refused handshake begins again
 	w.nodes[alice].send(bob, "three")
 	w.settle()
-	w.nodes[bob].expect(alice, "one", "three")
+	w.nodes[bob].expect(alice, "one", "two", "three")
 }
 
 func TestRekeying(t *testing.T) {
