@@ -24,12 +24,12 @@
 //     whose entries prove themselves.
 //  2. Forwarding happens among nodes with equal rosters. A node builds a new overlay for each roster, and announces the
 //     roster's hash to its neighbours. A link joins the overlay when both ends have announced the same hash.
-//  3. A node whose roster changes reports [Up] for each neighbour. The log then announces its position to them, they
-//     fetch the missing entries over the direct link, and their rosters change in turn.
+//  3. A node reports [Up] for a neighbour with another roster: when its own roster changes, and then every 15 seconds.
+//     The log answers by sending its position, and the node that is behind fetches entries over the direct link.
 //
 // So a new roster spreads link by link, and the overlay forms again behind it. This needs only what forwarding needs
-// anyway: the honest nodes are connected by links among themselves. Forwarded peers are down for about a second after
-// the last node on their route has caught up. Messages to them wait, and are not lost.
+// anyway: the honest nodes are connected by links among themselves. Forwarded peers are up again one to six seconds
+// after the last node on their route has caught up. Messages to them wait meanwhile.
 //
 // # Detecting failures
 //

@@ -53,8 +53,8 @@ type Received struct {
 	Body     []byte
 }
 
-// Up reports that a peer has become reachable, that messages to it were lost, or that it is a neighbour and this node's
-// roster has changed. In each case the caller should send again what that peer needs. Up can repeat without a [Down].
+// Up reports that a peer has become reachable, that messages to it were lost, or that it is a neighbour with another
+// roster. In each case the caller should send again what that peer needs. Up can repeat without a [Down].
 type Up struct{ Peer protocols.NodeID }
 
 // Down reports that a peer that was up has no link and no route, or has stopped answering.
@@ -167,6 +167,10 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 	var e Effects
 	for _, p := range m.peers {
 		m.updateOverlayLink(now, p, &e)
+		if now >= p.remindAt {
+			p.remindAt, p.resend = protocols.Never, true
+			m.update(now, p, &e)
+		}
 		if now >= p.probeAt {
 			p.probeAt = protocols.Never // package acked repeats the probe until the peer answers
 			m.announce(now, p)
@@ -187,7 +191,7 @@ func (m *Machine) Deadline() protocols.Time {
 		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline())
 	}
 	for _, p := range m.peers {
-		deadline = min(deadline, p.probeAt)
+		deadline = min(deadline, p.probeAt, p.remindAt)
 		if m.canForward(p) && !p.inOverlay {
 			deadline = min(deadline, p.joinAt)
 		}

@@ -188,6 +188,9 @@ func TestNeighbourThatKeepsChangingItsRosterDisturbsNobody(t *testing.T) {
 		w.handle(1, w.nodes[1].SetRoster(w.now, all[:4+k%2]))
 		w.run(50)
 	}
+	if ups := w.nodes[0].ups[1]; ups > 1 {
+		t.Errorf("100 announcements in 5 s caused %d Up events, want none", ups-1)
+	}
 	w.wantConnected(4*second, 0, 2, 3, 4)
 	for _, j := range []int{2, 3, 4} {
 		if downs := w.nodes[0].downs[j]; downs > 0 {

@@ -76,7 +76,7 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 
 // canForward reports whether a peer is a neighbour that has the same roster as this node.
 func (m *Machine) canForward(p *peer) bool {
-	return m.mesh != nil && p.linked && p.inRoster && p.announced.roster == m.announcement.roster
+	return m.mesh != nil && p.linked && p.inRoster && !m.hasOtherRoster(p)
 }
 
 // updateOverlayLink tells the overlay whether it can use the link to a peer, and how fast that link is.

@@ -9,8 +9,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/acked"
 )
 
-// probeAfter is the silence, in milliseconds, after which a forwarded peer is asked for a sign of life.
-const probeAfter = 10_000
+const (
+	// probeAfter is the silence, in milliseconds, after which a forwarded peer is asked for a sign of life.
+	probeAfter = 10_000
+
+	// remindEvery is the time in milliseconds between Up events for a neighbour with another roster. A single event
+	// would not do: a node can overtake its neighbour in the log and end up with the roster that it had before.
+	remindEvery = 15_000
+)
 
 // A peer is what this node knows about another node.
 type peer struct {
@@ -37,6 +43,9 @@ type peer struct {
 	// announced is the peer's latest announcement, and zero before the first.
 	announced announcement
 
+	// remindAt is when Up is repeated for a neighbour with another roster. It is Never for all other peers.
+	remindAt protocols.Time
+
 	// inOverlay is true while the current overlay uses the link to this peer. The link does not join before joinAt.
 	// Its round-trip time is reported to the overlay again at measureAt.
 	inOverlay         bool
@@ -59,7 +68,7 @@ func (m *Machine) peer(id protocols.NodeID) *peer {
 func (m *Machine) addPeer(id protocols.NodeID) *peer {
 	i, ok := m.search(id)
 	if !ok {
-		m.peers = slices.Insert(m.peers, i, &peer{id: id, probeAt: protocols.Never})
+		m.peers = slices.Insert(m.peers, i, &peer{id: id, probeAt: protocols.Never, remindAt: protocols.Never})
 		m.startConversation(m.peers[i])
 	}
 	return m.peers[i]
@@ -91,6 +100,11 @@ func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	m.updateOverlayLink(now, p, e)
 	if best := p.bestPath(); best != p.path {
 		m.setPath(now, p, best)
+	}
+	if m.hasOtherRoster(p) {
+		p.remindAt = min(p.remindAt, now+remindEvery)
+	} else {
+		p.remindAt = protocols.Never
 	}
 	up := p.heard && !p.stalled
 	switch {

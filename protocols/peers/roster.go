@@ -48,7 +48,7 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 		}
 		if p.path == Direct {
 			m.announce(now, p)
-			p.resend = true
+			p.resend = m.hasOtherRoster(p)
 		}
 		m.update(now, p, &e)
 	}
@@ -93,6 +93,11 @@ func (a *announcement) encoding(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(a.roster[:])
 	codec.Int(c, 8, &a.incarnation)
+}
+
+// hasOtherRoster reports whether a peer is a neighbour whose roster is not known to equal this node's roster.
+func (m *Machine) hasOtherRoster(p *peer) bool {
+	return p.linked && p.announced.roster != m.announcement.roster
 }
 
 func (m *Machine) announce(now protocols.Time, p *peer) {

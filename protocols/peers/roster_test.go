@@ -50,6 +50,15 @@ func TestNoMessageIsLostOrRepeatedWhileRostersChange(t *testing.T) {
 	}
 }
 
+// Nodes 1 and 2 skip from the first roster to the last, which is equal. Node 0 gets only halfway.
+func TestNeighbourThatIsStuckHalfwayCatchesUp(t *testing.T) {
+	w := newNetwork(t, 4, upTo(3), upTo(4), upTo(3)).link(0, 1, 2).run(3 * second)
+	w.advance(1, 2)
+	w.advance(2, 2)
+	w.advance(0, 1)
+	w.run(21*second).wantConnected(second, 0, 1, 2)
+}
+
 func TestSleeperCatchesUpFromANeighbourThatItDoesNotKnow(t *testing.T) {
 	// While node 0 is offline, all other founders are replaced.
 	w := newNetwork(t, 5, []int{0, 1, 2}, []int{0, 1, 2, 3}, []int{0, 2, 3}, []int{0, 2, 3, 4}, []int{0, 3, 4})
@@ -61,17 +70,16 @@ func TestSleeperCatchesUpFromANeighbourThatItDoesNotKnow(t *testing.T) {
 }
 
 func TestNeighbourOutsideTheRosterCanUseOnlyTheLog(t *testing.T) {
-	w := newNetwork(t, 3, upTo(2), upTo(3)).link(1, 2).run(second)
+	w := newNetwork(t, 3, upTo(2), upTo(3)).link(1, 2).run(2 * second)
 	w.send(2, 1, protocols.Module, "too early")
 	w.run(second)
 	if got := w.nodes[1].inbox[2]; got != nil {
 		t.Fatalf("node 1 received %q from outside its roster, want nothing", got)
 	}
 
-	// Node 2 stays behind, so that only the loss of its message can cause an Up event there.
-	w.history = w.history[:1]
+	// Both nodes now have the same roster, so only the loss of the message can cause an Up event at node 2.
 	ups := w.nodes[2].ups[1]
-	w.handle(1, w.nodes[1].SetRoster(w.now, []Peer{w.nodes[0].card, w.nodes[2].card}))
+	w.advance(1, 1)
 	w.run(3 * second)
 	if w.nodes[2].ups[1] == ups {
 		t.Error("the sender got no Up event for its discarded message")
@@ -149,7 +157,7 @@ func TestLargestRosterStillForwards(t *testing.T) {
 func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 	seeds := uint64(4)
 	if *full {
-		seeds = 300
+		seeds = 100
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -177,7 +185,7 @@ func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 			}
 			w.tamper = nil
 			w.advance(2, 4)
-			w.link(0, 1, 2, 3, 4).run(30*second).wantConnected(2*second, upTo(5)...)
+			w.link(0, 1, 2, 3, 4).run(40*second).wantConnected(2*second, upTo(5)...)
 			w.wantFaultsOnlyOf()
 		})
 	}

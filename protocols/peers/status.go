@@ -43,7 +43,7 @@ type Status struct {
 func (m *Machine) Status() []Status {
 	return protocols.Map(m.peers, func(p *peer) Status {
 		s := Status{Peer: p.id, Silent: !p.up && p.path != Unreachable}
-		s.OtherRoster = p.linked && p.announced != announcement{} && p.announced.roster != m.announcement.roster
+		s.OtherRoster = m.hasOtherRoster(p) && p.announced != announcement{}
 		if p.up {
 			stats, _ := m.acked.Stats(p.id)
 			s.Path, s.RTT = p.path, stats.RTT
