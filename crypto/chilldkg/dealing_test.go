@@ -145,7 +145,7 @@ func TestSteeredVictim(t *testing.T) {
 	dealings[mallory] = m.deal(t)
 	round, err := Combine(f.open(t, dealings))
 	must(t, err)
-	if round.keys != nil || round.infinite != victim {
+	if !slices.Equal(round.UnusableShares(), []int{victim}) {
 		t.Fatalf("the public share of %d is not infinite", victim)
 	}
 	for id := range mallory {

@@ -248,7 +248,8 @@ func (w *network) wantConnected(within protocols.Time, nodes ...int) {
 	eachPair(nodes, func(i, j int) {
 		w.Helper()
 		if inbox := w.nodes[j].inbox[i]; !w.nodes[i].up[j] || len(inbox) == 0 || inbox[len(inbox)-1] != message {
-			w.Fatalf("node %d: node %d is up: %t, and has received %q; want up and %q", i, j, w.nodes[i].up[j], inbox, message)
+			w.Fatalf("node %d: node %d is up: %t, and has received %q; want up and %q",
+				i, j, w.nodes[i].up[j], inbox, message)
 		}
 	})
 }

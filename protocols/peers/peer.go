@@ -22,7 +22,7 @@ const (
 type peer struct {
 	id protocols.NodeID
 
-	// These are the facts. Whoever changes them calls Machine.update.
+	// These are the facts. Machine.update must be called after each change.
 	inRoster bool // set by SetRoster
 	linked   bool // set by LinkUp and LinkDown
 	routed   bool // the current overlay knows a route

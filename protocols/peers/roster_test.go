@@ -94,7 +94,8 @@ func TestNodeOutsideTheRosterIsForgottenWithItsLink(t *testing.T) {
 	w.send(1, 2, protocols.Module, "dropped")
 	for _, i := range []int{0, 1} {
 		if got := w.nodes[i].Status(); len(got) != 1 || w.nodes[i].up[2] {
-			t.Errorf("node %d has %d peers and node 2 up: %t; want 1 peer and node 2 down", i, len(got), w.nodes[i].up[2])
+			t.Errorf("node %d has %d peers and node 2 up: %t; want 1 peer and node 2 down",
+				i, len(got), w.nodes[i].up[2])
 		}
 	}
 }

@@ -150,8 +150,8 @@ func (c *ceremony) broadcast(sender int, p part, payload []byte) {
 }
 
 func (c *ceremony) deliver(to int, msg message) {
-	b := c.sign(msg.sender, msg.part, msg.payload)
-	c.later(to, func(nd *node) Effects { return nd.Delivered(nodeID(msg.sender), c.topics[msg.part], b.payload, b.sig) })
+	b, topic := c.sign(msg.sender, msg.part, msg.payload), c.topics[msg.part]
+	c.later(to, func(nd *node) Effects { return nd.Delivered(nodeID(msg.sender), topic, b.payload, b.sig) })
 }
 
 func (c *ceremony) sign(sender int, p part, payload []byte) broadcast {

@@ -40,8 +40,7 @@
 // were delivered.
 //
 // The last participant to respond can abort after it has seen the public key, and so bias the key slightly. This is
-// harmless for Schnorr signatures. Whoever learns a host secret learns that participant's share, because the record is
-// public.
+// harmless for Schnorr signatures. A stolen host secret reveals that participant's share, because the record is public.
 //
 // # Sources
 //

@@ -43,7 +43,7 @@ const Bitcoin Suite = 0
 // ErrParams is wrapped by the error for parameters with which no ceremony can run.
 var ErrParams = errors.New("invalid parameters for key generation")
 
-// A SessionID is the hash of the ceremony ID, the suite, the threshold and the host keys. Every broadcast is bound to it.
+// A SessionID is the hash of the ceremony ID, the suite, the threshold and the host keys. Every topic contains it.
 type SessionID = chilldkg.SessionID
 
 // A part is one kind of broadcast. A participant broadcasts each part at most once.
