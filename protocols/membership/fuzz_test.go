@@ -1,0 +1,191 @@
+package membership
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/alloc"
+)
+
+// fuzzNodes is the number of test nodes that take part in FuzzHistory.
+const fuzzNodes = 10
+
+// busyBench returns a bench with a node in every condition.
+func busyBench(t testing.TB) *bench {
+	b := newBench(t, 5)
+	b.decide(replace(1, 5), admit(6), admit(7))
+	b.decide(remove(0), remove(7))
+	b.leave(2)
+	return b
+}
+
+// wantInvariants checks what the comments on the state promise.
+func (b *bench) wantInvariants() {
+	b.t.Helper()
+	m := b.m
+	all := slices.Concat(m.members, m.applicants, m.former).ids()
+	if slices.Sort(all); len(slices.Compact(slices.Clone(all))) != len(all) {
+		b.t.Fatal("a node is listed twice")
+	}
+	if got := len(m.staying()); got < MinMembers || got > minSafeMembers && len(m.waiting) > 0 {
+		b.t.Fatalf("%d members stay, and %d wait to depart", got, len(m.waiting))
+	}
+	for _, n := range m.members {
+		if isWaiting := len(n.Causes) > 0 && !n.Departing; slices.Contains(m.waiting, n.ID) != isWaiting {
+			b.t.Fatalf("the list of waiting members is wrong about %+v", n)
+		}
+	}
+
+	r, ok := m.Reconfiguration()
+	if !ok {
+		if m.isChangeDue() {
+			b.t.Fatal("a change is due, but no reconfiguration is running")
+		}
+		return
+	}
+	for _, id := range r.Target {
+		if n := m.active(id); n == nil || n.Departing || m.IsGuest(id) && !n.passedGate {
+			b.t.Fatalf("the target holds %+v", n)
+		}
+	}
+	f, applicants := b.committee.MaxFaulty(), protocols.Count(r.Target, m.IsGuest)
+	isSafe := applicants == 0 || applicants <= max(1, f) && applicants+f < protocols.Threshold(len(r.Target))
+	if len(r.Target) < len(m.staying()) || !isSafe {
+		b.t.Fatalf("the target has %d nodes, of which %d are applicants, with f = %d", len(r.Target), applicants, f)
+	}
+}
+
+// try runs an operation, and fails if it returns an error but has an effect.
+func (b *bench) try(operation func() error) error {
+	b.t.Helper()
+	before, events := b.m.Snapshot(), len(b.events)
+	err := operation()
+	if err != nil && (!bytes.Equal(b.m.Snapshot(), before) || len(b.events) != events) {
+		b.t.Fatalf("an operation has failed with %q, but has changed the state or emitted an event", err)
+	}
+	return err
+}
+
+// tryProposal decides a proposal if possible, and fails if Check has predicted another result.
+func (b *bench) tryProposal(p module.Proposal) {
+	b.t.Helper()
+	predicted := b.try(func() error { return b.m.Check(b, p) })
+	if err := b.try(func() error { return b.m.Decide(b, p) }); (err == nil) != (predicted == nil) {
+		b.t.Fatalf("Check returns %v, but Decide returns %v", predicted, err)
+	}
+}
+
+// FuzzOperation gives arbitrary bytes to the module as a statement, a request and a finding.
+func FuzzOperation(f *testing.F) {
+	b := busyBench(f)
+	start := b.m.Snapshot()
+	for _, p := range []module.Proposal{admit(8), replace(3, 8), remove(3), rotate(), b.overdue(5, Stalled)} {
+		f.Add(p.Body)
+	}
+	f.Add(b.leaveStatement(3))
+	f.Add(b.proofAgainst(3).encode())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		alloc.Canonical(t, raw, 64, decodeMessage, message.encode, ErrMalformed)
+		b.t, b.events = t, nil
+		if err := b.m.Restore(start); err != nil {
+			t.Fatal(err)
+		}
+		NewReactor(b.m, ReactorConfig{}).Describe(raw)
+		_ = b.try(func() error { return b.m.Apply(b, idOf(3), raw) }) // any result is allowed
+		b.tryProposal(module.Proposal{Kind: module.Request, Body: raw})
+		b.tryProposal(module.Proposal{Kind: module.Finding, Body: raw})
+		b.endEntry()
+		b.wantInvariants()
+	})
+}
+
+// FuzzHistory applies any sequence of well-formed operations. Each pair of bytes is an operation and two nodes. At the
+// end, reconfigurations must come to rest with all applicants inside.
+func FuzzHistory(f *testing.F) {
+	f.Add([]byte{0, 5, 8, 0, 1, 16, 7, 5, 7, 6, 3, 2, 8, 0, 9, 0, 2, 3, 5, 4, 6, 1, 9, 0, 4, 0})
+	f.Fuzz(func(t *testing.T, script []byte) {
+		b, gate := newBench(t, 5), listGate{}
+		b.m.SetGate(gate)
+		for ; len(script) >= 2; script = script[2:] {
+			b.perform(script[0], int(script[1])%fuzzNodes, int(script[1])/fuzzNodes%fuzzNodes, gate)
+		}
+
+		b.m.SetGate(nil)
+		b.endEntry()
+		for range 2*fuzzNodes + 1 {
+			b.wantInvariants()
+			if _, ok := b.m.Reconfiguration(); !ok {
+				wantNodes(t, "applicants at rest", b.m.applicants.ids())
+				return
+			}
+			b.complete()
+		}
+		t.Fatal("reconfigurations never end")
+	})
+}
+
+// perform executes one step of FuzzHistory.
+func (b *bench) perform(operation byte, node, other int, gate listGate) {
+	b.t.Helper()
+	isActive := b.m.active(idOf(node)) != nil
+	switch operation %= 10; {
+	case operation == 0:
+		b.tryProposal(admit(node))
+	case operation == 1:
+		b.tryProposal(replace(other, node))
+	case operation == 2:
+		b.tryProposal(remove(node))
+	case operation == 3 && isActive:
+		if err := b.m.Apply(b, idOf(node), b.leaveStatement(node)); err != nil {
+			b.t.Fatal(err)
+		}
+	case operation == 4:
+		b.tryProposal(rotate())
+	case operation == 5:
+		b.m.Convict(b, idOf(node), "bad_dealing")
+	case operation == 6 && isActive:
+		b.tryProposal(b.overdue(node, Silent+Reason(other%2)))
+	case operation == 7:
+		gate[idOf(node)] = !gate[idOf(node)]
+	case operation >= 8:
+		b.endEntry()
+		b.wantInvariants()
+		if _, ok := b.m.Reconfiguration(); ok && operation == 9 {
+			b.complete()
+		}
+	}
+}
+
+// FuzzRestore checks that a snapshot has one encoding, and that a refused snapshot changes nothing.
+func FuzzRestore(f *testing.F) {
+	b := busyBench(f)
+	f.Add(b.m.Snapshot())
+	f.Fuzz(func(t *testing.T, snapshot []byte) {
+		b.t = t
+		if b.try(func() error { return b.m.Restore(snapshot) }) == nil && !bytes.Equal(b.m.Snapshot(), snapshot) {
+			t.Errorf("Snapshot after Restore = %x, want %x", b.m.Snapshot(), snapshot)
+		}
+	})
+}
+
+// FuzzRecords checks that a reactor either refuses a damaged record or runs with it.
+func FuzzRecords(f *testing.F) {
+	b := busyBench(f)
+	timers := []*timer{{charge: charge{node: idOf(3), reason: Silent}, stopwatch: stopwatch{confirmed: day}}}
+	f.Add(timersKey, codec.Write(timersForm(&timers)))
+	f.Add(proofKey(b.proofAgainst(3)), b.proofAgainst(3).encode())
+	f.Fuzz(func(t *testing.T, key string, value []byte) {
+		b.t = t
+		o := &observer{bench: b, isLogDown: true, disk: drive.Disk{}}
+		o.reactor = NewReactor(b.m, ReactorConfig{Owing: func() []module.MemberID { return nil }})
+		if o.reactor.Start([]protocols.Record{{Key: key, Value: value}}) == nil {
+			o.wait(7 * hour)
+			o.reactor.Waits(o)
+		}
+	})
+}

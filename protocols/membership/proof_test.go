@@ -1,0 +1,109 @@
+package membership
+
+import (
+	"crypto/ed25519"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// equivocation returns real evidence that a test node has signed two broadcasts for one topic.
+func equivocation(t testing.TB, federation module.Hash, culprit int) *evidence.Evidence {
+	t.Helper()
+	const witness = 99
+	ceremony := evidence.Ceremony{Federation: federation, Number: 1}
+	for _, node := range []int{culprit, witness} {
+		participant := evidence.Participant{ID: idOf(node), HostKey: cardOf(node).Host}
+		ceremony.Participants = append(ceremony.Participants, participant)
+	}
+	start := func(node int) *echo.Machine {
+		machine, err := echo.New(echo.Config{
+			Federation: ceremony.ID(),
+			Self:       idOf(node),
+			Members:    []module.MemberID{idOf(culprit), idOf(witness)},
+			Sign:       signerOf(node),
+			Verify:     protocols.VerifyIdentity,
+			Admit:      func(protocols.NodeID, string) bool { return true },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return machine
+	}
+
+	receiver := start(witness)
+	for _, payload := range []string{"yes", "no"} {
+		effects, err := start(culprit).Broadcast(0, "topic", []byte(payload))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, envelope := range effects.Send {
+			for _, fault := range receiver.Step(0, idOf(culprit), envelope.Body).Faults {
+				if e, ok := evidence.FromCeremony(ceremony, fault); ok {
+					return e
+				}
+			}
+		}
+	}
+	t.Fatal("the witness has found no equivocation")
+	return nil
+}
+
+func signerOf(node int) func([]byte) ([64]byte, error) {
+	identity := keysOf(node).Identity
+	return func(preimage []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(identity, preimage)), nil }
+}
+
+// proofAgainst returns a valid proof against a test node.
+func (b *bench) proofAgainst(node int) message {
+	b.t.Helper()
+	proof, err := b.m.proofOf(equivocation(b.t, b.charter.ID(), node))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return proof
+}
+
+// TestOneValidProofRemovesItsCulprit checks rule M3: a proof needs no votes.
+func TestOneValidProofRemovesItsCulprit(t *testing.T) {
+	b := newBench(t, 5)
+	b.decide(admit(5))
+	b.events = nil
+	b.apply(1, b.proofAgainst(0).encode())
+	b.apply(1, b.proofAgainst(5).encode())
+	const cause = "cheated (" + echo.FaultEquivocation + ")"
+	b.wantEvents("Departing node0 "+cause, "TargetChosen 3 of change 2",
+		"Dropped node5 "+cause, "TargetChosen 4 of change 2")
+}
+
+// TestFalseProofConvictsNobody checks rule M3.
+func TestFalseProofConvictsNobody(t *testing.T) {
+	b := newBench(t, 5)
+	for name, change := range map[string]func(*message){
+		"another culprit":    func(m *message) { m.node = idOf(1) },
+		"another offence":    func(m *message) { m.offence = "theft" },
+		"no evidence":        func(m *message) { m.evidence = nil },
+		"changed evidence":   func(m *message) { m.evidence[len(m.evidence)-1] ^= 1 },
+		"another federation": func(m *message) { m.evidence = equivocation(t, module.Hash{1}, 0).Bytes() },
+	} {
+		proof := b.proofAgainst(0)
+		change(&proof)
+		b.wantError("a proof with "+name, module.ErrForged, func() error { return b.m.Apply(b, idOf(2), proof.encode()) })
+	}
+}
+
+// TestUselessProofCostsNoVerification checks rule M3: a faulty member cannot keep the others busy with valid proofs.
+func TestUselessProofCostsNoVerification(t *testing.T) {
+	b := newBench(t, 4)
+	repeated, stranger := b.proofAgainst(0).encode(), b.proofAgainst(9).encode()
+	b.apply(1, repeated)
+	b.m.verify = func(module.MemberID, []byte, []byte) bool {
+		t.Error("the module has verified a signature")
+		return true
+	}
+	b.wantError("a repeated proof", nil, func() error { return b.m.Apply(b, idOf(2), repeated) })
+	b.wantError("a proof against a stranger", nil, func() error { return b.m.Apply(b, idOf(2), stranger) })
+}

@@ -1,0 +1,367 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const minute = hour / 60
+
+// An observer runs the reactor of test node 0 on a bench, with the default time-outs and virtual time. The log applies
+// its statements at once, unless the log is down.
+type observer struct {
+	*bench
+	reactor *Reactor
+
+	now, lastCommand, deadline protocols.Time
+
+	isLogDown bool
+	commands  int               // how many the log has applied
+	talking   []int             // the nodes whose messages arrive with each command
+	owing     []module.MemberID // what the ceremony reports
+
+	disk     drive.Disk
+	deferred []protocols.Record // lost in a crash
+}
+
+func (o *observer) Self() module.MemberID          { return idOf(0) }
+func (o *observer) Now() protocols.Time            { return o.now }
+func (o *observer) Date() int64                    { panic("time-outs must not use the wall clock") }
+func (o *observer) LastCommand() protocols.Time    { return o.lastCommand }
+func (o *observer) Requests() []module.OpenRequest { return nil }
+
+func newObserver(b *bench, talking ...int) *observer {
+	o := &observer{bench: b, talking: talking, disk: drive.Disk{}}
+	o.start()
+	return o
+}
+
+// start starts a new process. Its clock has nothing to do with the last one, and it sends a command at once (R6).
+func (o *observer) start() {
+	o.t.Helper()
+	o.reactor = NewReactor(o.m, ReactorConfig{Owing: func() []module.MemberID { return o.owing }})
+	if err := o.reactor.Start(o.disk.Records()); err != nil {
+		o.t.Fatal(err)
+	}
+	o.now, o.lastCommand, o.deferred = o.now+30*day, protocols.Never, nil
+	o.advance()
+	o.command(nil)
+}
+
+// restart stops the process in an orderly way, and starts the next one a month later.
+func (o *observer) restart() {
+	o.t.Helper()
+	o.disk.Commit(o.deferred)
+	o.start()
+}
+
+// advance calls the reactor as its driver does, and asks for statements only if the reactor reports a change.
+func (o *observer) advance() {
+	o.t.Helper()
+	effects, changed, deadline := o.reactor.Advance(o)
+	if deadline <= o.now {
+		o.t.Fatalf("Advance at %d returns the deadline %d, want a later time", o.now, deadline)
+	}
+	o.deadline, o.events = deadline, append(o.events, effects.Out...)
+	if o.deferred = append(o.deferred, effects.Persist...); protocols.MustSync(effects.Persist) {
+		o.disk.Commit(o.deferred)
+		o.deferred = nil
+	}
+	if changed {
+		o.sendStatements()
+	}
+}
+
+func (o *observer) sendStatements() {
+	o.t.Helper()
+	if statements, _ := o.reactor.Desired(o); len(statements) > 0 {
+		o.command(statements)
+	}
+}
+
+// command lets the log apply a command of the observer.
+func (o *observer) command(statements [][]byte) {
+	o.t.Helper()
+	if o.isLogDown {
+		return
+	}
+	for _, node := range o.talking {
+		o.reactor.Heard(o.now, idOf(node))
+	}
+	for _, statement := range statements {
+		o.apply(0, statement)
+	}
+	o.commands++
+	o.lastCommand = o.now
+	o.sendStatements()
+	o.advance()
+}
+
+// wait lets time pass, and wakes the reactor only at its deadlines and at the end.
+func (o *observer) wait(duration protocols.Time) {
+	o.t.Helper()
+	o.advance()
+	for end := o.now + duration; o.now < end; {
+		o.now = min(end, o.deadline)
+		o.advance()
+	}
+}
+
+// wantFindings fails unless the reactor lists these findings, such as "node4 silent", and all of them pass Check.
+func (o *observer) wantFindings(when string, want ...string) {
+	o.t.Helper()
+	_, findings := o.reactor.Desired(o)
+	got := protocols.Map(findings, func(body []byte) string {
+		msg, err := o.m.check(module.Proposal{Kind: module.Finding, Body: body})
+		if err != nil {
+			o.t.Fatalf("a finding %s fails Check: %v", when, err)
+		}
+		return fmt.Sprintf("%s %s", o.m.Card(msg.node).Name, msg.reason)
+	})
+	if slices.Sort(got); !slices.Equal(got, want) {
+		o.t.Fatalf("findings %s = %q, want %q", when, got, want)
+	}
+}
+
+// wantWait fails unless the reactor reports a wait for these nodes. Without nodes, it must not report that wait.
+func (o *observer) wantWait(reason string, want ...int) {
+	o.t.Helper()
+	wait := protocols.Find(o.reactor.Waits(o), func(w module.Wait) bool { return w.Reason == reason })
+	wantNodes(o.t, "nodes in the wait "+reason, wait.Members, want...)
+	for _, node := range want {
+		if !strings.Contains(wait.Until, cardOf(node).Name) {
+			o.t.Errorf("the wait %s ends when %q, which does not name node%d", reason, wait.Until, node)
+		}
+	}
+}
+
+// TestSilentMemberIsOverdueAfterThreeDays checks rule M3, and that the reactor sends no more commands than R6 does.
+func TestSilentMemberIsOverdueAfterThreeDays(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3)
+	o.wait(12*hour - 1)
+	o.wantWait(WaitSilent)
+	o.wait(60 * hour)
+	o.wantWait(WaitSilent, 4)
+	o.wantFindings("just before three days")
+	o.wait(1)
+	o.wantFindings("after three days", "node4 silent")
+	o.wantEvents("Overdue node4 silent")
+	if o.commands != 1+12 {
+		t.Errorf("the reactor has caused %d commands in three days, want one every six hours", o.commands-1)
+	}
+}
+
+// TestOneMessageEndsASilence checks rule M3: a member whose messages arrive is never voted silent, also after a crash.
+func TestOneMessageEndsASilence(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3)
+	o.wait(4 * day)
+	o.restart()
+	o.wantFindings("after four days", "node4 silent")
+
+	o.wait(minute)
+	o.reactor.Heard(o.now, idOf(4))
+	effects, changed, _ := o.reactor.Advance(o)
+	if !changed || !protocols.MustSync(effects.Persist) {
+		t.Fatalf("Advance after a message = %v, %t; want a change with a record that is not deferred", effects, changed)
+	}
+	o.disk.Commit(effects.Persist)
+	o.wantFindings("after a message")
+	o.start() // a crash
+	for range 10 {
+		o.wait(3*day - 1)
+		o.wantFindings("with a message every three days")
+		o.reactor.Heard(o.now, idOf(4))
+	}
+}
+
+// TestOutageOfTheLogMakesNobodyOverdue checks rule M3: time counts only while this member's commands enter the log.
+func TestOutageOfTheLogMakesNobodyOverdue(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3)
+	o.decide(admit(5))
+	o.owing, o.isLogDown = []module.MemberID{idOf(5)}, true
+	o.wait(30 * day)
+	o.wantFindings("during the outage")
+
+	o.isLogDown = false
+	o.sendStatements()
+	o.wait(5*hour + 29*minute)
+	o.wantFindings("when the outage has used a twelfth of the time-out")
+	o.wait(minute)
+	o.wantFindings("after the rest of the time-out", "node5 stalled")
+}
+
+// TestRestartsNeitherResetTimersNorCountDowntime checks rule M3.
+func TestRestartsNeitherResetTimersNorCountDowntime(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3)
+	o.decide(rotate())
+	o.owing = []module.MemberID{idOf(1)}
+	for hours := range 72 {
+		o.wantFindings(fmt.Sprintf("after %d hours of running", hours))
+		o.wait(hour)
+		o.restart()
+	}
+	o.wantFindings("after 72 hours of running", "node1 stalled", "node4 silent")
+}
+
+// TestMemberVotesOnlyAfterItHasReachedTheLog checks rule M3: stored timers alone cause no finding.
+func TestMemberVotesOnlyAfterItHasReachedTheLog(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3)
+	o.wait(4 * day)
+	o.isLogDown = true
+	o.restart()
+	o.wait(day)
+	o.wantFindings("before the first command")
+}
+
+// TestOwedStepsAddUpOverAReconfiguration checks rule M3: answering just before each time-out does not help, and
+// neither does a new target. The next reconfiguration starts at zero.
+func TestOwedStepsAddUpOverAReconfiguration(t *testing.T) {
+	o := newObserver(newBench(t, 6), 1, 2, 3, 4, 5)
+	owe := func(duration protocols.Time) {
+		o.owing = []module.MemberID{idOf(0), idOf(1)}
+		o.wait(duration)
+		o.owing = nil
+		o.wait(10 * day)
+	}
+	owe(5 * day)
+	o.wantFindings("without a reconfiguration")
+
+	o.decide(rotate())
+	owe(2 * day)
+	o.decide(remove(5))
+	owe(day - 1)
+	o.wantFindings("just before three days in all")
+	owe(1)
+	o.wantFindings("after three days in all", "node1 stalled")
+
+	o.decide(rotate())
+	o.complete()
+	owe(2 * day)
+	o.wantFindings("in the next reconfiguration")
+}
+
+// TestApplicantIsOverdueOnlyForOwedSteps checks rule M3: it has six hours, and waiting in line counts for nothing.
+func TestApplicantIsOverdueOnlyForOwedSteps(t *testing.T) {
+	o := newObserver(newBench(t, 4), 1, 2, 3)
+	o.decide(admit(4), admit(5))
+	o.wait(10 * day)
+	o.owing = []module.MemberID{idOf(4)}
+	o.wait(6*hour - 1)
+	o.wantFindings("just before six hours")
+	o.wait(1)
+	o.wantFindings("after six hours", "node4 stalled")
+
+	o.decide(o.overdue(4, Stalled), admit(4))
+	o.wantFindings("after a new admission")
+}
+
+// TestTimeOutAtFourMembersLapsesIfTheMemberReturns checks rule M2: the operators are told, and nothing is recorded.
+func TestTimeOutAtFourMembersLapsesIfTheMemberReturns(t *testing.T) {
+	for _, returns := range []bool{false, true} {
+		o := newObserver(newBench(t, 4), 1, 2)
+		o.wait(4 * day)
+		o.wantEvents("Overdue node3 silent")
+		o.wantWait(WaitTooFew, 3)
+		o.wantFindings("at four members")
+
+		want := []string{"node3 silent"}
+		if returns {
+			o.reactor.Heard(o.now, idOf(3))
+			want = nil
+		}
+		o.decide(admit(4))
+		o.complete()
+		o.wantFindings("at five members", want...)
+		o.wantWait(WaitTooFew)
+	}
+}
+
+// TestReportedProofIsKeptUntilTheLogHasIt checks rule M3: a crash loses no proof.
+func TestReportedProofIsKeptUntilTheLogHasIt(t *testing.T) {
+	o := newObserver(newBench(t, 4), 1, 2, 3)
+	o.isLogDown = true
+	for _, culprit := range []int{1, 1, 2, 9} {
+		if err := o.reactor.Report(equivocation(t, o.charter.ID(), culprit)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := o.reactor.Report(equivocation(t, module.Hash{1}, 3)); err == nil {
+		t.Error("Report accepts evidence from another federation")
+	}
+	o.advance()
+
+	o.isLogDown = false
+	o.start() // a crash
+	o.wantWait(WaitTooFew, 1, 2)
+	o.restart()
+	if records := o.disk.Records(); len(records) != 1 || records[0].Key != timersKey {
+		t.Errorf("%d records are left after the convictions, want only the timers", len(records))
+	}
+}
+
+func TestProofThatIsTooLargeIsLeftToTheOperators(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3, 4)
+	large := o.proofAgainst(1)
+	large.evidence = make([]byte, maxProofSize)
+	o.disk.Commit([]protocols.Record{{Key: proofKey(large), Value: large.encode()}})
+	o.restart()
+	o.wantWait(WaitProofTooLarge, 1)
+
+	if err := o.reactor.Report(equivocation(t, o.charter.ID(), 1)); err != nil {
+		t.Fatal(err)
+	}
+	o.advance()
+	o.wantWait(WaitProofTooLarge)
+	o.wantTarget(0, 2, 3, 4)
+}
+
+// TestFoundingNeverWaitsWithoutAReason checks rule M1: the status names missing and cheating founders.
+func TestFoundingNeverWaitsWithoutAReason(t *testing.T) {
+	o := newObserver(newFounding(t, 4))
+	o.wantWait(WaitFounders, 1, 2, 3)
+	o.reactor.Heard(o.now, idOf(1))
+	o.reactor.Heard(o.now, idOf(2))
+	o.owing = []module.MemberID{idOf(2)}
+	o.apply(1, o.proofAgainst(2).encode())
+	o.wantWait(WaitFounders, 3)
+	o.wantWait(WaitReconfiguration, 2)
+	o.wantWait(WaitTooFew, 2)
+
+	o.decide(remove(2), remove(3))
+	o.complete()
+	if waits := o.reactor.Waits(o); waits != nil {
+		t.Errorf("waits after the founding = %+v, want none", waits)
+	}
+}
+
+func TestWaitsNameTheApplicantsOutsideTheTarget(t *testing.T) {
+	o := newObserver(newBench(t, 4), 1, 2, 3)
+	o.m.SetGate(listGate{idOf(5): true, idOf(6): true})
+	o.decide(admit(4), admit(5), admit(6))
+	o.wantWait(WaitGate, 4)
+	o.wantWait(WaitInLine, 6)
+}
+
+func TestRequestsAreDescribedAndLeftToTheOperator(t *testing.T) {
+	o := newObserver(newBench(t, 4))
+	for want, p := range map[string]module.Proposal{
+		fmt.Sprintf("admit node4 (identity key %x)", cardOf(4).Identity):                   admit(4),
+		fmt.Sprintf("admit node4 (identity key %x) in place of node1", cardOf(4).Identity): replace(1, 4),
+		"remove node2": remove(2),
+		"make a new treasury key and new shares of all other keys": rotate(),
+	} {
+		if got := o.reactor.Describe(p.Body); got != want {
+			t.Errorf("Describe = %q, want %q", got, want)
+		}
+		if err := o.reactor.Review(o, p); !errors.Is(err, module.ErrUndecided) {
+			t.Errorf("Review of %q = %v, want ErrUndecided", want, err)
+		}
+	}
+}
