@@ -128,7 +128,8 @@ func ParseCard(text string) (*Card, error) {
 // CheckName returns an error that wraps [ErrCard] if no card may have this name.
 func CheckName(name string) error {
 	if !isWord(name, maxNameSize) {
-		return fmt.Errorf("%w: the name must have 1 to %d printable ASCII characters and no space", ErrCard, maxNameSize)
+		return fmt.Errorf("%w: the name must have 1 to %d printable ASCII characters and no space",
+			ErrCard, maxNameSize)
 	}
 	return nil
 }

@@ -2,6 +2,8 @@ package membership
 
 import (
 	"bytes"
+	"flag"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -12,8 +14,10 @@ import (
 	"github.com/frostfed/frostfed/test/alloc"
 )
 
-// fuzzNodes is the number of test nodes that take part in FuzzHistory.
+// fuzzNodes is the number of test nodes that take part in a history.
 const fuzzNodes = 10
+
+var full = flag.Bool("full", false, "run many more random histories")
 
 // busyBench returns a bench with a node in every condition.
 func busyBench(t testing.TB) *bench {
@@ -104,32 +108,49 @@ func FuzzOperation(f *testing.F) {
 	})
 }
 
-// FuzzHistory applies any sequence of well-formed operations. Each pair of bytes is an operation and two nodes. At the
-// end, reconfigurations must come to rest with all applicants inside.
+// FuzzHistory applies any sequence of well-formed operations.
 func FuzzHistory(f *testing.F) {
 	f.Add([]byte{0, 5, 8, 0, 1, 16, 7, 5, 7, 6, 3, 2, 8, 0, 9, 0, 2, 3, 5, 4, 6, 1, 9, 0, 4, 0})
-	f.Fuzz(func(t *testing.T, script []byte) {
-		b, gate := newBench(t, 5), listGate{}
-		b.m.SetGate(gate)
-		for ; len(script) >= 2; script = script[2:] {
-			b.perform(script[0], int(script[1])%fuzzNodes, int(script[1])/fuzzNodes%fuzzNodes, gate)
-		}
-
-		b.m.SetGate(nil)
-		b.endEntry()
-		for range 2*fuzzNodes + 1 {
-			b.wantInvariants()
-			if _, ok := b.m.Reconfiguration(); !ok {
-				wantNodes(t, "applicants at rest", b.m.applicants.ids())
-				return
-			}
-			b.complete()
-		}
-		t.Fatal("reconfigurations never end")
-	})
+	f.Fuzz(runHistory)
 }
 
-// perform executes one step of FuzzHistory.
+// TestRandomHistoriesComeToRest checks rules M2, M4 and M5 after each entry of random histories.
+func TestRandomHistoriesComeToRest(t *testing.T) {
+	histories := 50
+	if *full {
+		histories = 2000
+	}
+	random := rand.NewChaCha8([32]byte{})
+	for range histories {
+		script := make([]byte, 200)
+		_, _ = random.Read(script) // it never fails
+		runHistory(t, script)
+	}
+}
+
+// runHistory takes each pair of bytes as an operation and two nodes. At the end it opens the gate, and reconfigurations
+// must then come to rest with all applicants inside.
+func runHistory(t *testing.T, script []byte) {
+	b, gate := newBench(t, 5), listGate{}
+	b.m.SetGate(gate)
+	for ; len(script) >= 2; script = script[2:] {
+		b.perform(script[0], int(script[1])%fuzzNodes, int(script[1])/fuzzNodes%fuzzNodes, gate)
+	}
+
+	b.m.SetGate(nil)
+	b.endEntry()
+	for range 2*fuzzNodes + 1 {
+		b.wantInvariants()
+		if _, ok := b.m.Reconfiguration(); !ok {
+			wantNodes(t, "applicants at rest", b.m.applicants.ids())
+			return
+		}
+		b.complete()
+	}
+	t.Fatal("reconfigurations never end")
+}
+
+// perform executes one step of a history.
 func (b *bench) perform(operation byte, node, other int, gate listGate) {
 	b.t.Helper()
 	isActive := b.m.active(idOf(node)) != nil

@@ -143,7 +143,8 @@ func TestDepartingMemberCollectsEveryCause(t *testing.T) {
 	b.wantRefusal("a decided finding", b.overdue(0, Silent), ErrOutdated)
 	b.complete()
 	b.wantEvents("Departing node0 left", "TargetChosen 2 of change 2", "Departing node0 cheated (bad_dealing)",
-		"Departing node0 silent", "Departing node0 stalled", "Departed node0 [left cheated (bad_dealing) silent stalled]")
+		"Departing node0 silent", "Departing node0 stalled",
+		"Departed node0 [left cheated (bad_dealing) silent stalled]")
 }
 
 // TestOperationOfTheWrongKindIsRefused checks rule M3: members cannot remove a node without their operators, except for

@@ -91,7 +91,8 @@ func TestFalseProofConvictsNobody(t *testing.T) {
 	} {
 		proof := b.proofAgainst(0)
 		change(&proof)
-		b.wantError("a proof with "+name, module.ErrForged, func() error { return b.m.Apply(b, idOf(2), proof.encode()) })
+		apply := func() error { return b.m.Apply(b, idOf(2), proof.encode()) }
+		b.wantError("a proof with "+name, module.ErrForged, apply)
 	}
 }
 

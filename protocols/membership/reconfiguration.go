@@ -67,9 +67,6 @@ func (m *Module) excludeFromTarget(id module.MemberID) {
 
 // EndEntry begins a reconfiguration if one is due (M4), or replaces an outdated target (M5).
 func (m *Module) EndEntry(env module.Env) {
-	if m.phase == ready {
-		return
-	}
 	m.passGate()
 	switch {
 	case m.phase == idle && m.isChangeDue():

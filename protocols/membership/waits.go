@@ -2,7 +2,6 @@ package membership
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols/module"
@@ -35,28 +34,28 @@ const (
 // Waits returns everything that the membership is waiting for (R10).
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
-	add := func(reason string, ids []module.MemberID, format string) {
+	add := func(reason string, ids []module.MemberID, until string) {
 		if len(ids) > 0 {
-			waits = append(waits, module.Wait{Reason: reason, Until: fmt.Sprintf(format, r.names(ids...)), Members: ids})
+			waits = append(waits, module.Wait{Reason: reason, Until: until + ": " + r.names(ids...), Members: ids})
 		}
 	}
 	m := r.state
 
 	if local.Committee().Number == 0 {
 		missing := m.staying().filter(func(n *Node) bool { return n.ID != local.Self() && !r.heard[n.ID] })
-		add(WaitFounders, missing.ids(), "these founders connect, or the operators remove or replace them: %s")
+		add(WaitFounders, missing.ids(), "these founders connect, or the operators remove or replace them")
 	}
 	if change, ok := m.Reconfiguration(); ok {
 		until := "the ceremony is complete and the next committee takes over: " + r.names(change.Target...)
 		waits = append(waits, module.Wait{Reason: WaitReconfiguration, Until: until, Members: r.owing()})
 	}
 	atGate := m.applicants.filter(func(n *Node) bool { return !n.passedGate })
-	add(WaitGate, atGate.ids(), "these applicants meet the conditions for entry: %s")
+	add(WaitGate, atGate.ids(), "these applicants meet the conditions for entry")
 	inLine := m.eligible().filter(func(n *Node) bool { return !m.isInTarget(n.ID) })
-	add(WaitInLine, inLine.ids(), "a later reconfiguration has room for these applicants: %s")
-	add(WaitTooFew, r.unremovable(), "another member joins, or the operators remove or replace these members: %s")
-	add(WaitSilent, r.quiet(), "a message arrives from these members, or they are removed: %s")
-	add(WaitProofTooLarge, r.unprovable(), "the operators verify the evidence and remove these nodes: %s")
+	add(WaitInLine, inLine.ids(), "a later reconfiguration has room for these applicants")
+	add(WaitTooFew, r.unremovable(), "another member joins, or the operators remove or replace these members")
+	add(WaitSilent, r.quiet(), "a message arrives from these members, or they are removed")
+	add(WaitProofTooLarge, r.unprovable(), "the operators verify the evidence and remove these nodes")
 	return waits
 }
 

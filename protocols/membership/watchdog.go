@@ -15,7 +15,8 @@ const (
 )
 
 // Timeouts holds one member's patience with other nodes, in milliseconds (M3). A zero field means the default, which
-// suits mainnet. Members need not use the same values, because a time-out only leads to a vote.
+// suits mainnet, and protocols.Never turns a time-out off. Members need not use the same values, because a time-out
+// only leads to a vote.
 type Timeouts struct {
 	// Silence is how long a member may send nothing. The default is three days.
 	Silence protocols.Time

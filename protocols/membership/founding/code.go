@@ -27,8 +27,8 @@ const (
 	tagSalt     = "frostfed/v1/founding/salt"
 	tagChecksum = "frostfed/v1/founding/checksum"
 
-	// scryptN makes one guess of a password cost 64 MiB of memory and about 0.2 s, so trying half of all passwords takes
-	// 3,500 processor years. The salt makes that work useless for any other meeting.
+	// scryptN makes one guess of a password cost 64 MiB of memory and about 0.2 s, so trying half of all passwords
+	// takes 3,500 processor years. The salt makes that work useless for any other meeting.
 	scryptN = 1 << 16
 )
 

@@ -403,7 +403,9 @@ func FuzzMeeting(f *testing.F) {
 		var q question
 		var a answer
 		var isQuestion, isAnswer bool
-		alloc.Limit(t, len(raw), 64, 0, func() { isQuestion, isAnswer = codec.Read(raw, q.form), codec.Read(raw, a.form) })
+		alloc.Limit(t, len(raw), 64, 0, func() {
+			isQuestion, isAnswer = codec.Read(raw, q.form), codec.Read(raw, a.form)
+		})
 		if isQuestion && !bytes.Equal(codec.Write(q.form), raw) || isAnswer && !bytes.Equal(codec.Write(a.form), raw) {
 			t.Errorf("the message %x has a second encoding", raw)
 		}

@@ -1,0 +1,378 @@
+package membership
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// A rollCall stands in for package keys. Its ceremony makes no key: every node of the target just acknowledges it.
+// It is its own reactor.
+type rollCall struct {
+	members *Module
+	number  uint64 // of the target that is being acknowledged
+	acked   []module.MemberID
+
+	refuses *bool // whether this node withholds its acknowledgement
+}
+
+func (c *rollCall) Name() string                               { return "rollcall" }
+func (c *rollCall) Check(module.View, module.Proposal) error   { return ErrMalformed }
+func (c *rollCall) Decide(module.Env, module.Proposal) error   { return ErrMalformed }
+func (c *rollCall) Review(module.Local, module.Proposal) error { return ErrMalformed }
+func (c *rollCall) IsGuest(id module.MemberID) bool            { return c.members.IsGuest(id) }
+func (c *rollCall) Snapshot() []byte                           { return codec.Write(c.form) }
+func (c *rollCall) Restore(snapshot []byte) error              { return codec.Parse(snapshot, c.form) }
+
+func (c *rollCall) form(k *codec.Codec) {
+	codec.Int(k, 8, &c.number)
+	codec.List(k, 1, &c.acked, func(id *module.MemberID) { codec.Bytes(k, 1, id) })
+}
+
+func (c *rollCall) owing() []module.MemberID {
+	r, _ := c.members.Reconfiguration()
+	hasAcked := func(id module.MemberID) bool { return slices.Contains(c.acked, id) }
+	return slices.DeleteFunc(slices.Clone(r.Target), hasAcked)
+}
+
+func (c *rollCall) Apply(_ module.Env, from module.MemberID, statement []byte) error {
+	if slices.Equal(statement, []byte{byte(c.number)}) && slices.Contains(c.owing(), from) {
+		c.acked = append(c.acked, from)
+	}
+	return nil
+}
+
+func (c *rollCall) EndEntry(module.Env) {
+	switch r, ok := c.members.Reconfiguration(); {
+	case ok && r.Number != c.number:
+		c.number, c.acked = r.Number, nil
+	case ok && len(c.owing()) == 0:
+		c.members.Ready(r.Number)
+	}
+}
+
+func (c *rollCall) Desired(local module.Local) (statements, findings [][]byte) {
+	if *c.refuses || !slices.Contains(c.owing(), local.Self()) {
+		return nil, nil
+	}
+	return [][]byte{{byte(c.number)}}, nil
+}
+
+// reactorPrefix separates the records of the reactor from those of the replica.
+const reactorPrefix = "reactor/"
+
+// A process wires a real replica to a Module and its Reactor.
+type process struct {
+	*replica.Replica
+	module   *Module
+	reactor  *Reactor
+	deadline protocols.Time // of the reactor
+}
+
+func (p *process) Step(now protocols.Time, from module.MemberID, body []byte) replica.Effects {
+	p.reactor.Heard(now, from)
+	return p.Replica.Step(now, from, body)
+}
+
+func (p *process) Tick(now protocols.Time) replica.Effects {
+	out := p.Replica.Tick(now)
+	if p.deadline = protocols.Never; !p.UpToDate() {
+		return out
+	}
+	effects, changed, deadline := p.reactor.Advance(p.Local(now, Name))
+	if p.deadline = deadline; changed {
+		p.Refresh(now)
+	}
+	for i := range effects.Persist {
+		effects.Persist[i].Key = reactorPrefix + effects.Persist[i].Key
+	}
+	out.Append(effects)
+	return out
+}
+
+func (p *process) Deadline() protocols.Time { return min(p.deadline, p.Replica.Deadline()) }
+
+// A cluster is a federation on the real log, in virtual time and with fake signatures. Departed members switch off as
+// soon as the log releases them.
+type cluster struct {
+	*drivetest.World[*process, module.Event]
+	charter  *Charter
+	timeouts Timeouts
+
+	refuses  []bool     // by node: whether it withholds acknowledgements
+	released []int      // the nodes that the log has released
+	events   [][]string // by node: the events of this package since the node's last start
+}
+
+// newCluster returns a federation of test nodes whose founders have not started. The other nodes may apply later.
+func newCluster(t *testing.T, founders, nodes int) *cluster {
+	c := &cluster{
+		World:   drivetest.New[*process, module.Event](t, 1, idsOf(firstCards(nodes))...),
+		charter: charterOf(t, founders),
+		refuses: make([]bool, nodes),
+		events:  make([][]string, nodes),
+	}
+	c.Restore, c.Out = c.newProcess, c.record
+	return c
+}
+
+// foundedCluster returns a cluster whose founders run and have completed the founding.
+func foundedCluster(t *testing.T, founders, nodes int) *cluster {
+	c := newCluster(t, founders, nodes)
+	for node := range founders {
+		c.start(node)
+	}
+	c.Run(minute)
+	return c
+}
+
+func (c *cluster) newProcess(node int, records []protocols.Record) (*process, replica.Effects) {
+	p := &process{module: New(c.charter, protocols.VerifyIdentity)}
+	ceremony := &rollCall{members: p.module, refuses: &c.refuses[node]}
+	p.reactor = NewReactor(p.module, ReactorConfig{Owing: ceremony.owing, Timeouts: c.timeouts})
+	c.events[node] = nil
+
+	var ofReactor, ofReplica []protocols.Record
+	for _, record := range records {
+		if key, ok := strings.CutPrefix(record.Key, reactorPrefix); ok {
+			ofReactor = append(ofReactor, protocols.Record{Key: key, Value: record.Value})
+		} else {
+			ofReplica = append(ofReplica, record)
+		}
+	}
+	if err := p.reactor.Start(ofReactor); err != nil {
+		c.Fatal(err)
+	}
+	sign := func(preimage []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(idOf(node), preimage)), nil }
+	r, effects, err := replica.New(replica.Config{
+		Self:     idOf(node),
+		Founders: c.charter.Committee(),
+		Charter:  []replica.ModuleVersion{{Name: Name, Version: 1}, {Name: ceremony.Name(), Version: 1}},
+		Modules:  []module.Instance{{Module: p.module, Reactor: p.reactor}, {Module: ceremony, Reactor: ceremony}},
+		Sign:     sign,
+		Verify:   drivetest.Verify,
+		Date:     func() int64 { return int64(c.Now) },
+		Nonce:    c.Rand.Uint64(),
+	}, ofReplica)
+	if err != nil {
+		c.Fatal(err)
+	}
+	p.Replica = r
+	return p, effects
+}
+
+func (c *cluster) record(node int, event module.Event) {
+	switch event.(type) {
+	case replica.Released:
+		c.released = append(c.released, node)
+		c.After(0, node, func() { c.stop(node) })
+	case replica.Diverged, replica.Halted, replica.Failed:
+		c.Fatalf("node%d reports %#v", node, event)
+	case Dropped, Departing, DepartureWaiting, Overdue:
+		c.events[node] = append(c.events[node], describeEvent(event))
+	}
+}
+
+func (c *cluster) start(nodes ...int) {
+	for _, node := range nodes {
+		c.Start(node)
+		for other, peer := range c.Nodes {
+			if other != node && c.Up(other) {
+				c.Do(node, c.Nodes[node].M.PeerUp(c.Now, peer.ID))
+				c.Do(other, peer.M.PeerUp(c.Now, idOf(node)))
+			}
+		}
+	}
+}
+
+func (c *cluster) stop(node int) {
+	c.Stop(node)
+	for other, peer := range c.Nodes {
+		if c.Up(other) {
+			peer.M.PeerDown(c.Now, idOf(node))
+		}
+	}
+}
+
+// open lets an operator open a request and vote for it, and returns the request's number.
+func (c *cluster) open(author int, p module.Proposal) module.RequestID {
+	c.Helper()
+	if _, err := c.Nodes[author].M.Open(c.Now, Name, p.Body, replica.OpenOptions{Approve: true}); err != nil {
+		c.Fatalf("node%d cannot open a request: %v", author, err)
+	}
+	c.Run(minute)
+	requests := c.Nodes[author].M.Requests()
+	return requests[len(requests)-1].ID
+}
+
+// approve lets operators vote for a request, and gives the federation time to act on the result.
+func (c *cluster) approve(id module.RequestID, voters ...int) {
+	c.Helper()
+	for _, node := range voters {
+		if _, err := c.Nodes[node].M.Vote(c.Now, id, true); err != nil {
+			c.Fatalf("node%d cannot vote: %v", node, err)
+		}
+	}
+	c.Run(minute)
+}
+
+func (c *cluster) decide(p module.Proposal, voters ...int) {
+	c.Helper()
+	c.approve(c.open(voters[0], p), voters[1:]...)
+}
+
+func (c *cluster) leave(node int) {
+	c.Helper()
+	statement, err := c.Nodes[node].M.module.LeaveStatement(idOf(node))
+	if err == nil {
+		_, err = c.Nodes[node].M.Submit(c.Now, Name, statement)
+	}
+	if err != nil {
+		c.Fatalf("node%d cannot leave: %v", node, err)
+	}
+	c.Run(minute)
+}
+
+// wantCommittee fails unless all running members have this committee, and no reconfiguration is running.
+func (c *cluster) wantCommittee(number uint32, members ...int) {
+	c.Helper()
+	for _, node := range members {
+		if !c.Up(node) {
+			continue
+		}
+		p := c.Nodes[node].M
+		if _, isChanging := p.module.Reconfiguration(); isChanging || p.Committee().Number != number {
+			c.Fatalf("node%d is at committee %d with the waits %+v, want committee %d at rest",
+				node, p.Committee().Number, p.Status(c.Now).Waits, number)
+		}
+		wantNodes(c, "committee", p.Committee().Members, members...)
+		if !slices.Equal(p.module.members.ids(), p.Committee().Members) {
+			c.Fatalf("the module and the log of node%d disagree about the members", node)
+		}
+	}
+}
+
+func (c *cluster) wantEvents(node int, want ...string) {
+	c.Helper()
+	if !slices.Equal(c.events[node], want) {
+		c.Fatalf("events of node%d = %q, want %q", node, c.events[node], want)
+	}
+}
+
+// TestFoundingGoesOnWithoutAFounderThatNeverStarts checks rule M1 on the real log.
+func TestFoundingGoesOnWithoutAFounderThatNeverStarts(t *testing.T) {
+	c := newCluster(t, 4, 5)
+	c.start(0, 1, 2)
+	c.Run(minute)
+	waits := c.Nodes[0].M.Status(c.Now).Waits
+	missing := protocols.Find(waits, func(w module.Wait) bool { return w.Reason == WaitFounders })
+	wantNodes(t, "missing founders", missing.Members, 3)
+
+	c.start(4)
+	c.decide(replace(3, 4), 0, 1, 2)
+	c.wantCommittee(1, 0, 1, 2, 4)
+}
+
+// TestApplicantLeavesThroughTheMembers checks rule M2 on the real log: members relay an applicant's Leave.
+func TestApplicantLeavesThroughTheMembers(t *testing.T) {
+	c := foundedCluster(t, 4, 5)
+	c.refuses[4] = true
+	c.start(4)
+	c.decide(replace(0, 4), 0, 1, 2)
+	c.leave(4)
+	c.wantEvents(4, "Dropped node4 left")
+	c.wantCommittee(2, 0, 1, 2, 3)
+}
+
+// TestIdleFederationRemovesOnlyItsDeadMember checks rule M3 on the real log.
+func TestIdleFederationRemovesOnlyItsDeadMember(t *testing.T) {
+	c := foundedCluster(t, 5, 5)
+	c.stop(4)
+	c.Run(3*day - hour)
+	c.wantEvents(0)
+	c.Run(2 * hour)
+	c.wantCommittee(2, 0, 1, 2, 3)
+	c.Run(4 * day)
+	c.wantEvents(0, "Overdue node4 silent", "Departing node4 silent")
+}
+
+// TestShortTimeOutsSpareIdleMembers checks rule M3 on the real log: probes make honest members talk, even if the
+// time-out is far shorter than the time between their regular commands.
+func TestShortTimeOutsSpareIdleMembers(t *testing.T) {
+	c := newCluster(t, 5, 5)
+	c.timeouts = Timeouts{Silence: minute}
+	c.start(0, 1, 2, 3, 4)
+	c.Run(5 * minute)
+	c.wantEvents(0)
+	c.stop(4)
+	c.Run(2 * minute)
+	c.wantCommittee(2, 0, 1, 2, 3)
+}
+
+// TestMonthWithoutAQuorumCountsAgainstNobody checks rule M3 on the real log: three of five members run all the time,
+// while the other two members and an applicant that owes a step are down.
+func TestMonthWithoutAQuorumCountsAgainstNobody(t *testing.T) {
+	c := foundedCluster(t, 5, 6)
+	c.decide(admit(5), 0, 1, 2, 3)
+	c.stop(3)
+	c.stop(4)
+	c.Run(30 * day)
+	c.start(3)
+	c.Run(4 * hour) // the log runs again, and the others take their time
+	c.start(4, 5)
+	c.Run(minute)
+	c.wantEvents(0)
+	c.wantCommittee(2, 0, 1, 2, 3, 4, 5)
+}
+
+// TestBlockersOfAReconfigurationAreVotedOut checks rules M3 and M5 on the real log. The applicant never follows the
+// log, as if it lacked a version that is in force. The faulty member takes part in everything except the ceremony.
+func TestBlockersOfAReconfigurationAreVotedOut(t *testing.T) {
+	c := foundedCluster(t, 5, 6)
+	c.refuses[4] = true
+	c.decide(admit(5), 0, 1, 2, 3)
+	c.Run(3*day - hour)
+	c.wantEvents(0, "Overdue node5 stalled", "Dropped node5 stalled")
+
+	c.stop(0)
+	c.start(0)
+	c.Run(2 * hour)
+	c.wantCommittee(2, 0, 1, 2, 3)
+}
+
+// TestRequestIsCountedAgainAtTheSwitch checks rule M6 on the real log: the votes of a departed member are gone, and the
+// other votes count towards the new threshold.
+func TestRequestIsCountedAgainAtTheSwitch(t *testing.T) {
+	c := foundedCluster(t, 5, 7)
+	c.start(5, 6)
+	withLeaver, withoutLeaver := c.open(0, admit(5)), c.open(0, admit(6))
+	c.approve(withLeaver, 1, 4)
+	c.approve(withoutLeaver, 1, 2)
+	c.wantCommittee(1, 0, 1, 2, 3, 4)
+
+	c.leave(4)
+	c.wantCommittee(3, 0, 1, 2, 3, 6)
+	if open := c.Nodes[0].M.Requests(); len(open) != 1 || open[0].ID != withLeaver {
+		t.Errorf("open requests = %+v, want only request %d", open, withLeaver)
+	}
+}
+
+// TestEveryFounderCanBeReplacedAndSwitchOff checks rules M6 and M7 on the real log: each departed member is released,
+// stops at once, and the log goes on.
+func TestEveryFounderCanBeReplacedAndSwitchOff(t *testing.T) {
+	c := foundedCluster(t, 4, 8)
+	for founder := range 4 {
+		c.start(founder + 4)
+		c.decide(replace(founder, founder+4), founder+1, founder+2, founder+3)
+		c.wantCommittee(uint32(founder+2), founder+1, founder+2, founder+3, founder+4)
+	}
+	if !slices.Equal(c.released, []int{0, 1, 2, 3}) {
+		t.Errorf("released nodes = %v, want each founder once", c.released)
+	}
+}
