@@ -160,13 +160,12 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 		c.sessions.update(now, nil) // Cancelling the tasks wipes their nonces.
 		c.sessions = nil
 	}
-	if c.Replica.UpToDate() && committee.Has(c.self) {
-		if c.sessions == nil {
-			c.openSessions(now, committee, out)
-		}
-		c.fromSessions(now, c.sessions.update(now, c.signers()), out)
+	if c.sessions == nil && c.Replica.UpToDate() && committee.Has(c.self) {
+		c.openSessions(now, committee, out)
 	}
 	if c.sessions != nil {
+		// This runs while the replica is behind, too, because a task must end at its deadline (G5).
+		c.fromSessions(now, c.sessions.update(now, c.signers()), out)
 		c.fromSessions(now, c.sessions.machine.Tick(now), out)
 	}
 }
