@@ -45,5 +45,5 @@
 //
 // Prevotes, precommits and locks: E. Buchman, J. Kwon, Z. Milosevic, The latest gossip on BFT consensus (2018). Round
 // changes that carry certificates: M. Castro, B. Liskov, Practical Byzantine fault tolerance (1999). The combination is
-// our own, and has no proof.
+// our own, and has no proof. test/model/agree.pml checks its safety for four members.
 package agree

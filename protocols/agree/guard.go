@@ -45,7 +45,7 @@ func (m *Machine) abstains() error {
 }
 
 // firstUnopened estimates the first slot that was not yet open when this process started. It takes f+1 peers to name a
-// slot, so faulty members alone cannot name a distant one.
+// slot, so faulty members alone cannot name a distant slot. It returns 0 until f+1 peers have greeted this process.
 func (m *Machine) firstUnopened() uint64 {
 	slots := protocols.Map(m.peers, func(p peer) uint64 { return p.firstUnopened })
 	slices.Sort(slots)
@@ -80,7 +80,8 @@ func (m *Machine) foundInGreeting(from int, v vote, out *Effects) bool {
 // foundInCertificate handles a genuine vote of this member in a certificate.
 func (m *Machine) foundInCertificate(v vote, out *Effects) {
 	// A forgotten precommit from before this process is harmless here, because its certificate decides the slot.
-	if sinceStart := v.slot >= m.firstUnopened(); sinceStart || v.kind == kindPrevote {
+	first := m.firstUnopened()
+	if sinceStart := first > 0 && v.slot >= first; sinceStart || v.kind == kindPrevote {
 		m.foundOwnVote(v, sinceStart, out)
 	}
 }
@@ -93,8 +94,10 @@ func (m *Machine) foundOwnVote(v vote, sinceStart bool, out *Effects) {
 	}
 	g.abstainBelow = v.slot + 1
 	if !g.copied {
-		g.copied = sinceStart
-		out.Out = append(out.Out, Older{Slot: v.slot, Copied: sinceStart})
+		// A faulty peer could hold back a forgotten vote of a restored member, and pass it off as new. A real second
+		// process goes on voting, and is noticed after Recovered.
+		g.copied = sinceStart && !g.restored
+		out.Out = append(out.Out, Older{Slot: v.slot, Copied: g.copied})
 	}
 	m.saveGuard(out)
 }

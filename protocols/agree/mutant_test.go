@@ -1,0 +1,55 @@
+package agree
+
+import (
+	"flag"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/mutant"
+)
+
+var full = flag.Bool("full", false, "also build the package with each mutant, and see that a test fails")
+
+// Each mutant breaks a rule, and the named test must fail with the given words.
+var mutants = []mutant.Case{
+	{"a quorum is one less", "TestHistories", "no valid proof", "machine.go",
+		"protocols.Threshold(n),", "max(1, protocols.Threshold(n)-1),"},
+	{"no locks", "TestLockedMemberPrevotesNoOtherEntry", "another member", "round.go",
+		"lock := m.own().precommit", "lock := heldVote{}"},
+	{"any certificate unlocks", "TestOnlyALaterCertificateUnlocks", "prevoted = true", "round.go",
+		"x.round >= lock.round", "true"},
+	{"precommits after a round change", "TestNoPrecommitAfterRoundChange", "decided in round", "round.go",
+		"if m.own().roundChange > m.round {", "if m.own().roundChange > m.round && !m.precommit(out) {"},
+	{"round changes are not repeated", "TestRoundChangeIsRepeatedForLatecomer", "8 of 9", "roundchange.go",
+		"msg.round < m.own().roundChange &&", "false &&"},
+	{"only new round changes are answered", "TestRoundChangeIsRepeatedForOlderDisk", "8 of 9", "roundchange.go",
+		"(isNew || !p.resentRoundChange)", "isNew"},
+	{"dead leaders are skipped one by one", "TestDeadLeadersCostOneMessageDelay", "took", "roundchange.go",
+		"m.requestRound(m.nextLiveRound(), out)", "m.requestRound(m.round+1, out)"},
+	{"the round sets the time-out", "TestSkippedRoundsDoNotLengthenTheTimeout", "took", "roundchange.go",
+		"(m.failedRounds+1)", "(m.round+1)"},
+	{"the time-out is constant", "TestTimeoutGrowsUntilMessagesArriveInTime", "0 of 1", "roundchange.go",
+		"m.failedRounds++", ""},
+	{"a member that left is not greeted", "TestMemberThatLeftTheRoundLearnsTheDecision", "3 of 4", "round.go",
+		"if hasLeft[i] &&", "if false && hasLeft[i] &&"},
+	{"nobody is reminded", "TestMemberThatMissedAllVotesIsReminded", "0 of 1", "greeting.go",
+		"if p.slot < m.slot &&", "if false &&"},
+	{"stored votes do not count", "TestVotesSurviveCrashes", "votes twice", "records.go",
+		"*own.vote(v.kind) = heldVote{vote: v, verified: true}", ""},
+	{"forgotten votes are ignored", "TestForgottenVoteMakesMemberAbstain", "another member", "guard.go",
+		"if m.remembers(&v) ||", "if true ||"},
+	{"a restored member believes its peers", "TestRestoredMemberTrustsNoGreeting", "another member", "guard.go",
+		"case m.guard.restored &&", "case m.guard.restored && m.slot < m.firstUnopened() &&"},
+}
+
+// TestMutants checks that each mutant still matches the code. With -full it also runs the tests against the mutants.
+func TestMutants(t *testing.T) {
+	for _, c := range mutants {
+		patch := mutant.Patch{File: c.File, From: c.From, To: c.To}
+		if _, err := mutant.Sources(".", []mutant.Mutant{{Name: c.Name, Patches: []mutant.Patch{patch}}}); err != nil {
+			t.Error(err)
+		}
+	}
+	if *full {
+		mutant.Try(t, "../..", "protocols/agree", mutants)
+	}
+}
