@@ -1,10 +1,11 @@
-// Package model is Bracha's broadcast over a multi-hop overlay as a Promela model,
-// bracha.pml, and the test that has Spin search all of its states.
+// Package model holds two Promela models, and the tests that have Spin search all of their states. bracha.pml is
+// Bracha's broadcast over a multi-hop overlay. agree.pml is the agreement, with restored disks and the switch of
+// committees. Each model begins with what it checks and what it leaves out.
 //
-//	make model                     # every row of the table in docs/multi-hop.md, 4 minutes
-//	go test ./test/model -small -v      # the small state spaces
-//	go test ./test/model -full -heavy -v -timeout=60m   # also one that takes 15 minutes and 4.5 GB
+//	go test ./test/model -small -v                      # the small state spaces
+//	make model                                          # also the large ones, and the table in docs/multi-hop.md
+//	go test ./test/model -full -heavy -v -timeout=60m   # also a search that takes 15 minutes and 4.5 GB
 //
-// Spin is the Debian package spin; a C compiler builds what it generates. Without
-// them the test is skipped and says so.
+// Spin is the Debian package spin; a C compiler builds what it generates. Without them the tests are skipped and say
+// so.
 package model

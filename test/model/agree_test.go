@@ -1,0 +1,102 @@
+package model
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// The bounds within which agree.pml is searched. One search with all of them would be too large, so rounds and
+// committees are searched separately. STALE_UNLOCK needs three rounds, and the rules of the switch need two slots.
+const (
+	threeRounds = "-DSLOTS=1 -DROUNDS=3"
+	twoRounds   = "-DSLOTS=1 -DROUNDS=2"
+	withRestore = "-DSLOTS=2 -DROUNDS=1 -DRESTORE"
+	withSwitch  = "-DSLOTS=2 -DROUNDS=1 -DSWITCH"
+	withBoth    = "-DSLOTS=2 -DROUNDS=1 -DSWITCH -DRESTORE"
+)
+
+// TestAgreementModelHolds checks rules A1, A3, A4, A5, A10, A11, M6 and M7 in the model: no reachable state violates a
+// property.
+func TestAgreementModelHolds(t *testing.T) {
+	needSpin(t)
+	searches := []string{threeRounds, twoRounds + " -DSWITCH -DRESTORE", withBoth}
+	if *full {
+		searches = append(searches, "-DSLOTS=3 -DROUNDS=1 -DSWITCH")
+	}
+	for _, bounds := range searches {
+		t.Run(bounds, func(t *testing.T) {
+			t.Parallel()
+			if violated := searchAgreement(t, bounds, "-O1"); violated != "" {
+				t.Errorf("the search violates %s, want no violation", violated)
+			}
+		})
+	}
+}
+
+// TestAgreementModelCatchesMutants checks that each of those rules is needed, and that the search would notice.
+func TestAgreementModelCatchesMutants(t *testing.T) {
+	needSpin(t)
+	for _, mutant := range []struct{ name, bounds, violates string }{
+		{"SMALL_QUORUM", twoRounds, "agreement"},
+		{"NO_LOCK", twoRounds, "agreement"},
+		{"STALE_UNLOCK", threeRounds, "agreement"},
+		{"LATE_PRECOMMIT", twoRounds, "agreement"},
+		{"SHOWN_VOTE_IGNORED", withRestore, "agreement"},
+		{"RESTORED_VOTES", withRestore, "agreement"},
+		{"ANY_ENTRY_RECOVERS", withRestore, "agreement"},
+		{"RESTORED_NOT_CARRIED", withBoth, "agreement"},
+		{"UNBOUND_VOTES", withSwitch, "agreement"},
+		{"FORMER_MEMBER_COUNTS", withSwitch, "agreement"},
+		{"OLD_COMMITTEE_GOES_ON", withSwitch, "agreement"},
+		{"LEAVER_STOPS_EARLY", withSwitch, "progress"},
+	} {
+		t.Run(mutant.name, func(t *testing.T) {
+			t.Parallel()
+			// These searches are short, so an optimising compiler would cost more than it saves.
+			if got := searchAgreement(t, mutant.bounds+" -DMUTANT="+mutant.name, "-O0"); got != mutant.violates {
+				t.Errorf("the search violates %q, want %q", got, mutant.violates)
+			}
+		})
+	}
+}
+
+func TestAgreementModelHasTheQuorumOfTheCode(t *testing.T) {
+	source, err := os.ReadFile("agree.pml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := fmt.Sprintf("#define QUORUM %d\n", protocols.Threshold(4)); !strings.Contains(string(source), want) {
+		t.Errorf("agree.pml does not contain %q", want)
+	}
+}
+
+// searchAgreement searches agree.pml, and returns the name of the first violated property, or "" if all of them hold.
+func searchAgreement(t *testing.T, switches, optimisation string) (violated string) {
+	t.Helper()
+	source, err := filepath.Abs("agree.pml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	command(t, dir, "spin", append(strings.Fields(switches), "-a", source)...)
+	// Every step touches shared state, so partial-order reduction would gain nothing.
+	command(t, dir, "cc", optimisation, "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=4000", "-o", "pan", "pan.c")
+	out := command(t, dir, "./pan", "-m1000", "-w22")
+	states := statesLine.FindStringSubmatch(out)
+	if states == nil || incomplete.MatchString(out) {
+		t.Fatalf("the search is not complete:\n%s", out)
+	}
+	t.Logf("%s states", states[1])
+	if assertion := assertionLine.FindStringSubmatch(out); assertion != nil {
+		return assertion[1]
+	}
+	if !strings.Contains(out, "errors: 0") {
+		t.Fatalf("the search ends with neither a violation nor success:\n%s", out)
+	}
+	return ""
+}
