@@ -29,7 +29,8 @@ func FuzzProofs(f *testing.F) {
 	f.Add(encodeProof(withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 3)))
 	f.Add(codec.Write((&doubleVotes{name(3), doubleVoteOf(3, 0), doubleVoteOf(3, 1)}).form))
 	f.Fuzz(func(t *testing.T, proof []byte) {
-		if entry, ok := VerifyProof(logID, fourMembers, drivetest.Verify, 7, proof); ok && !bytes.Equal(entry, entryA.data) {
+		entry, ok := VerifyProof(logID, fourMembers, drivetest.Verify, 7, proof)
+		if ok && !bytes.Equal(entry, entryA.data) {
 			t.Errorf("VerifyProof accepts %x, which nobody signed", entry)
 		}
 		if culprit, err := VerifyDoubleVotes(logID, proof, drivetest.Verify); err == nil && culprit != name(3) {

@@ -55,7 +55,8 @@ func TestVoteInTheNextSlotLeadsToARequest(t *testing.T) {
 	if out := n.receive(2, voteMessage(2, kindPrevote, 1, 0, entryA)); len(out.Send) > 0 || n.M.Deadline() != lag {
 		t.Errorf("at first: sent %v, deadline %d; want nothing until %d", sentKinds(out), n.M.Deadline(), lag)
 	}
-	if got := append(sentKinds(n.M.Tick(lag)), sentKinds(n.M.Tick(9*lag))...); !slices.Equal(got, []kind{kindGreeting}) {
+	got := append(sentKinds(n.M.Tick(lag)), sentKinds(n.M.Tick(9*lag))...)
+	if !slices.Equal(got, []kind{kindGreeting}) {
 		t.Errorf("later: sent %v, want one greeting", got)
 	}
 }

@@ -31,7 +31,7 @@ type Machine struct {
 	roundStart   protocols.Time // when this member entered the round
 	roundEnd     protocols.Time // when the round times out, or Never while its timer does not run
 	failedRounds int            // rounds in which this member waited in vain for a reachable leader
-	prepared     *entry         // the entry with the latest known prevote certificate, or nil; never older than the lock
+	prepared     *entry         // the entry with the latest prevote certificate, or nil; never older than the lock
 
 	remindAt protocols.Time // when to greet the peers that may have missed the last decision, or Never
 	askAt    protocols.Time // when to greet the peers that are one slot ahead, or Never

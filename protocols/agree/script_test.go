@@ -65,7 +65,7 @@ func (w *world) proposeAnotherEntry() {
 	w.require(w.nodes[1].M.own().voted(kindPrevote, 1), "a prevote of member 1 for the other entry")
 }
 
-// reconnect ends the script: the network loses nothing any more, and member 3 is back.
+// reconnect ends the script: the network no longer loses messages, and member 3 is back.
 func (w *world) reconnect() {
 	w.filter = nil
 	w.connect(w.nodes[1], w.nodes[3])

@@ -46,8 +46,9 @@ func samples() []sample {
 
 func TestEncodingsAreAsDocumented(t *testing.T) {
 	tag := sha256.Sum256([]byte("frostfed/v1/agreement entry"))
-	if got, want := hashEntry([]byte("entry")), sha256.Sum256(slices.Concat(tag[:], tag[:], []byte("entry"))); got != want {
-		t.Errorf("hash of an entry = %x, want %x", got, want)
+	wantHash := sha256.Sum256(slices.Concat(tag[:], tag[:], []byte("entry")))
+	if got := hashEntry([]byte("entry")); got != wantHash {
+		t.Errorf("hash of an entry = %x, want %x", got, wantHash)
 	}
 	v := vote{kind: kindPrevote, slot: 258, round: 3, hash: hash{9}}
 	want := "\x1afrostfed/v1/agreement vote" + string(logID[:]) + "\x03bob" +

@@ -127,7 +127,8 @@ byte votedBelow; /* not her own state: one more than the last slot in which she 
 #define unlocks(r, e) \
 	((r) < round[me] && ((r) >= lockRound[me] || mutant(STALE_UNLOCK)) && certified(PREVOTE, r, e))
 #define lockAllows(e) \
-	(lockEntry[me] == NONE || lockEntry[me] == (e) || mutant(NO_LOCK) || unlocks(0, e) || unlocks(1, e) || unlocks(2, e))
+	(lockEntry[me] == NONE || lockEntry[me] == (e) || mutant(NO_LOCK) || \
+	 unlocks(0, e) || unlocks(1, e) || unlocks(2, e))
 
 #define hasDecision(r, e) ((r) < ROUNDS && certified(PRECOMMIT, r, e))
 #if ROUNDS > 4
@@ -245,7 +246,8 @@ end:
 #endif
 #ifdef SWITCH
 	:: d_step { /* M7 */
-		me == LEAVER && running & only(me) && (hasNewCertificate || mutant(LEAVER_STOPS_EARLY) && committee[me] == NEW) ->
+		me == LEAVER && running & only(me) &&
+		(hasNewCertificate || mutant(LEAVER_STOPS_EARLY) && committee[me] == NEW) ->
 		running = running & ~only(me);
 		checkProgress()
 	}
