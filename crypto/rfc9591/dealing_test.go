@@ -260,7 +260,7 @@ func TestUselessOwnShare(t *testing.T) {
 	m.coeffs[1] = dealt.Add(m.coeffs[0]).Multiply(f.params.suite.group().NewScalar().MinusOne()).Multiply(x.Invert())
 	dealings[2] = m.deal(t)
 	round = f.combine(t, dealings)
-	if !slices.Equal(round.keys.usable, []bool{true, true, false}) {
+	if !slices.Equal(round.UnusableShares(), []int{2}) {
 		t.Fatalf("usable shares: %v", round.keys.usable)
 	}
 	data := round.EqInput()
