@@ -35,11 +35,11 @@ func (r rfcGroup) parseScalar(b []byte) (scalar, error) {
 func (r rfcGroup) integer(v int) scalar { return &rfcScalar{r, r.g.NewScalar().SetUInt64(uint64(v))} }
 
 func (r rfcGroup) coefficient(parts ...[]byte) scalar {
-	return &rfcScalar{r, r.g.Hash("reshare coefficient", parts...)}
+	return &rfcScalar{r, r.g.DeriveScalar("reshare coefficient", parts...)}
 }
 
 func (r rfcGroup) pad(parts ...[]byte) scalar {
-	return &rfcScalar{r, r.g.Hash("reshare pad", parts...)}
+	return &rfcScalar{r, r.g.DeriveScalar("reshare pad", parts...)}
 }
 
 func (r rfcGroup) lagrange(members []int) []scalar {

@@ -80,7 +80,7 @@ func (s Suite) encodeSum(e *ecc.Element) []byte { return s.group().Encode(e) }
 func (s Suite) scalar(b []byte) (*ecc.Scalar, error) { return s.group().Scalar(b) }
 
 func (s Suite) hash(purpose string, parts ...[]byte) *ecc.Scalar {
-	return s.group().Hash(purpose, parts...)
+	return s.group().DeriveScalar(purpose, parts...)
 }
 
 func allZero(b []byte) bool { return subtle.ConstantTimeCompare(b, make([]byte, len(b))) == 1 }

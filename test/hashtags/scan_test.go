@@ -38,6 +38,7 @@ var tagArguments = map[string][]int{
 	"sha256.Sum256":        {0},
 	"sha512.Sum512":        {0},
 	".HashToScalar":        {1},
+	".DeriveScalar":        {0},
 	".HashToGroup":         {1},
 }
 

@@ -75,9 +75,9 @@ func (g Group) Scalar(b []byte) (*ecc.Scalar, error) {
 	return x, nil
 }
 
-// Hash returns a uniform scalar from parts of fixed lengths, under a separate tag for each purpose and ciphersuite.
+// DeriveScalar hashes parts of fixed lengths to a uniform scalar, under a separate tag for each purpose and suite.
 // Source: RFC 9380, hash_to_field.
-func (g Group) Hash(purpose string, parts ...[]byte) *ecc.Scalar {
+func (g Group) DeriveScalar(purpose string, parts ...[]byte) *ecc.Scalar {
 	input := bytes.Join(parts, nil) // secrets among them
 	defer clear(input)
 	x, err := g.HashToScalar(input, []byte("frostfed/v1/rfc9591 "+purpose+"/"+g.Name))
