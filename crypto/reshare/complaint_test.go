@@ -43,8 +43,8 @@ func TestBadShareConvictsItsDealer(t *testing.T) {
 	})
 }
 
-// TestWrongConstantTermIsABadShareForAll checks rule D3: a dealer that shares anything but its old share is convicted by
-// every receiver.
+// TestWrongConstantTermIsABadShareForAll checks rule D3: a dealer that shares anything but its old share is convicted
+// by every receiver.
 func TestWrongConstantTermIsABadShareForAll(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
@@ -89,7 +89,8 @@ func TestFalseComplaintConvictsNobody(t *testing.T) {
 // dealer cannot obtain that key by copying the good dealing's nonce.
 func TestComplaintRevealsNoGoodDealing(t *testing.T) {
 	h := newHandover(Bitcoin)
-	if b, err := h.Complain(h.dealings(0, 1), h.to.hostSecrets[0], [32]byte{}); b != nil || !errors.Is(err, ErrComplaint) {
+	b, err := h.Complain(h.dealings(0, 1), h.to.hostSecrets[0], [32]byte{})
+	if b != nil || !errors.Is(err, ErrComplaint) {
 		t.Errorf("Complain about good dealings = %x, %v, want nothing and ErrComplaint", b, err)
 	}
 

@@ -13,8 +13,8 @@ var (
 	tagSeed  = secp.NewTag("frostfed/v1/reshare seed")
 	tagNonce = secp.NewTag("frostfed/v1/reshare nonce")
 
-	// nonceProof proves that a dealer knows the logarithm of its nonce. Without this proof a dealer could copy the nonce
-	// of an older dealing, and the complaint about the copy would decrypt that dealing.
+	// nonceProof proves that a dealer knows the logarithm of its nonce. Without this proof a dealer could copy the
+	// nonce of an older dealing, and the complaint about the copy would decrypt that dealing.
 	nonceProof = secp.NewSchnorr("frostfed/v1/reshare nonce pok")
 )
 

@@ -16,7 +16,8 @@ var errOtherSession = fmt.Errorf("%w: the dealing belongs to another session", E
 // A Transcript is the weighted sum of t dealings. It is public, and with one host secret key it gives that receiver's
 // shares of all keys. Its encoding is
 //
-//	header | session ID 32 | for each dealer, ascending: index 4, nonce 33 | for each key: t' commitments, n' ciphertexts
+//	header | session ID 32 | for each dealer, ascending: index 4, nonce 33 |
+//	for each key: t' commitments, n' ciphertexts
 type Transcript struct {
 	header
 	session [32]byte

@@ -206,7 +206,8 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 		params.Receivers = append(params.Receivers, must(chilldkg.HostPubkeyGen(secret)))
 	}
 	log := &vectorLog{
-		t: t, vectorCeremony: v, session: must(NewSession(params)), dealt: map[int]bool{}, acks: map[int][AckSize]byte{},
+		t: t, vectorCeremony: v, session: must(NewSession(params)),
+		dealt: map[int]bool{}, acks: map[int][AckSize]byte{},
 	}
 	if id := log.session.ID(); !bytes.Equal(id[:], v.Session) {
 		t.Fatalf("session ID = %x, want %x", id, v.Session)

@@ -17,7 +17,7 @@ type Participant = dkg.Member
 type Ceremony struct {
 	Federation module.Hash
 
-	// Number must never be used twice in a federation. Otherwise an honest member would sign two dealings for one topic.
+	// Number must never recur in a federation. Otherwise an honest member could sign two payloads for one topic.
 	Number uint64
 
 	// Participants are those of the key generation, in order: at most protocols.MaxMembers. Members that only echo the

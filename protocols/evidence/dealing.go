@@ -66,9 +66,9 @@ func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	if !ok {
 		return Verdict{}, errors.New("the complaint is malformed")
 	}
-	// The complaint supplies the dealer's index, and the accuser could lie about it. The signed dealing passes its checks
-	// under one index only, because its proof of knowledge covers the index. So a dealing that fails them must never
-	// convict: under a wrong index every honest dealing fails.
+	// The complaint supplies the dealer's index, and the accuser could lie about it. The signed dealing passes its
+	// checks under one index only, because its proof of knowledge covers the index. So a dealing that fails them must
+	// never convict: under a wrong index every honest dealing fails.
 	dealing, err := session.CheckDealing(index, p.dealing)
 	if err != nil {
 		return Verdict{}, err
@@ -76,6 +76,7 @@ func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	if err := session.VerifyComplaint(dealing, p.complaint); err != nil {
 		return Verdict{}, err
 	}
-	summary := fmt.Sprintf("dealt a bad share to receiver %d in the resharing of ceremony %d", receiver, session.Ceremony())
+	summary := fmt.Sprintf("dealt a bad share to receiver %d in the resharing of ceremony %d",
+		receiver, session.Ceremony())
 	return newVerdict(session.Federation(), session.ID(), p.dealer, KindBadDealing, summary), nil
 }

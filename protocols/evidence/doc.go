@@ -14,9 +14,9 @@
 // # Why an honest member cannot be framed
 //
 // A file describes its own scope: a committee, a ceremony or a resharing session. Anybody can invent a scope, so the
-// verifier trusts nothing in it. Instead, the culprit's own signature covers the hash of the scope, and that hash covers
-// the federation ID and every key and parameter that the verdict depends on. The signature is by the identity key, which
-// is part of the culprit's peer ID. A file with a changed scope therefore has an invalid signature.
+// verifier trusts nothing in it. Instead, the culprit's own signature covers the hash of the scope, and that hash
+// covers the federation ID and every key and parameter that the verdict depends on. The signature is by the identity
+// key, which is part of the culprit's peer ID. A file with a changed scope therefore has an invalid signature.
 //
 // A verdict does not show that the culprit is or was a member. A faulty peer can invent a scope and convict itself.
 // Callers that act on a verdict look the culprit up among their members.

@@ -49,7 +49,7 @@ func mustProveNothing(t *testing.T, what string, e *Evidence) {
 	}
 }
 
-// TestEveryOffenceConvictsFromTheFileAlone checks rule D11 and its like for all other kinds.
+// TestEveryOffenceConvictsFromTheFileAlone checks rule D11, and the same for every other kind of evidence.
 func TestEveryOffenceConvictsFromTheFileAlone(t *testing.T) {
 	seen := make(map[module.Hash]bool)
 	eachKind(t, func(t *testing.T, kind string, e *Evidence) {
@@ -90,12 +90,14 @@ func TestChangedEvidenceProvesNothing(t *testing.T) {
 // TestInventedScopeProvesNothing moves true proofs into well-formed scopes that the culprit never signed.
 func TestInventedScopeProvesNothing(t *testing.T) {
 	for name, change := range map[string]func(*Ceremony){
-		"another federation":  func(c *Ceremony) { c.Federation[0]++ },
-		"another number":      func(c *Ceremony) { c.Number++ },
-		"a missing member":    func(c *Ceremony) { c.Participants = c.Participants[:3] },
-		"members in reverse":  func(c *Ceremony) { slices.Reverse(c.Participants) },
-		"a negated host key":  func(c *Ceremony) { c.Participants[victim].HostKey[0] ^= 1 },
-		"an honest scapegoat": func(c *Ceremony) { c.Participants[0].ID, c.Participants[culprit].ID = ids[culprit], ids[0] },
+		"another federation": func(c *Ceremony) { c.Federation[0]++ },
+		"another number":     func(c *Ceremony) { c.Number++ },
+		"a missing member":   func(c *Ceremony) { c.Participants = c.Participants[:3] },
+		"members in reverse": func(c *Ceremony) { slices.Reverse(c.Participants) },
+		"a negated host key": func(c *Ceremony) { c.Participants[victim].HostKey[0] ^= 1 },
+		"an honest scapegoat": func(c *Ceremony) {
+			c.Participants[0].ID, c.Participants[culprit].ID = ids[culprit], ids[0]
+		},
 	} {
 		invented := ceremony
 		invented.Participants = slices.Clone(ceremony.Participants)
