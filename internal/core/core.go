@@ -231,6 +231,12 @@ func (c *Core) Vouch(now protocols.Time) (out Effects, err error) {
 	return out, err
 }
 
+// LearnSuccessions is replica.Replica.LearnSuccessions.
+func (c *Core) LearnSuccessions(now protocols.Time, data []byte) (out Effects) {
+	c.fromReplica(now, c.Replica.LearnSuccessions(data), &out)
+	return out
+}
+
 // emit passes an event to the driver, and acts on the events that concern other parts.
 func (c *Core) emit(event module.Event, out *Effects) {
 	out.Out = append(out.Out, event)
