@@ -1,0 +1,132 @@
+package daemon
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A change returns the request that would bring a change about, or nil if the state shows that it has been decided.
+type change func(t turn) (request []byte, err error)
+
+// approve votes for a change until it has been decided.
+//
+// Members that approve at the same moment each open a request with the same content. All of them see these requests in
+// the order of the log, and vote only for the oldest. So the votes meet, and the change is decided once.
+func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error {
+	a := &approval{self: d.self, module: moduleName, change: c}
+	var stepErr error
+	err := d.await(ctx, func(t turn) (done bool, _ error) {
+		if done, stepErr = a.step(t); done || stepErr != nil {
+			a.withdrawDuplicate(t)
+		}
+		return done, stepErr
+	})
+	switch {
+	case stepErr != nil:
+		return stepErr
+	case err != nil && a.hasActed:
+		return unknownOutcome(cmp.Or(a.backed, a.own), err)
+	}
+	return err
+}
+
+// An approval is the progress of one call of approve.
+type approval struct {
+	self   module.MemberID
+	module string
+	change change
+
+	pending  *act             // the opening or the vote that the log does not show yet, or nil
+	backed   module.RequestID // the open request that this call votes for, or 0
+	own      module.RequestID // the request that this call has opened, or 0
+	hasActed bool
+
+	// wantsOwn is true after a request that this call backed was withdrawn. The call then opens a request of its own,
+	// because a faulty member could keep opening and withdrawing requests.
+	wantsOwn bool
+}
+
+func (a *approval) step(t turn) (done bool, err error) {
+	pendingErr := a.followPending(t)
+	request, err := a.change(t)
+	if request == nil || err != nil {
+		return true, err
+	}
+	if pendingErr != nil {
+		return true, pendingErr
+	}
+	if ended, ok := endOf(t, cmp.Or(a.backed, a.own)); ok {
+		if err := outcomeOf(ended); !errors.Is(err, ErrAbandoned) || ended.Author == a.self {
+			return true, err
+		}
+		a.backed, a.wantsOwn = 0, a.own == 0
+	}
+	if a.pending != nil {
+		return false, nil
+	}
+
+	open := t.Replica.Requests()
+	oldest := slices.IndexFunc(open, func(r replica.Request) bool {
+		return r.Module == a.module && bytes.Equal(r.Body, request)
+	})
+	switch {
+	case oldest < 0 || a.wantsOwn:
+		a.backed, a.wantsOwn = 0, false
+		return false, a.begin(t, func(t turn) (replica.Ticket, error) {
+			return t.Replica.Open(t.now, a.module, request, replica.OpenOptions{Approve: true})
+		})
+	case open[oldest].ID == a.backed:
+		return false, nil
+	}
+	a.backed = open[oldest].ID
+	if slices.Contains(open[oldest].Yes, a.self) {
+		a.hasActed = true
+		return false, nil
+	}
+	return false, a.begin(t, func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, a.backed, true) })
+}
+
+func (a *approval) begin(t turn, start func(turn) (replica.Ticket, error)) error {
+	pending := &act{start: start}
+	if _, err := pending.step(t); err != nil {
+		return err
+	}
+	a.pending, a.hasActed = pending, true
+	return nil
+}
+
+// followPending notes the end of the pending act. It returns an error only if another attempt would not help.
+func (a *approval) followPending(t turn) error {
+	if a.pending == nil {
+		return nil
+	}
+	done, err := a.pending.step(t)
+	if !done {
+		return nil
+	}
+	if isOpening := a.backed == 0; isOpening && err == nil {
+		a.own = a.pending.request
+	}
+	a.pending = nil
+	switch {
+	case errors.Is(err, replica.ErrResultUnknown):
+		a.backed = 0 // the state shows whether the act must be repeated
+	case errors.Is(err, replica.ErrAlreadyOpen), errors.Is(err, replica.ErrNotOpen):
+	default:
+		return err
+	}
+	return nil
+}
+
+// withdrawDuplicate ends this call's own request if it is still open, so that it stays in nobody's inbox.
+func (a *approval) withdrawDuplicate(t turn) {
+	if a.own != 0 {
+		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if it has ended; otherwise it expires after a week
+	}
+}

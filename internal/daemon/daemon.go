@@ -1,0 +1,308 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// maxBatch is the largest number of inputs that share one write.
+	maxBatch = 256
+
+	// maxWorkers is the number of slow computations that run beside the loop.
+	maxWorkers = 2
+
+	// syncInterval is how often an idle daemon asks its store whether the disk has failed.
+	syncInterval = time.Second
+)
+
+// Reasons why a daemon has stopped. Calls to a stopped daemon return the reason.
+var (
+	// ErrClosed means that Close was called.
+	ErrClosed = errors.New("the member has been closed")
+
+	// ErrDisk means that a write has failed. Nobody knows what the disk holds then, so the member must stop sending.
+	ErrDisk = errors.New("a write to the disk failed")
+
+	// ErrCloned means that more than f members see a second running process with this member's identity. Two copies of
+	// one data folder would vote without knowing of each other, so neither copy may go on.
+	ErrCloned = errors.New("another running process uses this member's identity")
+
+	// ErrHalted means that the member cannot follow the log. The error says why.
+	ErrHalted = errors.New("the member cannot follow the log")
+)
+
+// A Store makes records durable.
+type Store interface {
+	// Write stores records atomically. If protocols.MustSync(records), it returns once they and all earlier records
+	// are on disk.
+	Write(records []protocols.Record) error
+
+	// Sync returns once all earlier records are on disk.
+	Sync() error
+}
+
+// A Network carries frames to and from peers. *p2p.Host implements it.
+type Network interface {
+	Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool
+	Events() <-chan p2p.Event
+	SetMembers([]p2p.Member) error
+}
+
+// Config holds the parts of a daemon. Only Validator may be nil.
+type Config struct {
+	Core    core.Config
+	Records []protocols.Record // all that Store holds
+	Store   Store
+	Log     *slog.Logger
+
+	// Name is the name on this member's card.
+	Name string
+
+	Validator Validator
+
+	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
+	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
+}
+
+// A Daemon is a running member.
+type Daemon struct {
+	cfg   Config
+	self  module.MemberID
+	start time.Time
+
+	// invited is the committee that this member's invitation names, and committee 0 for a founder. The member trusts
+	// only a history that includes this committee.
+	invited module.Committee
+
+	ctx     context.Context // ends when the daemon stops; its cause is the reason
+	stop    context.CancelCauseFunc
+	wg      sync.WaitGroup // all goroutines but those of the validator, which may never return
+	calls   chan *call
+	workers chan struct{} // holds one token for each running job
+	hub     hub
+
+	// After Run, only the loop uses the fields below.
+	network Network
+	core    *core.Core
+	batch   core.Effects // what has happened since the last write
+	waiting []*call      // calls that need more turns
+	ended   []*call      // calls that get their result after the next write
+	roster  roster
+	faults  map[faultKey]int
+	tickets validations
+
+	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
+	isReplaying bool
+}
+
+// New restores a member from its records. The member does nothing until Run is called.
+func New(cfg Config) (*Daemon, error) {
+	d := &Daemon{
+		cfg:     cfg,
+		self:    selfOf(cfg.Core),
+		start:   time.Now(),
+		calls:   make(chan *call),
+		workers: make(chan struct{}, maxWorkers),
+		roster:  newRoster(),
+		faults:  make(map[faultKey]int),
+		tickets: make(validations),
+	}
+	if d.invited = cfg.Core.Charter.Committee(); cfg.Core.Invitation != nil {
+		d.invited = cfg.Core.Invitation.Committee()
+	}
+	var err error
+	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
+		return nil, err
+	}
+	d.cfg.Records = nil
+	d.batch.Append(d.core.Tick(d.now())) // applies the stored entries
+	d.ctx, d.stop = context.WithCancelCause(context.Background())
+	return d, nil
+}
+
+// Run starts the member on a network, and returns once the first batch is on disk. Even after an error, the caller must
+// call Close before it closes the network.
+func (d *Daemon) Run(network Network) error {
+	d.network, d.isReplaying = network, true
+	if d.finishBatch(); d.Err() != nil {
+		return d.Err()
+	}
+	d.isReplaying = false
+	d.wg.Go(d.loop)
+	d.wg.Go(d.watchDisk)
+	return nil
+}
+
+// Close stops the member and waits for it. It does not wait for the validator.
+func (d *Daemon) Close() {
+	d.stop(ErrClosed)
+	d.wg.Wait()
+}
+
+// Done is closed when the member stops, by Close or by itself.
+func (d *Daemon) Done() <-chan struct{} { return d.ctx.Done() }
+
+// Err returns why the member has stopped, and nil while it runs.
+func (d *Daemon) Err() error { return context.Cause(d.ctx) }
+
+// fail stops the member.
+func (d *Daemon) fail(reason error) {
+	d.cfg.Log.Error("the member stops", "err", reason)
+	d.stop(reason)
+}
+
+// now returns the core's time: milliseconds since the start, beginning at 1.
+func (d *Daemon) now() protocols.Time { return protocols.Time(time.Since(d.start).Milliseconds()) + 1 }
+
+// loop is the only goroutine that uses the core.
+func (d *Daemon) loop() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case c := <-d.calls:
+			d.begin(c)
+		case event := <-d.network.Events():
+			d.receive(event)
+		case <-timer.C:
+		case <-d.ctx.Done():
+		}
+		if d.drain(); d.Err() != nil {
+			return // nothing more may leave, least of all from one of two copies
+		}
+		if d.finishBatch(); d.Err() != nil {
+			return
+		}
+		timer.Reset(d.idleTime())
+	}
+}
+
+// finishBatch lets the core act on the inputs of the batch, and carries out the effects. It may stop the daemon.
+func (d *Daemon) finishBatch() {
+	d.batch.Append(d.core.Tick(d.now()))
+	if err := d.checkHistory(); err != nil {
+		d.fail(err)
+		return
+	}
+	events, err := d.settle()
+	if err != nil {
+		d.fail(fmt.Errorf("%w: %w", ErrDisk, err))
+	}
+	if d.Err() == nil {
+		d.updateLinks()
+		d.resume(events)
+	}
+}
+
+// drain takes the inputs that are already waiting, so that they share one write.
+func (d *Daemon) drain() {
+	for range maxBatch {
+		select {
+		case c := <-d.calls:
+			d.begin(c)
+		case event := <-d.network.Events():
+			d.receive(event)
+		default:
+			return
+		}
+	}
+}
+
+// begin gives a call its first turn.
+func (d *Daemon) begin(c *call) {
+	if c.take(turn{Core: d.core, now: d.now(), effects: &d.batch}) {
+		d.ended = append(d.ended, c)
+	} else {
+		d.waiting = append(d.waiting, c)
+	}
+}
+
+// resume gives each waiting call a turn.
+func (d *Daemon) resume(events []module.Event) {
+	t := turn{Core: d.core, now: d.now(), events: events, effects: &d.batch}
+	d.waiting = slices.DeleteFunc(d.waiting, func(c *call) bool {
+		ended := c.take(t)
+		if ended {
+			d.ended = append(d.ended, c)
+		}
+		return ended
+	})
+}
+
+// settle makes the batch durable, and only then lets it take effect. It returns the events of the batch.
+func (d *Daemon) settle() ([]module.Event, error) {
+	batch := d.batch
+	d.batch = core.Effects{}
+	err := drive.Driver[module.Event]{
+		Commit: d.cfg.Store.Write,
+		Send:   func(m protocols.Envelope) { d.network.Send(m.To, m.Protocol, m.Body) }, // the core sends again
+		Fault:  d.noteFault,
+		Work:   d.startJob,
+		Out:    d.handle,
+	}.Do(batch)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range d.ended {
+		c.result <- c.err
+	}
+	d.ended = nil
+	return batch.Out, nil
+}
+
+// idleTime returns how long the loop may wait for an input.
+func (d *Daemon) idleTime() time.Duration {
+	b := &d.batch
+	if len(d.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
+		return 0
+	}
+	const hour = protocols.Time(time.Hour / time.Millisecond)
+	return time.Duration(min(d.core.Deadline()-d.now(), hour)) * time.Millisecond
+}
+
+// startJob runs a slow computation beside the loop, and gives the result to the core.
+func (d *Daemon) startJob(job protocols.Job) {
+	d.wg.Go(func() {
+		select {
+		case d.workers <- struct{}{}:
+		case <-d.ctx.Done():
+			return
+		}
+		result := job.Run()
+		<-d.workers
+		_ = d.do(d.ctx, func(t turn) error { // fails only if the daemon has stopped
+			t.effects.Append(t.Done(t.now, job.ID, result))
+			return nil
+		})
+	})
+}
+
+// watchDisk stops the daemon soon after its database has failed or disappeared, even if nothing is being written.
+func (d *Daemon) watchDisk() {
+	ticker := time.NewTicker(syncInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if err := d.cfg.Store.Sync(); err != nil {
+				d.fail(fmt.Errorf("%w: %w", ErrDisk, err))
+				return
+			}
+		case <-d.ctx.Done():
+			return
+		}
+	}
+}

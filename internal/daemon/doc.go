@@ -1,0 +1,14 @@
+// Package daemon runs one member: it drives a [core.Core] with a network, a database and a clock, from one event loop.
+//
+// The loop takes the inputs that are waiting, lets the core tick, and writes the records of the whole batch at once.
+// Only then does it send messages, publish events and answer calls. So one write serves many messages, and nothing
+// leaves that a restart could contradict. A failed write stops the daemon, because its memory is then ahead of its
+// disk.
+//
+// Each operation on a member is a method of [Daemon], which both the library and the RPC service call. The methods may
+// be called from any goroutine. A method that returns an error has changed nothing, unless the error is an
+// [*UnknownOutcomeError].
+//
+// The loop is in daemon.go, and call.go lets other goroutines use it. The operations are in proposals.go, members.go,
+// keys.go, signing.go and status.go; approve.go has what approvals share.
+package daemon

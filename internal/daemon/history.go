@@ -1,0 +1,66 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Members link only to the nodes that their state names. A node that has missed several changes of members can
+// therefore be cut off in both directions: the members no longer list it if it was removed, and it does not list
+// members that entered after its time. Such a node asks any peer for the closing entries that it lacks. They prove
+// which committee is the newest, so the node either learns that it is out, or links to that committee.
+
+// newestCommittee returns the last committee of which this node has a proof. Its state may not have reached it.
+func (d *Daemon) newestCommittee() module.Committee {
+	committees := d.core.Replica.Committees()
+	return committees[len(committees)-1]
+}
+
+// HistoryWanted returns the number of the newest committee that this node knows, and whether the node should ask for
+// later committees. That is so while it reaches too few members to follow the log.
+func (d *Daemon) HistoryWanted(ctx context.Context) (committee uint32, wanted bool, err error) {
+	err = d.do(ctx, func(turn) error {
+		newest, reachable := d.newestCommittee(), d.reachable()
+		count := protocols.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
+		committee, wanted = newest.Number, count < newest.Threshold() && d.role() != Departed
+		return nil
+	})
+	return committee, wanted, err
+}
+
+// History returns the closing entries from a committee on, in at most maxSize bytes. It returns nil if there are none,
+// and for a node that has never been admitted, because the entries name all members.
+func (d *Daemon) History(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
+	return query(ctx, d, func(t turn) ([]byte, error) {
+		wasMember := slices.ContainsFunc(t.Replica.Committees(), func(c module.Committee) bool { return c.Has(asker) })
+		if !wasMember && t.Membership.Card(asker) == nil {
+			return nil, nil
+		}
+		return t.Replica.Successions(from, maxSize), nil
+	})
+}
+
+// LearnHistory takes what History has returned at a peer. Entries without a valid certificate are ignored.
+func (d *Daemon) LearnHistory(ctx context.Context, history []byte) error {
+	return d.do(ctx, func(t turn) error {
+		t.effects.Append(t.LearnSuccessions(t.now, history))
+		return nil
+	})
+}
+
+// checkHistory returns an error if the log contradicts this member's invitation. A threshold of former members can sign
+// a false history that begins in their own time.
+func (d *Daemon) checkHistory() error {
+	invited, committees := d.invited, d.core.Replica.Committees()
+	if int(invited.Number) < len(committees) && committees[invited.Number].ID != invited.ID {
+		return fmt.Errorf("%w: its peers show another committee %d than the invitation", ErrHalted, invited.Number)
+	}
+	return nil
+}
+
+// isTrusted reports whether the state has reached the committee of the invitation. An earlier state may be forged.
+func (d *Daemon) isTrusted() bool { return d.core.Replica.Committee().Number >= d.invited.Number }

@@ -1,0 +1,107 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Admit approves the admission of a card's owner, and waits for the decision. Unless replaces is empty, the applicant
+// takes the place of the member with that name.
+func (d *Daemon) Admit(ctx context.Context, card *membership.Card, replaces string) error {
+	var replaced module.MemberID
+	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
+		if replaces != "" && replaced == "" {
+			n, err := t.nodeNamed(replaces)
+			if err != nil {
+				return nil, err
+			}
+			replaced = n.ID
+		}
+		n, isAdmitted := t.activeNode(card.NodeID())
+		switch {
+		case !isAdmitted:
+			return membership.AdmitRequest(card, replaced), nil
+		case n.Departing:
+			return nil, fmt.Errorf("%s: %w", n.Card.Name, membership.ErrDeparting)
+		case replaced != "" && n.Replaces != replaced && t.isStaying(replaced):
+			return nil, fmt.Errorf("%s has been admitted already, and not in place of %s", n.Card.Name, replaces)
+		}
+		return nil, nil
+	})
+}
+
+// Remove approves the removal of a member or an applicant, and waits for the decision.
+func (d *Daemon) Remove(ctx context.Context, name string) error {
+	var id module.MemberID
+	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
+		if id == "" {
+			n, err := t.nodeNamed(name)
+			if err != nil {
+				return nil, err
+			}
+			id = n.ID
+		}
+		if !t.isStaying(id) {
+			return nil, nil
+		}
+		return membership.RemoveRequest(id), nil
+	})
+}
+
+// Rotate approves a reconfiguration that ends the committee with a number, and waits for the decision.
+func (d *Daemon) Rotate(ctx context.Context, committee uint32) error {
+	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
+		current := t.Replica.Committee().Number
+		_, isChanging := t.Membership.Reconfiguration()
+		switch {
+		case committee > current:
+			return nil, fmt.Errorf("cannot rotate committee %d: this member has only reached %d", committee, current)
+		case committee < current || isChanging:
+			return nil, nil
+		}
+		return membership.RotateRequest(), nil
+	})
+}
+
+// Leave announces that this member or applicant leaves, and returns once the log holds the announcement.
+func (d *Daemon) Leave(ctx context.Context) error {
+	a := &act{start: func(t turn) (replica.Ticket, error) {
+		statement, err := t.Membership.LeaveStatement(d.self)
+		if err != nil {
+			return 0, ErrNotMember
+		}
+		return t.Replica.Submit(t.now, membership.Name, statement)
+	}}
+	return d.perform(ctx, a, a.step)
+}
+
+// activeNode returns a member or an applicant.
+func (t turn) activeNode(id module.MemberID) (membership.Node, bool) {
+	nodes := slices.Concat(t.Membership.Members(), t.Membership.Applicants())
+	if i := slices.IndexFunc(nodes, func(n membership.Node) bool { return n.ID == id }); i >= 0 {
+		return nodes[i], true
+	}
+	return membership.Node{}, false
+}
+
+// isStaying reports whether a node is an applicant, or a member that is not departing.
+func (t turn) isStaying(id module.MemberID) bool {
+	n, ok := t.activeNode(id)
+	return ok && !n.Departing
+}
+
+// nodeNamed returns the member or applicant with a name. Nodes that have just left count too, so that an approval which
+// comes after the decision still succeeds.
+func (t turn) nodeNamed(name string) (membership.Node, error) {
+	for _, n := range slices.Concat(t.Membership.Members(), t.Membership.Applicants(), t.Membership.Former()) {
+		if n.Card.Name == name {
+			return n, nil
+		}
+	}
+	return membership.Node{}, fmt.Errorf("%w: %q", ErrUnknownMember, name)
+}

@@ -1,0 +1,162 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+)
+
+// A Role is the place of this node in its federation.
+type Role string
+
+// The roles.
+const (
+	Outsider  Role = "outsider"  // not admitted, as far as this node knows
+	Applicant Role = "applicant" // admitted, and not yet in the committee
+	Member    Role = "member"    // in the committee
+	Leaving   Role = "leaving"   // departing, or departed and not yet released (M7)
+	Departed  Role = "departed"  // released
+)
+
+// WaitAdmission is the reason of the wait of a node that is an Outsider.
+const WaitAdmission = "admission"
+
+// Status describes a member and its federation. It leaves out what changes with every entry, so that a caller can wait
+// for it to change.
+type Status struct {
+	Name string
+	Role Role
+
+	// Ready is true while this node is in the committee, and the founding is complete.
+	Ready bool
+
+	Committee           module.Committee
+	Members, Applicants []Peer
+
+	// Target is the next committee during a reconfiguration, and nil otherwise.
+	Target []module.MemberID
+
+	Waits []Wait
+}
+
+// A Peer is a member or an applicant.
+type Peer struct {
+	membership.Node
+	Connected bool // directly or through other members; true for this node itself
+}
+
+// A Wait is a wait with the names of its members.
+type Wait struct {
+	module.Wait
+	Names []string
+}
+
+// Status returns the present status.
+func (d *Daemon) Status(ctx context.Context) (Status, error) { return d.NextStatus(ctx, Status{}) }
+
+// NextStatus returns the status as soon as it differs from last.
+func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
+	var status Status
+	err := d.await(ctx, func(t turn) (bool, error) {
+		status = d.status(t)
+		return !reflect.DeepEqual(status, last), nil
+	})
+	return status, err
+}
+
+// Ready waits until this member is ready. If the wait is cut short, the error tells what the member was waiting for.
+func (d *Daemon) Ready(ctx context.Context) error {
+	var waits []Wait
+	err := d.await(ctx, func(t turn) (bool, error) {
+		if d.isReady() {
+			return true, nil
+		}
+		if d.role() == Departed {
+			return true, ErrNotMember
+		}
+		waits = d.waits(t)
+		return false, nil
+	})
+	if err != nil && ctx.Err() != nil && len(waits) > 0 {
+		return fmt.Errorf("%w, while waiting until %s", err, strings.Join(protocols.Map(waits, Wait.text), "; "))
+	}
+	return err
+}
+
+func (w Wait) text() string {
+	if len(w.Names) == 0 {
+		return w.Until
+	}
+	return fmt.Sprintf("%s (%s)", w.Until, strings.Join(w.Names, ", "))
+}
+
+func (d *Daemon) status(t turn) Status {
+	reachable := d.reachable()
+	newPeer := func(n membership.Node) Peer { return Peer{Node: n, Connected: reachable[n.ID]} }
+	reconfiguration, _ := t.Membership.Reconfiguration()
+	return Status{
+		Name:       d.cfg.Name,
+		Role:       d.role(),
+		Ready:      d.isReady(),
+		Committee:  t.Replica.Committee(),
+		Members:    protocols.Map(t.Membership.Members(), newPeer),
+		Applicants: protocols.Map(t.Membership.Applicants(), newPeer),
+		Target:     slices.Clone(reconfiguration.Target),
+		Waits:      d.waits(t),
+	}
+}
+
+func (d *Daemon) waits(t turn) []Wait {
+	switch d.role() {
+	case Departed:
+		return nil
+	case Outsider:
+		until := "the members admit this node's card, and one of them sends the log"
+		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
+	case Applicant, Member, Leaving:
+	}
+	return protocols.Map(t.Waits(t.now), func(w module.Wait) Wait { return Wait{Wait: w, Names: d.names(w.Members)} })
+}
+
+// role returns this node's role. The closing entries count more than the state, which may be far behind them.
+func (d *Daemon) role() Role {
+	committees := d.core.Replica.Committees()
+	isCurrent := d.core.Replica.Committee().Number == d.newestCommittee().Number
+	n, isActive := turn{Core: d.core}.activeNode(d.self)
+	switch {
+	case !d.isTrusted():
+		return Outsider
+	case d.core.Membership.IsGuest(d.self) && (isCurrent || d.newestCommittee().Has(d.self)):
+		return Applicant
+	case d.core.Replica.IsReleased():
+		return Departed
+	case isActive && !n.Departing && d.newestCommittee().Has(d.self):
+		return Member
+	case d.newestCommittee().Has(d.self) && !isActive:
+		return Applicant // it has yet to apply the entries that made it a member
+	case slices.ContainsFunc(committees, func(c module.Committee) bool { return c.Has(d.self) }):
+		return Leaving
+	}
+	return Outsider
+}
+
+func (d *Daemon) isReady() bool {
+	_, isFounded := d.core.Keys.Treasury()
+	return isFounded && d.isTrusted() && d.core.Replica.Committee().Has(d.self) && d.newestCommittee().Has(d.self)
+}
+
+// reachable returns the set of nodes that messages reach, including this node.
+func (d *Daemon) reachable() map[module.MemberID]bool {
+	set := map[module.MemberID]bool{d.self: true}
+	for _, s := range d.core.Peers.Status() {
+		set[s.Peer] = s.Path != peers.Unreachable
+	}
+	return set
+}
