@@ -1,0 +1,218 @@
+package node
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// Names in a data folder. The package documentation describes them.
+const (
+	keysDir        = "keys"
+	stateDir       = "state"
+	evidenceDir    = "evidence"
+	cardFile       = "card.txt"
+	charterFile    = "charter.toml"
+	invitationFile = "invitation.txt"
+)
+
+// maxFileSize bounds the text files of a data folder. The largest is an invitation to 128 members.
+const maxFileSize = 1 << 20
+
+// Errors about data folders.
+var (
+	ErrInitialized    = errors.New("the data folder already holds a member")
+	ErrNotInitialized = errors.New("the data folder holds no member")
+	ErrNoFederation   = errors.New("the member has neither founded nor joined a federation")
+	ErrFederated      = errors.New("the member already belongs to another federation")
+	ErrNotFounder     = errors.New("the founders' cards do not include this member's card")
+)
+
+// A Dir is the path of a member's data folder.
+type Dir string
+
+func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
+
+// Init makes a new member in the folder, and returns its card. It encrypts a fresh seed with the passphrase, at the
+// scrypt cost 2^workFactor. It never overwrites a seed.
+func (d Dir) Init(name string, network Network, passphrase []byte, workFactor int) (*membership.Card, error) {
+	if d == "" {
+		return nil, errors.New("no data folder was given")
+	}
+	if keystore.Exists(d.path(keysDir)) {
+		return nil, fmt.Errorf("%w: %s", ErrInitialized, d)
+	}
+	seed := make([]byte, memberkey.SeedSize)
+	defer clear(seed)
+	rand.Read(seed)
+	keys, err := memberkey.Derive(seed, 0)
+	if err != nil {
+		return nil, err
+	}
+	card, err := newCard(keys, name, network)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return nil, fmt.Errorf("make the data folder: %w", err)
+	}
+	if err := d.checkWriters(); err != nil {
+		return nil, err
+	}
+	// The seed comes last, because a folder with a seed counts as a member.
+	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {
+		return nil, fmt.Errorf("write the card: %w", err)
+	}
+	if err := keystore.Create(d.path(keysDir), seed, passphrase, workFactor); err != nil {
+		return nil, errors.Join(err, os.Remove(d.path(cardFile)))
+	}
+	return card, nil
+}
+
+func newCard(keys *memberkey.Keys, name string, network Network) (*membership.Card, error) {
+	addrs, err := network.cardAddrs()
+	if err != nil {
+		return nil, err
+	}
+	return membership.NewCard(keys, name, uint64(time.Now().Unix()), addrs, random)
+}
+
+func random() (out [32]byte) {
+	rand.Read(out[:])
+	return out
+}
+
+// Keys decrypts the seed and derives the member's keys. It changes nothing, so it is safe beside a running member.
+func (d Dir) Keys(passphrase []byte) (*memberkey.Keys, error) {
+	seed, err := keystore.Open(d.path(keysDir), passphrase)
+	if errors.Is(err, keystore.ErrMissing) {
+		return nil, fmt.Errorf("%w: %s", ErrNotInitialized, d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer clear(seed)
+	return memberkey.Derive(seed, 0)
+}
+
+// Card returns the card that Init made.
+func (d Dir) Card() (*membership.Card, error) {
+	text, err := d.read(cardFile, ErrNotInitialized)
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseCard(string(text))
+}
+
+// Charter returns the charter of the member's federation, or ErrNoFederation.
+func (d Dir) Charter() (*membership.Charter, error) {
+	text, err := d.read(charterFile, ErrNoFederation)
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseCharter(text)
+}
+
+// Invitation returns the invitation with which the member joined, or nil for a founder.
+func (d Dir) Invitation() (*membership.Invitation, error) {
+	text, err := d.read(invitationFile, fs.ErrNotExist)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseInvitation(string(text))
+}
+
+// read returns the content of a file, or an error that wraps missing if there is no such file.
+func (d Dir) read(name string, missing error) ([]byte, error) {
+	text, err := durable.Read(d.path(name), maxFileSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %s", missing, d)
+	}
+	return text, err
+}
+
+// Found makes the member a founder of the charter's federation. Repeating the call does nothing.
+func (d Dir) Found(charter *membership.Charter) error {
+	card, err := d.Card()
+	if err != nil {
+		return err
+	}
+	if !charter.Committee().Has(card.NodeID()) {
+		return ErrNotFounder
+	}
+	if adopted, err := d.hasCharter(charter); adopted || err != nil {
+		return err
+	}
+	return d.writeCharter(charter)
+}
+
+// Join makes the member a node of the invitation's federation. A later invitation to the same federation replaces the
+// earlier invitation.
+func (d Dir) Join(invitation *membership.Invitation) error {
+	if _, err := d.Card(); err != nil {
+		return err
+	}
+	adopted, err := d.hasCharter(invitation.Charter)
+	if err != nil {
+		return err
+	}
+	// The charter comes last, because a folder with a charter belongs to that federation for ever.
+	if err := durable.Replace(d.path(invitationFile), []byte(invitation.String()+"\n"), 0o600); err != nil {
+		return fmt.Errorf("write the invitation: %w", err)
+	}
+	if adopted {
+		return nil
+	}
+	return d.writeCharter(invitation.Charter)
+}
+
+// hasCharter reports whether the folder holds this charter. It returns ErrFederated if the folder holds another.
+// A nil charter differs from every charter.
+func (d Dir) hasCharter(charter *membership.Charter) (bool, error) {
+	old, err := d.Charter()
+	switch {
+	case errors.Is(err, ErrNoFederation):
+		return false, nil
+	case err != nil:
+		return false, err
+	case charter == nil || old.ID() != charter.ID():
+		return false, fmt.Errorf("%w: %s (%s)", ErrFederated, old.Name, old.ID())
+	}
+	return true, nil
+}
+
+func (d Dir) writeCharter(charter *membership.Charter) error {
+	text, err := charter.Text()
+	if err != nil {
+		return err
+	}
+	if err := durable.Create(d.path(charterFile), text, 0o600); err != nil {
+		return fmt.Errorf("write the charter: %w", err)
+	}
+	return nil
+}
+
+// checkWriters returns an error if untrusted users can change the folder. They could choose the members that this
+// member trusts, or make it forget its votes by moving the database.
+func (d Dir) checkWriters() error {
+	var problems []error
+	for _, name := range []string{".", charterFile, invitationFile, stateDir} {
+		problems = append(problems, filemode.CheckWriters(d.path(name)))
+	}
+	return hint.Join(problems...)
+}

@@ -1,0 +1,12 @@
+// Package node assembles a member from its data folder: keys, charter, database, network and daemon. It also makes that
+// folder, and founds or joins a federation.
+//
+// A data folder holds:
+//
+//	keys/seed.age    the seed, encrypted with the passphrase; all secrets follow from it
+//	card.txt         the member's card
+//	charter.toml     the federation's charter, once the member has founded or joined one
+//	invitation.txt   the invitation, if the member has joined
+//	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
+//	evidence/*.pem   proofs of cheating, which anybody can verify
+package node

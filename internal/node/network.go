@@ -1,0 +1,197 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/p2p"
+)
+
+const (
+	// DefaultPort is the TCP port on which a member listens unless it is told otherwise.
+	DefaultPort = 9470
+
+	maxCardAddrs = 8
+	agent        = "frostfed"
+)
+
+// Network says how a member meets the other members. All addresses are multiaddrs.
+type Network struct {
+	Listen   []string  // nil means DefaultPort on all interfaces
+	Announce []string  // where others reach this member, if that is no address of this machine
+	Seeds    []string  // nodes to connect to first; each ends in /p2p/ and a peer ID
+	LAN      bool      // all members are in one private network
+	Host     host.Host // the application's own host, which takes the place of Listen
+}
+
+func (n Network) listenAddrs() []string {
+	if n.Listen != nil || n.Host != nil {
+		return n.Listen
+	}
+	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", DefaultPort), fmt.Sprintf("/ip6/::/tcp/%d", DefaultPort)}
+}
+
+// ownAddrs returns the addresses on which the member listens, or will listen.
+func (n Network) ownAddrs() ([]ma.Multiaddr, error) {
+	if n.Host != nil {
+		return n.Host.Addrs(), nil
+	}
+	return parseAddrs(n.listenAddrs())
+}
+
+// p2pConfig returns the part of a host's configuration that follows from the network.
+func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
+	key, err := crypto.UnmarshalEd25519PrivateKey(identity)
+	if err != nil {
+		return p2p.Config{}, fmt.Errorf("load the identity key: %w", err)
+	}
+	own, err := n.ownAddrs()
+	if err != nil {
+		return p2p.Config{}, err
+	}
+	cfg := p2p.Config{
+		Identity:      key,
+		Agent:         agent,
+		Seeds:         n.Seeds,
+		AllowPrivate:  n.LAN,
+		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback),
+	}
+	if n.Host != nil {
+		cfg.Host, cfg.Listen = n.Host, n.Listen // package p2p refuses the two together
+		return cfg, nil
+	}
+	cfg.Announce = n.Announce
+	cfg.QUIC = slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return strings.HasSuffix(a.String(), "/quic-v1") })
+	cfg.Listen, err = listenable(own)
+	return cfg, err
+}
+
+func isNotLoopback(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }
+
+// listenable checks that no other process has the addresses, because libp2p would share a port with any other libp2p
+// process. It leaves out a wildcard address if the machine lacks that version of IP and another address remains.
+func listenable(addrs []ma.Multiaddr) ([]string, error) {
+	var usable []string
+	var missing error
+	for _, a := range addrs {
+		err := tryListen(a)
+		lacksFamily := errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EADDRNOTAVAIL)
+		switch {
+		case err == nil:
+			usable = append(usable, a.String())
+		case lacksFamily && manet.IsIPUnspecified(a):
+			missing = fmt.Errorf("listen on %s: %w", a, err)
+		default:
+			return nil, fmt.Errorf("listen on %s: %w", a, err)
+		}
+	}
+	if len(usable) == 0 {
+		return nil, missing
+	}
+	return usable, nil
+}
+
+func tryListen(a ma.Multiaddr) error {
+	network, address, err := manet.DialArgs(a)
+	if err != nil {
+		return err
+	}
+	var listener io.Closer
+	if strings.HasPrefix(network, "udp") {
+		listener, err = net.ListenPacket(network, address)
+	} else {
+		listener, err = net.Listen(network, address)
+	}
+	if err != nil {
+		return err
+	}
+	return listener.Close()
+}
+
+// cardAddrs returns the addresses for the member's card: Announce if it is set, and otherwise the addresses of this
+// machine on which the member will listen. The list is empty if the system chooses the port.
+func (n Network) cardAddrs() ([]string, error) {
+	addrs, err := parseAddrs(n.Announce)
+	if err == nil && len(addrs) == 0 {
+		if addrs, err = n.ownAddrs(); err == nil {
+			addrs, err = machineAddrs(addrs)
+		}
+	}
+	var texts []string
+	for _, a := range addrs[:min(len(addrs), maxCardAddrs)] {
+		texts = append(texts, a.String())
+	}
+	return texts, err
+}
+
+// machineAddrs replaces wildcards by the addresses of this machine, and sorts the result by how widely it can be
+// dialed. Loopback and link-local addresses remain only if there are no others.
+func machineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
+	var addrs []ma.Multiaddr
+	for _, a := range listen {
+		switch {
+		case strings.Contains(a.String()+"/", "p/0/"): // port 0 of TCP or UDP
+		case manet.IsIPUnspecified(a):
+			interfaces, err := manet.InterfaceMultiaddrs()
+			if err != nil {
+				return nil, fmt.Errorf("list the addresses of this machine: %w", err)
+			}
+			resolved, _ := manet.ResolveUnspecifiedAddress(a, interfaces) // fails if the machine lacks that family
+			addrs = append(addrs, resolved...)
+		default:
+			addrs = append(addrs, a)
+		}
+	}
+
+	const public, outbound, private, local = 0, 1, 2, 3
+	source := defaultSource()
+	rank := func(a ma.Multiaddr) int {
+		ip, _ := manet.ToIP(a)
+		switch {
+		case manet.IsPublicAddr(a):
+			return public
+		case ip.IsLoopback() || ip.IsLinkLocalUnicast():
+			return local
+		case ip.Equal(source):
+			return outbound
+		}
+		return private
+	}
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
+	if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return rank(a) == local }); i > 0 {
+		addrs = addrs[:i]
+	}
+	return addrs, nil
+}
+
+// defaultSource returns the address from which this machine's packets leave, or nil. It sends nothing.
+func defaultSource() net.IP {
+	conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.MustParseAddrPort("192.0.2.1:9")))
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = conn.Close() }() // nothing was written
+	return conn.LocalAddr().(*net.UDPAddr).IP
+}
+
+func parseAddrs(texts []string) ([]ma.Multiaddr, error) {
+	addrs := make([]ma.Multiaddr, len(texts))
+	for i, text := range texts {
+		var err error
+		if addrs[i], err = ma.NewMultiaddr(text); err != nil {
+			return nil, fmt.Errorf("%w: %w", p2p.ErrAddress, err)
+		}
+	}
+	return addrs, nil
+}

@@ -1,0 +1,229 @@
+package node
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/logging"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxLinks bounds the nodes that a member links to: members with applicants, former nodes, and a newer committee.
+const maxLinks = 3 * protocols.MaxMembers
+
+// Config describes a member. Package frostfed documents the fields.
+type Config struct {
+	Dir        Dir
+	Passphrase []byte
+	Network    Network
+	Log        *slog.Logger // nil: no log
+	Validator  daemon.Validator
+	Modules    []module.Instance
+	Restored   bool
+}
+
+// A Node is a running member. Its operations are those of its daemon.
+type Node struct {
+	*daemon.Daemon
+	Host    *p2p.Host
+	Charter *membership.Charter
+
+	db      *store.Store
+	history sync.WaitGroup // the goroutine of followHistory
+
+	closeOnce sync.Once
+	closeErr  error
+}
+
+// Open starts a member. ctx limits only the start, and the caller must call Close.
+func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if err := cfg.Dir.checkWriters(); err != nil {
+		return nil, err
+	}
+	keys, err := cfg.Dir.Keys(cfg.Passphrase)
+	if err != nil {
+		return nil, err
+	}
+	n := new(Node)
+	if n.Charter, err = cfg.Dir.Charter(); err != nil {
+		return nil, err
+	}
+	if err := cfg.checkModules(n.Charter.Modules); err != nil {
+		return nil, err
+	}
+	invitation, err := cfg.Dir.Invitation()
+	if err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, n.Close())
+		}
+	}()
+	// The database's lock comes before the network, so that a second process never speaks with this identity.
+	id, self := n.Charter.ID(), protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
+	if n.db, err = store.Open(cfg.Dir.path(stateDir), append(id[:], self...)); err != nil {
+		return nil, err
+	}
+	if n.Daemon, err = n.newDaemon(cfg, keys, invitation); err != nil {
+		return nil, err
+	}
+	if n.Host, err = n.newHost(cfg, keys, invitation); err != nil {
+		return nil, err
+	}
+	if err := n.Run(n.Host); err != nil {
+		return nil, err
+	}
+	n.Host.AnswerStrangers(p2p.HistoryProtocol, n.answerHistory)
+	n.history.Go(n.followHistory)
+	return n, nil
+}
+
+func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*daemon.Daemon, error) {
+	card, err := cfg.Dir.Card()
+	if err != nil {
+		return nil, err
+	}
+	records, err := n.db.Load()
+	if err != nil {
+		return nil, err
+	}
+	return daemon.New(daemon.Config{
+		Core: core.Config{
+			Charter:      n.Charter,
+			Keys:         keys,
+			Invitation:   invitation,
+			Modules:      cfg.Modules,
+			HasValidator: cfg.Validator != nil,
+			Rand:         rand.Reader,
+			Date:         func() int64 { return time.Now().UnixMilli() },
+			Restored:     cfg.Restored,
+		},
+		Records:      records,
+		Store:        recordStore{n.db},
+		Log:          cfg.Log,
+		Name:         card.Name,
+		Validator:    cfg.Validator,
+		SaveEvidence: cfg.Dir.saveEvidence,
+	})
+}
+
+func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*p2p.Host, error) {
+	pc, err := cfg.Network.p2pConfig(keys.Identity)
+	if err != nil {
+		return nil, err
+	}
+	pc.Federation = n.Charter.ID()
+	pc.Capacity = maxLinks
+	pc.Cards, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
+	pc.Logger = logging.Limit(cfg.Log)
+	pc.MemberAddrs = make(map[peer.ID][]string)
+	for _, card := range n.FirstPeers() {
+		id := peer.ID(card.NodeID())
+		pc.Members = append(pc.Members, id)
+		pc.MemberAddrs[id] = slices.DeleteFunc(slices.Clone(card.Addrs), isUnusable)
+	}
+	if invitation != nil {
+		// They are no seeds, because seeds are dialed and trusted with a member's quota for ever.
+		for _, text := range invitation.Addrs {
+			if info, err := peer.AddrInfoFromString(text); err == nil && len(info.Addrs) > 0 {
+				pc.MemberAddrs[info.ID] = append(pc.MemberAddrs[info.ID], info.Addrs[0].String())
+			}
+		}
+	}
+	return p2p.New(context.Background(), pc)
+}
+
+// isUnusable reports whether an address on a card does not parse. Another member has chosen it, so it must not keep
+// this member from starting.
+func isUnusable(addr string) bool {
+	_, err := parseAddrs([]string{addr})
+	return err != nil
+}
+
+// Close stops the daemon, then the network, and then releases the database. Later calls return the same result.
+func (n *Node) Close() error {
+	n.closeOnce.Do(func() {
+		if n.Daemon != nil {
+			n.Daemon.Close()
+			n.history.Wait()
+		}
+		if n.Host != nil {
+			n.closeErr = n.Host.Close()
+		}
+		if n.db != nil {
+			n.closeErr = errors.Join(n.closeErr, n.db.Close())
+		}
+	})
+	return n.closeErr
+}
+
+// Invite returns an invitation that names the current committee, with the addresses at which this member listens and at
+// which it has reached other members.
+func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
+	status, err := n.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if status.Role != daemon.Member && status.Role != daemon.Leaving {
+		return nil, daemon.ErrNotMember
+	}
+	addrs := n.Host.Addrs()
+	for _, p := range n.Host.Peers() {
+		if p.Up && p.Direct && !p.Inbound && status.Committee.Has(p.ID) {
+			addrs = append(addrs, p.Addr+"/p2p/"+peer.ID(p.ID).String())
+		}
+	}
+	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > maxInvitationAddr })
+	cards := protocols.Map(status.Members, func(p daemon.Peer) *membership.Card { return p.Card })
+	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
+	return membership.NewInvitation(n.Charter, status.Committee.Number, cards, addrs)
+}
+
+// maxInvitationAddr is the length of the longest address that an invitation can hold.
+const maxInvitationAddr = 255
+
+// recordStore is the part of a database that the daemon uses.
+type recordStore struct{ *store.Store }
+
+func (s recordStore) Write(records []protocols.Record) error { return s.Store.Write(records) }
+
+// saveEvidence writes a proof of cheating as evidence/ID.pem. It keeps the first proof of each offence.
+func (d Dir) saveEvidence(e *evidence.Evidence, verdict evidence.Verdict) error {
+	if err := os.MkdirAll(d.path(evidenceDir), 0o700); err != nil {
+		return err
+	}
+	path := filepath.Join(d.path(evidenceDir), verdict.ID.String()+".pem")
+	if err := durable.Create(path, e.PEM(), 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
