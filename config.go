@@ -1,0 +1,72 @@
+package frostfed
+
+import (
+	"log/slog"
+
+	"github.com/libp2p/go-libp2p/core/host"
+
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Config describes one member. Give the same Config to [Init], [Found] or [Join], and [Open]. Only Dir and Passphrase
+// are required.
+type Config struct {
+	// Dir is the member's data folder. Only one process can use it at a time. Never run a copy of it beside the
+	// original; see [ErrCloned].
+	Dir string
+
+	// Passphrase encrypts the seed in Dir, from which all secrets of the member follow. It has at least 8 bytes.
+	Passphrase []byte
+
+	// WorkFactor is the base-2 logarithm of the scrypt cost with which Init encrypts the seed. Zero means 18, which
+	// takes about a second and 256 MiB. Use less only in tests, or if the passphrase is itself a random key.
+	WorkFactor int
+
+	// Validator decides what this member helps to sign. Without it, the member refuses every request.
+	Validator Validator
+
+	// Logger receives the member's log. Nil means no log.
+	Logger *slog.Logger
+
+	// Listen holds the multiaddrs to listen on. Nil means TCP port 9470 on all interfaces.
+	Listen []string
+
+	// Announce holds multiaddrs at which others reach this member, such as "/dns4/alice.example.org/tcp/9470". Init
+	// writes them on the card. If there are none, it writes the addresses of this machine that follow from Listen.
+	Announce []string
+
+	// Seeds holds multiaddrs of nodes to connect to first, as [Member.Addrs] returns them. They are needed only if the
+	// addresses on the cards lead nowhere. One running member is enough to find all others.
+	Seeds []string
+
+	// LAN says that all members are in one private network, so that private addresses may be published and dialed.
+	LAN bool
+
+	// Host is your own libp2p host for the member to run on. It must have the key that [Identity] returns, and Listen
+	// must be nil. The member registers handlers under /frostfed/, protects its connections, and never closes the host.
+	//
+	// Transports, NAT traversal and resource limits are then your job. In particular, strangers can use up libp2p's
+	// default limits and keep the other members out. Package p2p has the full list.
+	Host host.Host
+
+	// Modules adds replicated state machines of your own. All members must list the same modules, and each call of
+	// Open needs instances in their initial state. Package module is experimental.
+	Modules []module.Instance
+
+	// Restored must be true at the first Open after Dir was restored from a backup, or its database was lost.
+	// Otherwise the member could contradict votes that it has forgotten, and be expelled for cheating.
+	Restored bool
+}
+
+func (c Config) node() node.Config {
+	return node.Config{
+		Dir:        node.Dir(c.Dir),
+		Passphrase: c.Passphrase,
+		Network:    node.Network{Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host},
+		Log:        c.Logger,
+		Validator:  c.Validator.adapt(),
+		Modules:    c.Modules,
+		Restored:   c.Restored,
+	}
+}

@@ -1,0 +1,41 @@
+// Package frostfed runs one member of a threshold-signing federation inside your own program.
+//
+// The n members of a federation hold keys together. A signature needs t = ⌈2n/3⌉ of them, and each member asks its own
+// [Validator] before it takes part. No private key ever exists in one place, and there is no coordinator. Members can
+// join and leave while the public keys stay the same.
+//
+//	m, err := frostfed.Open(ctx, frostfed.Config{
+//		Dir:        "fed",
+//		Passphrase: passphrase,
+//		Validator: func(ctx context.Context, r frostfed.Request) error {
+//			return orders.Check(r.Context, r.PSBT) // your own check, in your own process
+//		},
+//	})
+//	defer m.Close()
+//	key, err := m.Key(ctx, "bridge") // the members generate the key if there is none
+//	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContext(order))
+//
+// # Getting started
+//
+// [Init] makes a data folder, once. The new member then either founds a federation with [Found], or prepares to enter
+// an existing federation with [Join]. From then on, [Open] starts the member. Package frostfedtest does all this for
+// tests.
+//
+// # Approvals
+//
+// Keys and members change only when t members approve. [Member.Key], [Member.Admit], [Member.Replace],
+// [Member.Remove], [Member.Rotate] and [Member.Retire] are this member's approval: each votes for the open proposal
+// with that content, or opens one, and blocks until the members have decided. So t programs must make the same call,
+// in any order. A call returns at once if the change has been decided already. Operators can also answer the
+// proposals of other members with [Member.Proposals] and [Member.Vote].
+//
+// # Errors
+//
+// A call that returns an error has changed nothing, unless the error is an [*UnknownOutcomeError]. That happens when
+// the context ends or the member stops after the call has begun to act. Votes that were cast stay in force.
+//
+// # What is not guaranteed
+//
+// At most f = ⌊(n-1)/3⌋ members may be faulty or offline. The members of an earlier committee keep their old shares,
+// so t of them can still sign with the keys of their time. They have no share of any key that was made later.
+package frostfed

@@ -1,0 +1,50 @@
+package frostfed
+
+import (
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+// Errors of [Init], [Found], [Join] and [Open]. Test for them with errors.Is.
+var (
+	ErrInitialized    = node.ErrInitialized    // the data folder already holds a member
+	ErrNotInitialized = node.ErrNotInitialized // Init has not been called for the data folder
+	ErrNoFederation   = node.ErrNoFederation   // neither Found nor Join has been called
+	ErrFederated      = node.ErrFederated      // the member already belongs to another federation
+	ErrModules        = node.ErrModules        // Config.Modules lacks a module that the federation runs
+	ErrPassphrase     = keystore.ErrPassphrase // the passphrase does not open the seed
+	ErrLocked         = store.ErrLocked        // another process uses the data folder
+	ErrHost           = p2p.ErrHost            // Config.Host cannot be used, for example because of its identity
+)
+
+// Errors of the methods of [Member] and [Key].
+var (
+	ErrRefused       = daemon.ErrRefused       // too many members or validators have said no
+	ErrAbandoned     = daemon.ErrAbandoned     // the request has expired, or was withdrawn
+	ErrNotMember     = daemon.ErrNotMember     // this node is not in the committee
+	ErrUnknownMember = daemon.ErrUnknownMember // no member has that name
+	ErrUnknownKey    = signer.ErrUnknownKey    // the key has been retired
+	ErrSuite         = daemon.ErrSuite         // the key's suite does not allow this
+	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
+	ErrLimit         = signer.ErrLimit         // this member has too many requests to sign; try again later
+	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
+)
+
+// Reasons why a member has stopped; see [Member.Err].
+var (
+	ErrClosed = daemon.ErrClosed // Close was called
+	ErrDisk   = daemon.ErrDisk   // a write has failed; repair the disk and open the member again
+	ErrCloned = daemon.ErrCloned // more than f members see a second process with this member's identity
+	ErrHalted = daemon.ErrHalted // a module has panicked, is not deterministic, or is missing from this program
+)
+
+// An UnknownOutcomeError reports that a call has stopped waiting for a request that may still take effect, or may have
+// taken effect already. Its field Request holds [Request.ID], or [Proposal.ID] in decimal, and is empty if the request
+// has no ID yet. It wraps the reason, such as context.DeadlineExceeded, [ErrClosed] or [ErrAbandoned].
+//
+// It is safe to repeat an approval, and a request to sign that has an idempotency key.
+type UnknownOutcomeError = daemon.UnknownOutcomeError

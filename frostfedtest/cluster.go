@@ -1,0 +1,264 @@
+// Package frostfedtest runs a real federation inside a test.
+//
+// The members are ordinary [frostfed.Member] values with temporary data folders, and talk over TCP on the loopback
+// interface. Only their passphrase is cheap.
+//
+//	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(myValidator))
+//	signature, err := c.Key("orders").Sign(t.Context(), hash)
+//
+// The members are called "member1", "member2" and so on. The methods of a [Cluster] end the test if they fail, so they
+// must be called from the test's own goroutine.
+package frostfedtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/keystore"
+)
+
+// timeout limits each step of a cluster. It is long enough for a loaded machine with the race detector.
+const timeout = 2 * time.Minute
+
+// A Cluster is a federation on the regtest network. It stops when its test ends.
+type Cluster struct {
+	t       testing.TB
+	dir     string
+	options []Option
+
+	created int                         // how many members have been created
+	names   []string                    // the current members, oldest first
+	running map[string]*frostfed.Member // by name
+}
+
+// An Option changes the configuration of the member with a name. It is called each time that the cluster needs the
+// configuration, so it can make fresh modules for each start.
+type Option func(name string, cfg *frostfed.Config)
+
+// WithValidator gives all members the same validator. Without this option, they approve every request.
+func WithValidator(validator frostfed.Validator) Option {
+	return func(_ string, cfg *frostfed.Config) { cfg.Validator = validator }
+}
+
+// NewCluster founds a federation of n members, and returns once they are ready.
+func NewCluster(t testing.TB, n int, options ...Option) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, dir: t.TempDir(), options: options, running: make(map[string]*frostfed.Member)}
+	t.Cleanup(c.close)
+	founding := frostfed.ByCards{Name: "test", Network: "regtest"}
+	for range n {
+		name, card := c.create()
+		c.names = append(c.names, name)
+		founding.Cards = append(founding.Cards, card)
+	}
+	for _, name := range c.names {
+		c.check("found as "+name, frostfed.Found(t.Context(), c.Config(name), founding))
+		c.Start(name)
+	}
+	c.Settle()
+	return c
+}
+
+// Config returns the configuration with which a member would start now. Its seeds are the running members.
+func (c *Cluster) Config(name string) frostfed.Config {
+	cfg := frostfed.Config{
+		Dir:        filepath.Join(c.dir, name),
+		Passphrase: []byte("only for tests"),
+		WorkFactor: keystore.WorkFast,
+		Validator:  func(context.Context, frostfed.Request) error { return nil },
+		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+	}
+	for _, m := range c.Members() {
+		cfg.Seeds = append(cfg.Seeds, m.Addrs()...)
+	}
+	for _, option := range c.options {
+		option(name, &cfg)
+	}
+	return cfg
+}
+
+// Names returns the names of the current members, oldest first. It includes members that are stopped.
+func (c *Cluster) Names() []string { return slices.Clone(c.names) }
+
+// Members returns the current members that are running, oldest first.
+func (c *Cluster) Members() []*frostfed.Member {
+	var members []*frostfed.Member
+	for _, name := range c.names {
+		if m := c.running[name]; m != nil {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+// Member returns the running member with a name.
+func (c *Cluster) Member(name string) *frostfed.Member {
+	c.t.Helper()
+	if c.running[name] == nil {
+		c.t.Fatalf("frostfedtest: %s is not running", name)
+	}
+	return c.running[name]
+}
+
+// Each calls f for all of [Cluster.Members] at once, and waits for the calls. That is how members approve something.
+func (c *Cluster) Each(f func(ctx context.Context, m *frostfed.Member) error) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	errs := make([]error, len(c.names))
+	var wg sync.WaitGroup
+	for i, name := range c.names {
+		if m := c.running[name]; m != nil {
+			wg.Go(func() {
+				if err := f(ctx, m); err != nil {
+					status, _ := m.Status(c.t.Context()) // it only adds detail
+					errs[i] = fmt.Errorf("%s: %w (waits: %v)", name, err, status.Waits)
+				}
+			})
+		}
+	}
+	wg.Wait()
+	c.check("call all members", errors.Join(errs...))
+}
+
+// Key has all members approve a key, and returns it as a key of the oldest running member. Making a key needs all
+// members to be running.
+func (c *Cluster) Key(name string, opts ...frostfed.KeyOption) *frostfed.Key {
+	c.t.Helper()
+	var key *frostfed.Key
+	oldest := c.oldest()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		k, err := m.Key(ctx, name, opts...)
+		if m == oldest {
+			key = k
+		}
+		return err
+	})
+	return key
+}
+
+// Add admits a new member, waits until it has entered, and returns its name. All members must be running.
+func (c *Cluster) Add() string {
+	c.t.Helper()
+	name, card := c.apply()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	c.names = append(c.names, name)
+	c.Settle()
+	return name
+}
+
+// Replace puts a new member in the place of a member, which it then stops. It returns the new member's name. All other
+// members must be running.
+func (c *Cluster) Replace(old string) string {
+	c.t.Helper()
+	name, card := c.apply()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Replace(ctx, old, card) })
+	c.names = append(c.names, name)
+	c.dismiss(old)
+	return name
+}
+
+// Remove votes a member out, and then stops it. All other members must be running.
+func (c *Cluster) Remove(name string) {
+	c.t.Helper()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Remove(ctx, name) })
+	c.dismiss(name)
+}
+
+// Stop closes a member. Its data folder stays, and its keys stop working.
+func (c *Cluster) Stop(name string) {
+	c.t.Helper()
+	c.check("stop "+name, c.Member(name).Close())
+	delete(c.running, name)
+}
+
+// Start opens a member that is stopped, on a new port. It does not wait until the member has caught up.
+func (c *Cluster) Start(name string) *frostfed.Member {
+	c.t.Helper()
+	m, err := frostfed.Open(c.t.Context(), c.Config(name))
+	c.check("start "+name, err)
+	c.running[name] = m
+	return m
+}
+
+// Restart stops a member and starts it again.
+func (c *Cluster) Restart(name string) *frostfed.Member {
+	c.t.Helper()
+	c.Stop(name)
+	return c.Start(name)
+}
+
+// Settle waits until each running member is ready, sees [Cluster.Names] as its committee, and sees no change running.
+func (c *Cluster) Settle() {
+	c.t.Helper()
+	isSettled := func(s frostfed.Status) bool {
+		isUnexpected := func(p frostfed.Peer) bool { return !slices.Contains(c.names, p.Name) }
+		return s.Ready && !s.Changing && len(s.Members) == len(c.names) && !slices.ContainsFunc(s.Members, isUnexpected)
+	}
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Await(ctx, isSettled)
+		return err
+	})
+}
+
+// create makes the data folder of the next member.
+func (c *Cluster) create() (name string, card frostfed.Card) {
+	c.t.Helper()
+	c.created++
+	name = fmt.Sprintf("member%d", c.created)
+	card, err := frostfed.Init(c.Config(name), name)
+	c.check("create "+name, err)
+	return name, card
+}
+
+// apply starts a new node that waits for its admission.
+func (c *Cluster) apply() (name string, card frostfed.Card) {
+	c.t.Helper()
+	name, card = c.create()
+	invitation, err := c.oldest().Invite(c.t.Context())
+	c.check("invite "+name, err)
+	c.check("join as "+name, frostfed.Join(c.Config(name), invitation))
+	c.Start(name)
+	return name, card
+}
+
+// dismiss waits until a member that was voted out has gone, and stops it.
+func (c *Cluster) dismiss(name string) {
+	c.t.Helper()
+	c.names = slices.DeleteFunc(c.names, func(other string) bool { return other == name })
+	c.Settle()
+	if c.running[name] != nil {
+		c.Stop(name)
+	}
+}
+
+func (c *Cluster) oldest() *frostfed.Member {
+	c.t.Helper()
+	members := c.Members()
+	if len(members) == 0 {
+		c.t.Fatal("frostfedtest: no member is running")
+	}
+	return members[0]
+}
+
+func (c *Cluster) check(action string, err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatalf("frostfedtest: %s: %v", action, err)
+	}
+}
+
+func (c *Cluster) close() {
+	for name, m := range c.running {
+		if err := m.Close(); err != nil {
+			c.t.Errorf("frostfedtest: stop %s: %v", name, err)
+		}
+	}
+}

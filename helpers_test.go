@@ -1,0 +1,181 @@
+package frostfed_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+// patience limits the calls that must succeed.
+const patience = 2 * time.Minute
+
+func patient(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func must(t *testing.T, action string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s: %v", action, err)
+	}
+}
+
+func wantError(t *testing.T, action string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Errorf("%s: error = %v, want %v", action, got, want)
+	}
+}
+
+// wantUnknown checks that an error reports an unknown outcome, and returns the ID of the request.
+func wantUnknown(t *testing.T, action string, got, reason error) string {
+	t.Helper()
+	var unknown *frostfed.UnknownOutcomeError
+	if !errors.As(got, &unknown) || !errors.Is(got, reason) {
+		t.Fatalf("%s: error = %v, want an unknown outcome because of %v", action, got, reason)
+	}
+	return unknown.Request
+}
+
+// newConfig returns the configuration of a member outside a cluster, which approves every request.
+func newConfig(t *testing.T) frostfed.Config {
+	return frostfed.Config{
+		Dir:        filepath.Join(t.TempDir(), "member"),
+		Passphrase: []byte("only for tests"),
+		WorkFactor: 10,
+		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+		Validator:  func(context.Context, frostfed.Request) error { return nil },
+	}
+}
+
+// initMembers makes a data folder for each name.
+func initMembers(t *testing.T, names ...string) (configs []frostfed.Config, cards []frostfed.Card) {
+	t.Helper()
+	for _, name := range names {
+		cfg := newConfig(t)
+		card, err := frostfed.Init(cfg, name)
+		must(t, "Init "+name, err)
+		configs, cards = append(configs, cfg), append(cards, card)
+	}
+	return configs, cards
+}
+
+// open starts a member until the test ends, with other members as its seeds.
+func open(t *testing.T, cfg frostfed.Config, seeds ...*frostfed.Member) *frostfed.Member {
+	t.Helper()
+	for _, seed := range seeds {
+		cfg.Seeds = append(cfg.Seeds, seed.Addrs()...)
+	}
+	m, err := frostfed.Open(t.Context(), cfg)
+	must(t, "Open", err)
+	t.Cleanup(func() { must(t, "Close", m.Close()) })
+	return m
+}
+
+// together runs f for the numbers below n at once, and returns the errors by number.
+func together(n int, f func(i int) error) []error {
+	errs := make([]error, n)
+	var wg sync.WaitGroup
+	for i := range n {
+		wg.Go(func() { errs[i] = f(i) })
+	}
+	wg.Wait()
+	return errs
+}
+
+// makeKey has all members approve a key, and returns it as a key of the first member.
+func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.Key {
+	t.Helper()
+	ctx, keys := patient(t), make([]*frostfed.Key, len(members))
+	must(t, "Key", errors.Join(together(len(members), func(i int) (err error) {
+		keys[i], err = members[i].Key(ctx, name)
+		return err
+	})...))
+	return keys[0]
+}
+
+// keyAt returns an existing key as a key of a member.
+func keyAt(t *testing.T, m *frostfed.Member, name string) *frostfed.Key {
+	t.Helper()
+	return makeKey(t, name, m)
+}
+
+func hash(text string) []byte {
+	sum := sha256.Sum256([]byte(text))
+	return sum[:]
+}
+
+// verify checks a BIP 340 signature with btcec.
+func verify(public, message, signature []byte) error {
+	key, err := schnorr.ParsePubKey(public)
+	if err != nil {
+		return err
+	}
+	parsed, err := schnorr.ParseSignature(signature)
+	if err != nil {
+		return err
+	}
+	if !parsed.Verify(message, key) {
+		return fmt.Errorf("signature %x of %x does not verify under %x", signature, message, public)
+	}
+	return nil
+}
+
+// signAndVerify signs the hash of a text, and checks the signature against a public key.
+func signAndVerify(t *testing.T, key *frostfed.Key, public []byte, text string, opts ...frostfed.SignOption) []byte {
+	t.Helper()
+	signature, err := key.Sign(patient(t), hash(text), opts...)
+	must(t, "sign "+text, err)
+	must(t, "verify "+text, verify(public, hash(text), signature))
+	return signature
+}
+
+func await(t *testing.T, m *frostfed.Member, what string, condition func(frostfed.Status) bool) frostfed.Status {
+	t.Helper()
+	status, err := m.Await(patient(t), condition)
+	if err != nil {
+		t.Fatalf("waiting until %s: %v; status = %+v", what, err, status)
+	}
+	return status
+}
+
+func hasRole(role frostfed.Role) func(frostfed.Status) bool {
+	return func(s frostfed.Status) bool { return s.Role == role }
+}
+
+// awaitProposals waits until a member sees so many open proposals.
+func awaitProposals(t *testing.T, m *frostfed.Member, count int) []frostfed.Proposal {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	events := m.Events(ctx)
+	proposals, err := m.Proposals(ctx)
+	if err == nil && len(proposals) != count {
+		for range events {
+			if proposals, err = m.Proposals(ctx); err != nil || len(proposals) == count {
+				break
+			}
+		}
+	}
+	if err != nil || len(proposals) != count {
+		t.Fatalf("open proposals = %+v (error %v), want %d", proposals, err, count)
+	}
+	return proposals
+}
+
+// validators gives each member the validator that a function returns for its name.
+func validators(of func(name string) frostfed.Validator) frostfedtest.Option {
+	return func(name string, cfg *frostfed.Config) { cfg.Validator = of(name) }
+}

@@ -1,0 +1,189 @@
+package frostfed
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+// A Suite is a signature scheme.
+type Suite uint8
+
+// The suites. All but Bitcoin are ciphersuites of RFC 9591.
+const (
+	Bitcoin      = Suite(keys.Bitcoin)         // BIP 340, with BIP 32 derivation and Taproot
+	Ed25519      = Suite(rfc9591.Ed25519)      // ordinary Ed25519 signatures (RFC 8032)
+	Ristretto255 = Suite(rfc9591.Ristretto255) // FROST(ristretto255, SHA-512)
+	P256         = Suite(rfc9591.P256)         // FROST(P-256, SHA-256): Schnorr, not ECDSA
+	Secp256k1    = Suite(rfc9591.Secp256k1)    // FROST(secp256k1, SHA-256): not BIP 340
+)
+
+// String returns the name of the suite in lower case.
+func (s Suite) String() string {
+	if s == Bitcoin {
+		return "bitcoin"
+	}
+	return rfc9591.Suite(s).String()
+}
+
+// A Key is a threshold key that signs whatever t validators approve. It stays the same through all changes of members.
+// A Key belongs to the [Member] that returned it, and is safe for concurrent use.
+//
+// The signing methods block until the signature is complete. If so many validators refuse that fewer than t remain, the
+// error wraps [ErrRefused] and gives their reasons. If ctx ends or the request expires, members may already have
+// signed, so the error is an [*UnknownOutcomeError].
+type Key struct {
+	member *Member
+	key    keys.Key
+}
+
+// Name returns the name of the key.
+func (k *Key) Name() string { return k.key.Name }
+
+// Suite returns the signature scheme of the key.
+func (k *Key) Suite() Suite { return Suite(k.key.Suite) }
+
+// PublicKey returns the key that verifies the signatures of [Key.Sign]. It has the 32 bytes of BIP 340 for a Bitcoin
+// key, and the encoding of RFC 9591 otherwise.
+func (k *Key) PublicKey() []byte {
+	if k.Suite() == Bitcoin {
+		return bytes.Clone(k.key.Public[1:])
+	}
+	return bytes.Clone(k.key.Public)
+}
+
+// Address returns the Taproot address at the path /0/index, as in BIP 86. The index must be below 2^31.
+func (k *Key) Address(index uint32) (string, error) {
+	root, err := k.root()
+	if err != nil {
+		return "", err
+	}
+	derived, err := root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: index})
+	return derived.Address, err
+}
+
+// Descriptor returns the output descriptor "tr(xpub/<0;1>/*)#checksum". A wallet that imports it can watch the key's
+// addresses and make PSBTs for [Key.SignPSBT].
+func (k *Key) Descriptor() (string, error) {
+	root, err := k.root()
+	if err != nil {
+		return "", err
+	}
+	return root.Descriptor(), nil
+}
+
+func (k *Key) root() (bitcoin.Key, error) {
+	if k.Suite() != Bitcoin {
+		return bitcoin.Key{}, fmt.Errorf("%w: a key of suite %v has no Bitcoin addresses", ErrSuite, k.Suite())
+	}
+	network, err := bitcoin.ParseNetwork(k.member.node.Charter.Network)
+	if err != nil {
+		return bitcoin.Key{}, err
+	}
+	return bitcoin.NewKey(network, [33]byte(k.key.Public), k.key.ChainCode)
+}
+
+// Sign signs a message as it is, and returns a signature that verifies under [Key.PublicKey]. For a Bitcoin key the
+// message must have 32 bytes.
+func (k *Key) Sign(ctx context.Context, message []byte, opts ...SignOption) ([]byte, error) {
+	kind := signer.RFC9591
+	if k.Suite() == Bitcoin {
+		kind = signer.BIP340
+	}
+	return k.sign(ctx, signer.Payload{Kind: kind, Data: message}, opts)
+}
+
+// SignMessage signs a message for [Key.Address] of an index, and returns the "simple" signature of BIP 322 in base64.
+func (k *Key) SignMessage(ctx context.Context, index uint32, message []byte, opts ...SignOption) (string, error) {
+	path := []uint32{uint32(bitcoin.Receive), index}
+	signature, err := k.sign(ctx, signer.Payload{Kind: signer.BIP322, Data: message, Path: path}, opts)
+	return string(signature), err
+}
+
+// SignPSBT returns a copy of the packet with this key's signatures added. It finalizes and broadcasts nothing.
+//
+// It signs each key path and each script leaf that uses the key itself, or a key derived from it that the input's
+// TAP_BIP32_DERIVATION names (BIP 371). Inputs of other owners are left alone. It is an error if no input is signed.
+func (k *Key) SignPSBT(ctx context.Context, packet *psbt.Packet, opts ...SignOption) (*psbt.Packet, error) {
+	if packet == nil || packet.UnsignedTx == nil {
+		return nil, fmt.Errorf("%w: the PSBT has no transaction", ErrInvalid)
+	}
+	var unsigned bytes.Buffer
+	if err := packet.Serialize(&unsigned); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	signed, err := k.sign(ctx, signer.Payload{Kind: signer.PSBT, Data: unsigned.Bytes()}, opts)
+	if err != nil {
+		return nil, err
+	}
+	return signer.Payload{Kind: signer.PSBT, Data: signed}.Packet()
+}
+
+func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOption) ([]byte, error) {
+	if (payload.Kind == signer.RFC9591) == (k.Suite() == Bitcoin) {
+		return nil, fmt.Errorf("%w: only a Bitcoin key signs PSBTs and BIP 322 messages", ErrSuite)
+	}
+	proposal := signer.Proposal{Key: k.key.Name, Payload: payload}
+	for _, opt := range opts {
+		opt.apply(&proposal)
+	}
+	return k.member.node.Sign(ctx, k.key.Public, proposal)
+}
+
+// A SignOption changes a request to sign.
+type SignOption struct{ apply func(*signer.Proposal) }
+
+// WithContext passes up to 64 KiB to the validators as [Request.Context], for example the number of an order.
+func WithContext(data []byte) SignOption {
+	return SignOption{func(p *signer.Proposal) { p.Context = data }}
+}
+
+// WithDeadline sets the time from which no honest member signs the request. The default is in ten minutes, and the
+// limit is in 24 hours. Each member goes by its own clock.
+func WithDeadline(deadline time.Time) SignOption {
+	return SignOption{func(p *signer.Proposal) { p.Deadline = max(1, deadline.UnixMilli()) }}
+}
+
+// WithIdempotencyKey names the request with up to 128 bytes. A later call with the same name at the same member waits
+// for the first request or returns its result, also after a restart and for 24 hours after the request has ended. Such
+// a request stays open when ctx ends, whereas any other request is cancelled.
+func WithIdempotencyKey(key string) SignOption {
+	return SignOption{func(p *signer.Proposal) { p.IdempotencyKey = key }}
+}
+
+// Signer returns an Ed25519 key as a [crypto.Signer], for packages such as crypto/x509 and x/crypto/ssh. Each signature
+// is a call of [Key.Sign] with ctx and opts. The standard library cannot verify signatures of the other suites, so
+// they give [ErrSuite].
+func (k *Key) Signer(ctx context.Context, opts ...SignOption) (crypto.Signer, error) {
+	if k.Suite() != Ed25519 {
+		return nil, fmt.Errorf("%w: only an Ed25519 key is a crypto.Signer", ErrSuite)
+	}
+	sign := func(message []byte) ([]byte, error) { return k.Sign(ctx, message, opts...) }
+	return ed25519Signer{public: k.PublicKey(), sign: sign}, nil
+}
+
+type ed25519Signer struct {
+	public ed25519.PublicKey
+	sign   func(message []byte) ([]byte, error)
+}
+
+func (s ed25519Signer) Public() crypto.PublicKey { return s.public }
+
+func (s ed25519Signer) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) ([]byte, error) {
+	if variant, ok := opts.(*ed25519.Options); ok && variant.Context != "" || opts != nil && opts.HashFunc() != 0 {
+		return nil, errors.New("FROST signs only plain Ed25519, without prehashing or a context string")
+	}
+	return s.sign(message)
+}

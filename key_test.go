@@ -1,0 +1,274 @@
+package frostfed_test
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"math/big"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+// newSpend returns a PSBT that spends a Taproot output whose internal key is public, and that output.
+func newSpend(t *testing.T, public []byte) (*psbt.Packet, *wire.TxOut) {
+	t.Helper()
+	internal, err := schnorr.ParsePubKey(public)
+	must(t, "parse the public key", err)
+	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(internal))
+	must(t, "make the script", err)
+	tx := wire.NewMsgTx(2)
+	tx.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: 1}, nil, nil))
+	tx.AddTxOut(wire.NewTxOut(9_000, script))
+	packet, err := psbt.NewFromUnsignedTx(tx)
+	must(t, "make the PSBT", err)
+	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(10_000, script), public
+	return packet, packet.Inputs[0].WitnessUtxo
+}
+
+func TestKeys(t *testing.T) {
+	t.Parallel()
+	var seen sync.Map // the last request that member2 has approved, by kind
+	c := frostfedtest.NewCluster(t, 2, validators(func(name string) frostfed.Validator {
+		return func(_ context.Context, r frostfed.Request) error {
+			if name == "member2" {
+				seen.Store(r.Kind, r)
+			}
+			return nil
+		}
+	}))
+	last := func(kind frostfed.Kind) frostfed.Request {
+		r, _ := seen.Load(kind)
+		return r.(frostfed.Request)
+	}
+	ctx, m := patient(t), c.Member("member1")
+	key, edKey := c.Key("bridge"), c.Key("ca", frostfed.WithSuite(frostfed.Ed25519))
+
+	t.Run("the validator sees the hash, the proposer and the context", func(t *testing.T) {
+		deadline := time.Now().Add(time.Hour).Truncate(time.Millisecond)
+		order := frostfed.WithContext([]byte("7"))
+		signAndVerify(t, key, key.PublicKey(), "raw", order, frostfed.WithDeadline(deadline))
+		r := last(frostfed.KindRaw)
+		if r.Proposer != "member1" || r.Key != "bridge" || string(r.Context) != "7" || !r.Deadline.Equal(deadline) ||
+			!bytes.Equal(r.Message, hash("raw")) || !bytes.Equal(r.PublicKey, key.PublicKey()) || len(r.ID) != 64 {
+			t.Errorf("the validator saw %+v, want what member1 has asked for", r)
+		}
+	})
+
+	t.Run("a signed PSBT passes the script interpreter", func(t *testing.T) {
+		packet, spent := newSpend(t, key.PublicKey())
+		signed, err := key.SignPSBT(ctx, packet)
+		must(t, "SignPSBT", err)
+		must(t, "finalize", psbt.MaybeFinalizeAll(signed))
+		tx, err := psbt.Extract(signed)
+		must(t, "extract", err)
+		must(t, "run the script", bitcoin.Verify(tx, []*wire.TxOut{spent}))
+		if packet.Inputs[0].TaprootKeySpendSig != nil {
+			t.Error("SignPSBT has changed its argument, want a copy")
+		}
+		if r := last(frostfed.KindPSBT); r.PSBT.UnsignedTx.TxHash() != tx.TxHash() || len(r.Slots) != 1 {
+			t.Errorf("the validator saw %+v, want the transaction with one slot", r)
+		}
+	})
+
+	t.Run("a message verifies for the address of its index", func(t *testing.T) {
+		signature, err := key.SignMessage(ctx, 5, []byte("we hold this"))
+		must(t, "SignMessage", err)
+		address, err := key.Address(5)
+		must(t, "Address", err)
+		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+		must(t, "parse the address", err)
+		must(t, "verify", bitcoin.VerifyBIP322(script, []byte("we hold this"), signature))
+		if descriptor, err := key.Descriptor(); !strings.HasPrefix(descriptor, "tr(tpub") {
+			t.Errorf("Descriptor = %q, %v; want tr(tpub...)", descriptor, err)
+		}
+	})
+
+	t.Run("an Ed25519 key signs a certificate", func(t *testing.T) {
+		signer, err := edKey.Signer(ctx)
+		must(t, "Signer", err)
+		template := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true}
+		der, err := x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer)
+		must(t, "CreateCertificate", err)
+		certificate, err := x509.ParseCertificate(der)
+		must(t, "ParseCertificate", err)
+		must(t, "verify", certificate.CheckSignatureFrom(certificate))
+		if _, err := signer.Sign(nil, make([]byte, 64), &ed25519.Options{Hash: crypto.SHA512}); err == nil {
+			t.Error("signing with Ed25519ph succeeded, want an error")
+		}
+	})
+
+	t.Run("bad input is refused", func(t *testing.T) {
+		foreign, _ := newSpend(t, hash("another key 3"))
+		large, past := frostfed.WithContext(make([]byte, 1<<20)), frostfed.WithDeadline(time.Time{})
+		errorOf := func(_ any, err error) error { return err }
+		for what, test := range map[string]struct{ got, want error }{
+			"31 bytes":           {errorOf(key.Sign(ctx, make([]byte, 31))), frostfed.ErrInvalid},
+			"a large context":    {errorOf(key.Sign(ctx, hash(""), large)), frostfed.ErrInvalid},
+			"a past deadline":    {errorOf(key.Sign(ctx, hash(""), past)), frostfed.ErrInvalid},
+			"no PSBT":            {errorOf(key.SignPSBT(ctx, nil)), frostfed.ErrInvalid},
+			"a foreign PSBT":     {errorOf(key.SignPSBT(ctx, foreign)), frostfed.ErrInvalid},
+			"a hardened index":   {errorOf(key.SignMessage(ctx, 1<<31, nil)), frostfed.ErrInvalid},
+			"an Ed25519 PSBT":    {errorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},
+			"an Ed25519 address": {errorOf(edKey.Address(0)), frostfed.ErrSuite},
+			"a Bitcoin Signer":   {errorOf(key.Signer(ctx)), frostfed.ErrSuite},
+			"another suite":      {errorOf(m.Key(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite},
+		} {
+			wantError(t, what, test.got, test.want)
+			if errors.As(test.got, new(*frostfed.UnknownOutcomeError)) {
+				t.Errorf("%s: error = %v, want a known outcome", what, test.got)
+			}
+		}
+		for _, name := range []string{"", "Upper", "treasury/1"} {
+			if _, err := m.Key(ctx, name); err == nil {
+				t.Errorf("Key(%q) succeeded, want an error", name)
+			}
+		}
+	})
+
+	t.Run("a retired key does not sign, even when its name is used again", func(t *testing.T) {
+		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, key) })
+		_, err := key.Sign(ctx, hash("retired"))
+		wantError(t, "Sign after Retire", err, frostfed.ErrUnknownKey)
+		c.Key("bridge")
+		_, err = key.Sign(ctx, hash("retired"))
+		wantError(t, "Sign with the old key of a name", err, frostfed.ErrUnknownKey)
+		must(t, "Retire the old key again", m.Retire(ctx, key))
+		keys, err := m.Keys(ctx)
+		if err != nil || len(keys) != 2 || keys[0].Name() != "ca" || keys[1].Name() != "bridge" {
+			t.Errorf("Keys = %v, %v; want ca and the new bridge", keys, err)
+		}
+	})
+}
+
+func TestValidators(t *testing.T) {
+	t.Parallel()
+	// The context of a request tells the validators what to do.
+	var postponed, panics atomic.Int32
+	release, hanging := make(chan struct{}), make(chan string, 16)
+	defer close(release)
+	c := frostfedtest.NewCluster(t, 4, validators(func(name string) frostfed.Validator {
+		return func(_ context.Context, r frostfed.Request) error {
+			switch order := string(r.Context); {
+			case strings.Contains(order, name+" hangs"):
+				hanging <- r.ID
+				<-release // it ignores its context
+			case strings.Contains(order, name+" panics"):
+				panics.Add(1)
+				panic("a bug")
+			case strings.Contains(order, name+" refuses"):
+				return fmt.Errorf("%s dislikes it", name)
+			case strings.Contains(order, name+" postpones") && postponed.Add(1) == 1:
+				return fmt.Errorf("database: %w", frostfed.Later("not seen yet"))
+			}
+			return nil
+		}
+	}))
+	key := c.Key("orders")
+	order := func(text string) frostfed.SignOption { return frostfed.WithContext([]byte(text)) }
+
+	t.Run("one member cannot stop a signature", func(t *testing.T) {
+		for _, text := range []string{"member2 refuses", "member2 panics", "member1 refuses"} {
+			signAndVerify(t, key, key.PublicKey(), text, order(text))
+		}
+	})
+
+	t.Run("two refusals end the request with their reasons", func(t *testing.T) {
+		_, err := key.Sign(patient(t), hash("x"), order("member2 refuses, member3 refuses"))
+		wantError(t, "Sign", err, frostfed.ErrRefused)
+		if text := fmt.Sprint(err); !strings.Contains(text, "member3: member3 dislikes it") {
+			t.Errorf("error = %v, want the reason of member3", err)
+		}
+	})
+
+	t.Run("a validator that says Later is asked again", func(t *testing.T) {
+		signAndVerify(t, key, key.PublicKey(), "later", order("member2 refuses, member3 postpones"))
+		if got := postponed.Load(); got != 2 {
+			t.Errorf("member3 was asked %d times, want 2", got)
+		}
+	})
+
+	t.Run("a panic is no approval", func(t *testing.T) {
+		before := panics.Load()
+		deadline := frostfed.WithDeadline(time.Now().Add(time.Second))
+		_, err := key.Sign(patient(t), hash("x"), order("member1 panics, member3 panics"), deadline)
+		wantUnknown(t, "Sign", err, frostfed.ErrAbandoned)
+		if panics.Load() == before {
+			t.Error("no validator has panicked")
+		}
+	})
+
+	t.Run("a call that stops waiting names its request", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var id string
+		go func() {
+			id, _ = <-hanging, <-hanging
+			cancel()
+		}()
+		_, err := key.Sign(ctx, hash("x"), order("member2 hangs, member3 hangs"))
+		if got := wantUnknown(t, "Sign", err, context.Canceled); got != id {
+			t.Errorf("the error names request %q, want %q", got, id)
+		}
+	})
+
+	t.Run("validators that hang block neither other requests nor Close", func(t *testing.T) {
+		signAndVerify(t, key, key.PublicKey(), "beside", order("member4 refuses"))
+		result := make(chan error)
+		go func() {
+			_, err := key.Sign(patient(t), hash("x"), order("member1 hangs, member2 hangs"))
+			result <- err
+		}()
+		_, _ = <-hanging, <-hanging
+		m := c.Member("member1")
+		c.Stop("member1")
+		wantUnknown(t, "Sign during Close", <-result, frostfed.ErrClosed)
+		wantError(t, "Err", m.Err(), frostfed.ErrClosed)
+		_, err := m.Status(t.Context())
+		wantError(t, "Status after Close", err, frostfed.ErrClosed)
+	})
+}
+
+func TestMemberWithoutValidatorSignsNothing(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(nil))
+	_, err := c.Key("unused").Sign(patient(t), hash("x"))
+	wantError(t, "Sign", err, frostfed.ErrRefused)
+}
+
+func TestKeysAndResultsSurviveARestartOfAllMembers(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4)
+	public := c.Key("orders").PublicKey()
+	once := frostfed.WithIdempotencyKey("order 1")
+	first := signAndVerify(t, keyAt(t, c.Member("member1"), "orders"), public, "before", once)
+
+	for _, name := range c.Names() {
+		c.Stop(name)
+	}
+	key := keyAt(t, c.Start("member1"), "orders")
+	if again := signAndVerify(t, key, public, "before", once); !bytes.Equal(again, first) {
+		t.Errorf("signature for the same idempotency key = %x, want %x", again, first)
+	}
+	_, err := key.Sign(t.Context(), hash("other"), once)
+	wantError(t, "Sign another hash under the same idempotency key", err, frostfed.ErrIdempotency)
+
+	c.Start("member2")
+	c.Start("member3")
+	signAndVerify(t, key, public, "with three of four")
+}

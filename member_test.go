@@ -1,0 +1,168 @@
+package frostfed_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+// Each newcomer knows only the charter and its invitation. The last newcomer meets none of the founders.
+func TestKeySignsAfterEveryFounderWasReplaced(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4)
+	public := c.Key("bridge").PublicKey()
+	for _, founder := range c.Names() {
+		newcomer := c.Replace(founder)
+		signAndVerify(t, keyAt(t, c.Member(newcomer), "bridge"), public, "without "+founder)
+	}
+	last := c.Add()
+	c.Stop(c.Names()[0]) // four of five must sign, so the last newcomer is needed
+	signAndVerify(t, keyAt(t, c.Member(last), "bridge"), public, "with five members")
+}
+
+func TestRemovedMemberLearnsThatItIsOutFromMembersThatNoLongerKnowIt(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4)
+	c.Stop("member1")
+	c.Remove("member1")
+	c.Remove("member2")
+
+	returned := c.Start("member1")
+	await(t, returned, "it knows that it is out", hasRole(frostfed.RoleDeparted))
+	wantError(t, "Ready", returned.Ready(patient(t)), frostfed.ErrNotMember)
+}
+
+func TestRestoredMemberCatchesUpFromMembersThatItDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	var restored string
+	c := frostfedtest.NewCluster(t, 2, func(name string, cfg *frostfed.Config) { cfg.Restored = name == restored })
+	public := c.Key("bridge").PublicKey()
+	state, backup := filepath.Join(c.Config("member1").Dir, "state"), t.TempDir()
+	c.Stop("member1")
+	must(t, "back up", os.CopyFS(backup, os.DirFS(state)))
+	c.Start("member1")
+	c.Replace("member2")
+
+	c.Stop("member1")
+	content, err := os.ReadFile(filepath.Join(backup, "state.db"))
+	must(t, "read the backup", err)
+	must(t, "restore", os.WriteFile(filepath.Join(state, "state.db"), content, 0o600))
+	restored = "member1"
+	m := c.Start("member1")
+	c.Settle()
+	signAndVerify(t, keyAt(t, m, "bridge"), public, "after the restore")
+}
+
+func TestLeaverIsReleasedAndTheKeyStays(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 5)
+	key, leaver := c.Key("bridge"), c.Member("member5")
+	leaversKey := keyAt(t, leaver, "bridge")
+	must(t, "Leave", leaver.Leave(patient(t)))
+	await(t, leaver, "it may be switched off", hasRole(frostfed.RoleDeparted))
+	_, err := leaversKey.Sign(t.Context(), hash("x"))
+	wantError(t, "Sign at the leaver", err, frostfed.ErrNotMember)
+	c.Stop("member5")
+	signAndVerify(t, key, key.PublicKey(), "after the departure")
+}
+
+func TestApprovals(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4)
+	members := c.Members()
+
+	t.Run("simultaneous calls decide once and leave no proposal open", func(t *testing.T) {
+		before := await(t, members[0], "it is ready", hasRole(frostfed.RoleMember)).Committee
+		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, before) })
+		for _, m := range members {
+			await(t, m, "the rotation ends", func(s frostfed.Status) bool { return s.Committee > before })
+		}
+		awaitProposals(t, members[0], 0)
+		must(t, "a late Rotate", members[0].Rotate(patient(t), before))
+		if s, err := members[0].Status(t.Context()); s.Committee != before+1 || s.Changing {
+			t.Errorf("committee = %d, changing = %t, error %v; want %d at rest", s.Committee, s.Changing, err, before+1)
+		}
+	})
+
+	t.Run("a vote stands after its call has given up", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		result := make(chan error)
+		go func() {
+			_, err := members[0].Key(ctx, "slow")
+			result <- err
+		}()
+		p := awaitProposals(t, members[0], 1)[0]
+		if p.Author != "member1" || !slices.Equal(p.Yes, []string{"member1"}) ||
+			!strings.Contains(p.Description, "slow") {
+			t.Errorf("proposal = %+v, want member1's request for the key slow, with its vote", p)
+		}
+		cancel()
+		if id := wantUnknown(t, "Key", <-result, context.Canceled); id != fmt.Sprint(p.ID) {
+			t.Errorf("the error names request %q, want %d", id, p.ID)
+		}
+		awaitProposals(t, members[1], 1)
+		must(t, "Vote", members[1].Vote(patient(t), p.ID, true))
+		keyAt(t, members[2], "slow") // the third approval
+	})
+
+	t.Run("two votes against refuse a call", func(t *testing.T) {
+		result := make(chan error)
+		go func() { result <- members[0].Remove(patient(t), "member4") }()
+		for _, m := range members[2:] {
+			awaitProposals(t, m, 1)
+		}
+		id := awaitProposals(t, members[0], 1)[0].ID
+		for _, m := range members[2:] {
+			must(t, "Vote", m.Vote(patient(t), id, false))
+		}
+		wantError(t, "Remove", <-result, frostfed.ErrRefused)
+	})
+
+	t.Run("bad input opens no proposal", func(t *testing.T) {
+		ctx, m := patient(t), members[0]
+		_, cards := initMembers(t, "member2", "dave")
+		wantError(t, "Remove of a stranger", m.Remove(ctx, "nobody"), frostfed.ErrUnknownMember)
+		wantError(t, "Replace of a stranger", m.Replace(ctx, "nobody", cards[1]), frostfed.ErrUnknownMember)
+		for what, err := range map[string]error{
+			"Admit of a damaged card":         m.Admit(ctx, cards[1][:50]),
+			"Admit of a name that is taken":   m.Admit(ctx, cards[0]),
+			"Rotate of a future committee":    m.Rotate(ctx, 99),
+			"Vote on an unknown proposal":     m.Vote(ctx, 999, true),
+			"Withdraw of an unknown proposal": m.Withdraw(ctx, 999),
+			"Propose to an unknown module":    m.Propose(ctx, "nothing", nil),
+			"Propose of nonsense":             m.Propose(ctx, "keys", []byte{0xff}),
+			"Submit of nonsense":              m.Submit(ctx, "membership", []byte{0xff}),
+		} {
+			if err == nil || errors.As(err, new(*frostfed.UnknownOutcomeError)) {
+				t.Errorf("%s: error = %v, want a definite error", what, err)
+			}
+		}
+		awaitProposals(t, m, 0)
+	})
+}
+
+func TestNewcomerSaysThatItWaitsForItsAdmission(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2)
+	configs, cards := initMembers(t, "carol")
+	invitation, err := c.Member("member1").Invite(t.Context())
+	must(t, "Invite", err)
+	must(t, "Join", frostfed.Join(configs[0], invitation))
+	carol := open(t, configs[0]) // it has no seeds, and its card has no address
+
+	status, err := carol.Status(t.Context())
+	if err != nil || status.Role != frostfed.RoleOutsider ||
+		len(status.Waits) != 1 || status.Waits[0].Reason != "admission" {
+		t.Errorf("status = %+v, %v; want an outsider that waits for its admission", status, err)
+	}
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, cards[0]) })
+	must(t, "Ready", carol.Ready(patient(t)))
+}

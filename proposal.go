@@ -1,0 +1,73 @@
+package frostfed
+
+import (
+	"context"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Proposal is an open request in the log, such as an admission. It takes effect when t members have voted yes, and is
+// refused when so many have voted no that t cannot be reached. After a week every member votes no.
+type Proposal struct {
+	ID          uint64
+	Module      string // "membership", "keys", or one of Config.Modules
+	Body        []byte // in the module's own encoding
+	Description string // one line for people
+	Author      string // name of the member that opened it; empty if a module did
+	Yes, No     []string
+}
+
+// Proposals returns the open proposals, oldest first.
+func (m *Member) Proposals(ctx context.Context) ([]Proposal, error) {
+	open, err := m.node.Proposals(ctx)
+	var list []Proposal
+	for _, p := range open {
+		list = append(list, Proposal{
+			ID: uint64(p.ID), Module: p.Module, Body: p.Body, Description: p.Description,
+			Author: p.AuthorName, Yes: p.YesNames, No: p.NoNames,
+		})
+	}
+	return list, err
+}
+
+// Vote casts or changes this member's vote on a proposal, and returns when the log holds the vote.
+func (m *Member) Vote(ctx context.Context, id uint64, yes bool) error {
+	return m.node.Vote(ctx, module.RequestID(id), yes)
+}
+
+// Withdraw ends a proposal that this member has opened.
+func (m *Member) Withdraw(ctx context.Context, id uint64) error {
+	return m.node.Withdraw(ctx, module.RequestID(id))
+}
+
+// Propose opens a request to one of [Config.Modules], and waits for the decision. It casts no vote: at every member,
+// including this member, the module's reactor or the operator answers. Each call is a request of its own.
+//
+// It returns nil if the request has taken effect, an error that wraps [ErrRefused] if the members have voted no, and
+// the module's error if the module has refused the request.
+func (m *Member) Propose(ctx context.Context, moduleName string, request []byte) error {
+	return m.node.Propose(ctx, moduleName, request)
+}
+
+// Submit makes a statement to one of [Config.Modules] in this member's name. It returns the result of the module's
+// Apply once the log holds the statement.
+func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
+	return m.node.Submit(ctx, moduleName, statement)
+}
+
+// View calls read while the member stands still, so that read can look at the state of [Config.Modules]. Another member
+// may be a moment ahead or behind. read must be quick, and must not call the member.
+func (m *Member) View(ctx context.Context, read func()) error {
+	return m.node.View(ctx, func(protocols.Time, *core.Core) { read() })
+}
+
+// Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. They are then
+// asked again what they want. It must not change the state of a module.
+func (m *Member) Update(ctx context.Context, change func()) error {
+	return m.node.View(ctx, func(now protocols.Time, c *core.Core) {
+		change()
+		c.Replica.Refresh(now)
+	})
+}

@@ -1,0 +1,103 @@
+package frostfed_test
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var errEmpty = errors.New("empty")
+
+// A diary is a module that appends each decided request and each statement to a text. It panics on the statement "!".
+// It is also its own reactor, which refuses the request "no".
+type diary struct {
+	text []byte
+	wish []byte // a statement that the reactor makes until the text ends with it
+}
+
+type written string
+
+func (*diary) Name() string                             { return "diary" }
+func (*diary) EndEntry(module.Env)                      {}
+func (d *diary) Snapshot() []byte                       { return slices.Clone(d.text) }
+func (d *diary) Restore(snapshot []byte) error          { d.text = slices.Clone(snapshot); return nil }
+func (*diary) Check(module.View, module.Proposal) error { return nil }
+
+func (d *diary) Decide(env module.Env, p module.Proposal) error { return d.Apply(env, "", p.Body) }
+
+func (d *diary) Apply(env module.Env, _ module.MemberID, statement []byte) error {
+	switch string(statement) {
+	case "":
+		return errEmpty
+	case "!":
+		panic("a bug")
+	}
+	d.text = append(d.text, statement...)
+	env.Emit(written(d.text))
+	return nil
+}
+
+func (d *diary) Desired(module.Local) (statements, findings [][]byte) {
+	if d.wish != nil && !bytes.HasSuffix(d.text, d.wish) {
+		statements = append(statements, d.wish)
+	}
+	return statements, nil
+}
+
+func (*diary) Review(_ module.Local, p module.Proposal) error {
+	if string(p.Body) == "no" {
+		return errors.New("not that")
+	}
+	return nil
+}
+
+func TestApplicationsModuleIsReplicated(t *testing.T) {
+	t.Parallel()
+	diaries := make(map[string]*diary)
+	c := frostfedtest.NewCluster(t, 2, func(name string, cfg *frostfed.Config) {
+		diaries[name] = new(diary)
+		cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name]}}
+	})
+	ctx, m := patient(t), c.Member("member1")
+	events := c.Member("member2").Events(ctx)
+
+	must(t, "Propose", m.Propose(ctx, "diary", []byte("a")))
+	must(t, "the same Propose again", m.Propose(ctx, "diary", []byte("a")))
+	must(t, "Submit", m.Submit(ctx, "diary", []byte("b")))
+	wantError(t, "Propose that the reactors refuse", m.Propose(ctx, "diary", []byte("no")), frostfed.ErrRefused)
+	wantError(t, "Propose that the module refuses", m.Propose(ctx, "diary", nil), errEmpty)
+	wantError(t, "Submit that the module refuses", m.Submit(ctx, "diary", nil), errEmpty)
+	must(t, "Update", m.Update(ctx, func() { diaries["member1"].wish = []byte("c") }))
+
+	var got []written
+	for event := range events {
+		if text, ok := event.Value.(written); ok {
+			if got = append(got, text); text == "aabc" {
+				break
+			}
+		}
+	}
+	if want := []written{"a", "aa", "aab", "aabc"}; !slices.Equal(got, want) {
+		t.Errorf("events at the other member = %q, want %q", got, want)
+	}
+
+	c.Stop("member2")
+	without := c.Config("member2")
+	without.Modules = nil
+	_, err := frostfed.Open(ctx, without)
+	wantError(t, "Open without the module", err, frostfed.ErrModules)
+	var text string
+	must(t, "View", c.Start("member2").View(ctx, func() { text = string(diaries["member2"].text) }))
+	if text != "aabc" {
+		t.Errorf("the diary after a restart = %q, want aabc", text)
+	}
+
+	wantUnknown(t, "Submit that makes the module panic", m.Submit(ctx, "diary", []byte("!")), frostfed.ErrHalted)
+	<-m.Done()
+	wantError(t, "Err", m.Err(), frostfed.ErrHalted)
+}

@@ -1,0 +1,159 @@
+package frostfed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A Card introduces a member: it binds a name to public keys and addresses. It is one line of text without any secret.
+// Whoever accepts a card trusts its owner with a share, so exchange cards over an authenticated channel.
+type Card string
+
+// An Invitation holds all that a new member needs to find a federation and to verify its history. It is one line of
+// text, which contains no secret and grants nothing. Get it from a member that you trust, over an authenticated
+// channel.
+type Invitation string
+
+// Init makes the data folder of a new member with a fresh seed, and returns the member's card. The name has 1 to 32
+// printable ASCII characters without spaces, and must be unique within the federation.
+//
+// Init never overwrites a seed: it returns [ErrInitialized] instead. Back up the folder and the passphrase.
+func Init(cfg Config, name string) (Card, error) {
+	n := cfg.node()
+	card, err := n.Dir.Init(name, n.Network, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))
+	if err != nil {
+		return "", err
+	}
+	return Card(card.String()), nil
+}
+
+// ReadCard returns the card that [Init] has made.
+func ReadCard(cfg Config) (Card, error) {
+	card, err := node.Dir(cfg.Dir).Card()
+	if err != nil {
+		return "", err
+	}
+	return Card(card.String()), nil
+}
+
+// Identity returns the member's libp2p key, which you need to make a [Config.Host]. The key also signs the member's
+// votes, so never sign bytes with it that somebody else has chosen.
+func Identity(cfg Config) (crypto.PrivKey, error) {
+	keys, err := node.Dir(cfg.Dir).Keys(cfg.Passphrase)
+	if err != nil {
+		return nil, err
+	}
+	return crypto.UnmarshalEd25519PrivateKey(keys.Identity)
+}
+
+// Found makes the member a founder of a new federation, for ever. All founders must call it and then [Open] their
+// members. The federation works once all of them have been online together; see [Member.Ready].
+//
+// Four members are the smallest federation that tolerates a faulty member.
+func Found(ctx context.Context, cfg Config, how Founding) error {
+	if how == nil {
+		return errors.New("no way of founding was given")
+	}
+	return how.found(ctx, cfg.node())
+}
+
+// A Founding is a way for founders to agree on their federation. Programs that can exchange cards securely all use
+// [ByCards]. Among people, one founder uses [NewCode] and the others use [ByCode].
+type Founding interface {
+	found(ctx context.Context, cfg node.Config) error
+}
+
+// ByCards founds a federation without using the network. All founders must give the same values.
+type ByCards struct {
+	Name    string // a label of 1 to 64 printable ASCII characters
+	Network string // for Bitcoin addresses: "mainnet", "testnet4", "signet" or "regtest"
+	Cards   []Card // of all 2 to 128 founders, including this member, in any order
+}
+
+// NewCode starts a founding and makes the short code with which the other founders take part.
+type NewCode struct {
+	Name     string // as in ByCards
+	Network  string // as in ByCards
+	Founders int    // how many, including this member; at most 32
+
+	// Show receives the code. Pass it to the other founders, and to nobody else.
+	Show func(code string)
+
+	Confirm Confirm
+}
+
+// ByCode takes part in the founding that another founder has started with [NewCode].
+type ByCode struct {
+	Code    string
+	Confirm Confirm
+}
+
+// A Confirm function shows a summary to the operator, and returns whether all founders see the same check. The
+// operators must compare it over a channel that they trust, such as a call. Only that comparison protects them from
+// somebody who has learnt the code.
+type Confirm func(ctx context.Context, s Summary) (same bool, err error)
+
+// A Summary describes the federation that is about to be founded.
+type Summary struct {
+	Name, Network string
+	Founders      []string // their names
+	Check         string   // eight digits, such as "1234 5678"
+}
+
+func (b ByCards) found(_ context.Context, cfg node.Config) error {
+	cards := make([]*membership.Card, len(b.Cards))
+	for i, text := range b.Cards {
+		var err error
+		if cards[i], err = membership.ParseCard(string(text)); err != nil {
+			return fmt.Errorf("card %d: %w", i+1, err)
+		}
+	}
+	return cfg.Found(b.Name, b.Network, cards)
+}
+
+func (n NewCode) found(ctx context.Context, cfg node.Config) error {
+	if n.Show == nil || n.Confirm == nil {
+		return errors.New("NewCode needs Show and Confirm")
+	}
+	return node.Founder{Config: cfg, Confirm: n.Confirm.ask}.Start(ctx, n.Name, n.Network, n.Founders, n.Show)
+}
+
+func (b ByCode) found(ctx context.Context, cfg node.Config) error {
+	if b.Confirm == nil {
+		return errors.New("ByCode needs Confirm")
+	}
+	return node.Founder{Config: cfg, Confirm: b.Confirm.ask}.Enter(ctx, b.Code)
+}
+
+func (c Confirm) ask(ctx context.Context, charter *membership.Charter, check string) (bool, error) {
+	s := Summary{Name: charter.Name, Network: charter.Network, Check: check}
+	for _, card := range charter.Founders {
+		s.Founders = append(s.Founders, card.Name)
+	}
+	return c(ctx, s)
+}
+
+// Join prepares the member to enter an existing federation. It does not use the network. Joining has four steps:
+//
+//  1. A member calls [Member.Invite] and sends you the invitation. You send your card to the members.
+//  2. You call Join and [Open]. Your member keeps dialing the members that the invitation names.
+//  3. t members call [Member.Admit] or [Member.Replace] with your card.
+//  4. Your member fetches the log and receives its shares of all keys. [Member.Ready] then returns.
+//
+// Steps 2 and 3 can happen in either order, but the members drop an applicant that stays away for six hours. If none of
+// the invitation's members is left, call Join again with a new invitation.
+func Join(cfg Config, invitation Invitation) error {
+	parsed, err := membership.ParseInvitation(string(invitation))
+	if err != nil {
+		return err
+	}
+	return cfg.node().Join(parsed)
+}

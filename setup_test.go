@@ -1,0 +1,196 @@
+package frostfed_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
+)
+
+func byCards(cards ...frostfed.Card) frostfed.Founding {
+	return frostfed.ByCards{Name: "club", Network: "regtest", Cards: cards}
+}
+
+// foundByCode runs a founding in which the first member starts. It returns what each founder saw, and each error.
+func foundByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) bool) ([]frostfed.Summary, []error) {
+	ctx, summaries := patient(t), make([]frostfed.Summary, len(configs))
+	codes := make(chan string, len(configs))
+	return summaries, together(len(configs), func(i int) error {
+		confirm := func(_ context.Context, s frostfed.Summary) (bool, error) {
+			summaries[i] = s
+			return confirms(i), nil
+		}
+		if i > 0 {
+			return frostfed.Found(ctx, configs[i], frostfed.ByCode{Code: <-codes, Confirm: confirm})
+		}
+		defer close(codes)
+		show := func(code string) {
+			for range configs[1:] {
+				codes <- strings.ToLower(code)
+			}
+		}
+		how := frostfed.NewCode{Name: "club", Network: "signet", Founders: len(configs), Show: show, Confirm: confirm}
+		return frostfed.Found(ctx, configs[0], how)
+	})
+}
+
+func TestFoundersWithACodeSeeOneCheckAndThenSign(t *testing.T) {
+	t.Parallel()
+	configs, _ := initMembers(t, "alice", "bob", "carol")
+	summaries, errs := foundByCode(t, configs, func(int) bool { return true })
+	must(t, "Found", errors.Join(errs...))
+	for i, s := range summaries {
+		founders := slices.Sorted(slices.Values(s.Founders))
+		if s.Check != summaries[0].Check || len(s.Check) != 9 || s.Name != "club" || s.Network != "signet" ||
+			!slices.Equal(founders, []string{"alice", "bob", "carol"}) {
+			t.Errorf("founder %d saw %+v, want the club of three on signet with the check %q", i, s, summaries[0].Check)
+		}
+	}
+
+	var members []*frostfed.Member
+	for _, cfg := range configs {
+		members = append(members, open(t, cfg, members...))
+	}
+	key := makeKey(t, "first", members...)
+	signAndVerify(t, key, key.PublicKey(), "hello")
+	if address, err := key.Address(0); err != nil || !strings.HasPrefix(address, "tb1p") {
+		t.Errorf("Address(0) = %q, %v; want a Taproot address of signet", address, err)
+	}
+}
+
+func TestNobodyIsFoundedIfOneFounderSeesAnotherCheck(t *testing.T) {
+	t.Parallel()
+	configs, _ := initMembers(t, "alice", "bob")
+	_, errs := foundByCode(t, configs, func(i int) bool { return i == 0 })
+	for i, cfg := range configs {
+		wantError(t, "Found", errs[i], founding.ErrDeclined)
+		_, err := frostfed.Open(t.Context(), cfg)
+		wantError(t, "Open after a declined founding", err, frostfed.ErrNoFederation)
+	}
+}
+
+func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	configs, cards := initMembers(t, "alice", "bob", "carol")
+	alice := configs[0]
+
+	empty := newConfig(t)
+	for what, change := range map[string]func(cfg *frostfed.Config, name *string){
+		"a name with a space": func(_ *frostfed.Config, name *string) { *name = "a b" },
+		"no passphrase":       func(cfg *frostfed.Config, _ *string) { cfg.Passphrase = nil },
+		"no folder":           func(cfg *frostfed.Config, _ *string) { cfg.Dir = "" },
+		"a bad address":       func(cfg *frostfed.Config, _ *string) { cfg.Announce = []string{"example.org:1"} },
+	} {
+		cfg, name := empty, "dave"
+		change(&cfg, &name)
+		if _, err := frostfed.Init(cfg, name); err == nil {
+			t.Errorf("Init with %s succeeded, want an error", what)
+		}
+	}
+	_, err := frostfed.Open(ctx, empty)
+	wantError(t, "Open of an empty folder", err, frostfed.ErrNotInitialized)
+	_, err = frostfed.Init(alice, "alice")
+	wantError(t, "a second Init", err, frostfed.ErrInitialized)
+	if card, err := frostfed.ReadCard(alice); card != cards[0] {
+		t.Errorf("ReadCard = %q, %v; want the card that Init returned", card, err)
+	}
+
+	confirm := func(context.Context, frostfed.Summary) (bool, error) { return true, nil }
+	for what, how := range map[string]frostfed.Founding{
+		"nothing":                  nil,
+		"one card":                 byCards(cards[0]),
+		"a card twice":             byCards(cards[0], cards[0]),
+		"a damaged card":           byCards(cards[0], cards[1][:100]),
+		"only the cards of others": byCards(cards[1], cards[2]),
+		"an unknown network":       frostfed.ByCards{Name: "club", Network: "moon", Cards: cards},
+		"a mistyped code":          frostfed.ByCode{Code: "1234", Confirm: confirm},
+		"no way to confirm":        frostfed.NewCode{Name: "club", Network: "regtest", Founders: 2},
+	} {
+		if err := frostfed.Found(ctx, alice, how); err == nil {
+			t.Errorf("Found with %s succeeded, want an error", what)
+		}
+	}
+	if err := frostfed.Join(alice, "frostinvite1:AAAA"); err == nil {
+		t.Error("Join with a damaged invitation succeeded, want an error")
+	}
+	_, err = frostfed.Open(ctx, alice)
+	wantError(t, "Open after the failed calls", err, frostfed.ErrNoFederation)
+
+	must(t, "Found", frostfed.Found(ctx, alice, byCards(cards...)))
+	must(t, "the same Found again", frostfed.Found(ctx, alice, byCards(cards[2], cards[1], cards[0])))
+	wantError(t, "Found with other cards", frostfed.Found(ctx, alice, byCards(cards[:2]...)), frostfed.ErrFederated)
+
+	wrong := alice
+	wrong.Passphrase = []byte("guess")
+	_, err = frostfed.Open(ctx, wrong)
+	wantError(t, "Open with a wrong passphrase", err, frostfed.ErrPassphrase)
+	wrong = alice
+	wrong.Seeds = []string{"nonsense"}
+	if _, err = frostfed.Open(ctx, wrong); err == nil {
+		t.Error("Open with a bad seed succeeded, want an error")
+	}
+	open(t, alice)
+	_, err = frostfed.Open(ctx, alice)
+	wantError(t, "a second Open", err, frostfed.ErrLocked)
+}
+
+func TestMemberStopsWhenItsDatabaseDisappears(t *testing.T) {
+	t.Parallel()
+	configs, cards := initMembers(t, "alice", "bob")
+	must(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
+	m, err := frostfed.Open(t.Context(), configs[0])
+	must(t, "Open", err)
+	must(t, "Err of a running member", m.Err())
+
+	must(t, "delete the database", os.Remove(filepath.Join(configs[0].Dir, "state", "state.db")))
+	wantError(t, "Ready", m.Ready(patient(t)), frostfed.ErrDisk)
+	<-m.Done()
+	if err := m.Close(); err == nil {
+		t.Error("Close succeeded, want the error of the database")
+	}
+	wantError(t, "Err", m.Err(), frostfed.ErrDisk)
+}
+
+func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
+	t.Parallel()
+	configs, cards := initMembers(t, "alice", "bob")
+	for _, cfg := range configs {
+		must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+	}
+	newHost := func(opts ...libp2p.Option) host.Host {
+		h, err := libp2p.New(append(opts, libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableMetrics())...)
+		must(t, "libp2p.New", err)
+		t.Cleanup(func() { must(t, "close the host", h.Close()) })
+		return h
+	}
+	cfg := configs[0]
+	cfg.Listen, cfg.Host = nil, newHost()
+	_, err := frostfed.Open(t.Context(), cfg)
+	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
+
+	identity, err := frostfed.Identity(cfg)
+	must(t, "Identity", err)
+	cfg.Host = newHost(libp2p.Identity(identity))
+	alice := open(t, cfg)
+	bob := open(t, configs[1], alice)
+	key := makeKey(t, "first", alice, bob)
+	signAndVerify(t, key, key.PublicKey(), "on my own host")
+
+	must(t, "Close", alice.Close())
+	isOurs := func(id protocol.ID) bool { return strings.HasPrefix(string(id), "/frostfed/") }
+	if handlers := cfg.Host.Mux().Protocols(); slices.ContainsFunc(handlers, isOurs) {
+		t.Errorf("handlers after Close = %v, want none of frostfed", handlers)
+	}
+	signAndVerify(t, keyAt(t, open(t, cfg), "first"), key.PublicKey(), "on the same host again")
+}

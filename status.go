@@ -1,0 +1,133 @@
+package frostfed
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Status describes a member and its federation, as far as the member has followed the log.
+type Status struct {
+	Federation string // the federation's ID, in hexadecimal
+	Name       string // of this member
+	Role       Role
+
+	// Ready is true while this member is in the committee and the founding is complete.
+	Ready bool
+
+	// Committee is the number of the current committee. It is 0 during the founding, and rises with each change.
+	Committee  uint32
+	Threshold  int
+	Members    []Peer // the committee, including this member
+	Applicants []Peer // admitted nodes that are not members yet
+
+	// Changing is true while the keys are being handed to the next committee. Signing goes on meanwhile.
+	Changing bool
+
+	// Waits explains everything that has not happened yet.
+	Waits []Wait
+}
+
+// A Role is the place of a node in its federation.
+type Role string
+
+// The roles.
+const (
+	RoleOutsider  = Role(daemon.Outsider)  // not admitted, or not yet aware of its admission
+	RoleApplicant = Role(daemon.Applicant) // admitted, and waiting for its shares
+	RoleMember    = Role(daemon.Member)    // in the current committee
+	RoleLeaving   = Role(daemon.Leaving)   // on its way out, and still needed
+	RoleDeparted  = Role(daemon.Departed)  // a former member that may be switched off
+)
+
+// A Peer is a member or an applicant.
+type Peer struct {
+	Name      string
+	ID        peer.ID
+	Connected bool // whether messages reach it, directly or through other members
+	Departing bool // whether it goes at the next change
+}
+
+// A Wait explains why something has not happened yet.
+type Wait struct {
+	Reason  string   // the kind of wait, in snake_case
+	Until   string   // the event that will end the wait
+	Members []string // names of the nodes that must act, if any
+}
+
+// Status returns the present status.
+func (m *Member) Status(ctx context.Context) (Status, error) {
+	return m.Await(ctx, func(Status) bool { return true })
+}
+
+// Await waits until the status meets a condition, and returns that status. If ctx ends or the member stops first, it
+// returns the last status together with the error.
+func (m *Member) Await(ctx context.Context, condition func(Status) bool) (Status, error) {
+	var last daemon.Status
+	for {
+		next, err := m.node.NextStatus(ctx, last)
+		if err != nil {
+			return newStatus(last), err
+		}
+		last = next
+		if status := newStatus(last); condition(status) {
+			return status, nil
+		}
+	}
+}
+
+// Ready waits until [Status.Ready] is true. Call it after the first Open of a founder or a newcomer. If ctx ends first,
+// the error says what the member was waiting for. A member that has been removed gets [ErrNotMember].
+func (m *Member) Ready(ctx context.Context) error { return m.node.Ready(ctx) }
+
+func newStatus(s daemon.Status) Status {
+	newPeer := func(p daemon.Peer) Peer {
+		return Peer{Name: p.Card.Name, ID: peer.ID(p.ID), Connected: p.Connected, Departing: p.Departing}
+	}
+	newWait := func(w daemon.Wait) Wait { return Wait{Reason: w.Reason, Until: w.Until, Members: w.Names} }
+	return Status{
+		Federation: s.Committee.Federation.String(),
+		Name:       s.Name,
+		Role:       Role(s.Role),
+		Ready:      s.Ready,
+		Committee:  s.Committee.Number,
+		Threshold:  s.Committee.Threshold(),
+		Members:    protocols.Map(s.Members, newPeer),
+		Applicants: protocols.Map(s.Applicants, newPeer),
+		Changing:   s.Target != nil,
+		Waits:      protocols.Map(s.Waits, newWait),
+	}
+}
+
+// An Event is something that has happened at a member.
+type Event struct {
+	Time time.Time
+
+	// Value is an event of one of Config.Modules, or of the packages replica, membership, keys and signer. It can also
+	// be an *evidence.Evidence that proves cheating, which is also saved in the folder "evidence" of Config.Dir. These
+	// types are not part of the stable API. Do not modify the value.
+	Value any
+
+	// Lost is the number of events directly before this event that were dropped, because the reader was 1,024 behind.
+	Lost int
+}
+
+// Events returns the events from this call on, until ctx ends or the member stops. The sequence can be read once.
+// Events are not stored, so a program that needs the state must also read the state.
+func (m *Member) Events(ctx context.Context) iter.Seq[Event] {
+	ctx, cancel := context.WithCancel(ctx)
+	events := m.node.Subscribe(ctx)
+	return func(yield func(Event) bool) {
+		defer cancel()
+		for e := range events {
+			if !yield(Event{Time: e.Time, Value: e.Value, Lost: e.Lost}) {
+				return
+			}
+		}
+	}
+}

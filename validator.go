@@ -1,0 +1,110 @@
+package frostfed
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+// A Validator is your own check of a request to sign. It also sees the requests of its own member. It returns nil to
+// approve, [Later] to be asked again, or any other error to refuse. The error's text is sent to the proposer.
+//
+// Calls run concurrently, and ctx ends when the answer is no longer needed. The same request can come again, for
+// example after a restart. A validator that hangs or panics delays only its own member's approval.
+type Validator func(ctx context.Context, r Request) error
+
+// Later returns the error with which a [Validator] asks to see a request again. The delay doubles from 250 ms to 30 s.
+func Later(reason string) error { return laterError(reason) }
+
+type laterError string
+
+func (e laterError) Error() string { return string(e) }
+
+// A Request asks for a signature. Everything in it was chosen by the proposer, which may be dishonest.
+type Request struct {
+	ID       string // 64 hexadecimal digits, the same at all members
+	Proposer string // name of the member that asks
+	Key      string // name of the key
+
+	// Kind tells which method the proposer has called. Always check it: a raw hash can be the sighash of a transaction
+	// that you would refuse as a PSBT.
+	Kind Kind
+
+	// Message is what is signed, for all kinds but KindPSBT.
+	Message []byte
+
+	// PublicKey is the key that the signature of Message verifies under, after derivation and tweak. Path is the
+	// BIP 32 path to it, which is empty for the key itself.
+	PublicKey []byte
+	Path      []uint32
+
+	// PSBT is the transaction of a KindPSBT, and Slots lists each signature that will be added to it.
+	PSBT  *psbt.Packet
+	Slots []bitcoin.Slot
+
+	// Context holds the bytes that the proposer gave to [WithContext]. They are not signed.
+	Context []byte
+
+	// Deadline is the time from which no honest member signs the request.
+	Deadline time.Time
+}
+
+// A Kind tells what a [Request] asks for.
+type Kind string
+
+// The kinds of requests.
+const (
+	KindRaw     Kind = "raw"     // Key.Sign, or the key's crypto.Signer
+	KindMessage Kind = "message" // Key.SignMessage
+	KindPSBT    Kind = "psbt"    // Key.SignPSBT
+)
+
+// adapt returns the validator in the daemon's terms.
+func (validate Validator) adapt() daemon.Validator {
+	if validate == nil {
+		return nil
+	}
+	return func(ctx context.Context, v signer.Validate, proposer string) signer.Verdict {
+		request, err := newRequest(v, proposer)
+		if err == nil {
+			err = validate(ctx, request)
+		}
+		switch {
+		case err == nil:
+			return signer.Verdict{Vote: signer.Approve}
+		case errors.As(err, new(laterError)):
+			return signer.Verdict{Vote: signer.Later, Reason: err.Error()}
+		}
+		return signer.Verdict{Vote: signer.Refuse, Reason: err.Error()}
+	}
+}
+
+func newRequest(v signer.Validate, proposer string) (r Request, err error) {
+	payload := v.Request.Payload
+	r = Request{
+		ID:        v.Request.ID.String(),
+		Proposer:  proposer,
+		Key:       v.Request.Key,
+		PublicKey: v.SigningKey,
+		Path:      payload.Path,
+		Slots:     v.Slots,
+		Context:   v.Request.Context,
+		Deadline:  time.UnixMilli(v.Request.Deadline),
+	}
+	switch payload.Kind {
+	case signer.BIP340, signer.RFC9591:
+		r.Kind, r.Message = KindRaw, payload.Data
+	case signer.BIP322:
+		r.Kind, r.Message = KindMessage, payload.Data
+	case signer.PSBT:
+		r.Kind = KindPSBT
+		r.PSBT, err = payload.Packet()
+	}
+	return r, err
+}
