@@ -99,8 +99,8 @@ func TestWaitingMembersDepartInTurnAsOthersJoin(t *testing.T) {
 	for _, order := range [][2]int{{0, 1}, {1, 0}} {
 		b := newBench(t, 4)
 		b.leave(order[0])
-		b.leave(order[1])
 		b.decide(admit(4))
+		b.leave(order[1])
 		b.wantTarget(0, 1, 2, 3, 4)
 		b.complete()
 		b.wantTarget(order[1], 2, 3, 4)

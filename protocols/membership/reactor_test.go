@@ -197,6 +197,15 @@ func TestOutageOfTheLogMakesNobodyOverdue(t *testing.T) {
 	o.wantFindings("after the rest of the time-out", "node5 stalled")
 }
 
+// TestTimeOutCannotExpireDuringAnOutage checks rule M3: even the last minute needs a command in the log.
+func TestTimeOutCannotExpireDuringAnOutage(t *testing.T) {
+	o := newObserver(newBench(t, 5), 1, 2, 3)
+	o.wait(3*day - minute)
+	o.isLogDown = true
+	o.wait(day)
+	o.wantFindings("during the outage")
+}
+
 // TestRestartsNeitherResetTimersNorCountDowntime checks rule M3.
 func TestRestartsNeitherResetTimersNorCountDowntime(t *testing.T) {
 	o := newObserver(newBench(t, 5), 1, 2, 3)
