@@ -161,7 +161,6 @@ func TestOperationOfTheWrongKindIsRefused(t *testing.T) {
 	b.wantRefusal("a finding as a request", request(silent), ErrMalformed)
 	b.wantRefusal("a statement as a request", request(b.leaveStatement(0)), ErrMalformed)
 	b.wantRefusal("a finding of cheating", b.overdue(0, Cheated), ErrMalformed)
-	b.wantRefusal("stalling outside a reconfiguration", b.overdue(0, Stalled), ErrOutdated)
 }
 
 // TestTargetTakesOnlyASafeNumberOfApplicants checks rule M4: at most max(1, f), which stay below t with f members.

@@ -59,7 +59,7 @@ const (
 	Left     Reason = iota + 1 // the node has asked to leave
 	Cheated                    // the log holds a proof of its cheating
 	Silent                     // a threshold of members have received nothing from it for too long
-	Stalled                    // a threshold of members have waited too long for its steps in a reconfiguration
+	Stalled                    // a threshold of members have waited too long for its steps in a ceremony
 	VotedOut                   // the operators have decided a Remove request
 	Replaced                   // an applicant has taken its place
 )

@@ -230,7 +230,7 @@ func TestMemberVotesOnlyAfterItHasReachedTheLog(t *testing.T) {
 }
 
 // TestOwedStepsAddUpOverAReconfiguration checks rule M3: answering just before each time-out does not help, and
-// neither does a new target. The next reconfiguration starts at zero.
+// neither does a new target. Each reconfiguration starts at zero, and so does the time between two.
 func TestOwedStepsAddUpOverAReconfiguration(t *testing.T) {
 	o := newObserver(newBench(t, 6), 1, 2, 3, 4, 5)
 	owe := func(duration protocols.Time) {
@@ -239,8 +239,10 @@ func TestOwedStepsAddUpOverAReconfiguration(t *testing.T) {
 		o.owing = nil
 		o.wait(10 * day)
 	}
-	owe(5 * day)
-	o.wantFindings("without a reconfiguration")
+	owe(2 * day)
+	o.wantFindings("after two days without a reconfiguration")
+	owe(day)
+	o.wantFindings("after three days without a reconfiguration", "node1 stalled")
 
 	o.decide(rotate())
 	owe(2 * day)

@@ -43,8 +43,6 @@ func (m *Module) checkOverdue(id module.MemberID, admission uint64, reason Reaso
 		return err
 	case n.hasCause(Cause{Reason: reason}):
 		return fmt.Errorf("%w: it has been decided", ErrOutdated)
-	case reason == Stalled && m.phase == idle:
-		return fmt.Errorf("%w: no reconfiguration is running", ErrOutdated)
 	case !m.mayGo(n, minSafeMembers):
 		return fmt.Errorf("%w: a time-out leaves at least %d", ErrTooFew, minSafeMembers)
 	}

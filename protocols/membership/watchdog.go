@@ -21,7 +21,8 @@ type Timeouts struct {
 	// Silence is how long a member may send nothing. The default is three days.
 	Silence protocols.Time
 
-	// MemberSteps is how long a member may owe steps during one reconfiguration, in all. The default is three days.
+	// MemberSteps is how long a member may owe steps in all, during one reconfiguration or between two. The default
+	// is three days.
 	MemberSteps protocols.Time
 
 	// ApplicantSteps is MemberSteps for an applicant. The default is six hours.
@@ -41,7 +42,7 @@ type charge struct {
 	node      module.MemberID
 	admission uint64
 	reason    Reason // Silent or Stalled
-	change    uint64 // for Stalled, the reconfiguration; see Reconfiguration.Change
+	change    uint64 // for Stalled, Reconfiguration.Change, or 0 between reconfigurations
 }
 
 // finding returns the finding that the node is overdue.
@@ -98,10 +99,9 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		}
 		w.timers = append(w.timers, t)
 	}
+	r, _ := state.Reconfiguration() // Between reconfigurations, steps are owed in the ceremonies of signer keys.
 	keepSteps := func(n *Node, timeout protocols.Time) {
-		if r, ok := state.Reconfiguration(); ok {
-			keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
-		}
+		keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
 	}
 	for _, n := range state.members.without(local.Self()) {
 		keep(charge{n.ID, n.Admission, Silent, 0}, w.timeouts.Silence, true)
