@@ -2,15 +2,30 @@ package keys
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/drivetest"
 )
 
 // TestFoundersMakeTheFirstTreasuryKey checks rule K2: the founding is a reconfiguration, and makes a key that signs.
 func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
-	for _, n := range []int{2, 3, 4, 7} {
+	sizes := []int{2, 3, 4}
+	if *full {
+		sizes = append(sizes, 7, 16)
+	}
+	for _, n := range sizes {
 		c := found(t, n)
 		key, ok := c.witness().state.Treasury()
 		if !ok || key.Name != "treasury/1" || key.Kind != Treasury || key.Suite != Bitcoin || key.Committee != 1 {
@@ -23,15 +38,19 @@ func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
 // TestKeysOfAllSuitesOutliveAllFounders checks rule K3: every founder is replaced in turn, and the last committee signs
 // under the same public keys and chain codes.
 func TestKeysOfAllSuitesOutliveAllFounders(t *testing.T) {
-	c := found(t, 4)
+	founders := 3
+	if *full {
+		founders = 7
+	}
+	c := found(t, founders)
 	for _, suite := range append(rfc9591.Suites(), Bitcoin) {
 		c.mustSign(c.newKey(fmt.Sprint("suite", int(suite)), suite))
 	}
 	before := c.witness().state.Keys()
-	for founder := range 4 {
+	for founder := range founders {
 		c.join(c.members[founder].id)
 	}
-	for founder := range 4 {
+	for founder := range founders {
 		if c.witness().replica.Committee().Has(c.members[founder].id) {
 			t.Fatalf("founder %d is still a member", founder)
 		}
@@ -39,8 +58,331 @@ func TestKeysOfAllSuitesOutliveAllFounders(t *testing.T) {
 	for _, old := range before {
 		key, _ := c.witness().state.Key(old.Name)
 		if !bytes.Equal(key.Public, old.Public) || key.ChainCode != old.ChainCode || !key.Usable {
-			t.Errorf("key after four switches = %+v, want the same public key and chain code as %+v", key, old)
+			t.Errorf("key in the last committee = %+v, want the same public key and chain code as %+v", key, old)
 		}
 		c.mustSign(old)
+	}
+}
+
+// TestJoinMakesAFreshKey checks rules K2 and K6: a mere join gives a new treasury key, which becomes the current one.
+func TestJoinMakesAFreshKey(t *testing.T) {
+	c := found(t, 4)
+	old, _ := c.witness().state.Treasury()
+	c.join("")
+	fresh, _ := c.node(4).state.Treasury()
+	if fresh.Name != "treasury/2" || bytes.Equal(fresh.Public, old.Public) {
+		t.Fatalf("treasury key after a join = %q (%x), want a new key named treasury/2", fresh.Name, fresh.Public)
+	}
+	c.mustSign(fresh)
+	c.mustSign(old)
+
+	started := eventsOf[CeremonyStarted](c.members[0])
+	if got := started[len(started)-1]; got.Number != 2 || got.Inherited != 1 || len(got.Participants) != 5 {
+		t.Errorf("last CeremonyStarted = %+v, want ceremony 2 with 5 participants and 1 inherited key", got)
+	}
+}
+
+// TestKeyRecordOfAnotherCeremonyIsRefused checks rule K2: a faulty member cannot pass off an old key as the fresh key,
+// even if the participants are the same.
+func TestKeyRecordOfAnotherCeremonyIsRefused(t *testing.T) {
+	s := newStage(t)
+	s.change.Number++
+	s.state.EndEntry(s)
+	replayed := s.keyRecords[3]
+	s.wantIgnored("the record of ceremony 3 during ceremony 4", 0, replayed.encode())
+	replayed.ceremony = 4
+	s.want("the same record, renumbered", s.apply(0, replayed.encode()), module.ErrForged)
+	replayed.ceremony = 5
+	s.want("a record of a future ceremony", s.apply(0, replayed.encode()), ErrStale)
+}
+
+// TestDepartingMemberSeesWhoBlocks checks rule K2: a departing member observes the key generation without taking part.
+func TestDepartingMemberSeesWhoBlocks(t *testing.T) {
+	c := found(t, 5)
+	c.stop(3)
+	c.decide(membership.Name, membership.RemoveRequest(c.members[4].id))
+	c.waitOwing(3)
+	c.node(4).wantWait(WaitGeneration, 3)
+
+	// The late member opens the ceremony after all messages were sent.
+	c.start(3)
+	c.waitUsable("treasury/2")
+	c.wantMembers(0, 1, 2, 3)
+}
+
+// TestNodeThatOpensACeremonyLateGetsItsMessages checks rule K2: peers resend on request, without a new connection.
+func TestNodeThatOpensACeremonyLateGetsItsMessages(t *testing.T) {
+	c := found(t, 4)
+	var held []drivetest.Event
+	c.Send = func(from, to int, e protocols.Envelope) {
+		if to == 3 && string(e.Body[:1]) == ofReplica {
+			held = append(held, drivetest.Event{From: from, To: to, Body: e.Body})
+		} else {
+			c.Carry(from, to, e.Body)
+		}
+	}
+	c.members[3].isFaulty = true // The test does not wait for it.
+	c.decide(Name, NewKeyRequest("late", Bitcoin))
+	c.waitOwing(3)
+
+	c.members[3].isFaulty, c.Send = false, nil
+	for _, m := range held {
+		c.Carry(m.From, m.To, m.Body)
+	}
+	c.waitUsable("late")
+}
+
+// TestDeliveryDoesNotDependOnApplicants checks rule K2: with one member down, a silent applicant cannot keep the other
+// dealings from being delivered. So it alone is named.
+func TestDeliveryDoesNotDependOnApplicants(t *testing.T) {
+	c := found(t, 4)
+	c.stop(3)
+	c.admit(c.addNode(), c.members[3].id)
+	c.waitOwing(4)
+}
+
+// TestEchoesAreRestoredFromDisk checks rule K2: a node that restarts alone still knows whose dealings it has delivered.
+func TestEchoesAreRestoredFromDisk(t *testing.T) {
+	c := found(t, 4)
+	c.stop(3)
+	c.decide(Name, NewKeyRequest("stuck", Bitcoin))
+	c.waitOwing(3)
+	for i := range 3 {
+		c.stop(i)
+	}
+	c.start(0)
+	c.waitOwing(3)
+}
+
+// TestRequestsToResendAreLimited checks rule K2: a flood of requests gets few answers, and the last one is not lost.
+func TestRequestsToResendAreLimited(t *testing.T) {
+	c := found(t, 4)
+	c.stop(3)
+	c.decide(Name, NewKeyRequest("stuck", Bitcoin))
+	c.Run(resendBurst * resendSeconds * second)
+
+	answers := make(map[protocols.Time]bool)
+	c.Send = func(from, to int, e protocols.Envelope) {
+		if from == 0 && to == 2 && string(e.Body[:1]) == ofKeys {
+			answers[c.Now] = true
+		}
+		c.Carry(from, to, e.Body)
+	}
+	request := module.Message{From: c.members[2].id, Body: codec.Write((&message{ceremony: 2}).form)}
+	for range 100 {
+		c.Do(0, c.node(0).handle(request))
+		c.Run(10)
+	}
+	if len(answers) != resendBurst {
+		t.Errorf("100 requests in a second got %d answers, want %d", len(answers), resendBurst)
+	}
+	if c.Run(6 * resendSeconds * second); len(answers) != resendBurst+1 {
+		t.Errorf("a minute later they have got %d answers, want %d", len(answers), resendBurst+1)
+	}
+}
+
+// TestCeremoniesSurviveCrashes checks rules K2 and K9: nodes die in the middle of their batches during a founding and a
+// join. Nobody contradicts itself, and afterwards the reactors have nothing on disk.
+func TestCeremoniesSurviveCrashes(t *testing.T) {
+	seeds := uint64(2)
+	if *full {
+		seeds = 50
+	}
+	for seed := range seeds {
+		c := newCluster(t, 4, seed)
+		crashes, isDown := 0, false
+		c.Crash = func(i int, e module.Effects) int {
+			concernsKeys := func(e protocols.Envelope) bool { return string(e.Body[:1]) == ofKeys }
+			isBusy := slices.ContainsFunc(e.Send, concernsKeys) || len(e.Work) > 0
+			if crashes == 0 || isDown || !isBusy || c.Rand.IntN(8) > 0 {
+				return -1
+			}
+			crashes, isDown = crashes-1, true
+			c.After(0, -1, func() { c.stop(i) })
+			c.After(protocols.Time(100+c.Rand.IntN(200)), -1, func() {
+				c.start(i)
+				isDown = false
+			})
+			return c.Rand.IntN(len(e.Send) + 2)
+		}
+		survive := func(name string) Key {
+			crashes = 6
+			c.waitUsable(name)
+			if crashes == 6 {
+				t.Fatalf("seed %d: nobody crashed while %s was made", seed, name)
+			}
+			crashes = 0
+			c.Run(second)
+			return c.waitUsable(name)
+		}
+		c.startAll()
+		key := survive("treasury/1")
+		c.start(c.addNode())
+		c.admit(4, "")
+		survive("treasury/2")
+		c.mustSign(key)
+		for i, n := range c.Nodes {
+			for name := range n.Disk {
+				if strings.HasPrefix(name, ofKeys) {
+					t.Fatalf("seed %d: node %d still stores %q", seed, i, name)
+				}
+			}
+		}
+	}
+}
+
+// TestNewKeyIsUsableOnlyAfterItHasSigned checks rule K6.
+func TestNewKeyIsUsableOnlyAfterItHasSigned(t *testing.T) {
+	s := newStage(t)
+	s.complete()
+	s.wantIgnored("the key proof before the switch", 0, s.keyProof.encode())
+	if key, ok := s.state.Key("treasury/2"); ok {
+		t.Fatalf("key before the switch = %+v, want none", key)
+	}
+	s.switchCommittee()
+
+	wantCurrent := func(name string, isFreshUsable bool) {
+		t.Helper()
+		current, _ := s.state.Treasury()
+		if fresh, _ := s.state.Key("treasury/2"); current.Name != name || fresh.Usable != isFreshUsable {
+			t.Fatalf("current key = %q and treasury/2 = %+v, want %q and Usable %t",
+				current.Name, fresh, name, isFreshUsable)
+		}
+	}
+	forged := s.keyProof
+	forged.body = bytes.Clone(forged.body)
+	forged.body[40] ^= 1
+	s.want("a false key proof", s.apply(0, forged.encode()), module.ErrForged)
+	forged.body = nil
+	s.want("an empty key proof", s.apply(0, forged.encode()), module.ErrForged)
+	wantCurrent("treasury/1", false)
+	s.want("the key proof", s.apply(0, s.keyProof.encode()), nil)
+	wantCurrent("treasury/2", true)
+	s.wantIgnored("a false proof for a usable key", 0, forged.encode())
+}
+
+// TestSignerKeyNeedsItsProofToo checks rule K6, also across a switch.
+func TestSignerKeyNeedsItsProofToo(t *testing.T) {
+	c := found(t, 2)
+	c.muteSigning = true
+	c.decide(Name, NewKeyRequest("ssh", rfc9591.Ed25519))
+	c.Run(20 * second)
+	if key, ok := c.witness().state.Key("ssh"); !ok || key.Usable {
+		t.Fatalf("Key(ssh) before any signature = %+v, %t, want a key that is not usable", key, ok)
+	}
+	c.witness().wantWait(WaitKeyProof)
+
+	c.decide(membership.Name, membership.RotateRequest())
+	c.waitFor(timeLimit, "the switch", func(n *node) bool { return n.replica.Committee().Number == 2 })
+	c.muteSigning = false
+	c.waitUsable("ssh")
+}
+
+// TestChainCodeDependsOnFederationAndKeyAlone checks rule K6.
+func TestChainCodeDependsOnFederationAndKeyAlone(t *testing.T) {
+	s := newStage(t)
+	key, _ := s.state.Key("treasury/1")
+	if want := memberkey.Hash("frostfed/v1/chain code", s.committee.Federation[:], key.Public); key.ChainCode != want {
+		t.Errorf("chain code = %x, want %x", key.ChainCode, want)
+	}
+	if key, _ := s.state.Key("ssh"); key.ChainCode != [32]byte{} {
+		t.Errorf("chain code of an Ed25519 key = %x, want zeros", key.ChainCode)
+	}
+}
+
+// TestTwoRequestsForOneNameGiveOneKey checks rule K7.
+func TestTwoRequestsForOneNameGiveOneKey(t *testing.T) {
+	c := found(t, 2)
+	first := c.open(c.node(0), Name, NewKeyRequest("bridge", Bitcoin))
+	again := c.open(c.node(1), Name, NewKeyRequest("bridge", Bitcoin))
+	if c.Run(20 * second); len(c.witness().state.Queued())+len(c.witness().state.Keys()) != 1 {
+		t.Fatal("a key was made or queued without the operators' votes")
+	}
+	for _, n := range c.running() {
+		for _, id := range []module.RequestID{first, again} {
+			if _, err := n.replica.Vote(c.Now, id, true); err != nil {
+				t.Fatalf("Vote(%d): %v", id, err)
+			}
+		}
+	}
+	c.waitUsable("bridge")
+	ended := eventsOf[replica.Ended](c.members[0])
+	if len(ended) != 2 || ended[0].Err != nil || !errors.Is(ended[1].Err, ErrExists) {
+		t.Errorf("the requests ended as %+v, want a success and ErrExists", ended)
+	}
+	if got := c.witness().state.ceremonies; got != 2 {
+		t.Errorf("%d ceremonies have started, want the founding and one more", got)
+	}
+}
+
+// TestReconfigurationInterruptsNewKeys checks rule K7: queued keys are made afterwards, in order, by the new committee.
+func TestReconfigurationInterruptsNewKeys(t *testing.T) {
+	c := found(t, 4)
+	c.stop(3)
+	c.decide(Name, NewKeyRequest("first", Bitcoin))
+	c.decide(Name, NewKeyRequest("second", Bitcoin))
+	c.waitOwing(3)
+	c.witness().wantWait(WaitQueued)
+
+	c.join(c.members[3].id)
+	c.mustSign(c.waitUsable("second"))
+	got := protocols.Map(eventsOf[CeremonyStarted](c.members[0]), func(e CeremonyStarted) string { return e.Key.Name })
+	if want := []string{"treasury/1", "first", "treasury/2", "first", "second"}; !slices.Equal(got, want) {
+		t.Errorf("ceremonies were started for %q, want %q", got, want)
+	}
+}
+
+// TestMemberThatBlocksANewKeyIsRemoved checks rule K7: the member takes part in the log, but not in the ceremony.
+func TestMemberThatBlocksANewKeyIsRemoved(t *testing.T) {
+	c := found(t, 5)
+	c.members[4].isFaulty = true
+	c.members[4].intercept = func(*node, module.Input, *module.Effects) bool { return true }
+	c.decide(Name, NewKeyRequest("bridge", Bitcoin))
+	c.waitOwing(4)
+	c.witness().wantWait(WaitGeneration, 4)
+
+	c.Run(patience)
+	c.mustSign(c.waitUsable("bridge"))
+	c.wantMembers(0, 1, 2, 3)
+}
+
+// TestMemberThatCheatsInANewKeyIsRemoved checks rule K7: the evidence removes the member without any time-out.
+func TestMemberThatCheatsInANewKeyIsRemoved(t *testing.T) {
+	c := found(t, 5)
+	c.members[4].isFaulty = true
+	c.members[4].intercept = func(n *node, input module.Input, out *module.Effects) bool {
+		// The ID of the job that deals begins like the topic of the dealing.
+		done, ok := input.(module.JobDone)
+		g := n.reactor.currentGeneration()
+		if !ok || g == nil || !strings.HasPrefix(done.ID, "dkg/") {
+			return false
+		}
+		broadcast := dkg.Broadcast{Topic: done.ID[:len("dkg/")+64] + "/dealing", Payload: []byte("no dealing")}
+		g.routeMachine(c.Now, dkg.Effects{Out: []dkg.Event{broadcast}}, out)
+		return true
+	}
+	c.decide(Name, NewKeyRequest("bridge", Bitcoin))
+	c.mustSign(c.waitUsable("bridge"))
+	c.wantEvidence(4, dkg.FaultDealing)
+	c.wantMembers(0, 1, 2, 3)
+}
+
+// TestUpgradeRestartsAnIncompleteCeremony checks rules K7 and U2.
+func TestUpgradeRestartsAnIncompleteCeremony(t *testing.T) {
+	s := newStage(t)
+	s.deal(0, 0, 1)
+	s.state.Upgrade(s)
+	s.state.EndEntry(s)
+	if c := s.state.running; c.number != 4 || len(c.sessions[0].dealings) != 0 {
+		t.Errorf("ceremony after an upgrade = %+v, want number 4 without dealings", c)
+	}
+
+	// The closing entry follows a complete ceremony whatever happens, and needs its records.
+	s = newStage(t)
+	s.complete()
+	s.state.Upgrade(s)
+	s.switchCommittee()
+	if _, ok := s.state.Key("treasury/2"); !ok {
+		t.Error("an upgrade just before the switch has lost the fresh key")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -537,4 +538,57 @@ func (n *node) Tick(now protocols.Time) module.Effects {
 		n.cluster.offerSigning(n, task)
 	}
 	return out
+}
+
+// decode returns a statement that a reactor has made.
+func decode(raw []byte) (s statement) {
+	if !codec.Read(raw, s.form) {
+		panic("a reactor desires a malformed statement")
+	}
+	return s
+}
+
+// withhold returns a tamper function that drops all statements of one kind.
+func withhold(kind op) func(*node, module.Local, [][]byte) [][]byte {
+	return func(_ *node, _ module.Local, statements [][]byte) [][]byte {
+		return slices.DeleteFunc(statements, func(raw []byte) bool { return decode(raw).op == kind })
+	}
+}
+
+// setTamper changes what a running node desires.
+func (c *cluster) setTamper(i int, tamper func(*node, module.Local, [][]byte) [][]byte) {
+	c.members[i].tamper = tamper
+	c.node(i).replica.Refresh(c.Now)
+}
+
+// wantWait checks that a node reports a wait for exactly these nodes.
+func (n *node) wantWait(reason string, nodes ...int) {
+	n.cluster.Helper()
+	waits := n.reactor.Waits(n.local(Name))
+	if !slices.ContainsFunc(waits, func(w module.Wait) bool {
+		return w.Reason == reason && slices.Equal(slices.Sorted(slices.Values(w.Members)), n.cluster.ids(nodes...))
+	}) {
+		n.cluster.Fatalf("node %d: Waits = %+v, want %q for nodes %v", n.index, waits, reason, nodes)
+	}
+}
+
+// wantEvidence checks that all honest nodes have emitted evidence against a node that an outsider would accept.
+func (c *cluster) wantEvidence(culprit int, kind string) {
+	c.Helper()
+	for _, n := range c.running() {
+		if !slices.ContainsFunc(eventsOf[*evidence.Evidence](n.member), func(e *evidence.Evidence) bool {
+			verdict, err := e.Verify(drivetest.Verify)
+			return err == nil && verdict.Culprit == c.members[culprit].id && verdict.Kind == kind
+		}) {
+			c.Fatalf("node %d has emitted no valid evidence of kind %q against node %d", n.index, kind, culprit)
+		}
+	}
+}
+
+func (c *cluster) wantMembers(nodes ...int) {
+	c.Helper()
+	members := c.witness().replica.Committee().Members
+	if !slices.Equal(slices.Sorted(slices.Values(members)), c.ids(nodes...)) {
+		c.Fatalf("committee = nodes %v, want %v", protocols.Map(members, c.Index), nodes)
+	}
 }

@@ -57,7 +57,10 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 	c, committee, verify := r.state.running, local.Committee(), r.state.verify
 	g := &generation{context: c.context(local), journal: r.journal}
 	machine, started, err := dkg.New(dkg.Config{
-		Params: c.generationParams(local), Self: local.Self(), HostSecret: r.cfg.HostSecret, Notary: g.context.Notary(verify),
+		Params:     c.generationParams(local),
+		Self:       local.Self(),
+		HostSecret: r.cfg.HostSecret,
+		Notary:     g.context.Notary(verify),
 	})
 	if err != nil {
 		return nil, err

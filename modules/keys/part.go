@@ -35,12 +35,6 @@ type response struct {
 	ack       *[reshare.AckSize]byte
 }
 
-// owesDealing reports whether a session waits for a dealing that this node could give.
-func (m *Module) owesDealing(committee module.Committee, s *session, id module.MemberID) bool {
-	dealer := slices.Index(committee.Members, id)
-	return dealer >= 0 && s.needsDealings(committee) && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)
-}
-
 // advancePart starts the job that a session calls for, if any.
 func (r *Reactor) advancePart(local module.Local, s *session, p *part, out *module.Effects) error {
 	committee := local.Committee()
@@ -80,7 +74,8 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 		if st.body, err = params.Deal(dealer, hostSecret[:], shares); err != nil {
 			return nil, err
 		}
-		if st.signature, err = cfg.Sign(evidence.DealingPreimage(params.Federation(), params.ID(), st.body)); err != nil {
+		preimage := evidence.DealingPreimage(params.Federation(), params.ID(), st.body)
+		if st.signature, err = cfg.Sign(preimage); err != nil {
 			return nil, err
 		}
 		return st.encode(), nil
@@ -94,14 +89,16 @@ func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *mo
 	if err != nil {
 		return err
 	}
-	job := responseJob{params: params, finding: transcriptFinding{ceremony: p.ceremony, session: p.index, basis: s.basis()}}
+	p.basis = s.basis()
+	job := responseJob{params: params}
+	job.finding = transcriptFinding{ceremony: p.ceremony, session: p.index, basis: p.basis}
 	for _, d := range s.dealings {
 		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, local.Blob(d.blob))
 	}
 	if r.state.running.indexOf(local.Self()) >= 0 {
 		job.hostSecret = r.cfg.HostSecret
 	}
-	p.response, p.basis = startJob(&r.jobs, out, job.run), job.finding.basis
+	p.response = startJob(&r.jobs, out, job.run)
 	return nil
 }
 
@@ -164,5 +161,6 @@ func (p *part) verdict(view module.View, s *session, receiver int) []byte {
 	case s.hasAck(receiver) || !bytes.Equal(view.Blob(s.transcript), r.record):
 		return nil
 	}
-	return statement{op: opAck, ceremony: p.ceremony, session: p.index, subject: s.transcript, signature: *r.ack}.encode()
+	st := statement{op: opAck, ceremony: p.ceremony, session: p.index, subject: s.transcript, signature: *r.ack}
+	return st.encode()
 }

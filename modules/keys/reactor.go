@@ -82,7 +82,8 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 // Start takes the records of an interrupted key generation.
 func (r *Reactor) Start(records []protocols.Record) error { return r.journal.load(records) }
 
-// currentRole returns this node's role in the running ceremony, or nil. The state may have moved since the last Advance.
+// currentRole returns this node's role in the running ceremony, or nil. The state may have changed since the last
+// Advance.
 func (r *Reactor) currentRole() *role {
 	if c := r.state.running; c != nil && r.role != nil && r.role.ceremony == c.number {
 		return r.role

@@ -117,6 +117,12 @@ func (m *Module) session(ceremony uint64, index int) (*session, error) {
 	return m.running.sessions[index], nil
 }
 
+// owesDealing reports whether a session waits for a dealing that a node could give.
+func (m *Module) owesDealing(committee module.Committee, s *session, id module.MemberID) bool {
+	dealer := slices.Index(committee.Members, id)
+	return dealer >= 0 && s.needsDealings(committee) && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)
+}
+
 // sessionParams returns the public parameters of a session of the running ceremony.
 func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, error) {
 	if s.params != nil {

@@ -27,8 +27,8 @@ type statement struct {
 	// session is the index of the resharing session, in a dealing, a complaint and an acknowledgement.
 	session int
 
-	// subject is what an acknowledgement or a key proof signs: the hash of the transcript's blob, or the key's challenge.
-	// It lets the module tell a late statement from a forged one.
+	// subject is what an acknowledgement or a key proof signs: the hash of the transcript's blob, or the key's
+	// challenge. It lets the module tell a late statement from a forged one.
 	subject module.Hash
 
 	// signature is the dealer's identity signature on a dealing, or the acknowledgement itself.

@@ -1,0 +1,138 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// steadyStage returns a stage after the switch, with the keys treasury/1, ssh and treasury/2. The last is not usable.
+func steadyStage(tb testing.TB) *stage {
+	s := newStage(tb)
+	s.complete()
+	s.switchCommittee()
+	return s
+}
+
+// TestNewKeyMakesOnlySignerKeysWithPlainNames checks rule K1.
+func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
+	s := newStage(t)
+	for _, name := range []string{"a", "7", "treasury", "ca/root-2.pem_", strings.Repeat("x", MaxName)} {
+		s.want(fmt.Sprintf("NewKey(%q)", name), s.request(9, NewKeyRequest(name, Bitcoin)), nil)
+	}
+	bad := []string{"", "treasury/", "treasury/9", "Ssh", "a b", "a\nb", "ѕsh", "-a", strings.Repeat("x", 256+1)}
+	for _, name := range bad {
+		s.want(fmt.Sprintf("NewKey(%q)", name), s.request(9, NewKeyRequest(name, Bitcoin)), ErrName)
+	}
+	s.want("NewKey in suite 9", s.request(9, NewKeyRequest("b", 9)), ErrSuite)
+	s.want("NewKey for a live name", s.request(9, NewKeyRequest("ssh", Bitcoin)), ErrExists)
+	s.want("NewKey for a queued name", s.request(9, NewKeyRequest("a", rfc9591.P256)), ErrExists)
+	s.want("NewKey as a finding", s.find(NewKeyRequest("b", Bitcoin)), ErrMalformed)
+
+	kinds := protocols.Map(s.state.Keys(), func(key Key) string { return key.Name + ": " + key.Kind.String() })
+	if want := []string{"treasury/1: treasury", "ssh: signer"}; !slices.Equal(kinds, want) {
+		t.Errorf("keys = %q, want %q", kinds, want)
+	}
+}
+
+// TestLimitRefusesNewKeysButNoReconfiguration checks rule K8.
+func TestLimitRefusesNewKeysButNoReconfiguration(t *testing.T) {
+	s := newStage(t)
+	for i := len(s.state.Keys()); i < MaxKeys; i++ {
+		s.want("NewKey below the limit", s.request(9, NewKeyRequest(fmt.Sprint("key", i), Bitcoin)), nil)
+	}
+	s.want("NewKey at the limit", s.request(9, NewKeyRequest("more", Bitcoin)), ErrLimit)
+	s.complete()
+	s.switchCommittee()
+	if got := len(s.state.Keys()) + len(s.state.Queued()); got != MaxKeys+1 {
+		t.Errorf("%d live and queued keys after a switch at the limit, want %d", got, MaxKeys+1)
+	}
+}
+
+type userFunc func(Key) error
+
+func (f userFunc) InUse(key Key) error { return f(key) }
+
+// TestRetireIsRefusedForKeysInUse checks rule K8.
+func TestRetireIsRefusedForKeysInUse(t *testing.T) {
+	s := newStage(t)
+	s.want("Retire during a reconfiguration", s.request(9, RetireRequest("ssh")), ErrResharing)
+
+	s = steadyStage(t)
+	s.want("Retire of an unknown key", s.request(9, RetireRequest("nothing")), ErrUnknown)
+	s.want("Retire of the current key", s.request(9, RetireRequest("treasury/1")), ErrInUse)
+	s.want("Retire of the next key", s.request(9, RetireRequest("treasury/2")), ErrInUse)
+	s.want("the key proof", s.apply(0, s.keyProof.encode()), nil)
+	s.want("Retire of the new current key", s.request(9, RetireRequest("treasury/2")), ErrInUse)
+
+	coins := errors.New("it holds coins")
+	veto := coins
+	s.state.AddUser(userFunc(func(Key) error { return veto }))
+	s.want("Retire of a key with coins", s.request(9, RetireRequest("treasury/1")), coins)
+	veto = nil
+	s.want("Retire of an empty old key", s.request(9, RetireRequest("treasury/1")), nil)
+	s.want("Retire again", s.request(10, RetireRequest("treasury/1")), ErrUnknown)
+}
+
+// TestOldRetireRequestSparesANewKeyOfThatName checks rule K8.
+func TestOldRetireRequestSparesANewKeyOfThatName(t *testing.T) {
+	s := steadyStage(t)
+	s.state.keys[s.state.indexOfName("ssh")].request = 7
+	s.want("Retire that was opened before NewKey", s.request(6, RetireRequest("ssh")), ErrUnknown)
+	s.want("Retire that was opened after NewKey", s.request(8, RetireRequest("ssh")), nil)
+}
+
+// TestRetiredKeyIsNotInherited checks rule K8: only operators retire a key. Its neighbours in the record keep working,
+// and its name becomes free.
+func TestRetiredKeyIsNotInherited(t *testing.T) {
+	c := found(t, 2)
+	retired, kept := c.newKey("a", Bitcoin), c.newKey("b", Bitcoin)
+	c.decide(membership.Name, membership.RotateRequest())
+	c.waitUsable("treasury/2")
+
+	n := c.witness()
+	id := c.open(n, Name, RetireRequest("a"))
+	if c.Run(20 * second); len(n.replica.Requests()) != 1 || len(n.local(Name).Requests()[0].Yes) != 0 {
+		t.Fatalf("requests = %+v, want one without votes", n.local(Name).Requests())
+	}
+	if err := c.approve(id); err != nil {
+		t.Fatalf("Retire: %v", err)
+	}
+	if _, ok := n.reactor.Share(retired.Public); ok {
+		t.Error("a member gives out its share of a retired key")
+	}
+	c.mustSign(kept)
+
+	c.decide(membership.Name, membership.RotateRequest())
+	c.waitUsable("treasury/3")
+	c.mustSign(kept)
+	if got := eventsOf[CeremonyStarted](n.member); got[len(got)-1].Inherited != 3 {
+		t.Errorf("%d keys were inherited, want b and two treasury keys", got[len(got)-1].Inherited)
+	}
+	if again := c.newKey("a", Bitcoin); slices.Equal(again.Public, retired.Public) {
+		t.Error("the new key named a is the retired key")
+	}
+}
+
+func TestDescribeShowsNameAndSuite(t *testing.T) {
+	var r Reactor
+	for want, request := range map[string][]byte{
+		`make the bitcoin signer key "a"`:                                  NewKeyRequest("a", Bitcoin),
+		`make the ed25519 signer key "b"`:                                  NewKeyRequest("b", rfc9591.Ed25519),
+		`retire the key "c", which later committees will be unable to use`: RetireRequest("c"),
+	} {
+		if got := r.Describe(request); got != want {
+			t.Errorf("Describe = %q, want %q", got, want)
+		}
+		if err := r.Review(nil, module.Proposal{Body: request}); !errors.Is(err, module.ErrUndecided) {
+			t.Errorf("Review(%s) = %v, want ErrUndecided", want, err)
+		}
+	}
+}

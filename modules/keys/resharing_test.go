@@ -1,0 +1,324 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// TestSessionsHoldThirtyTwoKeysOfOneSuite checks rule K3.
+func TestSessionsHoldThirtyTwoKeysOfOneSuite(t *testing.T) {
+	keys := make([]Key, 36)
+	keys[1].Suite, keys[34].Suite = rfc9591.P256, rfc9591.P256
+	first := []int{0}
+	for i := 2; i <= 32; i++ {
+		first = append(first, i)
+	}
+	got := protocols.Map(planSessions(keys), func(s *session) []int { return s.keys })
+	if want := [][]int{first, {1, 34}, {33, 35}}; !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("planSessions = %v, want %v", got, want)
+	}
+}
+
+// TestLargestSessionFitsTheLog checks rule K3: among 128 members, a dealing fits a command and a record fits a blob.
+func TestLargestSessionFitsTheLog(t *testing.T) {
+	const n = protocols.MaxMembers
+	threshold := protocols.Threshold(n)
+	params := reshare.Params{OldThreshold: threshold, NewThreshold: threshold}
+	var key reshare.Key
+	for i := range n {
+		_, x := evenKey([32]byte{1, byte(i)})
+		key.Public = append([]byte{2}, x...)
+		key.PublicShares = append(key.PublicShares, key.Public)
+		params.Receivers = append(params.Receivers, [33]byte(key.Public))
+	}
+	params.Keys = slices.Repeat([]reshare.Key{key}, keysPerSession)
+	session, err := reshare.NewSession(params)
+	if err != nil {
+		t.Fatalf("NewSession: %v", err)
+	}
+	dealing := statement{op: opDealing, body: make([]byte, session.DealingSize())}.encode()
+	if len(dealing) > replica.MaxStatementSize {
+		t.Errorf("the largest dealing has %d bytes, want at most %d", len(dealing), replica.MaxStatementSize)
+	}
+
+	// Beyond a dealing, a record has each key, and for each member at most a host key, a nonce and an acknowledgement.
+	data := make([]byte, session.DealingSize()+33*keysPerSession+n*(33+37+reshare.AckSize))
+	if size := len(record{keys: params.Keys, data: data}.encode()); size+1024 > module.MaxBlobSize {
+		t.Errorf("the largest record has %d bytes, want at most %d", size, module.MaxBlobSize-1024)
+	}
+	if size := len(statement{op: opComplaint, body: make([]byte, reshare.ComplaintSize)}.encode()); size > 128 {
+		t.Errorf("a complaint has %d bytes, want at most 128", size)
+	}
+}
+
+// TestKeysBeyondOneSessionAreInherited checks rule K3: 33 Bitcoin keys go through two sessions, twice.
+func TestKeysBeyondOneSessionAreInherited(t *testing.T) {
+	c := found(t, 2)
+	for i := range keysPerSession {
+		c.decide(Name, NewKeyRequest(fmt.Sprint("key", i), Bitcoin))
+	}
+	c.waitUsable(fmt.Sprint("key", keysPerSession-1))
+	before := c.witness().state.Keys()
+	for _, next := range []string{"treasury/2", "treasury/3"} {
+		c.decide(membership.Name, membership.RotateRequest())
+		c.waitUsable(next)
+	}
+	for _, i := range []int{0, 1, keysPerSession - 1, keysPerSession} {
+		c.mustSign(before[i])
+	}
+	if got := len(c.witness().state.Blobs()); got != 3 {
+		t.Errorf("the state lists %d blobs, want the records of two sessions and of the fresh key", got)
+	}
+	if got, keys := len(c.witness().state.Snapshot()), len(before)+2; got > 130*keys {
+		t.Errorf("the snapshot of %d keys has %d bytes, want at most 130 for each", keys, got)
+	}
+}
+
+// TestOnlyTheFirstValidDealingsOfMembersCount checks rule K3.
+func TestOnlyTheFirstValidDealingsOfMembersCount(t *testing.T) {
+	s := newStage(t)
+	session, params := s.session(0)
+	good := s.dealing(0, 1)
+	s.want("a dealing by an applicant", s.apply(4, good.encode()), ErrSender)
+	s.want("another member's dealing", s.apply(2, good.encode()), module.ErrForged)
+	s.want("a stolen dealing, signed anew", s.apply(2, s.members[2].vouch(params, good).encode()), module.ErrForged)
+
+	unsigned, otherSession, otherCeremony, noSession := good, good, good, good
+	unsigned.signature[0] ^= 1
+	otherSession.session, noSession.session = 1, 2
+	otherCeremony.ceremony--
+	s.want("a dealing without its signature", s.apply(1, unsigned.encode()), module.ErrForged)
+	s.want("a dealing for another session", s.apply(1, otherSession.encode()), module.ErrForged)
+	s.want("a dealing for no session", s.apply(1, noSession.encode()), ErrStale)
+	s.want("a dealing for another ceremony", s.apply(1, otherCeremony.encode()), ErrStale)
+
+	s.deal(0, 3, 1)
+	s.wantIgnored("a second dealing of one member", 1, s.badDealing(0, 1, 4).encode())
+	s.deal(0, 0)
+	s.wantIgnored("dealing number t+1", 2, s.dealing(0, 2).encode())
+	got := protocols.Map(session.dealings, func(d *dealing) int { return d.dealer })
+	if want := []int{3, 1, 0}; !slices.Equal(got, want) {
+		t.Errorf("dealers = %v, want %v", got, want)
+	}
+}
+
+// TestTranscriptIsDecidedOnceForItsDealings checks rule K3: the finding names the dealings that it sums up.
+func TestTranscriptIsDecidedOnceForItsDealings(t *testing.T) {
+	other := newStage(t)
+	other.deal(0, 0, 1, 3)
+	s := newStage(t)
+	s.deal(0, 0, 1, 2)
+	s.want("the transcript of other dealings", s.find(other.respond(0, 0).finding), ErrStale)
+	finding := s.respond(0, 0).finding
+	s.want("the transcript as a request", s.request(9, finding), ErrMalformed)
+	s.want("the transcript", s.find(finding), nil)
+	s.want("the transcript again", s.find(finding), ErrStale)
+}
+
+// TestDealerThatCheatsAnOfflineMemberIsConvicted checks rules K4 and K5: the switch waits for the victim, which
+// complains when it returns. The ceremony then completes with another dealing, and the cheat is removed.
+func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
+	const cheat, victim = 0, 3
+	c := found(t, 4)
+	key := c.newKey("bridge", Bitcoin)
+
+	// The victim takes part in the key generation, and is gone before anybody deals.
+	for i := range 4 {
+		c.setTamper(i, withhold(opDealing))
+	}
+	c.start(c.addNode())
+	c.admit(4, "")
+	c.waitFor(timeLimit, "the key record", func(n *node) bool {
+		return n.state.running != nil && n.state.running.record != none
+	})
+	c.stop(victim)
+	c.members[victim].tamper = nil
+	c.setTamper(1, nil)
+	c.setTamper(2, nil)
+	c.members[cheat].isFaulty = true
+	c.setTamper(cheat, func(n *node, local module.Local, statements [][]byte) [][]byte {
+		for i, raw := range statements {
+			if st := decode(raw); st.op == opDealing {
+				params, _ := n.state.sessionParams(local, n.state.running.sessions[st.session])
+				statements[i] = n.spoil(params, st, cheat, victim).encode()
+			}
+		}
+		return statements
+	})
+	c.waitOwing(victim)
+	c.witness().wantWait(WaitAcks, victim)
+	c.wantMembers(0, 1, 2, 3)
+
+	c.start(victim)
+	c.waitUsable("treasury/3")
+	c.wantEvidence(cheat, evidence.KindBadDealing)
+	c.wantMembers(1, 2, 3, 4)
+	c.mustSign(key)
+}
+
+// TestConvictionVoidsTheDealingInAllIncompleteSessions checks rule K4.
+func TestConvictionVoidsTheDealingInAllIncompleteSessions(t *testing.T) {
+	const cheat, victim = 2, 4
+	for index := range 2 { // in either suite
+		s := newStage(t)
+		s.want("a bad dealing", s.apply(cheat, s.badDealing(index, cheat, victim).encode()), nil)
+		s.deal(index, 0, 1)
+		s.deal(1-index, 0, 1, cheat)
+		s.acknowledge(index, 0, 1, 2, 3)
+		s.acknowledge(1-index, 0, 1)
+		lateAck := s.ack(1-index, 3)
+
+		s.want("a true complaint", s.apply(victim, s.respond(index, victim).complaint), nil)
+		if want := []module.MemberID{s.members[cheat].id}; !slices.Equal(s.convicts, want) {
+			t.Fatalf("convicted = %q, want %q", s.convicts, want)
+		}
+		for i, session := range s.state.running.sessions {
+			if len(session.dealings) != 2 || session.transcript != none || len(session.acks) != 0 {
+				t.Fatalf("session %d = %+v, want two dealings and nothing else", i, session)
+			}
+			s.want("a new dealing of the cheat", s.apply(cheat, s.dealing(i, cheat).encode()), ErrSender)
+			s.deal(i, 3)
+			s.acknowledge(i, 0)
+		}
+		s.want("an acknowledgement of the void transcript", s.apply(3, lateAck.encode()), ErrStale)
+		s.acknowledge(index, 1, 2, 3, 4)
+	}
+}
+
+// TestCompleteSessionOutlivesAConviction checks rule K4: all shares of a complete session have been verified.
+func TestCompleteSessionOutlivesAConviction(t *testing.T) {
+	s := newStage(t)
+	s.deal(1, 0, 1, 2)
+	s.acknowledge(1, 0, 1, 2, 3, 4)
+	s.want("a bad dealing", s.apply(2, s.badDealing(0, 2, 4).encode()), nil)
+	s.deal(0, 0, 1)
+	s.want("a true complaint", s.apply(4, s.respond(0, 4).complaint), nil)
+	if !s.state.running.sessions[1].isComplete() {
+		t.Error("the conviction has reopened a complete session")
+	}
+}
+
+// TestConvictionLastsUntilTheSwitch checks rule K4: a cheat cannot delay a restarted ceremony again.
+func TestConvictionLastsUntilTheSwitch(t *testing.T) {
+	s := newStage(t)
+	s.want("a bad dealing", s.apply(3, s.badDealing(0, 3, 4).encode()), nil)
+	s.deal(0, 0, 1)
+	s.want("a true complaint", s.apply(4, s.respond(0, 4).complaint), nil)
+
+	restarted := newStage(t)
+	restarted.want("Restore", restarted.state.Restore(s.state.Snapshot()), nil)
+	restarted.change.Number++
+	restarted.state.EndEntry(restarted)
+	restarted.want("the cheat's dealing in ceremony 4", restarted.apply(3, restarted.dealing(0, 3).encode()), ErrSender)
+
+	s.complete()
+	s.switchCommittee()
+	if len(s.state.convicted) != 0 {
+		t.Errorf("convicted after the switch = %q, want nobody", s.state.convicted)
+	}
+}
+
+// TestFailedComplaintConvictsNobody checks rule K4, for forged and for late complaints.
+func TestFailedComplaintConvictsNobody(t *testing.T) {
+	cheated := newStage(t)
+	cheated.want("a bad dealing", cheated.apply(2, cheated.badDealing(0, 2, 4).encode()), nil)
+	cheated.deal(0, 0, 1)
+	complaint := cheated.respond(0, 4).complaint
+	for _, offset := range []int{20, 60, len(complaint) - 1} {
+		forged := bytes.Clone(complaint)
+		forged[offset] ^= 1
+		cheated.want("a changed complaint", cheated.apply(4, forged), module.ErrForged)
+	}
+	cheated.want("the true complaint", cheated.apply(4, complaint), nil)
+	cheated.want("the true complaint again", cheated.apply(4, complaint), ErrStale)
+
+	// Here the dealer is honest. The complaint reveals the right key, and so shows that the share is good.
+	s := newStage(t)
+	s.deal(0, 0, 1, 2)
+	s.want("a complaint about a good dealing", s.apply(4, complaint), module.ErrForged)
+
+	s.change.Number++
+	s.state.EndEntry(s)
+	s.deal(0, 0, 1, 2)
+	s.want("a complaint from an earlier ceremony", s.apply(4, complaint), ErrStale)
+	renumbered := decode(complaint)
+	renumbered.ceremony++
+	s.want("a renumbered complaint", s.apply(0, renumbered.encode()), module.ErrForged)
+	if len(s.convicts) != 0 || len(cheated.convicts) != 1 {
+		t.Errorf("convictions: %d without cheating and %d with, want 0 and 1", len(s.convicts), len(cheated.convicts))
+	}
+}
+
+// TestTargetIsReadyOnlyWithEveryAcknowledgement checks rule K5: each of the steps is needed.
+func TestTargetIsReadyOnlyWithEveryAcknowledgement(t *testing.T) {
+	for _, last := range []string{"key record", "acknowledgement"} {
+		s := newStage(t)
+		s.deal(0, 0, 1, 2)
+		s.deal(1, 1, 2, 3)
+		s.acknowledge(0, 4, 3, 2, 1, 0)
+		s.acknowledge(1, 0, 1, 2, 3)
+		s.wantIgnored("a repeated acknowledgement", 3, s.ack(1, 3).encode())
+		s.want("another node's acknowledgement", s.apply(4, s.ack(1, 3).encode()), module.ErrForged)
+
+		steps := [][]byte{s.keyRecords[3].encode(), s.ack(1, 4).encode()}
+		if last == "key record" {
+			slices.Reverse(steps)
+		}
+		for i, want := range []uint64{0, s.change.Number} {
+			s.want("a step", s.apply(4, steps[i]), nil)
+			if s.state.EndEntry(s); s.ready != want {
+				t.Errorf("with the %s last: Ready(%d) after step %d, want %d", last, s.ready, i, want)
+			}
+		}
+	}
+}
+
+// TestNobodyAcknowledgesAnotherTranscript checks rule K5: a node relies on its own sum, not on the vote.
+func TestNobodyAcknowledgesAnotherTranscript(t *testing.T) {
+	s := newStage(t)
+	s.deal(0, 0, 1, 2)
+	session, _ := s.session(0)
+	p := &part{ceremony: 3, basis: session.basis(), response: &future[response]{isDone: true, value: s.respond(0, 4)}}
+	if got := p.verdict(s, session, 4); got != nil {
+		t.Errorf("verdict before the vote = %x, want none", got)
+	}
+	s.acknowledge(0)
+	if got, want := p.verdict(s, session, 4), s.ack(0, 4).encode(); !bytes.Equal(got, want) {
+		t.Errorf("verdict on the right transcript = %x, want %x", got, want)
+	}
+	session.transcript = s.PutBlob([]byte("another transcript"))
+	if got := p.verdict(s, session, 4); got != nil {
+		t.Errorf("verdict on another transcript = %x, want none", got)
+	}
+}
+
+// TestOldCommitteeSignsWhileAnApplicantBlocks checks rules K2 and K5: an applicant that does not acknowledge is named
+// and dropped, and the next ceremony completes without it.
+func TestOldCommitteeSignsWhileAnApplicantBlocks(t *testing.T) {
+	c := found(t, 4)
+	key, _ := c.witness().state.Treasury()
+	c.start(c.addNode())
+	c.setTamper(4, withhold(opAck))
+	c.admit(4, "")
+	c.waitOwing(4)
+	c.mustSign(key)
+
+	c.stop(4)
+	c.Run(patience)
+	c.waitUsable("treasury/2")
+	c.wantMembers(0, 1, 2, 3)
+	if got := c.witness().state.ceremonies; got != 3 {
+		t.Errorf("%d ceremonies have started, want 3: the founding, the blocked one and its restart", got)
+	}
+	c.mustSign(key)
+}

@@ -1,0 +1,132 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// TestSharesFollowFromSeedAndSnapshot checks rule K9: a member loses its disk after the log has forgotten the
+// ceremonies, and signs again with generated and with inherited keys.
+func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.keepEntries = 4
+	c.startAll()
+	inherited := c.waitUsable("treasury/1")
+	c.decide(membership.Name, membership.RotateRequest())
+	c.waitUsable("treasury/2")
+	generated := c.newKey("ssh", rfc9591.Ed25519)
+
+	c.stop(3)
+	for range 6 { // These requests only move the log on.
+		c.open(c.node(0), Name, NewKeyRequest(fmt.Sprint("filler", c.Now), Bitcoin))
+	}
+	c.Nodes[3].Disk = make(drive.Disk)
+	c.start(3)
+	c.waitUsable("ssh")
+	if len(eventsOf[replica.Gap](c.members[3])) == 0 || len(eventsOf[KeyCreated](c.members[3])) > 1 {
+		t.Fatal("the member has replayed the log, want it to take a snapshot")
+	}
+	c.mustSign(inherited)
+	c.mustSign(generated)
+}
+
+// TestNoSecretLeavesTheReactor checks rule K9: no share and no host secret is ever stored, sent or emitted.
+func TestNoSecretLeavesTheReactor(t *testing.T) {
+	c := newCluster(t, 2, 1)
+	var public []byte
+	c.Alter = func(_ int, e *module.Effects) {
+		for _, record := range e.Persist {
+			public = append(public, record.Value...)
+		}
+		for _, envelope := range e.Send {
+			public = append(public, envelope.Body...)
+		}
+		for _, event := range e.Out {
+			public = fmt.Appendf(public, "%s", event)
+		}
+	}
+	var secrets [][]byte
+	collect := func(key Key) {
+		for _, n := range c.running() {
+			hostSecret := n.secrets.Host.Secret()
+			secrets = append(secrets, hostSecret[:])
+			for _, key := range n.state.keys {
+				secrets = append(secrets, bytes.Clone(n.reactor.holding(key).secrets[key.Position]))
+			}
+		}
+		if !bytes.Contains(public, key.Public) {
+			t.Fatal("the test does not even see the public key")
+		}
+	}
+	c.startAll()
+	collect(c.waitUsable("treasury/1"))
+	c.decide(membership.Name, membership.RotateRequest())
+	collect(c.waitUsable("treasury/2"))
+	for i, secret := range secrets {
+		if bytes.Contains(public, secret) {
+			t.Errorf("secret %d of %d has left its reactor", i, len(secrets))
+		}
+	}
+}
+
+// TestShareIsAFreshCopyForTheCurrentCommittee checks rule K9: the caller may wipe a share, and a switch changes it.
+func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
+	c := found(t, 2)
+	bitcoinKey, _ := c.witness().state.Treasury()
+	suiteKey := c.newKey("ssh", rfc9591.Ed25519)
+	bitcoinShare, _ := c.witness().reactor.Share(bitcoinKey.Public)
+	suiteShare, _ := c.witness().reactor.Share(suiteKey.Public)
+	clear(bitcoinShare.Share.(sign.BitcoinShare).SecShare)
+	clear(bitcoinShare.Share.(sign.BitcoinShare).PubShares)
+	clear(bitcoinShare.Participants)
+	suiteShare.Share.(sign.SuiteShare).Share.Wipe()
+	c.mustSign(bitcoinKey)
+	c.mustSign(suiteKey)
+
+	c.decide(membership.Name, membership.RotateRequest())
+	c.waitUsable("treasury/2")
+	if after, _ := c.witness().reactor.Share(bitcoinKey.Public); after.ID == bitcoinShare.ID {
+		t.Errorf("ID of a share after a switch = %x, want a new one", after.ID)
+	}
+}
+
+// TestFormerMemberKeepsOnlyTheKeysOfItsTime checks rule K9: its seed opens the old record for ever, and no later
+// record.
+func TestFormerMemberKeepsOnlyTheKeysOfItsTime(t *testing.T) {
+	c := found(t, 4)
+	recordOf := func(name string) record {
+		key, _ := c.witness().state.Key(name)
+		r, err := loadRecord(c.witness().local(Name), key.Record)
+		if err != nil {
+			t.Fatalf("record of %s: %v", name, err)
+		}
+		return r
+	}
+	old := recordOf("treasury/1")
+	c.join(c.members[0].id)
+	hostSecret := c.members[0].secrets.Host.Secret()
+	if _, err := old.secretShares(hostSecret); err != nil {
+		t.Errorf("the former member's share from the old record: %v, want a share", err)
+	}
+	for _, name := range []string{"treasury/1", "treasury/2"} {
+		if _, err := recordOf(name).secretShares(hostSecret); err == nil {
+			t.Errorf("the former member has a share from the new record of %s", name)
+		}
+	}
+}
+
+func TestReactorReportsThatItsHostSecretIsWrong(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.members[0].secrets, c.members[0].isFaulty = newMember(t, 9).secrets, true
+	c.startAll()
+	c.waitOwing(0)
+	c.node(0).wantWait(WaitFailed, 0)
+}

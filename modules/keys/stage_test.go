@@ -1,0 +1,312 @@
+package keys
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// A stage holds one module without a log, so that a test can choose each operation. It plays the module's environment
+// and its membership.
+//
+// It begins at the start of ceremony 3, in which node 4 joins the members 0 to 3. Session 0 reshares treasury/1, and
+// session 1 reshares the Ed25519 key "ssh".
+type stage struct {
+	testing.TB
+	*script
+	state *Module
+
+	committee module.Committee
+	change    membership.Reconfiguration // its target is nil if no reconfiguration runs
+	blobs     map[module.Hash][]byte
+	events    []module.Event
+	ready     uint64 // the argument of the last call of Ready
+	convicts  []module.MemberID
+}
+
+// A script holds what a real federation has produced for stages. It never changes.
+type script struct {
+	members    []*member
+	committee  module.Committee
+	change     membership.Reconfiguration
+	snapshot   []byte
+	blobs      map[module.Hash][]byte
+	keyRecords map[uint64]statement // by ceremony
+	keyProof   statement            // of treasury/2
+}
+
+var theScript *script
+
+func recordScript(tb testing.TB) *script {
+	c := newCluster(tb, 4, 1)
+	s := &script{blobs: make(map[module.Hash][]byte), keyRecords: make(map[uint64]statement)}
+	listen := func(_ *node, _ module.Local, statements [][]byte) [][]byte {
+		for _, raw := range statements {
+			if st := decode(raw); st.op == opKeyRecord {
+				s.keyRecords[st.ceremony] = st
+			} else if st.op == opKeyProof {
+				s.keyProof = st
+			}
+		}
+		return statements
+	}
+	for _, m := range c.members {
+		m.tamper = listen
+	}
+	c.startAll()
+	c.waitUsable("treasury/1")
+	c.newKey("ssh", rfc9591.Ed25519)
+	c.admit(c.addNode(), "")
+
+	n := c.witness()
+	s.members, s.committee, s.snapshot = c.members, n.replica.Committee(), n.state.Snapshot()
+	s.change, _ = n.roster.Reconfiguration()
+	for _, hash := range n.state.Blobs() {
+		s.blobs[hash] = n.local(Name).Blob(hash)
+	}
+	c.start(4)
+	c.waitUsable("treasury/2")
+	return s
+}
+
+func newStage(tb testing.TB) *stage {
+	if theScript == nil {
+		theScript = recordScript(tb)
+	}
+	s := &stage{TB: tb, script: theScript, committee: theScript.committee, change: theScript.change}
+	s.blobs = maps.Clone(theScript.blobs)
+	s.state = New(s, drivetest.Verify)
+	if err := s.state.Restore(s.snapshot); err != nil {
+		tb.Fatalf("Restore: %v", err)
+	}
+	return s
+}
+
+func (s *stage) Committee() module.Committee   { return s.committee }
+func (s *stage) Version() uint32               { return 1 }
+func (s *stage) IsOpen(module.RequestID) bool  { return true }
+func (s *stage) Emit(event module.Event)       { s.events = append(s.events, event) }
+func (s *stage) Draft([]byte) module.RequestID { panic("the module makes no drafts") }
+func (s *stage) Withdraw(module.RequestID)     { panic("the module makes no drafts") }
+func (s *stage) Ready(number uint64)           { s.ready = number }
+
+func (s *stage) Blob(hash module.Hash) []byte {
+	if !slices.Contains(s.state.Blobs(), hash) {
+		return nil
+	}
+	return s.blobs[hash]
+}
+
+func (s *stage) PutBlob(content []byte) module.Hash {
+	hash := module.Sum("test blob", content)
+	s.blobs[hash] = content
+	return hash
+}
+
+func (s *stage) Reconfiguration() (membership.Reconfiguration, bool) {
+	return s.change, s.change.Target != nil
+}
+
+func (s *stage) Card(id module.MemberID) *membership.Card {
+	return s.members[slices.IndexFunc(s.members, func(m *member) bool { return m.id == id })].card
+}
+
+func (s *stage) Convict(_ module.Env, id module.MemberID, _ string) {
+	s.convicts = append(s.convicts, id)
+}
+
+// unchangedByError runs an operation, and fails the test if it returns an error but had an effect.
+func (s *stage) unchangedByError(operation func() error) error {
+	s.Helper()
+	before, events := s.state.Snapshot(), len(s.events)
+	err := operation()
+	if err != nil && (!bytes.Equal(s.state.Snapshot(), before) || len(s.events) != events) {
+		s.Fatalf("an operation changed the state or emitted an event, and returned the error %q", err)
+	}
+	return err
+}
+
+func (s *stage) apply(from int, raw []byte) error {
+	s.Helper()
+	return s.unchangedByError(func() error { return s.state.Apply(s, s.members[from].id, raw) })
+}
+
+// decide fails the test unless Check and Decide agree.
+func (s *stage) decide(p module.Proposal) error {
+	s.Helper()
+	checked := s.state.Check(s, p)
+	err := s.unchangedByError(func() error { return s.state.Decide(s, p) })
+	if (checked == nil) != (err == nil) {
+		s.Fatalf("Check = %v, but Decide = %v", checked, err)
+	}
+	return err
+}
+
+func (s *stage) request(id module.RequestID, body []byte) error {
+	s.Helper()
+	return s.decide(module.Proposal{Kind: module.Request, ID: id, Body: body})
+}
+
+func (s *stage) find(body []byte) error {
+	s.Helper()
+	return s.decide(module.Proposal{Kind: module.Finding, Body: body})
+}
+
+func (s *stage) want(what string, got, want error) {
+	s.Helper()
+	if !errors.Is(got, want) {
+		s.Fatalf("%s: got error %v, want %v", what, got, want)
+	}
+}
+
+// wantIgnored checks that a statement is neither an error nor has an effect.
+func (s *stage) wantIgnored(what string, from int, raw []byte) {
+	s.Helper()
+	before := s.state.Snapshot()
+	if s.want(what, s.apply(from, raw), nil); !bytes.Equal(s.state.Snapshot(), before) {
+		s.Fatalf("%s changed the state, want it ignored", what)
+	}
+}
+
+func (s *stage) session(index int) (*session, *reshare.Session) {
+	session := s.state.running.sessions[index]
+	params, err := s.state.sessionParams(s, session)
+	s.want("sessionParams", err, nil)
+	return session, params
+}
+
+// dealing returns a member's honest dealing.
+func (s *stage) dealing(index, dealer int) statement {
+	session, params := s.session(index)
+	hostSecret := s.members[dealer].secrets.Host.Secret()
+	var shares [][]byte
+	for _, i := range session.keys {
+		r, err := loadRecord(s, s.state.keys[i].Record)
+		s.want("loadRecord", err, nil)
+		secrets, err := r.secretShares(hostSecret)
+		s.want("secretShares", err, nil)
+		shares = append(shares, secrets[s.state.keys[i].Position])
+	}
+	body, err := params.Deal(dealer, hostSecret[:], shares)
+	s.want("Deal", err, nil)
+	st := statement{op: opDealing, ceremony: s.state.running.number, session: index, body: body}
+	return s.members[dealer].vouch(params, st)
+}
+
+// badDealing returns a member's dealing with a bad share for one receiver.
+func (s *stage) badDealing(index, dealer, victim int) statement {
+	_, params := s.session(index)
+	return s.members[dealer].spoil(params, s.dealing(index, dealer), dealer, victim)
+}
+
+func (s *stage) deal(index int, dealers ...int) {
+	s.Helper()
+	for _, dealer := range dealers {
+		s.want("an honest dealing", s.apply(dealer, s.dealing(index, dealer).encode()), nil)
+	}
+}
+
+// respond returns a participant's response to the t dealings of a session.
+func (s *stage) respond(index, receiver int) response {
+	session, params := s.session(index)
+	job := responseJob{
+		params:     params,
+		finding:    transcriptFinding{ceremony: s.state.running.number, session: index, basis: session.basis()},
+		hostSecret: s.members[receiver].secrets.Host.Secret,
+	}
+	for _, d := range session.dealings {
+		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, s.Blob(d.blob))
+	}
+	r, err := job.run()
+	s.want("the response's job", err, nil)
+	return r
+}
+
+// ack returns a participant's acknowledgement of the transcript in the state.
+func (s *stage) ack(index, receiver int) statement {
+	session, _ := s.session(index)
+	return statement{
+		op: opAck, ceremony: s.state.running.number, session: index,
+		subject: session.transcript, signature: *s.respond(index, receiver).ack,
+	}
+}
+
+// acknowledge decides the transcript of a session if that is due, and applies some acknowledgements.
+func (s *stage) acknowledge(index int, receivers ...int) {
+	s.Helper()
+	if session, _ := s.session(index); session.transcript == none {
+		s.want("the transcript", s.find(s.respond(index, 0).finding), nil)
+	}
+	for _, receiver := range receivers {
+		s.want("an acknowledgement", s.apply(receiver, s.ack(index, receiver).encode()), nil)
+	}
+}
+
+// complete runs ceremony 3 to its end.
+func (s *stage) complete() {
+	s.Helper()
+	s.want("the key record", s.apply(0, s.keyRecords[3].encode()), nil)
+	for index := range 2 {
+		s.deal(index, 0, 1, 2)
+		s.acknowledge(index, 0, 1, 2, 3, 4)
+	}
+	s.state.EndEntry(s)
+}
+
+// switchCommittee applies the closing entry.
+func (s *stage) switchCommittee() {
+	s.committee = module.NewCommittee(s.committee.Federation, s.committee.Number+1, s.change.Target)
+	s.change.Target = nil
+	s.state.Switch(s)
+	s.state.EndEntry(s)
+}
+
+// vouch returns a dealing with the member's identity signature.
+func (m *member) vouch(params *reshare.Session, st statement) statement {
+	st.signature = [64]byte(drivetest.Sign(m.id, evidence.DealingPreimage(params.Federation(), params.ID(), st.body)))
+	return st
+}
+
+// spoil changes the victim's share of the last key in the member's dealing, and repairs all that others can check.
+func (m *member) spoil(params *reshare.Session, st statement, dealer, victim int) statement {
+	body := bytes.Clone(st.body[:len(st.body)-64])
+	body[len(body)-32*(len(params.Receivers())-victim)+16] ^= 1
+
+	// The proof of knowledge is a BIP 340 signature by the encryption nonce, under tags of its own.
+	hostSecret, id, hash := m.secrets.Host.Secret(), params.ID(), sha256.Sum256(body)
+	seed := memberkey.Hash("frostfed/v1/reshare seed", hostSecret[:], id[:])
+	secret, public := evenKey(memberkey.Hash("frostfed/v1/reshare nonce", seed[:]))
+	k, r := evenKey(hash)
+	index := binary.BigEndian.AppendUint32(nil, uint32(dealer))
+	challenge := memberkey.Hash("frostfed/v1/reshare nonce pok/challenge", r, public, id[:], index, hash[:])
+	var e btcec.ModNScalar
+	e.SetBytes(&challenge)
+	z := e.Mul(secret).Add(k).Bytes()
+
+	st.body = slices.Concat(body, r, z[:])
+	return m.vouch(params, st)
+}
+
+// evenKey returns a key pair of BIP 340: the x coordinate, and the secret of the point with an even y.
+func evenKey(seed [32]byte) (*btcec.ModNScalar, []byte) {
+	secret, public := btcec.PrivKeyFromBytes(seed[:])
+	encoded := public.SerializeCompressed()
+	if encoded[0] == 3 {
+		secret.Key.Negate()
+	}
+	return &secret.Key, encoded[1:]
+}
