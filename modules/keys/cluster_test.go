@@ -44,7 +44,7 @@ type cluster struct {
 	muteSigning bool                   // whether signing tasks are left undone
 }
 
-// A member is what survives the restart of a node, besides its disk.
+// A member is what survives the restart of a node, apart from its disk.
 type member struct {
 	secrets *memberkey.Keys
 	card    *membership.Card
