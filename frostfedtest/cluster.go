@@ -7,7 +7,7 @@
 //	signature, err := c.Key("orders").Sign(t.Context(), hash)
 //
 // The members are called "member1", "member2" and so on. The methods of a [Cluster] end the test if they fail, so they
-// must be called from the test's own goroutine.
+// must be called from the test's own goroutine. [Run] gives a cluster to a program that is not a test.
 package frostfedtest
 
 import (
@@ -29,7 +29,7 @@ const timeout = 2 * time.Minute
 
 // A Cluster is a federation on the regtest network. It stops when its test ends.
 type Cluster struct {
-	t       testing.TB
+	t       owner
 	dir     string
 	options []Option
 
@@ -50,7 +50,12 @@ func WithValidator(validator frostfed.Validator) Option {
 // NewCluster founds a federation of n members, and returns once they are ready.
 func NewCluster(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: t.TempDir(), options: options, running: make(map[string]*frostfed.Member)}
+	return newCluster(t, t.TempDir(), n, options)
+}
+
+func newCluster(t owner, dir string, n int, options []Option) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, dir: dir, options: options, running: make(map[string]*frostfed.Member)}
 	t.Cleanup(c.close)
 	founding := frostfed.ByCards{Name: "test", Network: "regtest"}
 	for range n {
@@ -243,7 +248,7 @@ func (c *Cluster) oldest() *frostfed.Member {
 	c.t.Helper()
 	members := c.Members()
 	if len(members) == 0 {
-		c.t.Fatal("frostfedtest: no member is running")
+		c.t.Fatalf("frostfedtest: no member is running")
 	}
 	return members[0]
 }

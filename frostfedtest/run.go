@@ -1,0 +1,59 @@
+package frostfedtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+)
+
+// Run gives a cluster of n members to a program that is not a test, such as a demonstration. When f returns, Run stops
+// the members and deletes their data folders. A method of the cluster that fails ends f, and Run returns that error.
+func Run(ctx context.Context, n int, f func(*Cluster) error, options ...Option) (err error) {
+	dir, err := os.MkdirTemp("", "frostfedtest")
+	if err != nil {
+		return err
+	}
+	p := &program{ctx: ctx}
+	defer func() {
+		for _, cleanup := range slices.Backward(p.cleanups) {
+			cleanup()
+		}
+		err = errors.Join(err, p.err, os.RemoveAll(dir))
+		if value := recover(); value != nil && value != p {
+			panic(value)
+		}
+	}()
+	return f(newCluster(p, dir, n, options))
+}
+
+// An owner is the part of testing.TB that a cluster needs.
+type owner interface {
+	Helper()
+	Context() context.Context
+	Cleanup(func())
+	Errorf(format string, args ...any)
+	Fatalf(format string, args ...any)
+}
+
+// A program owns the cluster of one call of [Run].
+type program struct {
+	ctx      context.Context
+	cleanups []func()
+	err      error // all failures so far
+}
+
+func (p *program) Helper()                  {}
+func (p *program) Context() context.Context { return p.ctx }
+func (p *program) Cleanup(cleanup func())   { p.cleanups = append(p.cleanups, cleanup) }
+
+func (p *program) Errorf(format string, args ...any) {
+	p.err = errors.Join(p.err, fmt.Errorf(format, args...))
+}
+
+// Fatalf unwinds the stack to Run, which recognizes the value.
+func (p *program) Fatalf(format string, args ...any) {
+	p.Errorf(format, args...)
+	panic(p)
+}
