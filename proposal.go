@@ -63,6 +63,12 @@ func (m *Member) View(ctx context.Context, read func()) error {
 	return m.node.View(ctx, func(protocols.Time, *core.Core) { read() })
 }
 
+// ViewUntil is like [Member.View], but calls read again whenever the state may have changed, until read returns true.
+// Use it to wait until this member has applied a change that another member has made.
+func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
+	return m.node.ViewUntil(ctx, read)
+}
+
 // Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. They are then
 // asked again what they want. It must not change the state of a module.
 func (m *Member) Update(ctx context.Context, change func()) error {

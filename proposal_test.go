@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/frostfed/frostfed"
@@ -86,6 +87,13 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 		t.Errorf("events at the other member = %q, want %q", got, want)
 	}
 
+	// The statement is made only after the first look, so ViewUntil must look again.
+	submit := sync.OnceFunc(func() { go func() { _ = m.Submit(ctx, "diary", []byte("d")) }() })
+	must(t, "ViewUntil", c.Member("member2").ViewUntil(ctx, func() bool {
+		submit()
+		return string(diaries["member2"].text) == "aabcd"
+	}))
+
 	c.Stop("member2")
 	without := c.Config("member2")
 	without.Modules = nil
@@ -93,8 +101,8 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 	wantError(t, "Open without the module", err, frostfed.ErrModules)
 	var text string
 	must(t, "View", c.Start("member2").View(ctx, func() { text = string(diaries["member2"].text) }))
-	if text != "aabc" {
-		t.Errorf("the diary after a restart = %q, want aabc", text)
+	if text != "aabcd" {
+		t.Errorf("the diary after a restart = %q, want aabcd", text)
 	}
 
 	wantUnknown(t, "Submit that makes the module panic", m.Submit(ctx, "diary", []byte("!")), frostfed.ErrHalted)

@@ -97,3 +97,8 @@ func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, c *core
 		return nil
 	})
 }
+
+// ViewUntil runs read as View does, and again after each batch, until read returns true.
+func (d *Daemon) ViewUntil(ctx context.Context, read func() (done bool)) error {
+	return d.await(ctx, func(turn) (bool, error) { return read(), nil })
+}
