@@ -57,6 +57,9 @@ func (l *lineage) successor(s succession) module.Committee {
 
 // continues reports whether the newest committee has certified a succession.
 func (l *lineage) continues(s succession) bool {
+	if l.at(s.slot).ID != l.newest().ID {
+		return false // The keys of a past committee must not be able to name a successor for the newest committee.
+	}
 	entry := l.certified(s.slot, s.proof)
 	return entry != nil && entry.NextCommittee == l.successor(s).ID
 }
