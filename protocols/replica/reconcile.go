@@ -31,16 +31,26 @@ func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *problemSet, out *Effects) protocols.Time {
 	deadline := r.reviewer.track(now, out)
 
-	// The operator's acts come first, which is how operator.confirm recognizes them. Relays come last, because a guest
-	// can make the log skip what follows its statement (R3).
+	// The operator's acts come first, which is how operator.confirm recognizes them.
 	acts := r.operator.ops()
 	ops := fill(nil, acts, maxOpsSize-reviewsSize)
 	ops = fill(ops, d.statements, maxOpsSize-reviewsSize)
 	ops = append(ops, r.reviewer.votes(now, acts, problems, out)...)
-	ops = fill(ops, r.relay.ops(r.state), maxOpsSize)
+	needed := ops
+
+	// Relays come last, because a guest can make the log skip what follows its statement (R3). Guests get only the
+	// upper half of this member's budget, and otherwise the room that a command pays for in any case (R8).
+	relays := r.relay.ops(r.state)
+	if surplusAt := r.mempool[r.seat.self].budget.When(authorBurst / 2); now >= surplusAt {
+		ops = fill(ops, relays, maxOpsSize)
+		needed = ops
+	} else if len(relays) > 0 {
+		ops = fill(ops, relays, minCommandCost-commandOverhead-len(d.findings)*hashSize)
+		deadline = min(deadline, surplusAt)
+	}
 
 	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
-	if r.needsCommand(d.findings, ops) || r.seat.pending == nil && now >= heartbeatAt {
+	if r.needsCommand(d.findings, needed) || r.seat.pending == nil && now >= heartbeatAt {
 		problems.add(Name, "signature", r.sendCommand(now, d, ops, out))
 	}
 	if now < heartbeatAt {
