@@ -50,7 +50,7 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 	slot, committee := r.state.slot, r.state.committee
 	x, err := r.state.apply(entry, r.history.blobs.content)
 	if err != nil {
-		r.state.slot = slot
+		r.state.slot = slot // Status and Halted name the entry that could not be applied.
 		return err
 	}
 	out.Out = append(out.Out, x.events...)
@@ -153,11 +153,8 @@ func (r *Replica) stop(reason error, out *Effects) {
 
 // release emits Released when a departed member may switch off (M7). A node that has applied again must stay.
 func (r *Replica) release(out *Effects) {
-	isGuest := func(m module.Module) bool {
-		host, ok := m.(module.Host)
-		return ok && host.IsGuest(r.cfg.Self)
-	}
-	isReleased := r.lineage.hasReleased(r.cfg.Self, r.state.slot) && !slices.ContainsFunc(r.state.modules(), isGuest)
+	isHost := func(m module.Module) bool { return isGuest(m, r.cfg.Self) }
+	isReleased := r.lineage.hasReleased(r.cfg.Self, r.state.slot) && !slices.ContainsFunc(r.state.modules(), isHost)
 	if isReleased && !r.isReleased {
 		out.Out = append(out.Out, Released{})
 	}

@@ -25,6 +25,14 @@ func seeds(short uint64) uint64 {
 	return short
 }
 
+// sizes returns the sizes of committees for an expensive test.
+func sizes() []int {
+	if *full {
+		return []int{4, 7}
+	}
+	return []int{4}
+}
+
 // Durations in virtual time.
 const (
 	timeLimit = 2 * minute
@@ -34,18 +42,19 @@ const (
 // startDate is the wall clock at time 0, in Unix milliseconds.
 const startDate = 1_800_000_000_000
 
-var testCharter = []ModuleVersion{{rosterName, 1}, {"chain", 1}, {payoutName, 1}}
+var testCharter = []ModuleVersion{{rosterName, 1}, {"chain", 1}, {payoutName, 1}, {vaultName, 1}}
 
 // autoLimit is the largest payout that members approve without their operator, in satoshis.
 const autoLimit = 1_000_000
 
-// A cluster is a federation in virtual time that runs the roster, chain and payout modules. It fails the test if
+// A cluster is a federation in virtual time that runs the toy modules. It fails the test if
 // two nodes reach different states, if a request ends twice, or if an honest member pays a reference twice, is blamed,
 // halts, or lists or applies a finding that is not on its disk. Honest leavers switch off as soon as they are released.
 type cluster struct {
 	*drivetest.World[*Replica, module.Event]
 	founders module.Committee
-	members  []*member // the founders, then the other nodes
+	patience protocols.Time // of the roster's reactors
+	members  []*member      // the founders, then the other nodes
 
 	configure func(i int, cfg *Config)           // if set, adjusts the configuration at each start
 	drop      func(from, to int, m message) bool // if set, selects messages that are not delivered
@@ -62,9 +71,12 @@ type member struct {
 	node   *fakeNode
 	chain  *toyChain
 	roster *toyRoster
+	vault  *toyVault
+	keeper *vaultReactor
 	ended  map[module.RequestID]Outcome
 
-	events []module.Event // of the running process
+	events  []module.Event  // of the running process
+	tickets map[Ticket]bool // that the running process has confirmed
 
 	isReleased bool
 	isRestored bool                  // whether the next start is the first from a backup
@@ -94,6 +106,7 @@ func newCluster(tb testing.TB, n int, seed uint64) *cluster {
 	c := &cluster{
 		World:    drivetest.New[*Replica, module.Event](tb, seed),
 		founders: newCommittee(n),
+		patience: patience,
 		faulty:   make(map[int]bool),
 		sent:     make(map[messageKind]traffic),
 	}
@@ -127,13 +140,16 @@ func (c *cluster) addNode() int {
 	return i
 }
 
-func (c *cluster) newReplica(i int, records []protocols.Record) (*Replica, Effects) {
+// config returns the configuration for a new process of a node, with new modules.
+func (c *cluster) config(i int) Config {
 	self := idOf(i)
 	m := c.members[i]
 	m.roster = newToyRoster(c.founders.Members)
 	m.chain = newToyChain()
+	m.vault, m.keeper = &toyVault{oldest: 1, newest: 1}, &vaultReactor{}
 	payouts := newToyPayouts(m.chain)
 	m.events = nil
+	m.tickets = make(map[Ticket]bool)
 	m.paid = make(map[string]payoutList)
 	m.ended = make(map[module.RequestID]Outcome)
 
@@ -142,9 +158,10 @@ func (c *cluster) newReplica(i int, records []protocols.Record) (*Replica, Effec
 		Founders: c.founders,
 		Charter:  testCharter,
 		Modules: []module.Instance{
-			{Module: m.roster, Reactor: newRosterReactor(m.roster, self, patience)},
+			{Module: m.roster, Reactor: newRosterReactor(m.roster, self, c.patience)},
 			{Module: m.chain, Reactor: newChainReactor(m.chain, self, m.node)},
 			{Module: payouts, Reactor: newPayoutReactor(payouts, autoLimit)},
+			{Module: m.vault, Reactor: m.keeper},
 		},
 		Sign: func(preimage []byte) (signature, error) {
 			if c.faulty[i] && bytes.Contains(preimage, []byte(tagCommand)) {
@@ -165,7 +182,11 @@ func (c *cluster) newReplica(i int, records []protocols.Record) (*Replica, Effec
 	if c.configure != nil {
 		c.configure(i, &cfg)
 	}
-	r, effects, err := New(cfg, records)
+	return cfg
+}
+
+func (c *cluster) newReplica(i int, records []protocols.Record) (*Replica, Effects) {
+	r, effects, err := New(c.config(i), records)
 	if err != nil {
 		c.Fatalf("New(member %d): %v", i, err)
 	}
@@ -207,6 +228,11 @@ func (c *cluster) record(i int, event module.Event) {
 		if !c.faulty[i] && !c.hasOnDisk(i, event.Finding) {
 			c.Fatalf("member %d applied %v, which is not on its disk", i, event.Finding)
 		}
+	case Confirmed:
+		if m.tickets[event.Ticket] {
+			c.Fatalf("member %d: ticket %d ended twice", i, event.Ticket)
+		}
+		m.tickets[event.Ticket] = true
 	case Ended:
 		if earlier, twice := m.ended[event.ID]; twice {
 			c.Fatalf("member %d: request %d was %s and then %s", i, event.ID, earlier, event.Outcome)
@@ -421,7 +447,8 @@ func (c *cluster) inject(bad int, cmd Command, members ...int) {
 	}
 }
 
-// intercept runs f, and keeps the command that a member then signs out of the log, as if it had reached only a faulty member.
+// intercept runs f, and keeps the command that a member then signs out of the log, as if it had reached only a faulty
+// member.
 func (c *cluster) intercept(i int, f func()) Command {
 	c.Helper()
 	r := c.Nodes[i].M

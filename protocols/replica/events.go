@@ -78,7 +78,8 @@ type Objected struct {
 }
 
 // Failed is the event for a local problem that keeps this member from submitting something, such as a reactor that
-// panics or a statement that the log refuses. The replica keeps trying, and lists the problem in its [Status].
+// panics or a statement that the log refuses. The replica tries again when it next consults the reactors, and lists
+// the problem in its [Status] until it is gone.
 type Failed struct{ Err error }
 
 // Gap is the event for a snapshot from a peer that has replaced the state. This node never emits the events of the

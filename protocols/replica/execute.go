@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -240,7 +241,7 @@ func (e env) PutBlob(content []byte) module.Hash {
 }
 
 func (e env) Draft(body []byte) module.RequestID {
-	r := &request{module: e.name, body: newChunked(body)}
+	r := &request{module: e.name, body: newChunked(bytes.Clone(body))}
 	e.state.requests.add(r)
 	e.Emit(Opened{r.export(e.state.committee)})
 	return r.id

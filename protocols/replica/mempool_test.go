@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func TestMempoolBatch(t *testing.T) {
+// TestLeaderTakesLongestWaitingAuthors checks rule R8: the longest waiting authors go first, each within its budget.
+func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 	small := func(author int, seq uint64) *Command { return &Command{Author: author, Seq: seq} }
 	large := func(author int, seq uint64) *Command {
 		return &Command{Author: author, Seq: seq, Ops: []Op{{Body: strings.Repeat("x", 200<<10)}}}

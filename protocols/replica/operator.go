@@ -46,7 +46,8 @@ func (r *Replica) Open(now protocols.Time, name string, request []byte, options 
 	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= r.cfg.Date() {
 		return 0, ErrExpired
 	}
-	if err := r.state.check(name, module.Proposal{Kind: module.Request, Body: request, Author: r.cfg.Self}); err != nil {
+	proposal := module.Proposal{Kind: module.Request, Body: request, Author: r.cfg.Self}
+	if err := r.state.check(name, proposal); err != nil {
 		return 0, err
 	}
 	return r.act(now, openOps(name, request, options)...)

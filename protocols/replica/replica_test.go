@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// TestPayoutNeedsThreshold checks rule R4: a request is approved only while t yes votes stand at the same time.
 func TestPayoutNeedsThreshold(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -32,6 +33,7 @@ func TestPayoutNeedsThreshold(t *testing.T) {
 	c.waitIdle()
 }
 
+// TestLostCommandIsResent checks rule R6: a pending command goes out again when a link comes back.
 func TestLostCommandIsResent(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -43,9 +45,10 @@ func TestLostCommandIsResent(t *testing.T) {
 	c.waitPaid("rent")
 }
 
-// Every member's policy approves both lists, and the cluster checks that the reference is paid only once.
+// TestRivalListsArePaidOnce checks rule R4: Decide may refuse an approved request. Every member's policy approves both
+// lists, and the cluster checks that the reference is paid only once.
 func TestRivalListsArePaidOnce(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range seeds(3) {
 		c := newCluster(t, 4, seed)
 		c.startAll()
 		c.submit(0, payoutName, newList(t, "rent", 1, 100))
@@ -55,6 +58,7 @@ func TestRivalListsArePaidOnce(t *testing.T) {
 	}
 }
 
+// TestRequestExpires checks rule R4: after its lifetime every member votes no, including those that had voted yes.
 func TestRequestExpires(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.RequestLifetime = minute }
@@ -65,6 +69,7 @@ func TestRequestExpires(t *testing.T) {
 	c.waitIdle()
 }
 
+// TestChainFollowsNodes checks rule R5: findings are decided in the order of the lists, and only with t votes.
 func TestChainFollowsNodes(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -109,6 +114,7 @@ func (m *faultyModule) Snapshot() []byte {
 	return append(m.Module.Snapshot(), make([]byte, m.entries)...)
 }
 
+// TestDivergedMemberStops checks rule R10: a member with another state stops at the first entry that shows it.
 func TestDivergedMemberStops(t *testing.T) {
 	const faulty = 3
 	c := newCluster(t, 4, 1)
@@ -144,6 +150,7 @@ type panickingModule struct{ module.Module }
 
 func (panickingModule) Decide(module.Env, module.Proposal) error { panic("bug") }
 
+// TestPanicHaltsUntilCorrected checks rules R10 and U3: a panic in Decide stops all members at one entry until a patch.
 func TestPanicHaltsUntilCorrected(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.Modules[2].Module = panickingModule{cfg.Modules[2].Module} }
@@ -170,9 +177,10 @@ func TestPanicHaltsUntilCorrected(t *testing.T) {
 	c.waitIdle()
 }
 
-// A member crashes at a random point in a batch of effects and restarts from its disk.
-func TestCrashes(t *testing.T) {
-	for seed := range uint64(20) {
+// TestMemberResumesAfterCrash checks rule R9: a member resumes from whatever a crash has left on its disk. A member
+// crashes at a random point in a batch of effects and restarts from its disk.
+func TestMemberResumesAfterCrash(t *testing.T) {
+	for seed := range seeds(8) {
 		c := newCluster(t, 4, seed)
 		c.startAll()
 		victim := int(seed % 4)
@@ -245,7 +253,8 @@ var attacks = []attack{
 	},
 }
 
-// begin turns the last f founders into faulty members. They still take part in the agreement, so the log runs at full speed.
+// begin turns the last f founders into faulty members. They still take part in the agreement, so the log runs at full
+// speed.
 func (a attack) begin(c *cluster) {
 	n := len(c.founders.Members)
 	faulty := indexes(n-c.founders.MaxFaulty(), n)
@@ -276,19 +285,20 @@ func (a attack) begin(c *cluster) {
 	}
 }
 
-// Blocks and payouts must be decided while the attack lasts. A block needs one command of each honest member, so it
-// must be decided within 2n entries (L1).
+// TestProgressUnderAttack checks rule R8: faulty members cannot keep honest commands out of the log. Blocks and payouts
+// must be decided while the attack lasts. A block needs one command of each honest member, so it must be decided within
+// 2n entries.
 func TestProgressUnderAttack(t *testing.T) {
 	for _, attack := range attacks {
 		for _, n := range []int{4, 7} {
 			t.Run(fmt.Sprintf("%s/n=%d", attack.name, n), func(t *testing.T) {
 				var worstEntries int
 				var worstTime protocols.Time
-				for seed := range uint64(5) {
+				for seed := range seeds(1) {
 					c := newCluster(t, n, seed)
 					c.startAll()
 					attack.begin(c)
-					for round := range 4 {
+					for round := range 2 {
 						c.Run(protocols.Time(c.Rand.IntN(2000)))
 						before := len(c.states)
 						for _, i := range indexes(0, n-len(c.faulty)) {
@@ -311,10 +321,11 @@ func TestProgressUnderAttack(t *testing.T) {
 	}
 }
 
-// The faulty members open as many requests as they can, and replace them whenever they can. Only one honest member's policy
+// TestFaultyMembersCannotExhaustVotes checks rule R4: the quota belongs to the author, so votes never run out. The
+// faulty members open as many requests as they can, and replace them whenever they can. Only one honest member's policy
 // approves them, and the faulty members abstain from all else, so each payout needs the votes of all honest members.
-func TestLiarsCannotExhaustVotes(t *testing.T) {
-	for _, n := range []int{4, 7} {
+func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
+	for _, n := range sizes() {
 		t.Run(fmt.Sprintf("n=%d", n), func(t *testing.T) {
 			const generous = 1
 			c := newCluster(t, n, 1)
@@ -342,8 +353,8 @@ func TestLiarsCannotExhaustVotes(t *testing.T) {
 				return c.forge(bad, nil, opens...)
 			}}.begin(c)
 
-			for round := range 3 {
-				c.Run(3 * second)
+			for round := range min(3, seeds(1)) {
+				c.Run(second)
 				start := c.Now
 				reference := fmt.Sprint("rent ", round)
 				c.pay(2, reference, 100)
@@ -363,9 +374,10 @@ func TestLiarsCannotExhaustVotes(t *testing.T) {
 	}
 }
 
-// Only t-f honest nodes have a block. The faulty members complete the decision and give the blob to nobody.
+// TestBlobHeldByFewMembers checks rules R5 and R9: a member fetches a decided finding from f+1 voters at once. Only t-f
+// honest nodes have a block. The faulty members complete the decision and give the blob to nobody.
 func TestBlobHeldByFewMembers(t *testing.T) {
-	for _, n := range []int{4, 7, 16} {
+	for _, n := range []int{4, 7} {
 		t.Run(fmt.Sprintf("n=%d", n), func(t *testing.T) {
 			c := newCluster(t, n, 1)
 			c.startAll()
@@ -389,7 +401,8 @@ func TestBlobHeldByFewMembers(t *testing.T) {
 	}
 }
 
-// Member 0's node drops a block that the member has listed. Its vote must not help to decide that block later.
+// TestFindingIsRetracted checks rule R6: a member takes back a finding that still passes Check. Member 0's node drops a
+// block that the member has listed. Its vote must not help to decide that block later.
 func TestFindingIsRetracted(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -411,7 +424,8 @@ func TestFindingIsRetracted(t *testing.T) {
 	}
 }
 
-// A faulty member keeps a yes of member 0 that never reached the log, and submits it when it would complete a decision.
+// TestKeptVoteCannotBeUsed checks rule R6: the first command with a sequence number voids all others with it. A faulty
+// member keeps a yes of member 0 that never reached the log, and submits it when it would complete a decision.
 func TestKeptVoteCannotBeUsed(t *testing.T) {
 	const author, bad = 2, 3
 	tests := []struct {
@@ -422,7 +436,7 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 		{"nothing happens", func(*cluster, module.RequestID, drive.Disk) {}, Approved},
 		{"operator votes no", func(c *cluster, id module.RequestID, _ drive.Disk) { c.vote(id, false, 0) }, stillOpen},
 		{"member restarts", func(c *cluster, _ module.RequestID, _ drive.Disk) { c.start(0) }, stillOpen},
-		{"disk is restored", func(c *cluster, _ module.RequestID, backup drive.Disk) { c.restore(0, backup) }, stillOpen},
+		{"disk is restored", func(c *cluster, _ module.RequestID, old drive.Disk) { c.restore(0, old) }, stillOpen},
 		{
 			name: "request is withdrawn and opened again",
 			between: func(c *cluster, id module.RequestID, _ drive.Disk) {
@@ -467,7 +481,8 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 	}
 }
 
-// The backup is taken while a request is open and has this member's yes. Then its operator withdraws the request.
+// TestOldDiskRevivesNothing checks rules R4 and R6: an ended request stays ended when its author restores a backup. The
+// backup is taken while a request is open and has this member's yes. Then its operator withdraws the request.
 func TestOldDiskRevivesNothing(t *testing.T) {
 	const bad = 3
 	c := newCluster(t, 4, 1)

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A snapshot is the state as a tree of blobs (R9):
+// This file turns the state into a snapshot and back. A snapshot is a tree of blobs (R9):
 //
 //	root     the hashes of the image's chunks; the hash of the root is the state hash
 //	image    the ledger and the modules' snapshots, which name the leaves by hash

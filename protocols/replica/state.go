@@ -203,11 +203,13 @@ func (s *state) checkFinding(blob []byte) error {
 // hosts reports whether the module that an encoded payload names accepts statements of a guest.
 func (s *state) hosts(guest module.MemberID, data []byte) bool {
 	var p payload
-	if !codec.Read(data, p.form) || s.versions.of(p.module) == 0 {
-		return false
-	}
-	host, ok := s.installed[p.module].(module.Host)
-	return ok && host.IsGuest(guest)
+	return codec.Read(data, p.form) && s.versions.of(p.module) > 0 && isGuest(s.installed[p.module], guest)
+}
+
+// isGuest reports whether a module accepts statements of a node outside the committee.
+func isGuest(m module.Module, id module.MemberID) bool {
+	host, ok := m.(module.Host)
+	return ok && host.IsGuest(id)
 }
 
 // parseRelay decodes a guest's statement, and checks that its module hosts the guest and that the guest signed it.

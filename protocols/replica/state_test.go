@@ -17,7 +17,8 @@ func newTestState(tb testing.TB) *state {
 	tb.Helper()
 	blocks := newToyChain()
 	founders := newCommittee(4)
-	modules := []module.Module{newToyRoster(founders.Members), blocks, newToyPayouts(blocks)}
+	vault := &toyVault{oldest: 1, newest: 1}
+	modules := []module.Module{newToyRoster(founders.Members), blocks, newToyPayouts(blocks), vault}
 	s, err := newState(founders, testCharter, modules, drivetest.Verify)
 	if err != nil {
 		tb.Fatalf("NewState: %v", err)
@@ -63,7 +64,8 @@ func openList(tb testing.TB, reference string, outputs int) Op {
 	return openOp(payoutName, newList(tb, reference, outputs, 5*autoLimit))
 }
 
-func TestValidate(t *testing.T) {
+// TestEntryValidityIgnoresOperations checks rules R1 and R2: what makes an entry valid.
+func TestEntryValidityIgnoresOperations(t *testing.T) {
 	committee := newCommittee(4)
 	otherCommittee := module.Committee{ID: module.Hash{2}, Members: committee.Members}
 	tests := []struct {
@@ -99,6 +101,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
+// TestApplySkipsBadOperations checks rule R3: a bad operation is skipped with its reason, and harms no other command.
 func TestApplySkipsBadOperations(t *testing.T) {
 	var tooMany, tooLarge []opsByAuthor
 	for i := range MaxOpenRequests / 256 {
@@ -146,6 +149,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 	}
 }
 
+// TestRequestEndsOnce checks rule R4: however the votes arrive, a request has at most one outcome.
 func TestRequestEndsOnce(t *testing.T) {
 	open := []Op{openList(t, "rent", 1)}
 	yes, no, withdraw := []Op{requestOp(OpYes, 1)}, []Op{requestOp(OpNo, 1)}, []Op{requestOp(OpWithdraw, 1)}
@@ -178,7 +182,9 @@ func TestRequestEndsOnce(t *testing.T) {
 	}
 }
 
-func TestTallyDecisions(t *testing.T) {
+// TestFindingsAreOrderedByMedianPosition checks rule R5: each voter counts once, and the median position orders the
+// decisions.
+func TestFindingsAreOrderedByMedianPosition(t *testing.T) {
 	a, b := module.Hash{1}, module.Hash{2}
 	tests := []struct {
 		name  string
@@ -197,7 +203,8 @@ func TestTallyDecisions(t *testing.T) {
 	}
 }
 
-func TestCommandSize(t *testing.T) {
+// TestCommandSizeMatchesEncoding checks rule R3: the size that limits a command is the size of its encoding.
+func TestCommandSizeMatchesEncoding(t *testing.T) {
 	cmd := Command{Findings: []module.Hash{{}}, Ops: []Op{{}, requestOp(OpYes, 1)}}
 	entry := Entry{Commands: []Command{cmd}}
 	if got, want := entryOverhead+cmd.size(), len(codec.Write(entry.form)); got != want {
@@ -205,7 +212,8 @@ func TestCommandSize(t *testing.T) {
 	}
 }
 
-// One author has more requests than fit in a command. A later request of another author must not wait for them.
+// TestAuthorsAreReviewedInTurn checks rule R4: members review the authors in turn. One author has more requests than
+// fit in a command. A later request of another author must not wait for them.
 func TestAuthorsAreReviewedInTurn(t *testing.T) {
 	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
 	var flood []Op

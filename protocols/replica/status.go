@@ -159,7 +159,7 @@ func (s *state) versionStatus() []VersionStatus {
 	}
 	return protocols.Map(names, func(name string) VersionStatus {
 		r := rangeOf(s.installed[name])
-		return VersionStatus{ModuleVersion: ModuleVersion{name, s.versions.of(name)}, Oldest: r.oldest, Newest: r.newest}
+		return VersionStatus{ModuleVersion{name, s.versions.of(name)}, r.oldest, r.newest}
 	})
 }
 

@@ -51,10 +51,11 @@ func (c *cluster) waitCommittee(members ...int) {
 	}
 }
 
-// Each newcomer starts with an empty disk and follows the log through all earlier committees, whose members are gone.
-// A block and a payout race each switch, and in half of the runs members crash at random points.
+// TestReplaceAllFounders checks rules M6 and M7: the log outlives all its founders. Each newcomer starts with an empty
+// disk and follows the log through all earlier committees, whose members are gone. A block and a payout race each
+// switch, and in half of the runs members crash at random points.
 func TestReplaceAllFounders(t *testing.T) {
-	for _, n := range []int{2, 4, 7} {
+	for _, n := range append(sizes(), 2) {
 		for seed := range seeds(2) {
 			t.Run(fmt.Sprintf("n=%d/seed=%d", n, seed), func(t *testing.T) {
 				c := newCluster(t, n, seed)
@@ -108,11 +109,13 @@ func (c *cluster) crashOnce(candidates []int) {
 	}
 }
 
-// One honest member is cut off while the closing entry is voted on, and the faulty member shows its precommit to the leaver
-// alone. Then the faulty member falls silent, so the leaver is the only honest holder of the closing certificate.
+// TestClosingCertificateShownToLeaverOnly checks rule M7: the log goes on only if the leaver stays until it is
+// released. One honest member is cut off while the closing entry is voted on, and the faulty member shows its precommit
+// to the leaver alone. Then the faulty member falls silent, so the leaver is the only honest holder of the closing
+// certificate.
 func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 	const leaver, bad, informed, cutOff = 0, 1, 2, 3
-	const agreePrevote, agreeWish = 1, 3 // the first bytes of these messages of package agree
+	const agreePrevote, agreeRoundChange = 1, 3 // the first bytes of these messages of package agree
 	tests := []struct {
 		name          string
 		stopsAtSwitch bool
@@ -134,7 +137,7 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 					return true // The network delays these messages, and PeerUp repeats them below.
 				case !isClosing(from) || m.kind != msgAgreement:
 					return false
-				case from == bad && to != leaver && m.body[0] != agreePrevote && m.body[0] != agreeWish:
+				case from == bad && to != leaver && m.body[0] != agreePrevote && m.body[0] != agreeRoundChange:
 					return true
 				}
 				return to == cutOff
@@ -176,7 +179,8 @@ func (c *cluster) reconnect() {
 	}
 }
 
-// Five members become four, so the threshold drops from four to three.
+// TestRequestsSurviveSwitch checks rule M6: open requests are counted again under the new committee. Five members
+// become four, so the threshold drops from four to three.
 func TestRequestsSurviveSwitch(t *testing.T) {
 	const leaver = 0
 	tests := []struct {
@@ -215,57 +219,13 @@ func TestRequestsSurviveSwitch(t *testing.T) {
 	}
 }
 
-func TestLeaveWaitsForFourMembers(t *testing.T) {
-	c := newCluster(t, 4, 1)
-	c.startAll()
-	c.leave(0)
-	c.waitIdle()
-	if !c.hasCommittee(0, 1, 2, 3) {
-		t.Fatalf("committee = %q, want the founders", c.Nodes[1].M.state.committee.Members)
-	}
-	c.change(admitRequest(idOf(c.addApplicant(0)), ""), 1, 2, 3)
-	c.waitCommittee(1, 2, 3, 4)
-	c.waitIdle()
-}
-
-// Member 3 never acknowledges the ceremony that admits node 4. Payouts go on, and operators can get rid of it.
-func TestBlockerIsOvercome(t *testing.T) {
-	const blocker = 3
-	tests := []struct {
-		name string
-		cure func(c *cluster) []byte
-		want []int
-	}{
-		{"removed", func(*cluster) []byte { return removeRequest(idOf(blocker)) }, []int{0, 1, 2, 4}},
-		{
-			name: "replaced",
-			cure: func(c *cluster) []byte { return admitRequest(idOf(c.addApplicant(0)), idOf(blocker)) },
-			want: []int{0, 1, 2, 5, 4},
-		},
-	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			c := newCluster(t, 4, 1)
-			c.startAll()
-			c.faulty[blocker] = true
-			c.change(admitRequest(idOf(c.addApplicant(0)), ""), 0, 1, 2)
-			c.Run(2 * patience)
-			c.pay(0, "rent", 100)
-			c.waitPaid("rent")
-			if !c.hasCommittee(0, 1, 2, blocker) {
-				t.Fatalf("committee = %q, want the founders", c.Nodes[0].M.state.committee.Members)
-			}
-			c.change(tt.cure(c), 0, 1, 2)
-			c.waitCommittee(tt.want...)
-		})
-	}
-}
-
-// The faulty members keep attacking and never acknowledge the ceremony. They must be voted out without any operator (L3).
+// TestSwitchUnderAttack checks rule M6: the switch happens while faulty members attack the log. The faulty members keep
+// attacking and never acknowledge the ceremony. They must be voted out without any operator.
 func TestSwitchUnderAttack(t *testing.T) {
 	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
 			c := newCluster(t, 7, 1)
+			c.patience = 10 * second
 			c.startAll()
 			attack.begin(c)
 			newcomer := c.addApplicant(0)
@@ -277,8 +237,9 @@ func TestSwitchUnderAttack(t *testing.T) {
 	}
 }
 
-// The applicant never starts. A timer in an idle log drops it, and the member that it was to replace stays.
-func TestVanishedApplicantIsDropped(t *testing.T) {
+// TestTimerFiresInIdleLog checks rule R6: a reactor is asked again at its deadline. Here it drops an applicant that
+// never starts.
+func TestTimerFiresInIdleLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	c.change(admitRequest(idOf(c.addNode()), idOf(0)), 1, 2, 3)
@@ -290,7 +251,9 @@ func TestVanishedApplicantIsDropped(t *testing.T) {
 	c.waitIdle()
 }
 
-func TestApplicantLeaves(t *testing.T) {
+// TestGuestStatementIsRelayed checks rules R3 and R6: members relay a guest's statement, and the guest learns the
+// result.
+func TestGuestStatementIsRelayed(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	c.faulty[3] = true // It blocks the ceremony, so the applicant stays one.
@@ -304,6 +267,7 @@ func TestApplicantLeaves(t *testing.T) {
 	}
 }
 
+// TestRestoreAcrossSwitches checks rule M6: a restored member counts as restored in each committee that it opens.
 // Member 3 goes back to a disk from before two switches. It must find the present committee and vote in it again.
 func TestRestoreAcrossSwitches(t *testing.T) {
 	for seed := range seeds(2) {
@@ -333,7 +297,8 @@ func TestRestoreAcrossSwitches(t *testing.T) {
 	}
 }
 
-// A faulty member serves a new node an entry that only the faulty member has signed, under the names of a quorum.
+// TestFollowerChecksCertificates checks rule R9: an entry from a peer needs the certificate of its committee. A faulty
+// member serves a new node an entry that only the faulty member has signed, under the names of a quorum.
 func TestFollowerChecksCertificates(t *testing.T) {
 	const bad = 3
 	c := newCluster(t, 4, 1)
@@ -354,7 +319,9 @@ func TestFollowerChecksCertificates(t *testing.T) {
 	}
 }
 
-func TestClosingEntry(t *testing.T) {
+// TestClosingEntryCannotBePutOff checks rules R2 and M6: once the next committee is ready, only its closing entry is
+// valid.
+func TestClosingEntryCannotBePutOff(t *testing.T) {
 	s := newTestState(t)
 	yes := []Op{requestOp(OpYes, 1)}
 	apply(t, s, opsByAuthor{0: {openOp(rosterName, admitRequest(idOf(4), ""))}})

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds a toy governor. Members admit applicants and remove members by request. The module then fixes a target,
-// and hands over once every member of the target has acknowledged it.
+// This file holds a toy governor. Members admit applicants and remove members by request. The module then fixes a
+// target, and hands over once every member of the target has acknowledged it.
 
 // rosterName identifies the module in the log.
 const rosterName = "roster"

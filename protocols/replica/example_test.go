@@ -1,0 +1,87 @@
+package replica_test
+
+import (
+	"errors"
+	"fmt"
+	"log"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// registry is a third party's module: a set of names, each of which the federation grants once.
+type registry struct {
+	granted []string // oldest first; no duplicates
+}
+
+func (r *registry) Name() string        { return "example.com/registry" }
+func (r *registry) EndEntry(module.Env) {}
+
+func (r *registry) Snapshot() []byte              { return codec.Write(r.form) }
+func (r *registry) Restore(snapshot []byte) error { return codec.Parse(snapshot, r.form) }
+
+func (r *registry) form(c *codec.Codec) {
+	codec.List(c, 4, &r.granted, func(name *string) { codec.Bytes(c, 3, name) })
+}
+
+func (r *registry) Apply(module.Env, module.MemberID, []byte) error { return errors.ErrUnsupported }
+
+func (r *registry) Check(_ module.View, p module.Proposal) error {
+	if p.Kind != module.Request || slices.Contains(r.granted, string(p.Body)) {
+		return errors.New("not a request for a free name")
+	}
+	return nil
+}
+
+func (r *registry) Decide(env module.Env, p module.Proposal) error {
+	if err := r.Check(env, p); err != nil {
+		return err
+	}
+	r.granted = append(r.granted, string(p.Body))
+	env.Emit(granted(p.Body))
+	return nil
+}
+
+// granted is the registry's event.
+type granted string
+
+// registrar is one member's reactor. Its policy approves any long name.
+type registrar struct{}
+
+func (registrar) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+func (registrar) Review(_ module.Local, request module.Proposal) error {
+	if len(request.Body) < 4 {
+		return errors.New("short names are reserved")
+	}
+	return nil
+}
+
+// Four members run a name registry. Two of them receive requests; the others learn of the names from the log.
+func Example() {
+	var members []module.Instance
+	for range 4 {
+		members = append(members, module.Instance{Module: &registry{}, Reactor: registrar{}})
+	}
+	events := runUntilIdle(members, func(replicas []*replica.Replica) {
+		for i, names := range [][]string{{"alice", "bob"}, {"alice", "carol"}} {
+			for _, name := range names {
+				_, err := replicas[i].Open(0, "example.com/registry", []byte(name), replica.OpenOptions{})
+				if err != nil {
+					log.Fatal(err)
+				}
+			}
+		}
+	})
+
+	for _, event := range events[3] {
+		if name, ok := event.(granted); ok {
+			fmt.Println("granted", name)
+		}
+	}
+	// Output:
+	// granted alice
+	// granted carol
+}

@@ -1,0 +1,381 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// TestOperatorLearnsWhyActWasSkipped checks rule R6: each ticket ends with what the log did with the act.
+func TestOperatorLearnsWhyActWasSkipped(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	r := c.Nodes[0].M
+	open := func(body, key string) Ticket {
+		return c.must(r.Open(c.Now, vaultName, []byte(body), OpenOptions{Key: key}))
+	}
+	c.confirmed(0, open("first", "key"))
+	tests := []struct {
+		name   string
+		ticket Ticket
+		id     module.RequestID
+		err    error
+	}{
+		{"the same again", open("first", "key"), 1, ErrAlreadyOpen},
+		{"other content with the same key", open("second", "key"), 1, ErrKeyInUse},
+		{"the same content with another key", open("first", "other"), 2, nil},
+		{"refused statement", c.must(r.Submit(c.Now, vaultName, []byte("?"))), 0, errVault},
+		{"vote", c.must(r.Vote(c.Now, 1, true)), 1, nil},
+		{"withdrawal", c.must(r.Withdraw(c.Now, 1)), 1, nil},
+		{"vote after the end", c.must(r.Vote(c.Now, 1, false)), 1, ErrNotOpen},
+	}
+	for _, tt := range tests {
+		if got := c.confirmed(0, tt.ticket); got.Request != tt.id || !errors.Is(got.Err, tt.err) {
+			t.Errorf("%s: result = request %d, %v, want request %d, %v", tt.name, got.Request, got.Err, tt.id, tt.err)
+		}
+	}
+}
+
+// TestOperatorCallsRefuseWhatCannotSucceed checks rule R6: an act that gets no ticket is never sent.
+func TestOperatorCallsRefuseWhatCannotSucceed(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	outsider := c.Nodes[c.addApplicant(0)].M
+	others := c.open(1, vaultName, nil)
+	c.waitIdle()
+	r := c.Nodes[0].M
+	errOf := func(_ Ticket, err error) error { return err }
+	open := func(name string, body []byte, o OpenOptions) error { return errOf(r.Open(c.Now, name, body, o)) }
+	tests := []struct {
+		name      string
+		got, want error
+	}{
+		{"unknown module", open("bonds", nil, OpenOptions{}), ErrUnknownModule},
+		{"refused by Check", open(vaultName, []byte(badRequest), OpenOptions{}), errVault},
+		{"panic in Check", open(vaultName, []byte(panicRequest), OpenOptions{}), ErrPanic},
+		{"large request", open(vaultName, make([]byte, MaxOpenBytes+1), OpenOptions{}), ErrTooLarge},
+		{"long key", open(vaultName, nil, OpenOptions{Key: strings.Repeat("k", MaxKeySize+1)}), ErrTooLarge},
+		{"past deadline", open(vaultName, nil, OpenOptions{Deadline: startDate}), ErrExpired},
+		{"large statement", errOf(r.Submit(c.Now, vaultName, make([]byte, MaxStatementSize+1))), ErrTooLarge},
+		{"long name", errOf(r.Submit(c.Now, strings.Repeat("n", 300), nil)), ErrUnknownModule},
+		{"vote on an unknown request", errOf(r.Vote(c.Now, others+1, true)), ErrNotOpen},
+		{"withdrawal of another's request", errOf(r.Withdraw(c.Now, others)), ErrNotAuthor},
+		{"outsider's request", errOf(outsider.Open(c.Now, vaultName, nil, OpenOptions{})), ErrNotMember},
+		{"outsider's vote", errOf(outsider.Vote(c.Now, others, true)), ErrNotMember},
+		{"outsider's statement", errOf(outsider.Submit(c.Now, vaultName, nil)), ErrNotMember},
+	}
+	for _, tt := range tests {
+		if !errors.Is(tt.got, tt.want) {
+			t.Errorf("%s: error = %v, want %v", tt.name, tt.got, tt.want)
+		}
+	}
+	before := len(c.states)
+	c.waitIdle()
+	if got := len(c.states) - before; got != 0 {
+		t.Errorf("entries after the refused calls = %d, want 0", got)
+	}
+
+	for range maxQueuedOps {
+		c.must(r.Vote(c.Now, others, true))
+	}
+	if _, err := r.Vote(c.Now, others, true); !errors.Is(err, ErrBusy) {
+		t.Errorf("Vote() with a full queue = %v, want %v", err, ErrBusy)
+	}
+}
+
+// TestOperatorsLastVoteCounts checks rule R6: acts enter the log in order, also if an earlier command of the same
+// process has carried only some of them.
+func TestOperatorsLastVoteCounts(t *testing.T) {
+	for seed := range seeds(5) {
+		c := newCluster(t, 4, seed)
+		c.startAll()
+		id := c.open(0, vaultName, nil)
+		var last Ticket
+		for _, yes := range []bool{true, false, true, false, true} {
+			last = c.must(c.Nodes[0].M.Vote(c.Now, id, yes))
+			c.Run(protocols.Time(c.Rand.IntN(200)))
+		}
+		c.confirmed(0, last)
+		approvals, results := len(c.Nodes[0].M.Requests()[0].Yes), len(c.members[0].tickets)
+		if approvals != 1 || results != int(last) {
+			t.Errorf("seed %d: %d approvals and %d results, want 1 and %d", seed, approvals, results, last)
+		}
+	}
+}
+
+// TestDepartureEndsActs checks rules R6 and M7: an act that misses the old committee's last entry is reported as lost,
+// and the departed member says what it is waiting for.
+func TestDepartureEndsActs(t *testing.T) {
+	const leaver = 4
+	c := newCluster(t, 5, 1)
+	c.startAll()
+	c.leave(leaver)
+	r := c.Nodes[leaver].M
+	c.Until(timeLimit, r.state.isClosing)
+	c.wantWait(leaver, WaitClosing)
+	ticket := c.submit(leaver, vaultName, nil)
+	if got := c.confirmed(leaver, ticket).Err; !errors.Is(got, ErrNotMember) {
+		t.Errorf("result of the act = %v, want %v", got, ErrNotMember)
+	}
+	c.wantWait(leaver, WaitRelease)
+	c.waitIdle()
+	if got := len(eventsOf[Released](c.members[leaver].events)); got != 1 {
+		t.Errorf("Released events = %d, want 1", got)
+	}
+}
+
+// TestIdleMemberSendsCommandEverySixHours checks rule R6: the log shows that a member is alive even if it wants
+// nothing.
+func TestIdleMemberSendsCommandEverySixHours(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.configure = func(_ int, cfg *Config) { cfg.Heartbeat = 0 }
+	for i := range c.members {
+		c.start(i)
+	}
+	r := c.Nodes[0].M
+	if got := r.Local(c.Now, vaultName).LastCommand(); got != protocols.Never {
+		t.Errorf("LastCommand() at the start = %d, want never", got)
+	}
+	c.Run(minute)
+	before := slices.Clone(r.state.seqs)
+	c.Run(24 * hour)
+	for i, seq := range r.state.seqs {
+		if got := seq - before[i]; got != 4 {
+			t.Errorf("commands of member %d in a day = %d, want 4", i, got)
+		}
+	}
+	if got := c.Now - r.Local(c.Now, vaultName).LastCommand(); got > minute {
+		t.Errorf("time since LastCommand() = %d ms, want at most a minute", got)
+	}
+}
+
+// TestRefusedStatementIsRetriedEverMoreRarely checks rules R6 and R10: a statement that the log always refuses does not
+// keep the log busy, is reported, and holds up no other statement.
+func TestRefusedStatementIsRetriedEverMoreRarely(t *testing.T) {
+	for _, statement := range []string{"?", vaultForged} {
+		c := newCluster(t, 4, 1)
+		c.startAll()
+		m := c.members[0]
+		m.keeper.desired = func() (statements, findings [][]byte) {
+			if len(m.vault.blobs) > 0 {
+				return [][]byte{[]byte(statement)}, nil
+			}
+			return [][]byte{[]byte(statement), []byte(vaultPut)}, nil
+		}
+		c.Nodes[0].M.Refresh(c.Now)
+		before := len(c.states)
+		c.Run(hour)
+		if got := len(c.states) - before; got < 10 || got > 20 || len(m.vault.blobs) != 1 {
+			t.Errorf("%q: %d entries in an hour and %d blobs, want 10 to 20 and 1", statement, got, len(m.vault.blobs))
+		}
+		if got := eventsOf[Failed](m.events); len(got) != 1 {
+			t.Errorf("%q: Failed events = %v, want one", statement, got)
+		}
+		c.wantWait(0, WaitProblem)
+
+		m.keeper.desired = nil
+		c.Nodes[0].M.Refresh(c.Now)
+		c.waitIdle()
+		if got := c.reasons(0); len(got) > 0 || len(c.Nodes[0].M.reactors.refused) > 0 {
+			t.Errorf("%q: waits once it is no longer desired = %q, want none", statement, got)
+		}
+	}
+}
+
+// TestFaultyReactorHarmsOnlyItsOwnModule checks rule R10: a reactor that panics or exceeds a limit is reported, and its
+// member goes on with all else.
+func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
+	type lists = [][]byte
+	desiring := func(statements, findings lists) vaultReactor {
+		return vaultReactor{desired: func() (_, _ lists) { return statements, findings }}
+	}
+	tests := []struct {
+		name    string
+		reactor vaultReactor
+		want    error
+	}{
+		{"panic in Desired", vaultReactor{desired: func() (_, _ lists) { panic("bug") }}, ErrPanic},
+		{"panic in Review", vaultReactor{review: func(module.Proposal) error { panic("bug") }}, ErrPanic},
+		{"panic in Check", desiring(nil, lists{[]byte(panicRequest)}), ErrPanic},
+		{"large statement", desiring(lists{make([]byte, MaxStatementSize+1)}, nil), ErrTooLarge},
+		{"large finding", desiring(nil, lists{make([]byte, module.MaxBlobSize+1)}), ErrTooLarge},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, 4, 1)
+			c.startAll()
+			c.stop(3) // Every decision now needs member 0.
+			*c.members[0].keeper = tt.reactor
+			id := c.open(1, vaultName, nil)
+			c.pay(1, "rent", 100)
+			c.waitPaid("rent")
+			if got := eventsOf[Failed](c.members[0].events); len(got) != 1 || !errors.Is(got[0].Err, tt.want) {
+				t.Errorf("Failed events = %v, want one with %v", got, tt.want)
+			}
+			c.wantWait(0, WaitProblem)
+			c.vote(id, true, 0, 1, 2)
+			c.waitEnded(id, Approved)
+		})
+	}
+}
+
+// TestPanicInCheckIsRefusal checks rule R10: a member cannot halt the log with a request that makes Check panic.
+func TestPanicInCheckIsRefusal(t *testing.T) {
+	events := apply(t, newTestState(t), opsByAuthor{0: {openOp(vaultName, []byte(panicRequest))}})
+	if got := eventsOf[Skipped](events); len(got) != 1 || !errors.Is(got[0].Err, ErrPanic) {
+		t.Errorf("Skipped = %v, want one with %v", got, ErrPanic)
+	}
+}
+
+// TestStatusExplainsStalledLog checks rule R10: a member says why its command is not in the log, and why it does not
+// vote.
+func TestStatusExplainsStalledLog(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	s := c.status(0)
+	if s.Slot != uint64(len(c.states)) || s.NotVoting != nil || len(s.Waits) > 0 || !c.founders.Has(s.Leader) {
+		t.Errorf("status when idle = %+v, want slot %d, a leader, and no waits", s, len(c.states))
+	}
+	c.stop(2)
+	c.stop(3)
+	c.start(0)
+	c.Run(minute)
+	if got, want := c.wantWait(0, WaitQuorum).Members, c.founders.Members[2:]; !slices.Equal(got, want) {
+		t.Errorf("members that the quorum waits for = %q, want %q", got, want)
+	}
+	c.wantWait(0, WaitCommand)
+	c.wantWait(0, WaitVoting)
+	if got := c.status(0).NotVoting; !errors.Is(got, agree.ErrListening) {
+		t.Errorf("NotVoting = %v, want %v", got, agree.ErrListening)
+	}
+	c.start(2)
+	c.waitIdle()
+	if got := c.reasons(0); len(got) > 0 {
+		t.Errorf("waits with a quorum = %q, want none", got)
+	}
+}
+
+// TestVouchLetsRestoredMemberVote checks rule M6: a restored member abstains across restarts until its command is
+// applied. If the log cannot move without it, its operator can vouch for it.
+func TestVouchLetsRestoredMemberVote(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.stop(3)
+	c.restore(0, maps.Clone(c.Nodes[0].Disk))
+	c.start(0)
+	c.Run(minute)
+	if got := c.status(0).NotVoting; !errors.Is(got, agree.ErrRestored) {
+		t.Fatalf("NotVoting = %v, want %v", got, agree.ErrRestored)
+	}
+	effects, err := c.Nodes[0].M.Vouch(c.Now)
+	if err != nil {
+		t.Fatalf("Vouch: %v", err)
+	}
+	c.Do(0, effects)
+	if got := c.keys(0, restoredKey); len(got) > 0 {
+		t.Errorf("records after Vouch = %q, want none", got)
+	}
+	c.pay(0, "rent", 100)
+	c.waitPaid("rent")
+}
+
+// TestGuestCannotUseUpMembersBudgets checks rules R3 and R8: a guest that sends one statement after the other leaves
+// each member a budget for a large command, and another guest its turn.
+func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	noisy, quiet := c.addNode(), c.addApplicant(0)
+	c.change(admitRequest(idOf(noisy), ""), 0, 1, 2)
+	c.change(admitRequest(idOf(quiet), ""), 0, 1, 2)
+	var flood func()
+	flood = func() {
+		g := guestStatement{guest: idOf(noisy), payload: encodePayload(rosterName, fmt.Append(nil, c.Now))}
+		g.signature = signature(drivetest.Sign(g.guest, g.preimage(c.founders.ID)))
+		for i := range 4 {
+			c.Carry(noisy, i, encode(message{kind: msgRelay, body: codec.Write(g.form)}))
+		}
+		c.After(200, -1, flood)
+	}
+	flood()
+	before := len(c.states)
+	c.Run(90 * second)
+	if got := len(c.states) - before; got < 90 {
+		t.Fatalf("entries during the flood = %d, want at least 90", got)
+	}
+	for i := range 4 {
+		if got, want := c.Nodes[i].M.mempool[i].budget.Left(c.Now), int64(MaxCommandSize); got < want {
+			t.Errorf("budget of member %d = %d bytes, want at least %d", i, got, want)
+		}
+	}
+	start := c.Now
+	if err := c.confirmed(quiet, c.leave(quiet)).Err; err != nil || c.Now-start > 3*second {
+		t.Errorf("the other guest's statement ended with %v after %d ms, want nil within 3 s", err, c.Now-start)
+	}
+}
+
+// TestLeaderGathersFindings checks rule R8: findings wait for the delay unless they decide something.
+func TestLeaderGathersFindings(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.configure = func(_ int, cfg *Config) { cfg.FindingDelay = 0 }
+	c.startAll()
+	before := len(c.states)
+	for i := range 2 {
+		c.showBlocks(i, "main", 1)
+		c.Run(2 * second)
+	}
+	c.showBlocks(2, "main", 1)
+	if took, entries := c.waitHeight(2), len(c.states)-before; took > second || entries != 1 {
+		t.Errorf("the block took %d ms after the last vote and %d entries, want at most 1 s and 1", took, entries)
+	}
+	c.waitIdle()
+	before = len(c.states)
+	c.showBlocks(0, "main", 1)
+	c.Run(6 * second)
+	if got := len(c.states) - before; got != 1 {
+		t.Errorf("entries 6 s after a lone finding = %d, want 1", got)
+	}
+}
+
+// TestBadMessagesAreFaults checks rule R2: a command that no entry could contain is its sender's fault, and does not
+// reach the mempool.
+func TestBadMessagesAreFaults(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	r := c.Nodes[0].M
+	command := func(cmd Command) []byte { return encode(r.seat.message(msgCommand, codec.Write(cmd.form))) }
+	altered := c.forge(1, nil)
+	altered.Nonce++
+	others := guestStatement{guest: idOf(2)}
+	tests := []struct {
+		name string
+		from int
+		data []byte
+		want string
+	}{
+		{"empty", 1, nil, FaultBadMessage},
+		{"unknown kind", 1, encode(message{kind: 99}), FaultBadMessage},
+		{"malformed command", 1, encode(r.seat.message(msgCommand, nil)), FaultBadMessage},
+		{"altered command", 1, command(altered), FaultBadCommand},
+		{"large command", 1, command(c.forge(1, nil, Op{Body: strings.Repeat("x", MaxCommandSize)})), FaultBadCommand},
+		{"command from an outsider", 9, command(c.forge(1, nil)), agree.FaultNotMember},
+		{"another guest's statement", 1, encode(message{msgRelay, 0, codec.Write(others.form)}), FaultBadMessage},
+	}
+	for _, tt := range tests {
+		got := r.Step(c.Now, idOf(tt.from), tt.data).Faults
+		if len(got) != 1 || got[0].Kind != tt.want || got[0].Culprit != idOf(tt.from) {
+			t.Errorf("%s: faults = %v, want %s of the sender", tt.name, got, tt.want)
+		}
+	}
+	if got := r.mempool.batch(c.Now); len(got) > 0 {
+		t.Errorf("commands in the mempool = %d, want 0", len(got))
+	}
+}

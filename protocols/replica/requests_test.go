@@ -1,0 +1,263 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestLargeRequestArrivesInParts checks rule R4: a request of any size up to the quota is opened once and whole.
+func TestLargeRequestArrivesInParts(t *testing.T) {
+	for _, size := range []int{0, chunkSize, chunkSize + 1, 2 * chunkSize, MaxOpenBytes} {
+		s := newTestState(t)
+		body := filler("body", size)
+		var events []module.Event
+		for _, op := range openOps(vaultName, body, OpenOptions{}) {
+			events = append(events, apply(t, s, opsByAuthor{0: {op}})...)
+		}
+		if got := eventsOf[Opened](events); len(got) != 1 || !bytes.Equal(got[0].Body, body) {
+			t.Errorf("%d bytes: %d requests, want one with that body", size, len(got))
+		}
+		if got := len(s.requests.parts); got != 0 {
+			t.Errorf("%d bytes: %d authors with parts left, want 0", size, got)
+		}
+	}
+}
+
+// TestPartsMustBeCompleteAndWithinQuota checks rule R4: parts belong to their author, come in order and count toward
+// the quota.
+func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
+	ops := openOps(vaultName, filler("body", 2*chunkSize+1), OpenOptions{})
+	one := func(author int, ops ...Op) []opsByAuthor {
+		return protocols.Map(ops, func(op Op) opsByAuthor { return opsByAuthor{author: {op}} })
+	}
+	short := Op{Kind: OpPart, Body: ops[0].Body[:chunkSize]}
+	nearlyFull := openOps(vaultName, filler("full", MaxOpenBytes-chunkSize+1), OpenOptions{})
+	tests := []struct {
+		name    string
+		entries []opsByAuthor
+		want    error
+	}{
+		{"a part is left out", one(0, ops[0], ops[2]), ErrMissingPart},
+		{"the first part is left out", one(0, ops[1]), ErrMissingPart},
+		{"parts of another author", append(one(1, ops[0], ops[1]), one(0, ops[2])...), ErrMissingPart},
+		{"a short part", one(0, short), ErrMalformed},
+		{"over the quota", one(0, append(nearlyFull, ops[0])...), ErrOverQuota},
+		{"a new beginning after a restart", one(0, ops[0], ops[1], ops[0], ops[1], ops[2]), nil},
+	}
+	for _, tt := range tests {
+		var got error
+		for _, skipped := range eventsOf[Skipped](apply(t, newTestState(t), tt.entries...)) {
+			got = errors.Join(got, skipped.Err)
+		}
+		if !errors.Is(got, tt.want) {
+			t.Errorf("%s: skipped with %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// TestLargeRequestSurvivesSwitch checks rules R4, R8 and M6: a request that is sent more slowly than its author would
+// like neither delays that author's acknowledgement nor is lost at the switch.
+func TestLargeRequestSurvivesSwitch(t *testing.T) {
+	c := newCluster(t, 5, 1)
+	c.startAll()
+	body := filler("body", 11*chunkSize)
+	ticket := c.submit(0, vaultName, body)
+	c.Run(6 * second)
+	c.wantWait(0, WaitBudget)
+	c.leave(4)
+	c.waitCommittee(0, 1, 2, 3)
+	if c.members[0].tickets[ticket] {
+		t.Fatal("the request was complete before the switch, want it under way")
+	}
+	result := c.confirmed(0, ticket)
+	if got := c.Nodes[0].M.Requests(); result.Err != nil || len(got) != 1 || !bytes.Equal(got[0].Body, body) {
+		t.Errorf("result = %v with %d open requests, want one with the whole body", result.Err, len(got))
+	}
+}
+
+// TestDraftIsVotedOnLikeAnyRequest checks rules R4 and M6: a draft has no author, outlives a switch, and can be
+// withdrawn only by its module.
+func TestDraftIsVotedOnLikeAnyRequest(t *testing.T) {
+	yes := func(id module.RequestID) []Op { return []Op{requestOp(OpYes, id)} }
+	ack := []Op{statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())}
+	type outcomes = map[module.RequestID]Outcome
+	tests := []struct {
+		name    string
+		entries []opsByAuthor // after draft 1 and member 1's request 2 to the vault
+		want    outcomes
+	}{
+		{"approved", []opsByAuthor{{0: yes(1), 1: yes(1), 2: yes(1)}}, outcomes{1: Approved}},
+		{"withdrawn in EndEntry", []opsByAuthor{{0: {vaultOp(vaultWithdraw, "\x01")}}}, outcomes{1: Withdrawn}},
+		{"a member withdraws the draft", []opsByAuthor{{0: {requestOp(OpWithdraw, 1)}}}, nil},
+		{"the module withdraws a request", []opsByAuthor{{0: {vaultOp(vaultWithdraw, "\x02")}}}, nil},
+		{
+			name: "the member that caused it departs",
+			entries: []opsByAuthor{
+				{1: {openOp(rosterName, removeRequest(idOf(0)))}},
+				{1: yes(3), 2: yes(3), 3: yes(3)}, {1: ack, 2: ack, 3: ack}, {},
+			},
+			want: outcomes{3: Approved},
+		},
+	}
+	for _, tt := range tests {
+		s := newTestState(t)
+		first := apply(t, s, opsByAuthor{0: {vaultOp(vaultDraft, "sweep")}, 1: {openOp(vaultName, []byte("own"))}})
+		if d := eventsOf[Opened](first)[0]; d.Author != "" || d.Module != vaultName || string(d.Body) != "sweep" {
+			t.Fatalf("Opened = %+v, want the vault's draft without an author", d)
+		}
+		got := make(outcomes)
+		for _, ended := range eventsOf[Ended](apply(t, s, tt.entries...)) {
+			got[ended.ID] = ended.Outcome
+		}
+		if !maps.Equal(got, tt.want) {
+			t.Errorf("%s: outcomes = %v, want %v", tt.name, got, tt.want)
+		}
+		if got, want := (view{s, vaultName}).IsOpen(1), tt.want[1] == stillOpen; got != want {
+			t.Errorf("%s: IsOpen(draft) = %t, want %t", tt.name, got, want)
+		}
+	}
+}
+
+// TestEventsDescribeRequest checks rules R4 and R6: the events and lists carry all that the author gave, and the
+// voters.
+func TestEventsDescribeRequest(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	options := OpenOptions{Deadline: startDate + int64(hour), Approve: true, Key: "order 17"}
+	id := c.confirmed(1, c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))).Request
+	want := Request{
+		ID: 1, Module: vaultName, Author: idOf(1), Body: []byte("body"), Key: options.Key, Deadline: options.Deadline,
+		Yes: []module.MemberID{idOf(1)},
+	}
+	if got := eventsOf[Opened](c.members[1].events); !reflect.DeepEqual(got, []Opened{{want}}) {
+		t.Errorf("Opened = %+v, want %+v", got, want)
+	}
+	c.vote(id, false, 0)
+	c.Run(5 * second)
+	want.No = []module.MemberID{idOf(0)}
+	if got := c.Nodes[2].M.Requests(); !reflect.DeepEqual(got, []Request{want}) {
+		t.Errorf("Requests() = %+v, want %+v", got, want)
+	}
+	proposal := module.Proposal{Kind: module.Request, Body: want.Body, ID: id, Author: want.Author}
+	own, other := c.Nodes[2].M.Local(c.Now, vaultName).Requests(), c.Nodes[2].M.Local(c.Now, payoutName).Requests()
+	if !reflect.DeepEqual(own, []module.OpenRequest{{Proposal: proposal, Yes: want.Yes, No: want.No}}) || other != nil {
+		t.Errorf("requests that the vault and another module see = %+v and %+v, want only the first", own, other)
+	}
+	if got, want := c.wantWait(2, WaitVotes).Members, c.founders.Members[2:]; !slices.Equal(got, want) {
+		t.Errorf("members that owe a vote = %q, want %q", got, want)
+	}
+
+	c.vote(id, true, 2, 3)
+	c.waitEnded(id, Approved)
+	want.Yes = c.founders.Members[1:]
+	events := c.members[0].events
+	ended := Ended{Request: want, Outcome: Approved}
+	at := slices.IndexFunc(events, func(e module.Event) bool { return reflect.DeepEqual(e, ended) })
+	if at < 0 {
+		t.Fatalf("Ended = %+v, want %+v", eventsOf[Ended](events), want)
+	}
+	if applied, _ := events[at+1].(Applied); applied.Events != 2 || events[at-1] != (decided{"body", 1}) {
+		t.Errorf("events of the last entry = %+v, want the module's, Ended, and Applied with 2", events[at-1:at+2])
+	}
+}
+
+// TestDeadlineTurnsVotesIntoNo checks rule R4: from its deadline on all members vote against a request, and their
+// operators cannot approve it.
+func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	options := OpenOptions{Deadline: startDate + int64(c.Now+minute), Approve: true}
+	id := c.confirmed(0, c.must(c.Nodes[0].M.Open(c.Now, vaultName, nil, options))).Request
+	c.vote(id, true, 1)
+	c.Run(protocols.Time(options.Deadline-startDate) - c.Now - 1)
+	if got := c.Nodes[0].M.Requests(); len(got) != 1 || len(got[0].Yes) != 2 {
+		t.Fatalf("requests just before the deadline = %+v, want one with two approvals", got)
+	}
+	// This yes is still on its way at the deadline. The command that carries it must end with a no.
+	c.intercept(2, func() { c.vote(id, true, 2) })
+	c.Run(1)
+	if _, err := c.Nodes[3].M.Vote(c.Now, id, true); !errors.Is(err, ErrExpired) {
+		t.Errorf("Vote(yes) at the deadline = %v, want %v", err, ErrExpired)
+	}
+	c.Run(1)
+	want := []Op{requestOp(OpYes, id), requestOp(OpNo, id)}
+	if got := c.Nodes[2].M.seat.pending.Ops; !slices.Equal(got, want) {
+		t.Errorf("operations of the late voter = %q, want %q", got, want)
+	}
+	c.waitEnded(id, Refused)
+	if got, want := eventsOf[Objected](c.members[0].events), []Objected{{id, ErrExpired}}; !slices.Equal(got, want) {
+		t.Errorf("objections = %v, want %v", got, want)
+	}
+	c.waitIdle()
+}
+
+// TestLifetimeSurvivesRestarts checks rule R4: a request expires after a week, although no process runs that long.
+func TestLifetimeSurvivesRestarts(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.configure = func(_ int, cfg *Config) { cfg.RequestLifetime = 0 }
+	c.startAll()
+	id := c.open(0, vaultName, nil)
+	for range 2 {
+		c.Run(3 * 24 * hour)
+		for i := range c.members {
+			c.start(i)
+		}
+	}
+	c.Run(24*hour - minute)
+	if got := c.members[0].ended[id]; got != stillOpen {
+		t.Fatalf("outcome a minute before the end of the week = %q, want none", got)
+	}
+	c.waitEnded(id, Refused)
+	c.waitIdle()
+	if got := c.keys(0, recordSeen); len(got) > 0 {
+		t.Errorf("records of ended requests = %q, want none", got)
+	}
+}
+
+// TestForgerySkipsRestOfCommand checks rule R3: a command costs at most one failed verification.
+func TestForgerySkipsRestOfCommand(t *testing.T) {
+	open := func(body string) Op { return openOp(vaultName, []byte(body)) }
+	events := apply(t, newTestState(t), opsByAuthor{0: {open("before"), vaultOp(vaultForged, ""), open("after")}})
+	if got, want := eventsOf[Skipped](events), []Skipped{{idOf(0), 2, module.ErrForged}}; !slices.Equal(got, want) {
+		t.Errorf("Skipped = %v, want %v", got, want)
+	}
+	if got := eventsOf[Opened](events); len(got) != 1 || string(got[0].Body) != "before" {
+		t.Errorf("Opened = %+v, want only the request before the forgery", got)
+	}
+}
+
+// TestFindingStandsUntilNextCommand checks rules R5 and R7: a vote for a finding outlasts any number of other members'
+// commands, ends with the voter's next command, and is cleared by the decision.
+func TestFindingStandsUntilNextCommand(t *testing.T) {
+	s := newTestState(t)
+	blobs := make(blobSet)
+	block := update{connect: []toyBlock{{Hash: module.Hash{1}}}}
+	finding := blobs.add(encodePayload("chain", codec.Write(block.form)))
+	send := func(author int, findings ...module.Hash) []Found {
+		entry := nextEntry(s, opsByAuthor{author: {statementOp("chain", make([]byte, 8))}})
+		entry.Commands[0].Findings = findings
+		x, err := s.apply(entry, blobs)
+		if err != nil {
+			t.Fatalf("apply(slot %d): %v", s.slot, err)
+		}
+		return eventsOf[Found](x.events)
+	}
+	early := slices.Concat(send(0, finding), send(1, finding), send(1), send(2, finding), send(3), send(3), send(3))
+	if len(early) > 0 {
+		t.Fatalf("decisions with two standing votes = %v, want none", early)
+	}
+	if got, want := send(1, finding), []Found{{Finding: finding}}; !slices.Equal(got, want) {
+		t.Errorf("decisions with three standing votes = %v, want %v", got, want)
+	}
+	if got := send(3, finding); len(got) > 0 {
+		t.Errorf("decisions after a late vote = %v, want none", got)
+	}
+}

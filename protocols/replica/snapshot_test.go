@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// busyEntries returns entries that use all parts of the state: requests with votes, a draft, a request in parts, blobs,
+// announcements, and a switch.
+func busyEntries(tb testing.TB) []opsByAuthor {
+	large := openOps(vaultName, filler("large", 2*chunkSize+5), OpenOptions{Key: "key", Deadline: 7, Approve: true})
+	announce := announcement{{vaultName, 1, 2}}
+	yes := func(id module.RequestID) []Op { return []Op{requestOp(OpYes, id)} }
+	ack := []Op{statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())}
+	return []opsByAuthor{
+		{0: {openOp(rosterName, removeRequest(idOf(0)))}, 1: {openList(tb, "rent", 2)}},
+		{0: {vaultOp(vaultPut, "one"), large[0]}, 2: {large[0], statementOp(Name, codec.Write(announce.form))}},
+		{1: {vaultOp(vaultDraft, "draft"), requestOp(OpNo, 2)}, 3: yes(2)},
+		{0: yes(1), 1: yes(1), 2: yes(1)},
+		{1: ack, 2: ack, 3: ack},
+		{},
+		{1: {large[1], large[2]}},
+		{0: yes(4)},
+	}
+}
+
+// TestSnapshotAtEverySlot checks rule R9: a snapshot from any slot, followed by the rest of the log, leads to the same
+// state and the same events as the whole log.
+func TestSnapshotAtEverySlot(t *testing.T) {
+	entries := busyEntries(t)
+	whole := newTestState(t)
+	var events [][]module.Event
+	for _, entry := range entries {
+		events = append(events, apply(t, whole, entry))
+	}
+	if got := eventsOf[decided](events[len(events)-1]); len(got) != 1 || whole.committee.Number != 1 {
+		t.Fatalf("the log has %d last decisions under committee %d, want 1 and 1", len(got), whole.committee.Number)
+	}
+
+	source := newTestState(t)
+	for slot, entry := range entries {
+		s := newTestState(t)
+		if err := s.restore(source.hash, source.snapshot()); err != nil {
+			t.Fatalf("restore(slot %d): %v", slot, err)
+		}
+		got := apply(t, s, entries[slot:]...)
+		if !reflect.DeepEqual(got, slices.Concat(events[slot:]...)) || s.hash != whole.hash {
+			t.Errorf("after a snapshot from slot %d: state %v, want %v with the same events", slot, s.hash, whole.hash)
+		}
+		apply(t, source, entry)
+	}
+}
+
+// TestSnapshotCannotBeAltered checks rules R1 and R9: the state hash covers every blob of a snapshot, so no module sees
+// altered bytes.
+func TestSnapshotCannotBeAltered(t *testing.T) {
+	source := newTestState(t)
+	apply(t, source, busyEntries(t)[:3]...)
+	genuine := source.snapshot()
+	s := newTestState(t)
+	for hash, content := range genuine {
+		altered := maps.Clone(genuine)
+		delete(altered, hash)
+		altered.add(append(bytes.Clone(content), 0))
+		if err := s.restore(source.hash, altered); err == nil {
+			t.Errorf("restore with an altered blob of %d bytes succeeds, want an error", len(content))
+		}
+	}
+	s.seal()
+	if got, want := s.hash, newTestState(t).hash; got != want {
+		t.Errorf("state hash after the attempts = %v, want %v", got, want)
+	}
+}
+
+// TestModuleSeesOnlyListedBlobs checks rule R9: the state holds a blob for exactly as long as its module lists it.
+func TestModuleSeesOnlyListedBlobs(t *testing.T) {
+	s := newTestState(t)
+	hash := hashBlob([]byte("content"))
+	apply(t, s, opsByAuthor{0: {vaultOp(vaultPut, "content")}})
+	if got := (view{s, vaultName}).Blob(hash); string(got) != "content" {
+		t.Errorf("listed blob = %q, want %q", got, "content")
+	}
+	if got := (view{s, payoutName}).Blob(hash); got != nil {
+		t.Errorf("blob of another module = %q, want nil", got)
+	}
+	apply(t, s, opsByAuthor{0: {vaultOp(vaultClear, "")}})
+	if got := (view{s, vaultName}).Blob(hash); got != nil || s.snapshot().has(hash) {
+		t.Errorf("blob that is no longer listed = %q, want it gone from the view and the snapshot", got)
+	}
+
+	s.installed[vaultName].(*toyVault).blobs = []module.Hash{hash}
+	if _, err := s.apply(nextEntry(s, opsByAuthor{0: nil}), nil); !errors.Is(err, ErrPanic) {
+		t.Errorf("apply() with a listed blob that was never put = %v, want %v", err, ErrPanic)
+	}
+}

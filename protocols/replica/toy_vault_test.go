@@ -1,0 +1,157 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds a toy module that uses all of module.Env: blobs, drafts and versions.
+
+const vaultName = "vault"
+
+// The first byte of a statement to the vault. The rest is its argument.
+const (
+	vaultPut      = "p" // stores the argument as a blob
+	vaultClear    = "c" // stops listing all blobs
+	vaultDraft    = "d" // drafts the argument
+	vaultWithdraw = "w" // withdraws the request whose number is the argument's first byte, in EndEntry
+	vaultForged   = "f" // is refused as a forgery
+)
+
+// Check refuses the first of these requests and panics at the second. It accepts all others.
+const (
+	badRequest   = "bad"
+	panicRequest = "panic"
+)
+
+var errVault = errors.New("vault: refused")
+
+// decided is the vault's event for a decision.
+type decided struct {
+	body    string
+	version uint32
+}
+
+type toyVault struct {
+	oldest, newest uint32 // the versions of this release
+
+	blobs    []module.Hash
+	upgrades uint32 // number of calls of Upgrade
+
+	withdraw module.RequestID // 0 between entries
+}
+
+func (v *toyVault) Name() string                      { return vaultName }
+func (v *toyVault) Blobs() []module.Hash              { return v.blobs }
+func (v *toyVault) Versions() (oldest, newest uint32) { return v.oldest, v.newest }
+func (v *toyVault) Upgrade(module.Env)                { v.upgrades++ }
+func (v *toyVault) Snapshot() []byte                  { return codec.Write(v.form) }
+func (v *toyVault) Restore(snapshot []byte) error     { return codec.Parse(snapshot, v.form) }
+
+func (v *toyVault) form(c *codec.Codec) {
+	hashesForm(c, 4, &v.blobs)
+	codec.Int(c, 4, &v.upgrades)
+}
+
+func (v *toyVault) Apply(env module.Env, _ module.MemberID, statement []byte) error {
+	if len(statement) == 0 {
+		return errVault
+	}
+	switch verb, argument := string(statement[:1]), statement[1:]; {
+	case verb == vaultPut:
+		if hash := env.PutBlob(argument); !slices.Contains(v.blobs, hash) {
+			v.blobs = append(v.blobs, hash)
+		}
+	case verb == vaultClear:
+		v.blobs = nil
+	case verb == vaultDraft:
+		env.Draft(argument)
+	case verb == vaultWithdraw && len(argument) > 0:
+		v.withdraw = module.RequestID(argument[0])
+	case verb == vaultForged:
+		return module.ErrForged
+	default:
+		return errVault
+	}
+	return nil
+}
+
+func (v *toyVault) Check(_ module.View, p module.Proposal) error {
+	if string(p.Body) == panicRequest {
+		panic("bug in Check")
+	}
+	if p.Kind != module.Request || string(p.Body) == badRequest {
+		return errVault
+	}
+	return nil
+}
+
+func (v *toyVault) Decide(env module.Env, p module.Proposal) error {
+	if p.Kind != module.Request || string(p.Body) == badRequest || string(p.Body) == panicRequest {
+		return errVault
+	}
+	env.Emit(decided{body: string(p.Body), version: env.Version()})
+	return nil
+}
+
+func (v *toyVault) EndEntry(env module.Env) {
+	env.Withdraw(v.withdraw)
+	v.withdraw = 0
+}
+
+// A vaultReactor does what the test says. By default it desires nothing and leaves requests to the operator.
+type vaultReactor struct {
+	desired func() (statements, findings [][]byte)
+	review  func(request module.Proposal) error
+}
+
+func (r *vaultReactor) Desired(module.Local) (statements, findings [][]byte) {
+	if r.desired == nil {
+		return nil, nil
+	}
+	return r.desired()
+}
+
+func (r *vaultReactor) Review(_ module.Local, request module.Proposal) error {
+	if r.review == nil {
+		return module.ErrUndecided
+	}
+	return r.review(request)
+}
+
+func vaultOp(verb, argument string) Op { return statementOp(vaultName, []byte(verb+argument)) }
+
+// state has a member's operator make a statement to the vault, and waits until that member's state shows it.
+func (c *cluster) state(i int, verb, argument string) {
+	c.Helper()
+	if err := c.confirmed(i, c.must(c.Nodes[i].M.Submit(c.Now, vaultName, []byte(verb+argument)))).Err; err != nil {
+		c.Fatalf("member %d: the log skipped statement %q: %v", i, verb, err)
+	}
+}
+
+// addEntries makes the log longer by count entries that leave the vault as it is.
+func (c *cluster) addEntries(author, count int) {
+	c.Helper()
+	for range count {
+		c.state(author, vaultWithdraw, "\x00")
+	}
+}
+
+// reasons returns the reasons of a node's waits.
+func (c *cluster) reasons(i int) []string {
+	return protocols.Map(c.status(i).Waits, func(w module.Wait) string { return w.Reason })
+}
+
+// wantWait fails the test unless a node reports a reason, and returns that wait.
+func (c *cluster) wantWait(i int, reason string) module.Wait {
+	c.Helper()
+	at := slices.Index(c.reasons(i), reason)
+	if at < 0 {
+		c.Fatalf("member %d: reasons of its waits = %q, want %q among them", i, c.reasons(i), reason)
+	}
+	return c.status(i).Waits[at]
+}

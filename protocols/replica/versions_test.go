@@ -1,0 +1,204 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A release is the range of the vault's versions that a node can run. The zero value lacks the module.
+type release struct{ oldest, newest uint32 }
+
+// newReleaseCluster returns four running founders whose nodes run the releases in the map, by index.
+func newReleaseCluster(tb testing.TB, charter []ModuleVersion, releases map[int]release) *cluster {
+	c := newCluster(tb, 4, 1)
+	c.configure = func(i int, cfg *Config) {
+		cfg.Charter = charter
+		c.members[i].vault.oldest, c.members[i].vault.newest = releases[i].oldest, releases[i].newest
+		if releases[i] == (release{}) {
+			cfg.Modules = cfg.Modules[:3]
+		}
+	}
+	c.startAll()
+	return c
+}
+
+func (c *cluster) vaultVersion(i int) uint32 { return c.Nodes[i].M.Local(c.Now, vaultName).Version() }
+
+// TestUpgradeFollowsLastAnnouncement checks rules U1 and U2: a version takes effect without any operator once all
+// members run it, and the next release can take over from there.
+func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
+	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 1}}
+	c := newReleaseCluster(t, testCharter, releases)
+	for version := uint32(2); version <= 3; version++ {
+		for i := range 4 {
+			if got := c.vaultVersion(0); got != version-1 {
+				t.Fatalf("version with %d new releases = %d, want %d", i, got, version-1)
+			}
+			if i > 0 {
+				if got, want := c.wantWait(0, WaitUpgrade).Members, c.founders.Members[i:]; !slices.Equal(got, want) {
+					t.Errorf("members that the upgrade waits for = %q, want %q", got, want)
+				}
+			}
+			releases[i] = release{version - 1, version}
+			c.start(i)
+			c.waitIdle()
+		}
+		c.vote(c.open(0, vaultName, []byte("body")), true, 0, 1, 2)
+		c.waitIdle()
+		for i, m := range c.members {
+			last := eventsOf[decided](m.events)
+			if got := last[len(last)-1].version; got != version || m.vault.upgrades != version-1 {
+				t.Fatalf("member %d: version %d after %d calls of Upgrade, want %d after %d",
+					i, got, m.vault.upgrades, version, version-1)
+			}
+		}
+	}
+	want := VersionStatus{ModuleVersion{vaultName, 3}, 2, 3}
+	if got := c.status(0).Versions; got[0].ModuleVersion != (ModuleVersion{Name, 1}) || got[len(got)-1] != want {
+		t.Errorf("Versions = %v, want the built-in module first and %v last", got, want)
+	}
+
+	// A new node cannot run the charter's version any more, although all entries are still there.
+	releases[4] = release{2, 3}
+	newcomer := c.addApplicant(0)
+	c.wantWait(newcomer, WaitSnapshot)
+	c.waitCaughtUp()
+	if got := c.vaultVersion(newcomer); got != 3 {
+		t.Errorf("version at the new node = %d, want 3", got)
+	}
+}
+
+// TestMemberWithoutVersionStops checks rules U2 and U3: operators can upgrade or add a module once t members run it.
+// The remaining member stops, says why, and resumes with the new release.
+func TestMemberWithoutVersionStops(t *testing.T) {
+	const behind = 3
+	tests := []struct {
+		name     string
+		charter  []ModuleVersion
+		old, new release
+	}{
+		{"new version", testCharter, release{1, 1}, release{1, 2}},
+		{"new module", testCharter[:3], release{}, release{1, 1}},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			releases := map[int]release{0: tt.new, 1: tt.new, 2: tt.old, behind: tt.old}
+			c := newReleaseCluster(t, tt.charter, releases)
+			c.faulty[behind] = true
+			v := ModuleVersion{vaultName, tt.new.newest}
+			r := c.Nodes[0].M
+			if _, err := r.Open(c.Now, Name, UpgradeRequest(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
+				t.Fatalf("Open(upgrade) with two new releases = %v, want %v", err, ErrNotAnnounced)
+			}
+			releases[2] = tt.new
+			c.start(2)
+			c.waitIdle()
+			id := c.open(0, Name, UpgradeRequest(v))
+			if got, want := r.Describe(r.Requests()[0]), "run version"; !strings.HasPrefix(got, want) {
+				t.Errorf("Describe() = %q, want it to begin with %q", got, want)
+			}
+			c.vote(id, true, 0, 1, 2)
+			c.waitEnded(id, Approved)
+			c.state(0, vaultPut, "under the new version")
+			c.Run(minute)
+
+			var lacks *VersionError
+			halted := eventsOf[Halted](c.members[behind].events)
+			if len(halted) != 1 || !errors.As(halted[0].Err, &lacks) || lacks.ModuleVersion != v {
+				t.Fatalf("Halted events = %v, want one for %v", halted, v)
+			}
+			if got := c.wantWait(behind, WaitStopped).Until; !strings.Contains(got, lacks.Error()) {
+				t.Errorf("wait = %q, want it to contain %q", got, lacks)
+			}
+			if _, err := c.Nodes[behind].M.Submit(c.Now, payoutName, nil); !errors.As(err, &lacks) {
+				t.Errorf("Submit() at the stopped member = %v, want its VersionError", err)
+			}
+
+			releases[behind] = tt.new
+			c.faulty[behind] = false
+			c.start(behind)
+			c.waitCaughtUp()
+			c.waitIdle()
+
+			// The stored snapshot now has the new version, so the old release must not start from it.
+			releases[behind] = tt.old
+			if _, _, err := New(c.config(behind), c.Nodes[behind].Disk.Shuffled(c.Rand)); !errors.As(err, &lacks) {
+				t.Errorf("New() with the old release = %v, want a VersionError", err)
+			}
+		})
+	}
+}
+
+// TestAbsentModuleIsNeverCalled checks rules U1 and U2: a module outside the charter has version 0, also when all
+// members have installed it.
+func TestAbsentModuleIsNeverCalled(t *testing.T) {
+	c := newReleaseCluster(t, testCharter[:3], map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 1}})
+	c.members[0].keeper.desired = func() (statements, findings [][]byte) {
+		t.Error("the reactor of an absent module was consulted")
+		return nil, nil
+	}
+	c.faulty[3] = true
+	c.inject(3, c.forge(3, nil, vaultOp(vaultPut, "")), indexes(0, 4)...)
+	c.waitIdle()
+	want := []Skipped{{idOf(3), 1, ErrUnknownModule}}
+	if got := eventsOf[Skipped](c.members[0].events); !slices.Equal(got, want) || c.vaultVersion(0) != 0 {
+		t.Errorf("Skipped = %v at version %d, want %v at version 0", got, c.vaultVersion(0), want)
+	}
+}
+
+// TestUpgradeNeedsAnnouncements checks rule U2: what the built-in module accepts as a finding and as a request.
+func TestUpgradeNeedsAnnouncements(t *testing.T) {
+	tests := []struct {
+		name       string
+		announcers int
+		kind       module.Kind
+		version    ModuleVersion
+		want       error
+	}{
+		{"finding of all", 4, module.Finding, ModuleVersion{vaultName, 2}, nil},
+		{"finding of t", 3, module.Finding, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
+		{"request of t", 3, module.Request, ModuleVersion{vaultName, 2}, nil},
+		{"request of fewer", 2, module.Request, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
+		{"version in force", 4, module.Request, ModuleVersion{vaultName, 1}, ErrNotNewer},
+		{"skipped version", 4, module.Request, ModuleVersion{vaultName, 3}, ErrNotNewer},
+		{"new module by request", 3, module.Request, ModuleVersion{"bonds", 5}, nil},
+		{"new module by finding", 4, module.Finding, ModuleVersion{"bonds", 5}, ErrUnknownModule},
+	}
+	for _, tt := range tests {
+		s := newTestState(t)
+		a := announcement{{vaultName, 1, 3}, {"bonds", 4, 5}}
+		for i := range tt.announcers {
+			apply(t, s, opsByAuthor{i: {statementOp(Name, codec.Write(a.form))}})
+		}
+		proposal := module.Proposal{Kind: tt.kind, Body: UpgradeRequest(tt.version)}
+		if got := s.check(Name, proposal); !errors.Is(got, tt.want) {
+			t.Errorf("%s: Check() = %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// TestNewRefusesBadConfiguration checks rules U1 and U3: a node does not start with modules that contradict its
+// charter.
+func TestNewRefusesBadConfiguration(t *testing.T) {
+	tests := map[string]func(cfg *Config){
+		"module of the charter is lacking": func(cfg *Config) { cfg.Modules = cfg.Modules[1:] },
+		"version of the charter is newer":  func(cfg *Config) { cfg.Charter = []ModuleVersion{{Name, 2}} },
+		"version 0":                        func(cfg *Config) { cfg.Charter = []ModuleVersion{{vaultName, 0}} },
+		"module is listed twice":           func(cfg *Config) { cfg.Charter = slices.Repeat(cfg.Charter, 2) },
+		"module is installed twice":        func(cfg *Config) { cfg.Modules = append(cfg.Modules, cfg.Modules[1]) },
+		"no reactor":                       func(cfg *Config) { cfg.Modules[0].Reactor = nil },
+		"no clock":                         func(cfg *Config) { cfg.Date = nil },
+	}
+	for name, change := range tests {
+		cfg := newCluster(t, 4, 1).config(0)
+		change(&cfg)
+		if _, _, err := New(cfg, nil); err == nil {
+			t.Errorf("%s: New() succeeds, want an error", name)
+		}
+	}
+}
