@@ -1,0 +1,150 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	boardName = "board"
+
+	// keptNews is the number of news items that the board keeps as blobs.
+	keptNews = 3
+
+	// everybody is the first byte of a notice that all policies approve; see approves.
+	everybody = 0xff
+)
+
+var (
+	errNoNotice = errors.New("not a notice")
+	errNotNext  = errors.New("not the next item")
+	errDisliked = errors.New("this policy dislikes the notice")
+)
+
+// A board is an application's module that uses all that the log offers. Its requests are notices, which the members'
+// policies review. Its findings are the items of World.news, which reach each node at another time, as blocks do.
+type board struct {
+	// height is the number of news items that were decided, and news holds the blobs of the last items.
+	height uint64
+	news   []module.Hash
+
+	// digest depends on all decisions and on the content of the blobs, so a member that lacks a blob diverges.
+	digest module.Hash
+}
+
+func newBoard() *board { return new(board) }
+
+func (b *board) form(c *codec.Codec) {
+	codec.Int(c, 8, &b.height)
+	codec.List(c, 1, &b.news, func(hash *module.Hash) { c.Fixed(hash[:]) })
+	c.Fixed(b.digest[:])
+}
+
+// newsFinding returns the finding that an item follows the given number of items.
+func newsFinding(height uint64, item []byte) []byte {
+	return append(codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &height) }), item...)
+}
+
+func (b *board) Name() string                                    { return boardName }
+func (b *board) Apply(module.Env, module.MemberID, []byte) error { return nil }
+func (b *board) EndEntry(module.Env)                             {}
+func (b *board) Blobs() []module.Hash                            { return b.news }
+func (b *board) Snapshot() []byte                                { return codec.Write(b.form) }
+
+func (b *board) Restore(snapshot []byte) error {
+	*b = board{}
+	return codec.Parse(snapshot, b.form)
+}
+
+func (b *board) Check(_ module.View, p module.Proposal) error {
+	switch {
+	case p.Kind == module.Request && len(p.Body) == 0:
+		return errNoNotice
+	case p.Kind == module.Finding && !bytes.HasPrefix(p.Body, newsFinding(b.height, nil)):
+		return errNotNext
+	}
+	return nil
+}
+
+func (b *board) Decide(env module.Env, p module.Proposal) error {
+	if err := b.Check(env, p); err != nil {
+		return err
+	}
+	b.absorb(p.Body)
+	if p.Kind == module.Request {
+		return nil
+	}
+	if len(b.news) == keptNews {
+		b.absorb(env.Blob(b.news[0]))
+		b.news = slices.Clone(b.news[1:])
+		env.Draft(append([]byte{everybody}, b.digest[:]...))
+	}
+	b.news = append(b.news, env.PutBlob(bytes.Clone(p.Body)))
+	b.height++
+	env.Emit(newsDecided{finding: p.Body})
+	return nil
+}
+
+func (b *board) absorb(data []byte) {
+	b.digest = module.Sum(boardName, slices.Concat(b.digest[:], data))
+}
+
+// newsDecided is the board's event for a finding that has taken effect.
+type newsDecided struct{ finding []byte }
+
+// A boardReactor is one node's half of the board.
+type boardReactor struct {
+	board *board
+	node  *Node
+}
+
+func (r boardReactor) Desired(module.Local) (statements, findings [][]byte) {
+	if height := r.board.height; height < uint64(r.node.newsSeen) {
+		findings = append(findings, newsFinding(height, r.node.world.news[height]))
+	}
+	return nil, findings
+}
+
+func (r boardReactor) Review(_ module.Local, request module.Proposal) error {
+	if !r.node.approves(request.Body) {
+		return errDisliked
+	}
+	return nil
+}
+
+// approves is the node's policy. Bit i of the first byte of a notice or a message says whether the nodes at the
+// positions i, i+8 and so on approve it.
+func (n *Node) approves(text []byte) bool {
+	return len(text) > 0 && text[0]>>(slices.Index(n.world.Nodes, n)%8)&1 == 1
+}
+
+// Publish lets a news item of some size happen outside the federation. It reaches each node within lag.
+func (w *World) Publish(size int, lag Time) {
+	w.news = append(w.news, w.randomBytes(size))
+	count := len(w.news)
+	w.logf("news item %d has %d bytes", count, size)
+	for _, n := range w.Nodes {
+		w.After(w.draw(Range{0, lag}), func() { n.seeNews(count) })
+	}
+	w.expect("a news item is decided", lag+logLimit, func() bool { return w.ledger.news >= count })
+}
+
+func (n *Node) seeNews(count int) {
+	n.newsSeen = max(n.newsSeen, count)
+	if n.process != nil {
+		n.Do(func(now Time) core.Effects {
+			n.Core.Replica.Refresh(now)
+			return core.Effects{}
+		})
+	}
+}
+
+// Post opens a notice of some size that every honest policy approves.
+func (w *World) Post(author *Node, size int) *Request {
+	return w.Request(author, boardName, append([]byte{everybody}, w.randomBytes(size)...))
+}

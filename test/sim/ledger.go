@@ -1,0 +1,288 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A ledger is the world's own account of the log. It learns each entry from the first node that applies it, and checks
+// the safety guarantees against every batch of every node.
+type ledger struct {
+	world *World
+
+	// entries holds the committed entries by slot, and outcomes what applying them gave.
+	entries  []entry
+	outcomes []outcome
+
+	// The following fields reflect all entries in outcomes.
+	committee   module.Committee
+	committees  []module.Committee // by number
+	open        []replica.Request
+	lastRequest module.RequestID
+	keys        []keys.Key     // the live keys that are usable
+	everUsable  []string       // the names of all keys, in the order in which they became usable
+	news        int            // number of decided news items
+	hasCause    map[*Node]bool // whether the node has had a cause for its removal
+	isOut       map[*Node]bool // whether the node has departed or was dropped
+
+	// checkedRecords holds the key records whose shares were checked.
+	checkedRecords map[module.Hash]bool
+
+	// evidence holds the first proof of each offence.
+	evidence []*evidence.Evidence
+	offences map[module.Hash]bool
+}
+
+// An outcome is what an entry gives at every member.
+type outcome struct {
+	state  module.Hash
+	events string // their types
+}
+
+func newLedger(w *World) ledger {
+	founders := w.Charter.Committee()
+	return ledger{
+		world: w, committee: founders, committees: []module.Committee{founders},
+		hasCause: make(map[*Node]bool), isOut: make(map[*Node]bool),
+		checkedRecords: make(map[module.Hash]bool), offences: make(map[module.Hash]bool),
+	}
+}
+
+func (l *ledger) hasLeft(n *Node) bool { return l.isOut[n] }
+
+func (l *ledger) isOpen(id module.RequestID) bool {
+	return slices.ContainsFunc(l.open, func(r replica.Request) bool { return r.ID == id })
+}
+
+// Evidence returns one proof for each offence that any node has reported.
+func (w *World) Evidence() []*evidence.Evidence { return w.ledger.evidence }
+
+// observe checks a batch of a node, whether or not the process survives it.
+func (l *ledger) observe(n *Node, batch core.Effects) {
+	w := l.world
+	for _, record := range batch.Persist {
+		if slot, raw, ok := parseEntryRecord(record); ok {
+			l.checkEntry(n, slot, raw)
+		}
+	}
+	for _, fault := range batch.Faults {
+		if culprit := w.byID[fault.Culprit]; n.IsHonest() && culprit != nil && culprit.IsHonest() {
+			l.checkBlame(n, culprit, fault)
+		}
+	}
+	hasApplied := false
+	for i, event := range batch.Out {
+		switch event := event.(type) {
+		case replica.Applied:
+			l.checkOutcome(n, event, batch.Out[i-event.Events:i])
+			n.applied, hasApplied = event.Slot+1, true
+		case *evidence.Evidence:
+			l.checkEvidence(n, event)
+		case replica.Diverged, replica.Halted, agree.Forked:
+			w.failf("S1: %v reports %T%+v", n, event, event)
+		case replica.Failed:
+			if n.IsHonest() {
+				l.checkFailure(n, event.Err)
+			}
+		}
+	}
+	if hasApplied && n.IsHonest() {
+		l.checkShares(n)
+		n.checkWaits()
+	}
+}
+
+// checkEntry checks that all nodes commit the same entry in a slot (S1).
+func (l *ledger) checkEntry(n *Node, slot int, raw []byte) {
+	switch {
+	case slot == len(l.entries):
+		l.entries = append(l.entries, must(decodeEntry(raw)))
+	case slot > len(l.entries) || !bytes.Equal(l.entries[slot].encode(), raw):
+		l.world.failf("S1: %v has committed another entry in slot %d", n, slot)
+	}
+}
+
+// checkOutcome checks that an entry gives the same state and events at all nodes (S1).
+func (l *ledger) checkOutcome(n *Node, applied replica.Applied, events []module.Event) {
+	got := outcome{state: applied.State}
+	for _, event := range events {
+		got.events += fmt.Sprintf("%T ", event)
+	}
+	if int(applied.Slot) < len(l.outcomes) {
+		if want := l.outcomes[applied.Slot]; got != want {
+			l.world.failf("S1: slot %d gives %v at %v, and %v at other nodes", applied.Slot, got, n, want)
+		}
+		return
+	}
+	l.outcomes = append(l.outcomes, got)
+	l.world.checkFairness(l.entries[applied.Slot])
+	for _, event := range events {
+		l.record(event)
+		l.world.expectConsequences(event)
+	}
+}
+
+// record takes an event of the newest entry.
+func (l *ledger) record(event module.Event) {
+	w := l.world
+	switch event := event.(type) {
+	case replica.Opened:
+		l.recordOpening(event.Request)
+	case replica.Ended:
+		l.recordEnd(event)
+	case replica.Switched:
+		l.committee, l.committees = event.Committee, append(l.committees, event.Committee)
+		w.logf("slot %d: committee %d is %v", w.Entries()-1, l.committee.Number, w.Members())
+	case membership.TargetChosen:
+		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, w.nodes(event.Target))
+	case membership.Departing:
+		l.recordCause(event.Card, event.Cause, "departs")
+	case membership.DepartureWaiting:
+		l.recordCause(event.Card, event.Cause, "should depart")
+	case membership.Dropped:
+		l.recordCause(event.Card, event.Cause, "is dropped")
+		l.isOut[w.byID[event.Card.NodeID()]] = true
+	case membership.Departed:
+		l.isOut[w.byID[event.Card.NodeID()]] = true
+	case keys.KeyUsable:
+		w.logf("slot %d: the key %q is usable", w.Entries()-1, event.Key.Name)
+		l.keys, l.everUsable = append(l.keys, event.Key), append(l.everUsable, event.Key.Name)
+	case keys.KeyRetired:
+		l.keys = filter(l.keys, func(key keys.Key) bool { return key.Name != event.Key.Name })
+	case newsDecided:
+		if l.news == len(w.news) || !bytes.Equal(event.finding, newsFinding(uint64(l.news), w.news[l.news])) {
+			w.failf("S2: news item %d was decided, but no honest member has seen it", l.news+1)
+		}
+		l.news++
+	}
+}
+
+// recordOpening checks that no number is used twice (S3), and shows the request to the operators.
+func (l *ledger) recordOpening(request replica.Request) {
+	w := l.world
+	if request.ID <= l.lastRequest {
+		w.failf("S3: request %d was opened after request %d", request.ID, l.lastRequest)
+	}
+	l.lastRequest, l.open = request.ID, append(l.open, request)
+	for _, r := range w.requests {
+		if r.ID == 0 && r.author.ID == request.Author && r.key == request.Key {
+			r.ID, r.Err = request.ID, nil
+		}
+	}
+	for _, n := range w.Nodes {
+		n.review(request)
+	}
+}
+
+// recordEnd checks that a request ends once (S3), and as the honest members want (S2).
+func (l *ledger) recordEnd(ended replica.Ended) {
+	w := l.world
+	if !l.isOpen(ended.ID) {
+		w.failf("S3: request %d has ended as %s although it is not open", ended.ID, ended.Outcome)
+	}
+	l.open = slices.DeleteFunc(l.open, func(r replica.Request) bool { return r.ID == ended.ID })
+	wanted := w.wanted(ended.ID)
+	if wanted != nil {
+		wanted.Outcome, wanted.Err = ended.Outcome, ended.Err
+		w.logf("slot %d: request %s to %s is %s (%v)", w.Entries()-1, wanted.key, ended.Module, ended.Outcome, ended.Err)
+	}
+	approvers := filter(w.nodes(ended.Yes), func(n *Node) bool {
+		return wanted != nil || ended.Module == boardName && n.approves(ended.Body)
+	})
+	if ended.Outcome == replica.Approved && !w.haveQuorum(l.committee, approvers) {
+		w.failf("S2: request %d to %s was decided, but only %v approve it", ended.ID, ended.Module, approvers)
+	}
+	if ended.Outcome == replica.Withdrawn && wanted != nil {
+		w.failf("request %d has ended as withdrawn, but its author has not withdrawn it", ended.ID)
+	}
+}
+
+// recordCause checks that an honest node is never convicted, and is overdue only after a real absence (S6).
+func (l *ledger) recordCause(card *membership.Card, cause membership.Cause, consequence string) {
+	w, n := l.world, l.world.byID[card.NodeID()]
+	w.logf("slot %d: %v %s: %v", w.Entries()-1, n, consequence, cause)
+	l.hasCause[n] = true
+	timeouts := w.cfg.Tuning.Timeouts
+	patience := map[membership.Reason]Time{
+		membership.Cheated: protocols.Never,
+		membership.Silent:  timeouts.Silence,
+		membership.Stalled: timeouts.MemberSteps,
+	}
+	if !n.IsMember() {
+		patience[membership.Stalled] = timeouts.ApplicantSteps
+	}
+	if absence := w.absenceOf(n); n.IsHonest() && absence+absenceSlack < patience[cause.Reason] {
+		w.failf("S6: %v is honest and was absent for %v, but is removed as %v", n, duration(absence), cause)
+	}
+}
+
+// checkBlame fails if one honest node blames another. Only an old disk can make an honest node vote twice.
+func (l *ledger) checkBlame(n, culprit *Node, fault protocols.Fault) {
+	if fault.Kind != agree.FaultTwoVotes {
+		l.world.failf("S6: %v blames the honest %v for %s: %s", n, culprit, fault.Kind, fault.Detail)
+	}
+}
+
+// checkFailure fails if an honest node reports a local problem.
+func (l *ledger) checkFailure(n *Node, err error) {
+	l.world.failf("%v reports a failure: %v", n, err)
+}
+
+// checkEvidence checks a proof as an outsider would, who has nothing but the file (S6).
+func (l *ledger) checkEvidence(n *Node, found *evidence.Evidence) {
+	w := l.world
+	verdict, err := verifyFile(found.PEM())
+	switch {
+	case err != nil && n.IsHonest():
+		w.failf("the evidence of %v does not verify: %v", n, err)
+	case err != nil || l.offences[verdict.ID]:
+	case w.byID[verdict.Culprit].IsHonest():
+		w.failf("S6: %v proves that the honest %v %s", n, w.byID[verdict.Culprit], verdict.Summary)
+	default:
+		w.logf("%v proves that %v %s", n, w.byID[verdict.Culprit], verdict.Summary)
+		l.offences[verdict.ID], l.evidence = true, append(l.evidence, found)
+	}
+}
+
+func verifyFile(file []byte) (evidence.Verdict, error) {
+	parsed, err := evidence.Parse(file)
+	if err != nil {
+		return evidence.Verdict{}, err
+	}
+	return parsed.Verify(protocols.VerifyIdentity)
+}
+
+// checkShares checks each new key record in a node's state: every honest member can compute its shares from it (S4),
+// and no other node can compute any share (S5).
+func (l *ledger) checkShares(n *Node) {
+	w, local := l.world, n.Core.Replica.Local(n.Now(), keys.Name)
+	for _, key := range n.Core.Keys.Keys() {
+		if l.checkedRecords[key.Record] {
+			continue
+		}
+		l.checkedRecords[key.Record] = true
+		record, err := decodeKeyRecord(local.Blob(key.Record))
+		if err != nil {
+			w.failf("S4: %v lacks the record of the key %q: %v", n, key.Name, err)
+		}
+		for _, holder := range w.Nodes {
+			err, isMember := record.open(holder), local.Committee().Has(holder.ID)
+			if err != nil && isMember && holder.IsHonest() {
+				w.failf("S4: the member %v has no share of the key %q: %v", holder, key.Name, err)
+			}
+			if err == nil && !isMember {
+				w.failf("S5: %v is not a member, but has a share of the key %q", holder, key.Name)
+			}
+		}
+	}
+}

@@ -1,0 +1,214 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	// logLimit is the time within which the log must have decided something that all honest members vote for.
+	logLimit = 3 * Minute
+
+	// recoveryTime is how long after a disturbance the nodes may still be reconnecting and catching up.
+	recoveryTime = Minute
+
+	// absenceSlack is how much sooner than by its absence alone an honest node may be overdue: it needs time to recover.
+	absenceSlack = recoveryTime
+)
+
+// A goal is something that must happen within a limit of calm time.
+type goal struct {
+	what   string
+	limit  Time
+	since  Time
+	isDone func() bool // stays true once it is
+}
+
+// goals holds the deadlines of a world, and what suspends them.
+//
+// The world is calm while every honest node that is not gone runs and has all its links. No protocol can promise
+// progress at other times. Nothing that the faulty nodes do suspends a deadline.
+type goals struct {
+	pending []*goal
+
+	// absent holds the honest nodes that have been off or cut off since absentSince.
+	absent      []*Node
+	absentSince Time
+
+	// calmSince is protocols.Never during a disturbance.
+	calmSince Time
+}
+
+// expect sets a deadline.
+func (w *World) expect(what string, limit Time, isDone func() bool) {
+	g := &goal{what: what, limit: limit, since: w.Now(), isDone: isDone}
+	w.goals.pending = append(w.goals.pending, g)
+	w.After(limit, func() { w.checkGoal(g) })
+}
+
+func (w *World) checkGoal(g *goal) {
+	calm := max(0, w.Now()-max(g.since, w.goals.calmSince))
+	switch {
+	case g.isDone():
+	case calm < g.limit:
+		w.After(g.limit-calm, func() { w.checkGoal(g) })
+	default:
+		w.failf("liveness: after %v of calm, it is still not so that %s", duration(calm), g.what)
+	}
+}
+
+// Settle lets time pass until all work is done and every honest member has applied it. The world must become calm.
+func (w *World) Settle() {
+	w.t.Helper()
+	isDone := func() bool {
+		for len(w.goals.pending) > 0 && w.goals.pending[0].isDone() {
+			w.goals.pending = w.goals.pending[1:]
+		}
+		return len(w.goals.pending) == 0
+	}
+	w.Until("all work is done", 365*Day, isDone)
+	entries := uint64(w.Entries())
+	for _, n := range filter(w.Members(), (*Node).isCorrect) {
+		w.expect(fmt.Sprintf("%v has applied %d entries", n, entries), logLimit, func() bool {
+			return n.isGone || n.applied >= entries
+		})
+	}
+	w.Until("all members have caught up", 365*Day, isDone)
+}
+
+// noteDisturbances brings the calm and the nodes' absences up to date, after any change of processes or links.
+func (w *World) noteDisturbances(cutOff []*Node) {
+	g := &w.goals
+	for _, n := range g.absent {
+		n.absence += w.Now() - g.absentSince
+	}
+	honest := filter(w.Nodes, (*Node).IsHonest)
+	g.absent = filter(honest, func(n *Node) bool { return n.process == nil || slices.Contains(cutOff, n) })
+	g.absentSince = w.Now()
+	switch {
+	case slices.ContainsFunc(g.absent, (*Node).isCorrect):
+		g.calmSince = protocols.Never
+	case g.calmSince == protocols.Never:
+		g.calmSince = w.Now()
+	}
+	switch {
+	case !slices.ContainsFunc(honest, func(n *Node) bool { return n.process != nil }):
+		g.absent = nil // An outage of all counts against nobody (M3).
+	case w.cfg.Line && g.calmSince == protocols.Never:
+		g.absent = honest // Any absent node splits a line.
+	}
+}
+
+func (w *World) absenceOf(n *Node) Time {
+	if slices.Contains(w.goals.absent, n) {
+		return n.absence + w.Now() - w.goals.absentSince
+	}
+	return n.absence
+}
+
+// signingLimit is the time within which an approved message must be signed.
+func (w *World) signingLimit() Time { return 2*w.cfg.Validators.Max + 2*Minute }
+
+// ceremonyLimit is the time within which a ceremony must end. Each faulty node can hold it up until it is overdue and
+// the operators have replaced it (L3).
+func (w *World) ceremonyLimit() Time {
+	blockers := protocols.Count(w.Nodes, func(n *Node) bool { return !n.isCorrect() && !w.ledger.hasLeft(n) })
+	perBlocker := w.cfg.Tuning.Timeouts.MemberSteps*5/4 + 2*w.cfg.Operators.Max + logLimit
+	return logLimit + Time(blockers)*perBlocker
+}
+
+// expectCeremony sets the deadline for something that needs a ceremony. Other ceremonies may come first, and each of
+// them renews the deadline.
+func (w *World) expectCeremony(what string, isDone func() bool) {
+	progress := func() int { return len(w.ledger.committees) + len(w.ledger.checkedRecords) + len(w.Nodes) }
+	before, isRenewed := progress(), false
+	w.expect(what, w.ceremonyLimit(), func() bool {
+		if !isRenewed && !isDone() && progress() != before {
+			isRenewed = true
+			w.expectCeremony(what, isDone)
+		}
+		return isRenewed || isDone()
+	})
+}
+
+// expectConsequences sets the deadlines for what must follow from an event of the log.
+func (w *World) expectConsequences(event module.Event) {
+	l := &w.ledger
+	switch event := event.(type) {
+	case membership.TargetChosen:
+		number := l.committee.Number
+		w.expectCeremony("the next committee takes over", func() bool { return l.committee.Number > number })
+	case membership.Admitted:
+		n := w.byID[event.Card.NodeID()]
+		w.expectCeremony(fmt.Sprintf("%v enters or is dropped", n), func() bool { return n.IsMember() || l.hasLeft(n) })
+	case membership.Departing:
+		n := w.byID[event.Card.NodeID()]
+		w.expectCeremony(fmt.Sprintf("%v has departed (L3)", n), func() bool { return l.hasLeft(n) })
+	case membership.Departed:
+		if n := w.byID[event.Card.NodeID()]; n.IsHonest() {
+			w.expect(fmt.Sprintf("%v is released (M7)", n), logLimit, n.IsGone)
+		}
+	case keys.KeyCreated:
+		w.expect(fmt.Sprintf("the key %q is usable", event.Key.Name), logLimit, l.wasUsable(event.Key.Name))
+	case replica.Ended:
+		request, err := keys.ParseRequest(event.Body)
+		isOrder := event.Module == keys.Name && err == nil && request.Action == keys.NewKey
+		if isOrder && event.Outcome == replica.Approved && event.Err == nil {
+			w.expectCeremony(fmt.Sprintf("the key %q is made", request.Name), l.wasUsable(request.Name))
+		}
+	}
+}
+
+// wasUsable returns a function that reports whether a key of this name has become usable since.
+func (l *ledger) wasUsable(name string) func() bool {
+	known := len(l.everUsable)
+	return func() bool { return slices.Contains(l.everUsable[known:], name) }
+}
+
+// checkFairness checks that the command of an honest member enters the log within 2n entries (L1).
+func (w *World) checkFairness(e entry) {
+	isTimely := w.Now()-w.goals.calmSince >= recoveryTime || w.goals.calmSince == 0
+	members := w.Members()
+	for i, n := range members {
+		p := n.process
+		if p == nil || !n.IsHonest() {
+			continue
+		}
+		p.waited++
+		if !isTimely || e.hasCommandOf(i) || !n.waitsFor(replica.WaitCommand) {
+			p.waited = 0
+		}
+		if p.waited >= 2*len(members) {
+			w.failf("L1: %d entries have left out the command of %v", p.waited, n)
+		}
+	}
+}
+
+// waitsFor reports whether the running process shows a wait with one of the reasons.
+func (n *Node) waitsFor(reasons ...string) bool {
+	hasReason := func(wait module.Wait) bool { return slices.Contains(reasons, wait.Reason) }
+	return slices.ContainsFunc(n.Core.Waits(n.Now()), hasReason)
+}
+
+// checkWaits checks that everything that is pending in a node's state has a visible wait (R10).
+func (n *Node) checkWaits() {
+	c := n.Core
+	need := func(isPending bool, what string, reasons ...string) {
+		if isPending && !n.waitsFor(reasons...) {
+			n.world.failf("R10: %v shows no wait for %s", n, what)
+		}
+	}
+	_, isChanging := c.Membership.Reconfiguration()
+	isUnproven := func(key keys.Key) bool { return !key.Usable }
+	need(len(n.world.ledger.open) > 0 && len(c.Replica.Requests()) > 0, "an open request", replica.WaitVotes)
+	need(isChanging, "the reconfiguration", membership.WaitReconfiguration, membership.WaitFounders, replica.WaitClosing)
+	need(len(c.Membership.Applicants()) > 0 && !isChanging, "an applicant", membership.WaitInLine, membership.WaitGate)
+	need(len(c.Keys.Queued()) > 0, "a queued key", keys.WaitQueued, keys.WaitGeneration)
+	need(slices.ContainsFunc(c.Keys.Keys(), isUnproven), "a key that is not usable", keys.WaitKeyProof)
+}

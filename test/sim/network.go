@@ -1,0 +1,166 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A network holds the links between nodes. Two running nodes are connected if the topology allows it, their link is
+// not cut, and one of them has the other in its roster.
+type network struct {
+	world *World
+	links map[[2]*Node]*link // under both orders of the two nodes
+}
+
+// A link is the place for a connection between two nodes.
+type link struct {
+	ends [2]*Node
+
+	// cuts is the number of failures and partitions that affect the link at present.
+	cuts int
+
+	// connection is nil if there is none, and none is being dialled.
+	connection *connection
+
+	// lastArrival holds for each end when the last frame or notice will reach it. Nothing overtakes it.
+	lastArrival [2]Time
+}
+
+// A connection belongs to two processes.
+type connection struct {
+	processes [2]*process
+	isOpen    bool // both ends have been told of it
+	isCut     bool // the frames in flight are lost
+}
+
+func (net *network) link(a, b *Node) *link {
+	l := net.links[[2]*Node{a, b}]
+	if l == nil {
+		l = &link{ends: [2]*Node{a, b}}
+		net.links[[2]*Node{a, b}], net.links[[2]*Node{b, a}] = l, l
+	}
+	return l
+}
+
+// Cut makes the link between two nodes fail for some time.
+func (w *World) Cut(a, b *Node, d Time) {
+	w.logf("the link between %v and %v fails for %v", a, b, duration(d))
+	w.network.cut([]*link{w.network.link(a, b)}, d)
+}
+
+// Partition separates some nodes from all other present nodes for some time.
+func (w *World) Partition(side []*Node, d Time) {
+	w.logf("%v are cut off for %v", side, duration(d))
+	var links []*link
+	for _, a := range side {
+		for _, b := range w.Nodes {
+			if !slices.Contains(side, b) {
+				links = append(links, w.network.link(a, b))
+			}
+		}
+	}
+	w.network.cut(links, d)
+}
+
+func (net *network) cut(links []*link, d Time) {
+	change := func(by int) {
+		for _, l := range links {
+			l.cuts += by
+		}
+		net.rewire()
+	}
+	change(+1)
+	net.world.After(d, func() { change(-1) })
+}
+
+// rewire opens and closes connections after any change of processes, rosters or links.
+func (net *network) rewire() {
+	nodes := net.world.Nodes
+	var cutOff []*Node
+	for i, a := range nodes {
+		for j := i + 1; j < len(nodes); j++ {
+			b := nodes[j]
+			l := net.link(a, b)
+			if l.cuts > 0 {
+				cutOff = append(cutOff, a, b)
+			}
+			isWanted := l.isUsable() && net.mayLink(a, b, nodes[i+1:j])
+			switch {
+			case l.connection != nil && !isWanted:
+				net.disconnect(l)
+			case l.connection == nil && isWanted:
+				net.connect(l)
+			}
+		}
+	}
+	net.world.noteDisturbances(cutOff)
+}
+
+func (l *link) isUsable() bool {
+	a, b := l.ends[0], l.ends[1]
+	return l.cuts == 0 && a.process != nil && b.process != nil &&
+		(slices.Contains(a.process.roster, b.ID) || slices.Contains(b.process.roster, a.ID))
+}
+
+// mayLink reports whether the topology allows a link. A line closes the gap that a node leaves for ever. It consists of
+// honest nodes, because the fault model requires that they are connected among themselves.
+func (net *network) mayLink(a, b *Node, between []*Node) bool {
+	return !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() || !slices.ContainsFunc(between, (*Node).isCorrect)
+}
+
+// connect dials, which takes a round trip.
+func (net *network) connect(l *link) {
+	w := net.world
+	c := &connection{processes: [2]*process{l.ends[0].process, l.ends[1].process}}
+	l.connection = c
+	busy := max(0, l.lastArrival[0]-w.Now(), l.lastArrival[1]-w.Now())
+	w.After(busy+2*w.draw(w.cfg.Latency), func() {
+		if l.connection != c {
+			return
+		}
+		c.isOpen = true
+		for end, n := range l.ends {
+			net.deliver(l, end, 0, func(m machine) { n.carryOut(m.LinkUp(n.Now(), l.ends[1-end].ID)) })
+		}
+	})
+}
+
+// disconnect ends a connection. Unless the link is cut, what a dead process has sent still arrives.
+func (net *network) disconnect(l *link) {
+	w, c := net.world, l.connection
+	c.isCut = l.cuts > 0
+	for end, n := range l.ends {
+		if c.isOpen && n.process == c.processes[end] {
+			delay := w.draw(w.cfg.Latency) + w.draw(w.cfg.Detection)
+			net.deliver(l, end, delay, func(m machine) { n.carryOut(m.LinkDown(n.Now(), l.ends[1-end].ID)) })
+		}
+	}
+	l.connection = nil
+}
+
+// send puts a frame on its link, or drops it if there is no connection.
+func (net *network) send(from *Node, frame protocols.Envelope) {
+	w, to := net.world, net.world.byID[frame.To]
+	l := net.link(from, to)
+	c := l.connection
+	if c == nil || !c.isOpen {
+		return
+	}
+	w.Frames++
+	w.Bytes += len(frame.Body)
+	body := bytes.Clone(frame.Body)
+	net.deliver(l, slices.Index(l.ends[:], to), w.draw(w.cfg.Latency), func(m machine) {
+		if !c.isCut {
+			to.carryOut(m.Step(to.Now(), from.ID, frame.Protocol, body))
+		}
+	})
+}
+
+// deliver gives an input to the process at one end of a link, after a delay and after all earlier inputs of that link.
+func (net *network) deliver(l *link, end int, delay Time, input func(machine)) {
+	now, n := net.world.Now(), l.ends[end]
+	l.lastArrival[end] = max(l.lastArrival[end], now+delay)
+	n.after(l.lastArrival[end]-now, func() { input(n.process.machine) })
+}

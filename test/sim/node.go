@@ -1,0 +1,295 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// maxTicks is the number of ticks at one instant after which a process counts as spinning.
+const maxTicks = 1000
+
+// A Node is a machine with a seed and a disk. It runs at most one process at a time.
+type Node struct {
+	ID   module.MemberID
+	Card *membership.Card
+
+	// Core belongs to the running process, and is nil while there is none. Change it only within [Node.Do].
+	Core *core.Core
+
+	world      *World
+	keys       *memberkey.Keys
+	invitation *membership.Invitation // nil for a founder
+	process    *process               // nil while the node is off
+	tickAt     Time                   // the deadline of the process on the world's clock
+
+	disk     drive.Disk
+	deferred [][]protocols.Record // the batches since the last commit, which a crash may lose
+
+	// isRestored is true from the restore of a backup until a process has committed its first batch.
+	isRestored bool
+
+	// isGone is true once the node is off for ever.
+	isGone bool
+
+	// applied is the number of entries that its newest process has applied.
+	applied uint64
+
+	// newsSeen is how much of World.news has reached this node.
+	newsSeen int
+
+	// absence is the time during which the node was off or cut off, while other honest nodes were running.
+	absence Time
+}
+
+// A process is one run of the program on a node.
+type process struct {
+	machine machine
+	started Time // its own clock begins at zero then
+
+	// roster holds the nodes that the process dials.
+	roster []module.MemberID
+
+	// retries holds what the operator does if an act fails or its result stays unknown.
+	retries map[replica.Ticket]func()
+
+	// isDoomed is true if the process dies in the middle of its next batch.
+	isDoomed bool
+
+	ticks    int // number of ticks at lastTick
+	lastTick Time
+
+	// waited is the number of entries that the log has taken while this member's command was waiting (L1).
+	waited int
+}
+
+// A machine is what a process drives.
+type machine interface {
+	Step(now Time, from module.MemberID, p protocols.Protocol, frame []byte) core.Effects
+	LinkUp(now Time, id module.MemberID) core.Effects
+	LinkDown(now Time, id module.MemberID) core.Effects
+	Done(now Time, jobID string, result any) core.Effects
+	Tick(now Time) core.Effects
+	Deadline() Time
+}
+
+// addNode creates a node that is off.
+func (w *World) addNode() *Node {
+	n := &Node{world: w, keys: must(memberkey.Derive(w.randomBytes(32), 0)), disk: drive.Disk{}, tickAt: protocols.Never}
+	aux := func() [32]byte { return [32]byte(w.randomBytes(32)) }
+	n.Card = must(membership.NewCard(n.keys, fmt.Sprint("n", len(w.Nodes)), 0, nil, aux))
+	n.ID = n.Card.NodeID()
+	w.Nodes, w.byID[n.ID] = append(w.Nodes, n), n
+	return n
+}
+
+// String returns the name on the node's card.
+func (n *Node) String() string { return n.Card.Name }
+
+// Now returns the clock of the running process.
+func (n *Node) Now() Time { return n.world.Now() - n.process.started }
+
+// IsHonest reports whether the node follows the protocol.
+func (n *Node) IsHonest() bool { return true }
+
+// IsGone reports whether the node is off for ever.
+func (n *Node) IsGone() bool { return n.isGone }
+
+// isCorrect reports whether the federation can count on the node.
+func (n *Node) isCorrect() bool { return n.IsHonest() && !n.isGone }
+
+// Start starts a process from the node's disk, unless one is running or the node is gone.
+func (n *Node) Start() {
+	w := n.world
+	if n.process != nil || n.isGone {
+		return
+	}
+	w.logf("%v starts", n)
+	notices := newBoard()
+	c, effects, err := core.New(0, core.Config{
+		Charter:      w.Charter,
+		Keys:         n.keys,
+		Invitation:   n.invitation,
+		Modules:      []module.Instance{{Module: notices, Reactor: boardReactor{notices, n}}},
+		HasValidator: true,
+		Rand:         rand.NewChaCha8([32]byte(w.randomBytes(32))),
+		Date:         w.date,
+		Restored:     n.isRestored,
+		Tuning:       w.cfg.Tuning,
+	}, n.disk.Shuffled(w.random))
+	if err != nil {
+		w.failf("%v cannot start from its own disk: %v", n, err)
+	}
+	n.Core, n.applied = c, 0
+	n.process = &process{machine: c, started: w.Now(), retries: make(map[replica.Ticket]func())}
+	n.carryOut(effects)
+	n.isRestored = false
+	w.network.rewire()
+}
+
+// Stop ends the process in an orderly way: it loses no record.
+func (n *Node) Stop() {
+	n.flush(len(n.deferred))
+	n.end("stops")
+}
+
+// Crash ends the process at once. It loses any number of its newest deferred batches.
+func (n *Node) Crash() {
+	n.flush(n.world.random.IntN(len(n.deferred) + 1))
+	n.end("crashes")
+}
+
+// CrashInNextBatch lets the process crash before the commit of its next batch, or after any number of its frames.
+func (n *Node) CrashInNextBatch() {
+	if n.process != nil {
+		n.process.isDoomed = true
+	}
+}
+
+// SwitchOff stops the node for ever. While it is a member, it counts among the f faulty members.
+func (n *Node) SwitchOff() {
+	n.isGone = true
+	n.flush(len(n.deferred))
+	n.end("is switched off")
+	n.world.network.rewire()
+}
+
+// Backup returns a copy of the disk.
+func (n *Node) Backup() drive.Disk { return maps.Clone(n.disk) }
+
+// Restore crashes the process and replaces the disk by a backup. If isDeclared, the operator tells the next process.
+func (n *Node) Restore(backup drive.Disk, isDeclared bool) {
+	n.Crash()
+	n.world.logf("%v gets an old disk (declared: %v)", n, isDeclared)
+	n.disk, n.isRestored = maps.Clone(backup), isDeclared
+}
+
+func (n *Node) end(how string) {
+	p := n.process
+	if p == nil {
+		return
+	}
+	n.world.logf("%v %s", n, how)
+	n.Core, n.process, n.deferred, n.tickAt = nil, nil, nil, protocols.Never
+	for _, ticket := range slices.Sorted(maps.Keys(p.retries)) {
+		p.retries[ticket]()
+	}
+	n.world.network.rewire()
+}
+
+// flush makes the oldest deferred batches durable.
+func (n *Node) flush(batches int) {
+	for _, batch := range n.deferred[:batches] {
+		_ = n.disk.Commit(batch) // A virtual disk never fails.
+	}
+	n.deferred = n.deferred[batches:]
+}
+
+// Do gives the running process an input of the application, and carries out the effects.
+func (n *Node) Do(input func(now Time) core.Effects) { n.carryOut(input(n.Now())) }
+
+// after calls f after a delay, unless the process has ended by then.
+func (n *Node) after(delay Time, f func()) {
+	p := n.process
+	n.world.After(delay, func() {
+		if p != nil && n.process == p {
+			f()
+		}
+	})
+}
+
+func (n *Node) tick() {
+	p, now := n.process, n.world.Now()
+	if p.lastTick != now {
+		p.ticks, p.lastTick = 0, now
+	}
+	p.ticks++
+	if p.ticks > maxTicks {
+		n.world.failf("%v spins: its deadline is still due after %d ticks", n, maxTicks)
+	}
+	n.Do(p.machine.Tick)
+}
+
+// carryOut does a driver's duty for one batch: it commits, and only then lets anybody know.
+func (n *Node) carryOut(batch core.Effects) {
+	w, p := n.world, n.process
+	w.ledger.observe(n, batch)
+	dies := p.isDoomed && len(batch.Persist)+len(batch.Send) > 0
+	if dies {
+		batch = drive.Torn(batch, w.random.IntN(len(batch.Send)+2))
+	}
+	if len(batch.Persist) > 0 {
+		n.deferred = append(n.deferred, batch.Persist)
+	}
+	if protocols.MustSync(batch.Persist) {
+		n.flush(len(n.deferred))
+	}
+	for _, frame := range batch.Send {
+		w.network.send(n, frame)
+	}
+	if dies {
+		n.Crash()
+		return
+	}
+	for _, job := range batch.Work {
+		n.after(w.draw(w.cfg.Jobs), func() { n.carryOut(p.machine.Done(n.Now(), job.ID, job.Run())) })
+	}
+	n.tickAt = protocols.Never
+	if deadline := p.machine.Deadline(); deadline < protocols.Never-p.started {
+		n.tickAt = max(w.Now(), p.started+deadline)
+	}
+	for _, event := range batch.Out {
+		n.handle(event)
+	}
+}
+
+// handle does what the program around a Core does with an event.
+func (n *Node) handle(event module.Event) {
+	switch event := event.(type) {
+	case core.RosterChanged:
+		n.process.roster = protocols.Map(event.Peers, (*membership.Card).NodeID)
+		n.world.network.rewire()
+	case replica.Confirmed:
+		if retry := n.process.retries[event.Ticket]; retry != nil && event.Err != nil {
+			retry()
+		}
+		delete(n.process.retries, event.Ticket)
+	case replica.Released:
+		if n.IsHonest() {
+			n.after(0, n.SwitchOff) // as soon as M7 allows
+		}
+	case replica.Gap:
+		n.world.logf("%v takes a snapshot from slot %d to %d", n, event.From, event.To)
+	case signer.Validate:
+		n.validate(event)
+	case signer.Finished:
+		n.finishSigning(event.Status)
+	}
+	if n.world.OnEvent != nil {
+		n.world.OnEvent(n, event)
+	}
+}
+
+// describe returns the node's position in the log and what it waits for.
+func (n *Node) describe() string {
+	if n.process == nil {
+		return fmt.Sprintf("%v is off", n)
+	}
+	s := n.Core.Replica.Status(n.Now())
+	text := fmt.Sprintf("%v (honest: %v): committee %d, slot %d, round %d",
+		n, n.IsHonest(), s.Committee.Number, s.Slot, s.Round)
+	for _, wait := range n.Core.Waits(n.Now()) {
+		text += fmt.Sprintf("\n    waits until %s %v", wait.Until, n.world.nodes(wait.Members))
+	}
+	return text
+}

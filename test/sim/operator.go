@@ -1,0 +1,174 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// retryDelay is how long an operator or an application waits before it repeats a call that has failed.
+const retryDelay = 5 * Second
+
+// A Request is a request to the log that all honest members want.
+type Request struct {
+	// ID is 0 until the log has opened the request.
+	ID module.RequestID
+
+	// Outcome is empty until the request has ended. Err is the reason if the module has refused the request, which
+	// can happen before it is opened.
+	Outcome replica.Outcome
+	Err     error
+
+	author *Node
+	key    string // its idempotency key
+}
+
+// IsDone reports whether nothing more will happen to the request.
+func (r *Request) IsDone() bool { return r.Outcome != "" || r.Err != nil }
+
+// Request lets a member's operator open a request. The other honest members approve it: by their policies if it is a
+// notice, and otherwise by their operators.
+func (w *World) Request(author *Node, name string, body []byte) *Request {
+	r := &Request{author: author, key: fmt.Sprint(len(w.requests))}
+	w.requests = append(w.requests, r)
+	isLost := func() bool { return r.ID == 0 && (author.isGone || w.ledger.hasLeft(author)) }
+	author.insist(func() bool { return r.ID == 0 && r.Err == nil && !isLost() }, func() (replica.Ticket, error) {
+		log := author.Core.Replica
+		ticket, err := log.Open(author.Now(), name, body, replica.OpenOptions{Key: r.key})
+		if err != nil && author.isCaughtUp() && !errors.Is(err, replica.ErrNotMember) {
+			w.logf("%v cannot open a request to %s: %v", author, name, err)
+			r.Err = err
+		}
+		return ticket, err
+	})
+	what := fmt.Sprintf("request %s of %v to %s ends", r.key, author, name)
+	w.expect(what, 2*w.cfg.Operators.Max+logLimit, func() bool { return r.IsDone() || isLost() })
+	return r
+}
+
+// insist repeats an act of the operator until the log confirms it or it is no longer needed.
+func (n *Node) insist(isNeeded func() bool, act func() (replica.Ticket, error)) {
+	if n.isGone || !isNeeded() {
+		return
+	}
+	retry := func() { n.world.After(retryDelay, func() { n.insist(isNeeded, act) }) }
+	if n.process == nil {
+		retry()
+		return
+	}
+	n.Do(func(Time) core.Effects {
+		if ticket, err := act(); err != nil {
+			retry()
+		} else {
+			n.process.retries[ticket] = retry
+		}
+		return core.Effects{}
+	})
+}
+
+// isCaughtUp reports whether the node runs and has applied the whole log.
+func (n *Node) isCaughtUp() bool {
+	return n.process != nil && n.applied == uint64(n.world.Entries())
+}
+
+// review lets the operator vote on an open request in due course: yes if an honest member wants it, and otherwise no.
+func (n *Node) review(request replica.Request) {
+	w := n.world
+	if request.Module == boardName || !n.IsHonest() {
+		return
+	}
+	isOpen := func() bool { return w.ledger.isOpen(request.ID) && !w.ledger.hasLeft(n) }
+	w.After(w.draw(w.cfg.Operators), func() {
+		n.insist(isOpen, func() (replica.Ticket, error) {
+			return n.Core.Replica.Vote(n.Now(), request.ID, w.wanted(request.ID) != nil)
+		})
+	})
+}
+
+// wanted returns the Request that the log has given a number, or nil if no honest member has asked for it.
+func (w *World) wanted(id module.RequestID) *Request {
+	return protocols.Find(w.requests, func(r *Request) bool { return r.ID == id })
+}
+
+// Author returns an honest member that is not about to go, chosen at random.
+func (w *World) Author() *Node {
+	members := filter(w.Members(), func(n *Node) bool { return n.isCorrect() && !w.ledger.hasCause[n] })
+	if len(members) == 0 {
+		w.failf("no honest member is left")
+	}
+	return members[w.random.IntN(len(members))]
+}
+
+// NewKey asks for a signer key.
+func (w *World) NewKey(name string, suite keys.Suite) *Request {
+	w.logf("the operators want the key %q", name)
+	return w.Request(w.Author(), keys.Name, keys.NewKeyRequest(name, suite))
+}
+
+// Retire asks to retire a key.
+func (w *World) Retire(name string) *Request {
+	w.logf("the operators want to retire the key %q", name)
+	return w.Request(w.Author(), keys.Name, keys.RetireRequest(name))
+}
+
+// Key returns a live key that is usable.
+func (w *World) Key(name string) (keys.Key, bool) {
+	key := protocols.Find(w.ledger.keys, func(key keys.Key) bool { return key.Name == name })
+	return key, key.Name == name
+}
+
+// Rotate asks for a reconfiguration that changes no member.
+func (w *World) Rotate() *Request {
+	w.logf("the operators want a rotation")
+	return w.Request(w.Author(), membership.Name, membership.RotateRequest())
+}
+
+// Remove asks to remove a member or an applicant.
+func (w *World) Remove(n *Node) *Request {
+	w.logf("the operators want to remove %v", n)
+	return w.Request(w.Author(), membership.Name, membership.RemoveRequest(n.ID))
+}
+
+// Join starts an honest node and asks to admit it, in place of a member unless replaces is nil.
+func (w *World) Join(replaces *Node) *Node { return w.admit(w.addNode(), replaces) }
+
+func (w *World) admit(n, replaces *Node) *Node {
+	var place module.MemberID
+	if replaces != nil {
+		place = replaces.ID
+	}
+	w.logf("the operators want to admit %v in place of %v", n, replaces)
+	cards := protocols.Map(w.Members(), func(member *Node) *membership.Card { return member.Card })
+	n.invitation = must(membership.NewInvitation(w.Charter, w.Committee().Number, cards, nil))
+	n.newsSeen = len(w.news)
+	n.Start()
+	for _, request := range w.ledger.open {
+		n.review(request)
+	}
+	w.Request(w.Author(), membership.Name, membership.AdmitRequest(n.Card, place))
+	return n
+}
+
+// Leave lets the operator of a member or an applicant say that it leaves.
+func (w *World) Leave(n *Node) {
+	w.logf("%v wants to leave", n)
+	isNeeded := func() bool { return !w.ledger.hasCause[n] && !w.ledger.hasLeft(n) }
+	n.insist(isNeeded, func() (replica.Ticket, error) {
+		statement, err := n.Core.Membership.LeaveStatement(n.ID)
+		if err != nil {
+			return 0, err
+		}
+		return n.Core.Replica.Submit(n.Now(), membership.Name, statement)
+	})
+	w.expect(fmt.Sprintf("the log shows that %v leaves", n), logLimit, func() bool { return !isNeeded() || n.isGone })
+}
+
+// IsMember reports whether the node is in the newest committee.
+func (n *Node) IsMember() bool { return slices.Contains(n.world.Committee().Members, n.ID) }

@@ -1,0 +1,164 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Signing is an application's wish for a signature on one message.
+type Signing struct {
+	Key     keys.Key
+	Message []byte
+
+	// State is signer.Open until the request has ended. Signature is set, and verified, in the state signer.Signed.
+	State     signer.State
+	Signature []byte
+
+	proposer *Node
+
+	// approvers holds the honest nodes whose validators have approved the message.
+	approvers []*Node
+}
+
+// Sign lets a member ask for a signature on a random message that every honest validator approves.
+func (w *World) Sign(proposer *Node, name string) *Signing {
+	s := w.propose(proposer, name, everybody)
+	w.expect(fmt.Sprintf("%v gets a signature by %q", proposer, name), w.signingLimit(), func() bool {
+		return s.State != signer.Open || !s.isPossible()
+	})
+	return s
+}
+
+// propose asks for a signature on a random message whose first byte says who approves it; see Node.approves.
+func (w *World) propose(proposer *Node, name string, approvers byte) *Signing {
+	key, ok := w.Key(name)
+	if !ok {
+		w.failf("there is no usable key %q to sign with", name)
+	}
+	s := &Signing{Key: key, Message: append([]byte{approvers}, w.randomBytes(31)...), State: signer.Open}
+	s.proposer = proposer
+	w.signings = append(w.signings, s)
+	s.pursue()
+	return s
+}
+
+// isPossible reports whether the key is still live, and the proposer is still there.
+func (s *Signing) isPossible() bool {
+	w := s.proposer.world
+	key, _ := w.Key(s.Key.Name)
+	return bytes.Equal(key.Public, s.Key.Public) && !s.proposer.isGone && !w.ledger.hasLeft(s.proposer)
+}
+
+// pursue repeats the proposal until it has ended, because a crash can lose the call or the event of its end. The
+// idempotency key makes that harmless.
+func (s *Signing) pursue() {
+	n := s.proposer
+	if s.State != signer.Open || !s.isPossible() {
+		return
+	}
+	n.world.After(retryDelay, s.pursue)
+	if n.process == nil {
+		return
+	}
+	proposal := signer.Proposal{
+		Key:            s.Key.Name,
+		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
+		IdempotencyKey: fmt.Sprintf("%x", s.Message[:16]),
+	}
+	if s.Key.Suite == keys.Bitcoin {
+		proposal.Payload.Kind = signer.BIP340
+	}
+	var status signer.Status
+	err := n.callSigner(func(local module.Local) (effects module.Effects, err error) {
+		status, effects, err = n.Core.Signer.Propose(local, proposal)
+		return effects, err
+	})
+	switch {
+	case errors.Is(err, signer.ErrInvalid) || errors.Is(err, signer.ErrIdempotency):
+		n.world.failf("%v cannot propose a message: %v", n, err)
+	case err != nil:
+	case status.State != signer.Open:
+		n.finishSigning(status)
+	case status.Wait.Reason == "":
+		n.world.failf("R10: a signing request of %v is open without a visible wait", n)
+	}
+}
+
+func (n *Node) callSigner(call func(module.Local) (module.Effects, error)) (err error) {
+	n.Do(func(now Time) (effects core.Effects) {
+		effects, err = n.Core.Call(now, signer.Name, call)
+		return effects
+	})
+	return err
+}
+
+// signingOf returns the Signing that a request belongs to, or nil.
+func (w *World) signingOf(request signer.Request) *Signing {
+	return protocols.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, request.Payload.Data) })
+}
+
+// validate runs the node's validator. The validator of a faulty node approves everything.
+func (n *Node) validate(event signer.Validate) {
+	w := n.world
+	n.after(w.draw(w.cfg.Validators), func() {
+		verdict := signer.Verdict{Vote: signer.Refuse}
+		if s := w.signingOf(event.Request); s != nil && (n.approves(s.Message) || !n.IsHonest()) {
+			verdict.Vote = signer.Approve
+			if n.IsHonest() && !slices.Contains(s.approvers, n) {
+				s.approvers = append(s.approvers, n)
+			}
+		}
+		if err := n.callSigner(func(local module.Local) (module.Effects, error) {
+			return n.Core.Signer.Verdict(local, event.Ticket, verdict), nil
+		}); err != nil {
+			w.failf("%v takes no verdict: %v", n, err)
+		}
+	})
+}
+
+// finishSigning checks how a request has ended at its proposer.
+func (n *Node) finishSigning(status signer.Status) {
+	w := n.world
+	s := w.signingOf(status.Request)
+	if s == nil || s.State != signer.Open {
+		return
+	}
+	s.State, s.Signature = status.State, status.Result
+	switch {
+	case s.State == signer.Signed:
+		w.checkSignature(s)
+	case s.State == signer.Expired && w.date() >= status.Deadline:
+	case n.IsHonest() && s.Message[0] == everybody && s.isPossible():
+		w.failf("a signing request that all approve has ended at %v as %v: %s", n, s.State, status.Reason)
+	}
+}
+
+// checkSignature checks that a signature is valid, and that t-f honest validators have approved its message (S2).
+func (w *World) checkSignature(s *Signing) {
+	isValid := rfc9591.Verify(s.Key.Suite, s.Key.Public, s.Message, s.Signature)
+	if s.Key.Suite == keys.Bitcoin {
+		isValid = memberkey.Verify(s.Key.Public, s.Message, s.Signature)
+	}
+	if !isValid {
+		w.failf("the signature by %q on %x does not verify", s.Key.Name, s.Message)
+	}
+	if !slices.ContainsFunc(w.ledger.committees, func(c module.Committee) bool { return w.haveQuorum(c, s.approvers) }) {
+		w.failf("S2: %q has signed %x, which only %v have approved", s.Key.Name, s.Message, s.approvers)
+	}
+}
+
+// haveQuorum reports whether some honest nodes reach a committee's threshold together with its faulty members.
+func (w *World) haveQuorum(c module.Committee, honest []*Node) bool {
+	agrees := func(n *Node) bool { return !n.IsHonest() || slices.Contains(honest, n) }
+	return protocols.Count(w.nodes(c.Members), agrees) >= c.Threshold()
+}

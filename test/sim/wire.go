@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// This file repeats the formats that the simulator reads and writes, so that the product needs no hooks for it.
+
+// An entry is the content of a slot of the log (R1).
+type entry struct {
+	prevState, nextCommittee module.Hash
+	commands                 []command
+}
+
+func (e *entry) form(c *codec.Codec) {
+	c.Fixed(e.prevState[:], e.nextCommittee[:])
+	codec.Items(c, &e.commands, func(cmd *command) { cmd.form(c) })
+}
+
+func (e entry) encode() []byte { return codec.Write(e.form) }
+
+func decodeEntry(raw []byte) (e entry, err error) {
+	err = codec.Parse(raw, e.form)
+	return e, err
+}
+
+func (e entry) hasCommandOf(author int) bool {
+	return slices.ContainsFunc(e.commands, func(cmd command) bool { return cmd.Author == author })
+}
+
+// parseEntryRecord returns the slot and the entry of a record that stores a committed entry.
+func parseEntryRecord(record protocols.Record) (slot int, raw []byte, ok bool) {
+	digits, isEntry := strings.CutPrefix(record.Key, "log/entry/")
+	if !isEntry || record.Value == nil {
+		return 0, nil, false
+	}
+	raw, ok = agree.ProofEntry(record.Value)
+	return int(must(strconv.ParseInt(digits, 16, 64))), raw, ok
+}
+
+// A command is a replica.Command with its encoding (R3).
+type command replica.Command
+
+func (cmd *command) form(c *codec.Codec) {
+	cmd.signedForm(c)
+	c.Fixed(cmd.Signature[:])
+}
+
+func (cmd *command) signedForm(c *codec.Codec) {
+	codec.Int(c, 1, &cmd.Author)
+	codec.Int(c, 8, &cmd.Seq, &cmd.Nonce)
+	codec.List(c, 2, &cmd.Findings, func(hash *module.Hash) { c.Fixed(hash[:]) })
+	codec.List(c, 3, &cmd.Ops, func(op *replica.Op) {
+		codec.Int(c, 1, &op.Kind)
+		codec.Bytes(c, 3, &op.Body)
+	})
+}
+
+// A keyRecord is the blob from which the shares of some keys follow (K9).
+type keyRecord struct {
+	keys       []reshare.Key
+	generation *dkg.Params // nil if the keys were reshared
+	data       []byte
+}
+
+func decodeKeyRecord(raw []byte) (r keyRecord, err error) {
+	err = codec.Parse(raw, func(c *codec.Codec) {
+		codec.List(c, 1, &r.keys, func(key *reshare.Key) {
+			codec.Bytes(c, 1, &key.Public)
+			codec.List(c, 1, &key.PublicShares, func(share *[]byte) { c.Next(len(key.Public), share) })
+		})
+		var isGenerated bool
+		c.Bool(&isGenerated)
+		if isGenerated {
+			params := codec.New(c, &r.generation)
+			c.Fixed(params.Ceremony[:])
+			codec.Int(c, 1, &params.Suite)
+			codec.Int(c, 1, &params.Threshold)
+			codec.List(c, 1, &params.Participants, func(p *dkg.Member) {
+				codec.Bytes(c, 1, &p.ID)
+				c.Fixed(p.HostKey[:])
+			})
+		}
+		c.Rest(&r.data)
+	})
+	return r, err
+}
+
+// open computes shares from the record with a node's seed. Both kinds of record verify them against the public shares.
+func (r keyRecord) open(n *Node) error {
+	secret := n.keys.Host.Secret()
+	if r.generation != nil {
+		_, err := dkg.RecoverShare(*r.generation, r.data, secret)
+		return err
+	}
+	transcript, err := reshare.OpenRecord(r.data)
+	if err != nil {
+		return err
+	}
+	_, shares, err := transcript.Shares(secret[:])
+	if err == nil && len(shares) != len(r.keys) {
+		return errors.New("the record lacks shares")
+	}
+	return err
+}

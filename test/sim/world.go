@@ -1,0 +1,213 @@
+package sim
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Time is virtual time in milliseconds.
+type Time = protocols.Time
+
+// Units of virtual time.
+const (
+	Second Time = 1000
+	Minute      = 60 * Second
+	Hour        = 60 * Minute
+	Day         = 24 * Hour
+)
+
+// firstDate is the wall clock at the beginning of every world, in Unix milliseconds.
+const firstDate = 1_800_000_000_000
+
+// A Range is a duration that is drawn uniformly, each time anew. Both ends are included.
+type Range struct{ Min, Max Time }
+
+// Config describes a world. Only Founders is required.
+type Config struct {
+	Seed     uint64
+	Founders int
+
+	// Line links each honest node only to its two neighbours in [World.Nodes], so that nodes must forward for each
+	// other. Otherwise all nodes are linked directly.
+	Line bool
+
+	// Latency is the time that a frame takes over one link. The default is 10 to 50 ms.
+	Latency Range
+
+	// Detection is the time after which a node notices that a link is dead, in addition to the latency.
+	Detection Range
+
+	// Jobs, Validators and Operators are the times that a slow computation, the verdict on a signing request, and the
+	// vote of an operator take.
+	Jobs, Validators, Operators Range
+
+	Tuning core.Tuning
+
+	// Trace logs each line of the world's journal at once. Otherwise only a failure shows the last lines.
+	Trace bool
+}
+
+func (c Config) withDefaults() Config {
+	c.Latency = cmp.Or(c.Latency, Range{10, 50})
+	timeouts := &c.Tuning.Timeouts
+	timeouts.Silence = cmp.Or(timeouts.Silence, 3*Day)
+	timeouts.MemberSteps = cmp.Or(timeouts.MemberSteps, 3*Day)
+	timeouts.ApplicantSteps = cmp.Or(timeouts.ApplicantSteps, 6*Hour)
+	return c
+}
+
+// A World is one federation with everything around it. It is not safe for concurrent use.
+type World struct {
+	// Nodes holds the founders in the order of committee 0, and then all later nodes in the order of their creation.
+	Nodes []*Node
+
+	Charter *membership.Charter
+
+	// OnEvent, if set, sees each event that a node reports to its application.
+	OnEvent func(*Node, module.Event)
+
+	// Frames and Bytes count what has been sent over all links.
+	Frames, Bytes int
+
+	t       testing.TB
+	cfg     Config
+	random  *rand.Rand
+	clock   drive.Clock[func()]
+	journal []string
+
+	byID    map[module.MemberID]*Node
+	network network
+	ledger  ledger
+	goals   goals
+
+	requests []*Request // by number
+	signings []*Signing // by number
+	news     [][]byte   // what has happened outside; see board
+}
+
+// New starts the founders of a federation. [World.Settle] waits for the end of the founding.
+func New(t testing.TB, cfg Config) *World {
+	w := &World{t: t, cfg: cfg.withDefaults(), random: rand.New(rand.NewPCG(cfg.Seed, 0))}
+	w.byID = make(map[module.MemberID]*Node)
+	w.network = network{world: w, links: make(map[[2]*Node]*link)}
+	for range cfg.Founders {
+		w.addNode()
+	}
+	cards := protocols.Map(w.Nodes, func(n *Node) *membership.Card { return n.Card })
+	modules := append(core.BuiltinModules(), membership.ModuleSpec{Name: boardName, Version: 1})
+	w.Charter = must(membership.NewCharter("sim", "regtest", cards, modules))
+	w.Nodes = w.nodes(w.Charter.Committee().Members)
+	w.ledger = newLedger(w)
+	for _, n := range w.Nodes {
+		n.Start()
+	}
+	w.expect("the founding ends", w.ceremonyLimit(), func() bool { return len(w.ledger.keys) > 0 })
+	return w
+}
+
+// Now returns the time since the world began.
+func (w *World) Now() Time { return w.clock.Now }
+
+// After calls f after a delay.
+func (w *World) After(delay Time, f func()) { w.clock.Queue.Plan(w.Now()+delay, f) }
+
+// Run lets time pass.
+func (w *World) Run(d Time) {
+	w.t.Helper()
+	w.run(d, func() bool { return false })
+}
+
+// Until lets time pass until done returns true, and returns how long that took. It fails the test after limit.
+func (w *World) Until(what string, limit Time, done func() bool) Time {
+	w.t.Helper()
+	start := w.Now()
+	if !w.run(limit, done) {
+		w.failf("waited %v in vain until %s", duration(limit), what)
+	}
+	return w.Now() - start
+}
+
+func (w *World) run(limit Time, done func() bool) bool {
+	return w.clock.Until(w.Now()+limit, done, w.nextTick, func(event func()) { event() })
+}
+
+// nextTick returns the earliest deadline of all processes, and the function that serves it.
+func (w *World) nextTick() (Time, func()) {
+	first := slices.MinFunc(w.Nodes, func(a, b *Node) int { return cmp.Compare(a.tickAt, b.tickAt) })
+	return first.tickAt, first.tick
+}
+
+// Committee returns the newest committee that any node knows.
+func (w *World) Committee() module.Committee { return w.ledger.committee }
+
+// Members returns the nodes of the newest committee, in its order.
+func (w *World) Members() []*Node { return w.nodes(w.Committee().Members) }
+
+// Entries returns the length of the log.
+func (w *World) Entries() int { return len(w.ledger.outcomes) }
+
+func (w *World) nodes(ids []module.MemberID) []*Node {
+	return protocols.Map(ids, func(id module.MemberID) *Node { return w.byID[id] })
+}
+
+func (w *World) date() int64 { return firstDate + int64(w.Now()) }
+
+func (w *World) draw(r Range) Time { return r.Min + Time(w.random.Int64N(int64(r.Max-r.Min)+1)) }
+
+// chance returns true once in n calls.
+func (w *World) chance(n int) bool { return w.random.IntN(n) == 0 }
+
+func (w *World) randomBytes(n int) []byte {
+	var data []byte
+	for len(data) < n {
+		data = binary.BigEndian.AppendUint64(data, w.random.Uint64())
+	}
+	return data[:n]
+}
+
+// logf adds a line to the journal.
+func (w *World) logf(format string, args ...any) {
+	line := fmt.Sprintf("%12v  ", duration(w.Now())) + fmt.Sprintf(format, args...)
+	w.journal = append(w.journal, line)
+	if w.cfg.Trace {
+		w.t.Log(line)
+	}
+}
+
+// failf ends the test, and shows what led to the failure and what each node is waiting for.
+func (w *World) failf(format string, args ...any) {
+	w.t.Helper()
+	lines := slices.Clone(w.journal[max(0, len(w.journal)-40):])
+	for _, n := range w.Nodes {
+		lines = append(lines, n.describe())
+	}
+	w.t.Fatalf("seed %d, after %v: %s\n%s",
+		w.cfg.Seed, duration(w.Now()), fmt.Sprintf(format, args...), strings.Join(lines, "\n"))
+}
+
+func duration(t Time) time.Duration { return time.Duration(t) * time.Millisecond }
+
+// must is for errors that only a mistake in this package can cause.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// filter returns the values that match, in a new slice.
+func filter[T any](values []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(values), func(v T) bool { return !matches(v) })
+}
