@@ -1,0 +1,73 @@
+package main
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"sync"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+// unspendable is the point H of BIP 341. Nobody knows its private key, so it disables the key path.
+var unspendable = must(schnorr.ParsePubKey(must(hex.DecodeString(
+	"50929b74c1a04954b78b4b6035e97a5e078a5a0f28ec96d547bfee9ace803ac0"))))
+
+// must is for operations that fail only if this program is wrong.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// A deposit is an output that only the leaves of its tree can spend.
+type deposit struct {
+	tree     *txscript.IndexedTapScriptTree
+	outpoint wire.OutPoint
+	output   *wire.TxOut
+}
+
+func scriptOf(tree *txscript.IndexedTapScriptTree) []byte {
+	root := tree.RootNode.TapHash()
+	return must(txscript.PayToTaprootScript(txscript.ComputeTaprootOutputKey(unspendable, root[:])))
+}
+
+// spend returns a PSBT that spends the deposit through a leaf. The spent output, the leaf and its control block are all
+// that Key.SignPSBT needs to find the place for its signature.
+func (d deposit) spend(leaf int, payment *wire.TxOut) *psbt.Packet {
+	proof := d.tree.LeafMerkleProofs[leaf]
+	control := proof.ToControlBlock(unspendable)
+	packet := must(psbt.New([]*wire.OutPoint{&d.outpoint}, []*wire.TxOut{payment}, 2, 0, []uint32{0}))
+	packet.Inputs[0].WitnessUtxo = d.output
+	packet.Inputs[0].TaprootLeafScript = []*psbt.TaprootTapLeafScript{
+		{Script: proof.Script, LeafVersion: proof.LeafVersion, ControlBlock: must(control.ToBytes())},
+	}
+	return packet
+}
+
+// payTo returns a made-up output script for a person.
+func payTo(person string) []byte {
+	hash := sha256.Sum256([]byte(person))
+	return append([]byte{txscript.OP_0, txscript.OP_DATA_32}, hash[:]...)
+}
+
+// books stands in for the members' databases. In a real bridge, each member reads the orders from its own node of the
+// other chain. Validators run concurrently, so the books need a lock or a sync.Map.
+type books struct{ orders sync.Map }
+
+func (b *books) add(number string, o order, members ...string) {
+	for _, member := range members {
+		b.orders.Store([2]string{member, number}, o)
+	}
+}
+
+func (b *books) of(member string) func(number string) (order, bool) {
+	return func(number string) (order, bool) {
+		value, _ := b.orders.Load([2]string{member, number})
+		o, found := value.(order)
+		return o, found
+	}
+}

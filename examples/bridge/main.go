@@ -1,0 +1,125 @@
+// Command bridge holds a user's deposit in a Taproot output with two leaves. The federation can spend the output to
+// fill an order, and the user can take it back after a day. A real bitcoind mines the withdrawal on regtest.
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"os"
+
+	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+const (
+	refundDelay = 144   // blocks
+	fee         = 1_000 // satoshis
+)
+
+// newTree returns the leaves of a deposit: 0 for the federation and 1 for the refund. Both keys are x-only.
+func newTree(federation, user []byte) (*txscript.IndexedTapScriptTree, error) {
+	withdraw, err1 := txscript.NewScriptBuilder().AddData(federation).AddOp(txscript.OP_CHECKSIG).Script()
+	refund, err2 := txscript.NewScriptBuilder().AddData(user).AddOp(txscript.OP_CHECKSIGVERIFY).
+		AddInt64(refundDelay).AddOp(txscript.OP_CHECKSEQUENCEVERIFY).Script()
+	tree := txscript.AssembleTaprootScriptTree(txscript.NewBaseTapLeaf(withdraw), txscript.NewBaseTapLeaf(refund))
+	return tree, errors.Join(err1, err2)
+}
+
+// An order says where a deposit must go. It names the deposit's outpoint, so it cannot be paid twice.
+type order struct {
+	deposit wire.OutPoint
+	payment *wire.TxOut
+}
+
+// validator returns the policy of a member that looks up orders in its own book. The context is the order's number.
+func validator(lookUp func(number string) (order, bool)) frostfed.Validator {
+	return func(_ context.Context, r frostfed.Request) error {
+		if r.Key != "bridge" || r.Kind != frostfed.KindPSBT { // a raw hash could be the sighash of any transaction
+			return errors.New("only withdrawals are signed here")
+		}
+		o, found := lookUp(string(r.Context))
+		switch tx := r.PSBT.UnsignedTx; {
+		case !found:
+			return frostfed.Later("the order is not in my book yet")
+		case len(tx.TxIn) != 1 || tx.TxIn[0].PreviousOutPoint != o.deposit:
+			return errors.New("it does not spend exactly the order's deposit")
+		case len(tx.TxOut) != 1 || !psbt.TxOutsEqual(tx.TxOut[0], o.payment):
+			return errors.New("it does not pay exactly what was ordered")
+		case len(r.Slots) != 1 || r.Slots[0].SighashType != txscript.SigHashDefault:
+			return errors.New("the signature must cover the whole transaction")
+		}
+		return nil
+	}
+}
+
+// withdraw has the federation sign its leaf of the packet, and returns the finished transaction.
+func withdraw(ctx context.Context, key *frostfed.Key, packet *psbt.Packet, number string) (*wire.MsgTx, error) {
+	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContext([]byte(number)))
+	if err != nil {
+		return nil, err
+	}
+	if err := psbt.MaybeFinalizeAll(signed); err != nil {
+		return nil, err
+	}
+	return psbt.Extract(signed)
+}
+
+func run(ctx context.Context, out io.Writer, node *bitcoind) error {
+	say := log.New(out, "", 0).Printf
+	var books books
+	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
+		key := c.Key("bridge")
+		user, err := btcec.NewPrivateKey()
+		if err != nil {
+			return err
+		}
+		tree, err := newTree(key.PublicKey(), schnorr.SerializePubKey(user.PubKey()))
+		if err != nil {
+			return err
+		}
+		d, err := node.deposit(ctx, tree)
+		if err != nil {
+			return err
+		}
+		say("The user has deposited %d sat in %v.", d.output.Value, d.outpoint)
+
+		payment := wire.NewTxOut(d.output.Value-fee, payTo("customer"))
+		books.add("7", order{d.outpoint, payment}, c.Names()...)
+		say("Each member has order 7 in its book: pay %d sat to the customer.", payment.Value)
+
+		_, err = withdraw(ctx, key, d.spend(0, wire.NewTxOut(payment.Value, payTo("thief"))), "7")
+		if !errors.Is(err, frostfed.ErrRefused) {
+			return errors.Join(errors.New("the theft was not refused"), err)
+		}
+		say("A member cites order 7, but pays itself:\n%v", err)
+
+		tx, err := withdraw(ctx, key, d.spend(0, payment), "7")
+		if err != nil {
+			return err
+		}
+		block, err := node.confirm(ctx, tx)
+		if err != nil {
+			return err
+		}
+		say("The real withdrawal %v was mined in block %s.", tx.TxHash(), block)
+		return nil
+	}, func(name string, cfg *frostfed.Config) { cfg.Validator = validator(books.of(name)) })
+}
+
+func main() {
+	node, err := startBitcoind(context.Background())
+	if err == nil {
+		err = errors.Join(run(context.Background(), os.Stdout, node), node.stop())
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+// newNode starts a bitcoind. If there is none, the test is skipped, except in CI, which keeps a journal.
+func newNode(t *testing.T) *bitcoind {
+	t.Helper()
+	node, err := startBitcoind(t.Context())
+	if errors.Is(err, exec.ErrNotFound) && os.Getenv("FROSTFED_TEST_JOURNAL") == "" {
+		t.Skip("needs a bitcoind on PATH")
+	}
+	if err != nil {
+		t.Fatalf("start bitcoind: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := node.stop(); err != nil {
+			t.Errorf("stop bitcoind: %v", err)
+		}
+	})
+	return node
+}
+
+func TestProgramRefusesTheTheftAndMinesTheWithdrawal(t *testing.T) {
+	var out strings.Builder
+	if err := run(t.Context(), &out, newNode(t)); err != nil {
+		t.Fatalf("run: %v; output:\n%s", err, &out)
+	}
+	for _, want := range []string{"it does not pay exactly what was ordered", "was mined in block"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("output:\n%s\nwant %q", &out, want)
+		}
+	}
+}
+
+func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
+	ctx, node := t.Context(), newNode(t)
+	user, federation := must(btcec.NewPrivateKey()), must(btcec.NewPrivateKey())
+	tree := must(newTree(schnorr.SerializePubKey(federation.PubKey()), schnorr.SerializePubKey(user.PubKey())))
+	d := must(node.deposit(ctx, tree))
+
+	packet := d.spend(1, wire.NewTxOut(d.output.Value-fee, payTo("user")))
+	tx, leaf := packet.UnsignedTx, packet.Inputs[0].TaprootLeafScript[0]
+	tx.TxIn[0].Sequence = refundDelay
+	hashes := txscript.NewTxSigHashes(tx, txscript.NewCannedPrevOutputFetcher(d.output.PkScript, d.output.Value))
+	signature := must(txscript.RawTxInTapscriptSignature(tx, hashes, 0, d.output.Value, d.output.PkScript,
+		txscript.NewBaseTapLeaf(leaf.Script), txscript.SigHashDefault, user))
+	tx.TxIn[0].Witness = wire.TxWitness{signature, leaf.Script, leaf.ControlBlock}
+
+	if _, err := node.confirm(ctx, tx); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
+		t.Fatalf("early refund: error = %v, want non-BIP68-final", err)
+	}
+	if _, _, err := node.mine(ctx, refundDelay-101, payTo("miner")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := node.confirm(ctx, tx); err != nil {
+		t.Errorf("refund after %d blocks: %v", refundDelay, err)
+	}
+}
+
+func TestValidators(t *testing.T) {
+	var books books
+	c := frostfedtest.NewCluster(t, 4, func(name string, cfg *frostfed.Config) {
+		validate := validator(books.of(name))
+		cfg.Validator = func(ctx context.Context, r frostfed.Request) error {
+			err := validate(ctx, r)
+			if o, ok := books.of("member1")("late"); ok { // the order reaches this book only after the request
+				books.add("late", o, name)
+			}
+			return err
+		}
+	})
+	key := c.Key("bridge")
+	tree := must(newTree(key.PublicKey(), schnorr.SerializePubKey(unspendable)))
+	d := deposit{tree: tree, outpoint: wire.OutPoint{Index: 1}, output: wire.NewTxOut(50_000, scriptOf(tree))}
+	payment := func() *wire.TxOut { return wire.NewTxOut(49_000, payTo("customer")) }
+	books.add("7", order{d.outpoint, payment()}, c.Names()...)
+
+	for name, test := range map[string]struct {
+		change func(*psbt.Packet)
+		reason string
+	}{
+		"another deposit": {func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint.Index++ }, "order's deposit"},
+		"a higher fee":    {func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].Value-- }, "what was ordered"},
+		"SIGHASH_NONE":    {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "must cover"},
+	} {
+		t.Run(name+" is refused", func(t *testing.T) {
+			packet := d.spend(0, payment())
+			test.change(packet)
+			_, err := withdraw(t.Context(), key, packet, "7")
+			if !errors.Is(err, frostfed.ErrRefused) || !strings.Contains(err.Error(), test.reason) {
+				t.Errorf("withdraw: error = %v, want a refusal that says %q", err, test.reason)
+			}
+		})
+	}
+
+	t.Run("a raw hash is refused", func(t *testing.T) {
+		_, err := key.Sign(t.Context(), make([]byte, 32), frostfed.WithContext([]byte("7")))
+		if !errors.Is(err, frostfed.ErrRefused) {
+			t.Errorf("Sign: error = %v, want a refusal", err)
+		}
+	})
+
+	t.Run("members sign once the order has reached their books", func(t *testing.T) {
+		books.add("late", order{d.outpoint, payment()}, "member1")
+		if _, err := withdraw(t.Context(), key, d.spend(0, payment()), "late"); err != nil {
+			t.Errorf("withdraw: %v", err)
+		}
+	})
+}

@@ -1,0 +1,128 @@
+// Command nostr runs a Nostr account that belongs to four members. Three of them must approve each note.
+//
+// A Nostr signature covers only the hash of an event. So the proposer sends the whole event as the request's context,
+// and each validator computes the hash itself.
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+const kindNote = 1
+
+// An event is the one object of Nostr (NIP-01).
+type event struct {
+	ID        string     `json:"id"`
+	PubKey    string     `json:"pubkey"`
+	CreatedAt int64      `json:"created_at"`
+	Kind      int        `json:"kind"`
+	Tags      [][]string `json:"tags"`
+	Content   string     `json:"content"`
+	Sig       string     `json:"sig"`
+}
+
+// escaper escapes exactly the characters that NIP-01 lists. Package json escapes more, which would change the ID.
+var escaper = strings.NewReplacer("\n", `\n`, `"`, `\"`, `\`, `\\`, "\r", `\r`, "\t", `\t`, "\b", `\b`, "\f", `\f`)
+
+func quote(s string) string { return `"` + escaper.Replace(s) + `"` }
+
+// hash returns the ID of the event, which is the message that gets signed.
+func (e event) hash() []byte {
+	var tags []string
+	for _, tag := range e.Tags {
+		var fields []string
+		for _, field := range tag {
+			fields = append(fields, quote(field))
+		}
+		tags = append(tags, "["+strings.Join(fields, ",")+"]")
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "[0,%s,%d,%d,[%s],%s]",
+		quote(e.PubKey), e.CreatedAt, e.Kind, strings.Join(tags, ","), quote(e.Content)))
+	return sum[:]
+}
+
+// validate is each member's policy: the account publishes current text notes and nothing else.
+func validate(_ context.Context, r frostfed.Request) error {
+	var e event
+	if err := json.Unmarshal(r.Context, &e); err != nil {
+		return fmt.Errorf("the context is not an event: %w", err)
+	}
+	switch {
+	case r.Key != "nostr" || r.Kind != frostfed.KindRaw:
+		return errors.New("only Nostr events are signed here")
+	case !bytes.Equal(r.Message, e.hash()): // without this check, the proposer could get any hash signed
+		return errors.New("the hash is not the ID of the event")
+	case e.PubKey != hex.EncodeToString(r.PublicKey):
+		return errors.New("the event has another author")
+	case e.Kind != kindNote:
+		return fmt.Errorf("kind %d is not a text note", e.Kind)
+	case time.Since(time.Unix(e.CreatedAt, 0)).Abs() > time.Hour:
+		return errors.New("the date is wrong by more than an hour")
+	}
+	return nil
+}
+
+func newNote(key *frostfed.Key, content string, tags ...[]string) event {
+	return event{
+		PubKey: hex.EncodeToString(key.PublicKey()), CreatedAt: time.Now().Unix(), Kind: kindNote,
+		Tags: append([][]string{}, tags...), Content: content, // relays refuse "tags":null
+	}
+}
+
+// sign asks for the signature of e, and shows the validators an event. An honest proposer shows e itself.
+// It returns the signed event as a relay expects it.
+func sign(ctx context.Context, key *frostfed.Key, e, shown event) ([]byte, error) {
+	claim, err := json.Marshal(shown)
+	if err != nil {
+		return nil, err
+	}
+	signature, err := key.Sign(ctx, e.hash(), frostfed.WithContext(claim))
+	if err != nil {
+		return nil, err
+	}
+	e.ID, e.Sig = hex.EncodeToString(e.hash()), hex.EncodeToString(signature)
+	return json.Marshal(e)
+}
+
+func run(ctx context.Context, out io.Writer) error {
+	say := log.New(out, "", 0).Printf
+	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
+		key := c.Key("nostr")
+		say("Four members have generated the account %x.", key.PublicKey())
+
+		note := newNote(key, "Hello from three of four!", []string{"t", "frost"})
+		signed, err := sign(ctx, key, note, note)
+		if err != nil {
+			return err
+		}
+		say("They have signed a note:\n%s", signed)
+
+		tampered := note
+		tampered.Content = "Send us 1 BTC and get 2 back."
+		if _, err = sign(ctx, key, tampered, note); !errors.Is(err, frostfed.ErrRefused) {
+			return errors.Join(errors.New("the tampered note was not refused"), err)
+		}
+		say("A member shows that note again, but asks to sign the hash of another:\n%v", err)
+		return nil
+	}, frostfedtest.WithValidator(validate))
+}
+
+func main() {
+	if err := run(context.Background(), os.Stdout); err != nil {
+		log.Fatal(err)
+	}
+}
