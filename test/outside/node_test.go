@@ -1,0 +1,139 @@
+package outside
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+)
+
+// A node is a data folder, and the member that runs in it.
+type node struct {
+	*frostfed.Member // nil until the first call of open
+	name             string
+	card             frostfed.Card
+	config           frostfed.Config
+}
+
+func check(t *testing.T, action string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s: %v", action, err)
+	}
+}
+
+func newNode(t *testing.T, name string) *node {
+	t.Helper()
+	config := frostfed.Config{
+		Dir:        filepath.Join(t.TempDir(), name),
+		Passphrase: []byte("only for tests"),
+		WorkFactor: 10,
+		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+		Validator:  func(context.Context, frostfed.Request) error { return nil },
+	}
+	card, err := frostfed.Init(config, name)
+	check(t, "Init "+name, err)
+	return &node{name: name, card: card, config: config}
+}
+
+// open starts the member until the test ends. The ports are chosen at the start and so are on no card, which is why
+// the running peers serve as seeds.
+func (n *node) open(ctx context.Context, t *testing.T, peers []*node) {
+	t.Helper()
+	config := n.config
+	for _, peer := range peers {
+		if peer.Member != nil && peer.Err() == nil {
+			config.Seeds = append(config.Seeds, peer.Addrs()...)
+		}
+	}
+	m, err := frostfed.Open(ctx, config)
+	check(t, "Open "+n.name, err)
+	t.Cleanup(func() { check(t, "Close "+n.name, m.Close()) })
+	n.Member = m
+}
+
+// backUp stops the member, copies its folder, and starts it again. It returns the copy, which does not run.
+func (n *node) backUp(ctx context.Context, t *testing.T, peers []*node) *node {
+	t.Helper()
+	check(t, "Close "+n.name, n.Close())
+	backup := &node{name: "the copy of " + n.name, card: n.card, config: n.config}
+	backup.config.Dir = filepath.Join(t.TempDir(), n.name)
+	check(t, "copy the folder", os.CopyFS(backup.config.Dir, os.DirFS(n.config.Dir)))
+	makePrivate := func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, os.Chmod(path, 0o700)) }
+	check(t, "make the copy private", filepath.WalkDir(backup.config.Dir, makePrivate))
+	n.open(ctx, t, peers)
+	return backup
+}
+
+// each calls f for all nodes at once.
+func each(t *testing.T, action string, nodes []*node, f func(n *node) error) {
+	t.Helper()
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			if err := f(n); err != nil {
+				status, _ := n.Status(t.Context()) // it only adds detail
+				errs[i] = fmt.Errorf("%s: %w (waits: %v)", n.name, err, status.Waits)
+			}
+		})
+	}
+	wg.Wait()
+	check(t, action, errors.Join(errs...))
+}
+
+func found(ctx context.Context, t *testing.T, names ...string) []*node {
+	t.Helper()
+	var founders []*node
+	founding := frostfed.ByCards{Name: "outside", Network: "regtest"}
+	for _, name := range names {
+		n := newNode(t, name)
+		founders, founding.Cards = append(founders, n), append(founding.Cards, n.card)
+	}
+	for _, n := range founders {
+		check(t, "Found as "+n.name, frostfed.Found(ctx, n.config, founding))
+		n.open(ctx, t, founders)
+	}
+	each(t, "Ready", founders, func(n *node) error { return n.Ready(ctx) })
+	return founders
+}
+
+// makeKey has the nodes ask for a key, which may exist already. It returns the key of the first node.
+func makeKey(ctx context.Context, t *testing.T, nodes []*node, name string, opts ...frostfed.KeyOption) *frostfed.Key {
+	t.Helper()
+	keys := make([]*frostfed.Key, len(nodes))
+	each(t, "Key "+name, nodes, func(n *node) (err error) {
+		keys[slices.Index(nodes, n)], err = n.Key(ctx, name, opts...)
+		return err
+	})
+	return keys[0]
+}
+
+// replace has the other members put a newcomer in the place of a member, and waits until all of them see the change.
+func replace(ctx context.Context, t *testing.T, members []*node, old *node, name string) *node {
+	t.Helper()
+	staying := slices.DeleteFunc(slices.Clone(members), func(n *node) bool { return n == old })
+	invitation, err := staying[0].Invite(ctx)
+	check(t, "Invite", err)
+	newcomer := newNode(t, name)
+	check(t, "Join as "+name, frostfed.Join(newcomer.config, invitation))
+	newcomer.open(ctx, t, nil) // the invitation tells it whom to dial
+
+	each(t, "Replace "+old.name, staying, func(n *node) error { return n.Replace(ctx, old.name, newcomer.card) })
+	each(t, "wait until "+name+" has entered", append(staying, newcomer), func(n *node) error {
+		_, err := n.Await(ctx, func(s frostfed.Status) bool {
+			return s.Ready && slices.ContainsFunc(s.Members, func(p frostfed.Peer) bool { return p.Name == name })
+		})
+		return err
+	})
+	_, err = old.Await(ctx, func(s frostfed.Status) bool { return s.Role == frostfed.RoleDeparted })
+	check(t, "wait until "+old.name+" has departed", err)
+	return newcomer
+}

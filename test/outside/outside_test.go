@@ -1,0 +1,129 @@
+// Package outside uses frostfed as another project does. It is a module with a foreign path, so the compiler keeps it
+// from internal packages, and it sets up its members itself, without frostfedtest.
+package outside
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"math/big"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed"
+)
+
+func TestKeysOutliveAllFounders(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	founders := found(ctx, t, "alice", "bob", "carol", "dave")
+	first := makeKey(ctx, t, founders, "first")
+	public := first.PublicKey()
+	signAndVerify(ctx, t, first, public)
+	ca := issue(ctx, t, makeKey(ctx, t, founders, "ca", frostfed.WithSuite(frostfed.Ed25519)), nil)
+
+	// The founders keep copies of their folders, as dishonest members would.
+	var copies []*node
+	for _, founder := range founders {
+		copies = append(copies, founder.backUp(ctx, t, founders))
+	}
+
+	// Replaced founders keep running, and their validators go on approving everything.
+	members := slices.Clone(founders)
+	for i, name := range []string{"erin", "frank", "grace", "heidi"} {
+		members[i] = replace(ctx, t, members, founders[i], name)
+		signAndVerify(ctx, t, makeKey(ctx, t, members[i:i+1], "first"), public)
+	}
+	later := makeKey(ctx, t, members, "later")
+	signAndVerify(ctx, t, later, later.PublicKey())
+
+	t.Run("the newcomers issue a certificate under the founders' root", func(t *testing.T) {
+		roots := x509.NewCertPool()
+		roots.AddCert(ca)
+		leaf := issue(ctx, t, makeKey(ctx, t, members, "ca"), ca)
+		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: "example.org"})
+		check(t, "verify the certificate", err)
+	})
+
+	t.Run("a replaced founder can use no key", func(t *testing.T) {
+		for _, founder := range founders {
+			keys, err := founder.Keys(ctx)
+			check(t, "list the keys of "+founder.name, err)
+			if len(keys) < 2 {
+				t.Errorf("%s lists %d keys, want at least the 2 keys of its time", founder.name, len(keys))
+			}
+			for _, key := range keys {
+				if _, err := key.Sign(ctx, make([]byte, 32)); !errors.Is(err, frostfed.ErrNotMember) {
+					t.Errorf("%s signs with %s: error = %v, want ErrNotMember", founder.name, key.Name(), err)
+				}
+			}
+			if _, err := founder.Key(ctx, "mine"); !errors.Is(err, frostfed.ErrNotMember) {
+				t.Errorf("%s asks for a new key: error = %v, want ErrNotMember", founder.name, err)
+			}
+		}
+	})
+
+	t.Run("the newcomers sign when all founders are off", func(t *testing.T) {
+		for _, founder := range founders {
+			check(t, "close "+founder.name, founder.Close())
+		}
+		signAndVerify(ctx, t, makeKey(ctx, t, members, "first"), public)
+	})
+
+	// This is the limit that the documentation states: resharing cannot take away old shares.
+	t.Run("colluding founders have the keys of their time, and no later key", func(t *testing.T) {
+		for _, n := range copies {
+			n.open(ctx, t, copies)
+		}
+		signAndVerify(ctx, t, makeKey(ctx, t, copies, "first"), public)
+		if theirs := makeKey(ctx, t, copies, "later").PublicKey(); bytes.Equal(theirs, later.PublicKey()) {
+			t.Errorf("the founders have obtained the key %x, which was made after they left", theirs)
+		}
+	})
+}
+
+// signAndVerify signs a fresh message, and checks the signature with btcec.
+func signAndVerify(ctx context.Context, t *testing.T, key *frostfed.Key, public []byte) {
+	t.Helper()
+	hash := sha256.Sum256([]byte(rand.Text()))
+	raw, err := key.Sign(ctx, hash[:])
+	check(t, "sign with "+key.Name(), err)
+	signature, err := schnorr.ParseSignature(raw)
+	check(t, "parse the signature", err)
+	parsed, err := schnorr.ParsePubKey(public)
+	check(t, "parse the public key", err)
+	if !signature.Verify(hash[:], parsed) {
+		t.Fatalf("signature %x by %s does not verify under %x", raw, key.Name(), public)
+	}
+}
+
+// issue has a key sign a certificate for example.org under a root. Without a root, it makes the root certificate.
+func issue(ctx context.Context, t *testing.T, key *frostfed.Key, root *x509.Certificate) *x509.Certificate {
+	t.Helper()
+	signer, err := key.Signer(ctx)
+	check(t, "make a crypto.Signer", err)
+	now, subject := time.Now().Add(-time.Minute), signer.Public()
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: now, NotAfter: now.Add(time.Hour)}
+	if root == nil {
+		template.Subject, template.KeyUsage = pkix.Name{CommonName: "root"}, x509.KeyUsageCertSign
+		template.IsCA, template.BasicConstraintsValid = true, true
+		root = template
+	} else {
+		template.SerialNumber, template.DNSNames = big.NewInt(2), []string{"example.org"}
+		subject, _, err = ed25519.GenerateKey(nil)
+		check(t, "make the server's key", err)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, root, subject, signer)
+	check(t, "create a certificate", err)
+	certificate, err := x509.ParseCertificate(der)
+	check(t, "parse the certificate", err)
+	return certificate
+}
