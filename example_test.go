@@ -1,0 +1,222 @@
+package frostfed_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The examples are also the code in docs/library/README.md. The variables at the start of an example stand for what the
+// application brings, and the guide leaves them out.
+
+func Example() {
+	ctx := context.Background()
+	greetingsOnly := func(_ context.Context, r frostfed.Request) error {
+		if r.Kind != frostfed.KindRaw || !strings.HasPrefix(string(r.Message), "hello") {
+			return errors.New("not a greeting")
+		}
+		return nil
+	}
+	err := frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
+		key := c.Key("greetings", frostfed.WithSuite(frostfed.Ed25519))
+		signature, err := key.Sign(ctx, []byte("hello, world"))
+		if err != nil {
+			return err
+		}
+		fmt.Println("valid:", ed25519.Verify(key.PublicKey(), []byte("hello, world"), signature))
+
+		_, err = key.Sign(ctx, []byte("pay me"))
+		fmt.Println("refused:", errors.Is(err, frostfed.ErrRefused))
+		return nil
+	}, frostfedtest.WithValidator(greetingsOnly))
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// valid: true
+	// refused: true
+}
+
+func ExampleInit() {
+	var passphrase []byte
+	var validate frostfed.Validator
+
+	cfg := frostfed.Config{
+		Dir:        "/var/lib/myapp/frostfed",
+		Passphrase: passphrase,
+		Announce:   []string{"/dns4/alice.example.org/tcp/9470"},
+		Validator:  validate,
+		Logger:     slog.Default(),
+	}
+	card, err := frostfed.Init(cfg, "alice")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(card) // send this line to the other founders
+}
+
+func ExampleFound() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var aliceCard, bobCard, carolCard, daveCard frostfed.Card
+
+	err := frostfed.Found(ctx, cfg, frostfed.ByCards{
+		Name:    "our bridge",
+		Network: "signet",
+		Cards:   []frostfed.Card{aliceCard, bobCard, carolCard, daveCard},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleOpen() {
+	var ctx context.Context
+	var cfg frostfed.Config
+
+	m, err := frostfed.Open(ctx, cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := m.Ready(ctx); err != nil { // the first time, this waits for all founders
+		log.Fatal(err)
+	}
+
+	// Use m from any goroutine, and call m.Close() to shut down.
+
+	<-m.Done()
+	log.Print("the member has stopped: ", errors.Join(m.Err(), m.Close()))
+}
+
+func ExampleValidator() {
+	var cfg frostfed.Config
+	var invoices interface {
+		Find(number string) ([]byte, bool)
+	}
+
+	cfg.Validator = func(_ context.Context, r frostfed.Request) error {
+		if r.Key != "invoices" || r.Kind != frostfed.KindRaw {
+			return errors.New("only invoices are signed here")
+		}
+		invoice, found := invoices.Find(string(r.Context)) // in this member's own database
+		if !found {
+			return frostfed.Later("the invoice has not arrived here yet")
+		}
+		if hash := sha256.Sum256(invoice); !bytes.Equal(r.Message, hash[:]) {
+			return errors.New("the hash is not that of the invoice")
+		}
+		return nil
+	}
+}
+
+func ExampleMember_Key() {
+	var ctx context.Context
+	var m *frostfed.Member
+
+	key, err := m.Key(ctx, "invoices")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%x\n", key.PublicKey())
+}
+
+func ExampleKey_Sign() {
+	var ctx context.Context
+	var key *frostfed.Key
+	var invoice []byte
+
+	hash := sha256.Sum256(invoice)
+	signature, err := key.Sign(ctx, hash[:],
+		frostfed.WithContext([]byte("1042")), frostfed.WithIdempotencyKey("invoice 1042"))
+	switch {
+	case err == nil:
+		fmt.Printf("%x\n", signature)
+	case errors.Is(err, frostfed.ErrRefused):
+		log.Print(err) // it gives each validator's reason
+	case errors.As(err, new(*frostfed.UnknownOutcomeError)):
+		log.Print("a signature may exist; the same call again waits for the same request")
+	default:
+		log.Print(err) // such as ErrInvalid or ErrNotMember
+	}
+}
+
+func ExampleJoin() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var invitation frostfed.Invitation
+
+	if err := frostfed.Join(cfg, invitation); err != nil {
+		log.Fatal(err)
+	}
+	m, err := frostfed.Open(ctx, cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := m.Ready(ctx); err != nil { // waits for the admission, and for the shares of all keys
+		log.Fatal(err)
+	}
+}
+
+func ExampleMember_Replace() {
+	var ctx context.Context
+	var m *frostfed.Member
+	var erinCard frostfed.Card
+
+	if err := m.Replace(ctx, "dave", erinCard); err != nil { // returns when t members have made this call
+		log.Fatal(err)
+	}
+	status, err := m.Await(ctx, func(s frostfed.Status) bool {
+		return slices.ContainsFunc(s.Members, func(p frostfed.Peer) bool { return p.Name == "erin" })
+	})
+	if err != nil {
+		log.Fatalf("%v; still waiting for %v", err, status.Waits)
+	}
+}
+
+func ExampleIdentity() {
+	var ctx context.Context
+	var cfg frostfed.Config
+
+	identity, err := frostfed.Identity(cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	cfg.Host, err = libp2p.New(libp2p.Identity(identity), libp2p.ListenAddrStrings("/ip4/0.0.0.0/tcp/9470"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	m, err := frostfed.Open(ctx, cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(m.Addrs()) // those of your host
+}
+
+func ExampleMember_Propose() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var registry module.Module
+	var policy module.Reactor
+
+	cfg.Modules = []module.Instance{{Module: registry, Reactor: policy}} // also for Found and Join
+	m, err := frostfed.Open(ctx, cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := m.Propose(ctx, "registry", []byte("alice=alice.example")); err != nil {
+		log.Fatal(err)
+	}
+}
