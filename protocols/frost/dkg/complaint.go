@@ -10,19 +10,22 @@ import (
 //
 // A complaint is a list of accusations, in ascending order of the accused. Each is encoded as:
 //
-//	body [105] | hash of the dealing [32] | the dealer's signature on that broadcast [64]
+//	body [105] | hash of the dealing [32]
+//
+// The dealer's signature is left out, because the dealer can make many. An author that has lost its disk might get
+// another signature, and would then broadcast a second, different complaint.
 type accusation struct {
 	accused int    // as named in the body
 	body    []byte // from round.Complain
 
-	// dealing identifies the disputed dealing. Without it, a dealer could sign a second dealing with a correct share,
-	// and show that to outsiders as proof of a false complaint.
-	dealing receipt
+	// dealing is the hash of the disputed dealing. Without it, a dealer could sign a second dealing with a correct
+	// share, and show that to outsiders as proof of a false complaint.
+	dealing [32]byte
 }
 
 func (a *accusation) encoding(c *codec.Codec) {
 	c.Next(chilldkg.ComplaintSize, &a.body)
-	a.dealing.encoding(c)
+	c.Fixed(a.dealing[:])
 }
 
 // complain returns this node's complaint about the given dealers, whose shares round.Certify has found wrong. It
@@ -31,7 +34,7 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 	var complaint []byte
 	for _, dealer := range dealers {
 		if body, err := r.Complain(hostSecret, dealer, aux); err == nil {
-			a := accusation{body: body, dealing: notary.receipt(dealings[dealer])}
+			a := accusation{body: body, dealing: notary.Hash(dealings[dealer].payload)}
 			complaint = codec.Append(complaint, a.encoding)
 		}
 	}
@@ -39,7 +42,7 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 }
 
 // parseComplaint returns the accusations in a complaint, or false if no honest author would have sent it.
-func (s *session) parseComplaint(notary Notary, author int, complaint []byte) ([]accusation, bool) {
+func (s *session) parseComplaint(author int, complaint []byte) ([]accusation, bool) {
 	var list []accusation
 	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.encoding(c) }) })
 	if !ok || len(list) == 0 {
@@ -48,7 +51,7 @@ func (s *session) parseComplaint(notary Notary, author int, complaint []byte) ([
 	previous := -1
 	for i, a := range list {
 		by, accused, err := chilldkg.ComplaintParties(s.hosts, a.body)
-		if err != nil || by != author || accused <= previous || !s.signed(notary, accused, partDealing, a.dealing) {
+		if err != nil || by != author || accused <= previous {
 			return nil, false
 		}
 		list[i].accused, previous = accused, accused
@@ -66,20 +69,20 @@ type verdict struct {
 // judge returns at least one verdict for any complaint. It uses only delivered broadcasts, so all honest nodes agree.
 func (s *session) judge(notary Notary, author int, complaint broadcast, dealings []broadcast) []verdict {
 	p := proof{form: formComplaint, sender: author, broadcast: complaint}
-	accusations, ok := s.parseComplaint(notary, author, complaint.payload)
+	accusations, ok := s.parseComplaint(author, complaint.payload)
 	if !ok {
 		return []verdict{{author, FaultComplaint, s.encodeProof(p)}}
 	}
 	var verdicts []verdict
 	for _, a := range accusations {
-		dealing := dealings[a.accused].payload
-		if a.dealing.hash != notary.Hash(dealing) {
+		dealing := dealings[a.accused]
+		if a.dealing != notary.Hash(dealing.payload) {
 			// The author disputes a dealing that was never delivered. Outsiders cannot know that.
 			verdicts = append(verdicts, verdict{author, FaultComplaint, nil})
 			continue
 		}
 		p.form, p.accused, p.dealing = formAccusation, a.accused, dealing
-		culprit, kind := s.judgeAccusation(author, a, dealing)
+		culprit, kind := s.judgeAccusation(author, a, dealing.payload)
 		verdicts = append(verdicts, verdict{culprit, kind, s.encodeProof(p)})
 	}
 	return verdicts

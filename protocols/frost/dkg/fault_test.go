@@ -24,7 +24,7 @@ func (c *ceremony) accuse(author, accused int, dealing []byte) []byte {
 	body := make([]byte, chilldkg.ComplaintSize)
 	body[3], body[7] = byte(author), byte(accused)
 	copy(body[8:], c.Participants[0].HostKey[:])
-	a := accusation{body: body, dealing: testNotary.receipt(c.sign(accused, partDealing, dealing))}
+	a := accusation{body: body, dealing: testNotary.Hash(dealing)}
 	return codec.Write(a.encoding)
 }
 
@@ -79,6 +79,32 @@ func TestBadShareConvictsTheDealerAndNotTheVictim(t *testing.T) {
 	})
 }
 
+// A dealer can sign one dealing twice. If its signature entered the complaint, a victim that has lost its disk could be
+// made to broadcast two different complaints, which is provable cheating.
+func TestComplaintDoesNotDependOnTheDealersSignature(t *testing.T) {
+	const mallory, victim = 1, 2
+	c := newCeremony(t, testParams(Bitcoin, 4), 1)
+	c.replace(mallory, partDealing, func([]byte) []byte { return c.dealBadShare(mallory, victim) })
+	first := c.run().payload(victim, partComplaint)
+
+	sent := c.sent
+	c.sent = nil
+	c.start(victim)
+	for _, msg := range sent {
+		if msg.part != partDealing {
+			continue
+		}
+		b := c.sign(msg.sender, partDealing, msg.payload)
+		if msg.sender == mallory {
+			b.sig[0] ^= 1 // stands for a second valid signature
+		}
+		c.handle(victim, c.nodes[victim].Delivered(nodeID(msg.sender), c.topics[partDealing], b.payload, b.sig))
+	}
+	if second := c.run().payload(victim, partComplaint); first == nil || !bytes.Equal(second, first) {
+		t.Errorf("complaint after the loss of the disk = %x, want the first complaint %x", second, first)
+	}
+}
+
 func TestOneComplaintConvictsSeveralDealers(t *testing.T) {
 	c := newCeremony(t, testParams(Bitcoin, 7), 1)
 	for _, dealer := range []int{1, 5} {
@@ -103,7 +129,6 @@ func TestFalseComplaintConvictsItsAuthor(t *testing.T) {
 			"about itself":      about(mallory),
 			"repeated":          slices.Concat(about(2), about(2)),
 			"descending":        slices.Concat(about(3), about(2)),
-			"unsigned dealing":  flip(len(about(2)) - 1)(about(2)),
 			"in another's name": honest.accuse(0, 2, honest.payload(2, partDealing)),
 			undelivered:         honest.accuse(mallory, 2, honest.dealBadShare(2, mallory)),
 		} {
@@ -196,7 +221,7 @@ func TestHonestBroadcastsProveNothing(t *testing.T) {
 	dealing := c.sign(2, partDealing, c.payload(2, partDealing))
 	complaint := c.sign(2, partComplaint, c.payload(2, partComplaint))
 	secret := hostSecret(1)
-	second := must(c.scheme.Deal(secret[:], c.id, secret[:]))
+	second := c.sign(1, partDealing, must(c.scheme.Deal(secret[:], c.id, secret[:])))
 	for name, p := range map[string]proof{
 		"dealing":                    {form: formDealing, broadcast: dealing},
 		"complaint":                  {form: formComplaint, broadcast: complaint},

@@ -53,7 +53,7 @@ func (s *session) signed(notary Notary, sender int, p part, r receipt) bool {
 
 // A proof is a signed broadcast with all that an outsider needs to judge it:
 //
-//	version u8=3 | form u8 | ceremony [32] | suite u8 | threshold u8 | sender u8 | signature [64] | payload u24+bytes
+//	version u8=4 | form u8 | ceremony [32] | suite u8 | threshold u8 | sender u8 | signature [64] | payload u24+bytes
 //
 // The fields of the form follow. The ceremony, the suite and the threshold determine the topic, so the sender's
 // signature covers them.
@@ -63,12 +63,12 @@ type proof struct {
 	sender    int
 	broadcast broadcast
 
-	accused   int     // formAccusation: u8
-	dealing   []byte  // formAccusation: u24+bytes, the dealing that the accusation names
-	signature receipt // formSigned: the sender's broadcast of its signature
+	accused   int       // formAccusation: u8
+	dealing   broadcast // formAccusation: the dealing that the accusation names, encoded like the first broadcast
+	signature receipt   // formSigned: the sender's broadcast of its signature
 }
 
-const proofVersion = 3
+const proofVersion = 4
 
 // A form tells what a proof claims about its broadcast.
 type form uint8
@@ -86,18 +86,22 @@ func (p *proof) encoding(c *codec.Codec) {
 	c.Fixed(p.params.Ceremony[:])
 	codec.Int(c, 1, &p.params.Suite)
 	codec.Int(c, 1, &p.params.Threshold, &p.sender)
-	c.Fixed(p.broadcast.sig[:])
-	codec.Bytes(c, 3, &p.broadcast.payload) // reliable broadcast carries less than 2^24 bytes
+	p.broadcast.encoding(c)
 	switch p.form {
 	case formDealing, formComplaint:
 	case formAccusation:
 		codec.Int(c, 1, &p.accused)
-		codec.Bytes(c, 3, &p.dealing)
+		p.dealing.encoding(c)
 	case formSigned:
 		p.signature.encoding(c)
 	default:
 		c.Check(false)
 	}
+}
+
+func (b *broadcast) encoding(c *codec.Codec) {
+	c.Fixed(b.sig[:])
+	codec.Bytes(c, 3, &b.payload) // reliable broadcast carries less than 2^24 bytes
 }
 
 func (s *session) encodeProof(p proof) []byte {
@@ -152,7 +156,7 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 		}
 		return p.sender, FaultDealing, nil
 	case formComplaint:
-		if _, ok := s.parseComplaint(notary, p.sender, p.broadcast.payload); ok {
+		if _, ok := s.parseComplaint(p.sender, p.broadcast.payload); ok {
 			return 0, "", errors.New("the complaint is well formed")
 		}
 		return p.sender, FaultComplaint, nil
@@ -162,12 +166,16 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 		}
 		return p.sender, FaultSigned, nil
 	default: // formAccusation
-		accusations, _ := s.parseComplaint(notary, p.sender, p.broadcast.payload)
+		accusations, _ := s.parseComplaint(p.sender, p.broadcast.payload)
 		i := slices.IndexFunc(accusations, func(a accusation) bool { return a.accused == p.accused })
-		if i < 0 || accusations[i].dealing.hash != notary.Hash(p.dealing) {
+		dealing := notary.receipt(p.dealing)
+		if i < 0 || accusations[i].dealing != dealing.hash {
 			return 0, "", errors.New("the complaint is not about this dealing")
 		}
-		culprit, kind = s.judgeAccusation(p.sender, accusations[i], p.dealing)
+		if !s.signed(notary, p.accused, partDealing, dealing) {
+			return 0, "", errUnsigned
+		}
+		culprit, kind = s.judgeAccusation(p.sender, accusations[i], p.dealing.payload)
 		return culprit, kind, nil
 	}
 }
