@@ -90,6 +90,9 @@ func (d *Daemon) log(event module.Event) {
 	case membership.DepartureWaiting:
 		log.Error("a member should depart, but fewer than four would remain; replace or remove it",
 			"name", e.Card.Name, "cause", e.Cause)
+	case membership.ProofRefused:
+		log.Error("a node has submitted a false proof of cheating; consider removing it",
+			"name", e.Sender.Name, "err", e.Err)
 	case membership.Overdue:
 		log.Warn("a node is overdue", "name", e.Card.Name, "reason", e.Reason)
 	case keys.CeremonyStarted:

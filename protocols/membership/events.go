@@ -29,6 +29,13 @@ type (
 		Cause Cause
 	}
 
+	// ProofRefused reports that a node has submitted a false proof of cheating, which no honest node does. Its later
+	// proofs are ignored (M3).
+	ProofRefused struct {
+		Sender *Card
+		Err    error
+	}
+
 	// TargetChosen reports that a reconfiguration has begun, or has started over with another target.
 	TargetChosen struct{ Reconfiguration }
 

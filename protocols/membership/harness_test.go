@@ -188,6 +188,8 @@ func describeEvent(event module.Event) string {
 		details = e.Card.Name + " " + e.Cause.String()
 	case Departed:
 		details = fmt.Sprintf("%s %v", e.Card.Name, e.Causes)
+	case ProofRefused:
+		details = e.Sender.Name
 	case Overdue:
 		details = e.Card.Name + " " + e.Reason.String()
 	case TargetChosen:

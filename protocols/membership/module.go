@@ -85,7 +85,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 		m.remove(env, n, Cause{Reason: Left})
 		return nil
 	case opProof:
-		return m.applyProof(env, msg)
+		return m.applyProof(env, from, msg)
 	case opProbe:
 		return nil
 	case opAdmit, opRemove, opRotate, opOverdue:

@@ -31,6 +31,9 @@ type Node struct {
 	// passedGate becomes true, and stays true, when the Gate first lets this applicant enter a target.
 	passedGate bool
 
+	// sentFalseProof becomes true, and stays true, when a proof that this node has submitted fails verification.
+	sentFalseProof bool
+
 	// keptUntil is the number of the last committee that keeps this former node as a peer.
 	keptUntil uint32
 }
@@ -88,6 +91,7 @@ func (n *Node) form(c *codec.Codec) {
 	})
 	c.Bool(&n.Departing)
 	c.Bool(&n.passedGate)
+	c.Bool(&n.sentFalseProof)
 	codec.Int(c, 4, &n.keptUntil)
 }
 

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -30,23 +31,37 @@ func (m *Module) isNews(proof message) bool {
 
 // applyProof convicts the culprit of a valid proof (M3).
 //
-// The statement names the culprit and the offence in front of the evidence. All members usually send the same proof,
-// and a faulty member could repeat it for ever, so a proof that would change nothing is not verified.
-func (m *Module) applyProof(env module.Env, claim message) error {
-	if !m.isNews(claim) {
+// Verifying evidence can take seconds, and a faulty member could ask for it with every command. So a proof that would
+// change nothing is not verified, which is why the statement names the culprit and the offence in front of the
+// evidence. Nor is any proof of a node that has sent a false proof before: an honest member verifies what it sends.
+func (m *Module) applyProof(env module.Env, from module.MemberID, claim message) error {
+	sender := m.active(from)
+	switch {
+	case sender == nil:
+		return ErrUnknownNode
+	case !m.isNews(claim):
+		return nil
+	case sender.sentFalseProof:
+		return fmt.Errorf("%w: %s has sent a false proof before", module.ErrForged, sender.Card.Name)
+	}
+	if err := m.verifyProof(claim); err != nil {
+		sender.sentFalseProof = true
+		env.Emit(ProofRefused{Sender: sender.Card, Err: err})
 		return nil
 	}
+	m.Convict(env, claim.node, claim.offence)
+	return nil
+}
+
+// verifyProof returns an error unless the evidence in a statement shows what the statement claims.
+func (m *Module) verifyProof(claim message) error {
 	e, err := evidence.Decode(claim.evidence)
 	if err != nil {
-		return fmt.Errorf("%w: %w", module.ErrForged, err)
+		return err
 	}
 	proved, err := m.proofOf(e)
-	if err != nil {
-		return fmt.Errorf("%w: %w", module.ErrForged, err)
+	if err == nil && (proved.node != claim.node || proved.offence != claim.offence) {
+		return errors.New("the evidence shows another culprit or offence")
 	}
-	if proved.node != claim.node || proved.offence != claim.offence {
-		return fmt.Errorf("%w: the evidence shows another culprit or offence", module.ErrForged)
-	}
-	m.Convict(env, proved.node, proved.offence)
-	return nil
+	return err
 }

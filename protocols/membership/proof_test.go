@@ -81,7 +81,6 @@ func TestOneValidProofRemovesItsCulprit(t *testing.T) {
 
 // TestFalseProofConvictsNobody checks rule M3.
 func TestFalseProofConvictsNobody(t *testing.T) {
-	b := newBench(t, 5)
 	for name, change := range map[string]func(*message){
 		"another culprit":    func(m *message) { m.node = idOf(1) },
 		"another offence":    func(m *message) { m.offence = "theft" },
@@ -89,11 +88,35 @@ func TestFalseProofConvictsNobody(t *testing.T) {
 		"changed evidence":   func(m *message) { m.evidence[len(m.evidence)-1] ^= 1 },
 		"another federation": func(m *message) { m.evidence = equivocation(t, module.Hash{1}, 0).Bytes() },
 	} {
-		proof := b.proofAgainst(0)
-		change(&proof)
-		apply := func() error { return b.m.Apply(b, idOf(2), proof.encode()) }
-		b.wantError("a proof with "+name, module.ErrForged, apply)
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, 5)
+			proof := b.proofAgainst(0)
+			change(&proof)
+			b.apply(2, proof.encode())
+			b.wantEvents("ProofRefused node2")
+		})
 	}
+}
+
+// TestNodeGetsOneFalseProofVerified checks rule M3: a faulty member cannot keep the others busy with false proofs.
+func TestNodeGetsOneFalseProofVerified(t *testing.T) {
+	b := newBench(t, 5)
+	valid, forged := b.proofAgainst(0), b.proofAgainst(0)
+	forged.evidence[len(forged.evidence)-1] ^= 1
+	b.apply(2, forged.encode())
+	b.decide(rotate())
+	b.complete()
+
+	b.m.verify = func(module.MemberID, []byte, []byte) bool {
+		t.Error("the module has verified a second proof of that node")
+		return false
+	}
+	again := func() error { return b.m.Apply(b, idOf(2), forged.encode()) }
+	b.wantError("a second false proof", module.ErrForged, again)
+
+	b.m.verify = protocols.VerifyIdentity
+	b.apply(1, valid.encode())
+	b.wantTarget(1, 2, 3, 4)
 }
 
 // TestUselessProofCostsNoVerification checks rule M3: a faulty member cannot keep the others busy with valid proofs.
