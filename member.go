@@ -38,7 +38,7 @@ func (m *Member) Addrs() []string { return m.node.Host.Addrs() }
 // approved and all members have generated it. That needs every member to be online.
 //
 // A name has 1 to 64 lower-case letters, digits and the characters "._-/". The suite of a new key is [Bitcoin] unless
-// [WithSuite] says otherwise. A federation holds up to 64 keys, of which each committee makes one for its own use.
+// [WithSuite] says otherwise. A federation holds up to 64 such keys.
 func (m *Member) Key(ctx context.Context, name string, opts ...KeyOption) (*Key, error) {
 	var suite *keys.Suite
 	for _, opt := range opts {
@@ -72,6 +72,15 @@ func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
 // Retire approves that the federation stops using a key, and waits for the decision. Later committees do not inherit
 // the key, so move its coins first. The name becomes free.
 func (m *Member) Retire(ctx context.Context, key *Key) error { return m.node.Retire(ctx, key.key) }
+
+// RetireTreasury is [Member.Retire] for the treasury key of the past committee with a number. Every committee makes
+// such a key for the federation's own coins, and each of them makes later changes of members a little slower. A
+// federation that only uses [Member.Key] loses nothing by retiring them.
+//
+// The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].
+func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
+	return m.node.RetireTreasury(ctx, committee)
+}
 
 // Invite returns an invitation for a new member; see [Join].
 func (m *Member) Invite(ctx context.Context) (Invitation, error) {

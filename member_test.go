@@ -149,6 +149,25 @@ func TestApprovals(t *testing.T) {
 	})
 }
 
+// TestPastTreasuryKeyCanBeRetired checks rule K8 through the library.
+func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2)
+	first, second := c.Member("member1"), c.Member("member2")
+	wantError(t, "RetireTreasury of the current committee", first.RetireTreasury(patient(t), 1), frostfed.ErrUnknownKey)
+
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, 1) })
+	await(t, first, "the rotation ends", func(s frostfed.Status) bool { return s.Committee == 2 })
+	result := make(chan error, 1)
+	go func() { result <- first.RetireTreasury(patient(t), 1) }()
+	if p := awaitProposals(t, second, 1)[0]; !strings.Contains(p.Description, `retire the key "treasury/1"`) {
+		t.Errorf("proposal = %+v, want the request to retire treasury/1", p)
+	}
+	must(t, "the second approval", second.RetireTreasury(patient(t), 1))
+	must(t, "the first approval", <-result)
+	must(t, "RetireTreasury of a retired key", first.RetireTreasury(patient(t), 1))
+}
+
 func TestNewcomerSaysThatItWaitsForItsAdmission(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)

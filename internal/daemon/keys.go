@@ -89,3 +89,25 @@ func (d *Daemon) Retire(ctx context.Context, key keys.Key) error {
 		return keys.RetireRequest(key.Name), nil
 	})
 }
+
+// RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a
+// later treasury key is usable.
+func (d *Daemon) RetireTreasury(ctx context.Context, committee uint32) error {
+	if err := d.Ready(ctx); err != nil {
+		return err
+	}
+	var key keys.Key // stays zero if the key has been retired already
+	name := fmt.Sprint(keys.TreasuryPrefix, committee)
+	err := d.await(ctx, func(t turn) (bool, error) {
+		if committee == 0 || committee >= t.Replica.Committee().Number {
+			return true, fmt.Errorf("%w: %q is not the key of a past committee", signer.ErrUnknownKey, name)
+		}
+		key, _ = t.Keys.Key(name)
+		current, _ := t.Keys.Treasury()
+		return current.Committee > committee, nil
+	})
+	if err != nil {
+		return err
+	}
+	return d.Retire(ctx, key)
+}

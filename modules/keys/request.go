@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxKeys is the number of live and queued keys at which NewKey is refused. Treasury keys count, but the limit
-	// never stops a reconfiguration from making one (K8).
+	// MaxKeys is the number of live and queued signer keys at which NewKey is refused. Treasury keys do not count,
+	// because every change of members adds one (K8).
 	MaxKeys = 64
 
 	// MaxName is the length in bytes of the longest name of a key.
@@ -125,10 +125,21 @@ func (m *Module) checkNewKey(name string, suite Suite) error {
 		return ErrSuite
 	case m.indexOfName(name) >= 0 || slices.ContainsFunc(m.queue, func(o Order) bool { return o.Name == name }):
 		return ErrExists
-	case len(m.keys)+len(m.queue) >= MaxKeys:
+	case m.countSignerKeys() >= MaxKeys:
 		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
 	}
 	return nil
+}
+
+// countSignerKeys returns the number of live and queued signer keys.
+func (m *Module) countSignerKeys() int {
+	count := len(m.queue)
+	for _, key := range m.keys {
+		if key.Kind == Signer {
+			count++
+		}
+	}
+	return count
 }
 
 // checkRetire checks the request with number id, which is 0 while the request is being opened.

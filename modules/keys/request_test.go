@@ -42,18 +42,18 @@ func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 	}
 }
 
-// TestLimitRefusesNewKeysButNoReconfiguration checks rule K8.
-func TestLimitRefusesNewKeysButNoReconfiguration(t *testing.T) {
-	s := newStage(t)
-	for i := len(s.state.Keys()); i < MaxKeys; i++ {
+// TestOnlySignerKeysCountTowardsTheLimit checks rule K8: changes of members cannot use up the room for signer keys.
+func TestOnlySignerKeysCountTowardsTheLimit(t *testing.T) {
+	s := steadyStage(t)
+	for committee := 3; committee <= 2*MaxKeys; committee++ {
+		s.state.keys = append(s.state.keys, Key{Name: fmt.Sprint(TreasuryPrefix, committee), Kind: Treasury})
+	}
+	for i := 1; i < MaxKeys; i++ { // The key "ssh" is the first.
 		s.want("NewKey below the limit", s.request(9, NewKeyRequest(fmt.Sprint("key", i), Bitcoin)), nil)
 	}
 	s.want("NewKey at the limit", s.request(9, NewKeyRequest("more", Bitcoin)), ErrLimit)
-	s.complete()
-	s.switchCommittee()
-	if got := len(s.state.Keys()) + len(s.state.Queued()); got != MaxKeys+1 {
-		t.Errorf("%d live and queued keys after a switch at the limit, want %d", got, MaxKeys+1)
-	}
+	s.want("Retire", s.request(9, RetireRequest("ssh")), nil)
+	s.want("NewKey after Retire", s.request(9, NewKeyRequest("more", Bitcoin)), nil)
 }
 
 type userFunc func(Key) error
