@@ -37,7 +37,9 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 	if crowdedPSBT(data) {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, errPSBTFields)
 	}
-	data, err = psbtVersion0(data)
+	if data, err = psbtVersion0(data); err == nil {
+		err = checkPSBTCounts(data)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
 	}

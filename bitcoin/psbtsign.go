@@ -16,6 +16,10 @@ import (
 // root. A standard transaction has at most 1,738 key-path inputs.
 const MaxPSBTSignatures = 2048
 
+// maxSignedLeafBytes bounds the leaves of one PSBT, each counted once for each of its signatures. A leaf is hashed and
+// copied that often.
+const maxSignedLeafBytes = 1 << 20
+
 // ErrNothingToSign is returned by [PSBT.Slots] if no input names the key.
 var ErrNothingToSign = errors.New("no input of the PSBT names this key")
 
@@ -105,6 +109,7 @@ type slotFinder struct {
 	shared   *txscript.TxSigHashes
 
 	derivations int // computed so far
+	leafBytes   int // of all slots so far
 	slots       []Slot
 }
 
@@ -213,6 +218,9 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	tx, hashType := f.psbt.Tx(), f.psbt.packet.Inputs[i].SighashType
 	if len(f.slots) == MaxPSBTSignatures {
 		return fmt.Errorf("the PSBT needs more than %d signatures", MaxPSBTSignatures)
+	}
+	if f.leafBytes += len(leaf); f.leafBytes > maxSignedLeafBytes {
+		return fmt.Errorf("the leaves of all signatures have more than %d bytes together", maxSignedLeafBytes)
 	}
 	if !f.complete && hashType&txscript.SigHashAnyOneCanPay == 0 {
 		return errors.New("its signature covers the spent outputs of all inputs, and the PSBT lacks one")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -272,4 +273,48 @@ func FuzzSlots(f *testing.F) {
 			t.Errorf("the signed PSBT has %d slots, want %d", len(again), len(slots))
 		}
 	})
+}
+
+// TestLargeLeafIsNotSignedByManyKeys checks rule G12: each signature hashes its leaf, and the validator gets a copy of
+// that leaf with each slot. Without a limit, half a megabyte would become more than a hundred.
+func TestLargeLeafIsNotSignedByManyKeys(t *testing.T) {
+	for keys, want := range map[uint32]error{2: nil, 3: ErrPSBT} {
+		script := bytes.Repeat([]byte{txscript.OP_NOP}, 450<<10)
+		var paths []*psbt.TaprootBip32Derivation
+		for index := range keys {
+			child, path := derivation(index)
+			script, paths = append(script, checkSig(child)...), append(paths, path...)
+		}
+		in := taprootInput(otherPublic, script)
+		in.TaprootBip32Derivation = paths
+		if _, err := noError(DecodePSBT(encodePSBT(in))).Slots(testRoot()); !errors.Is(err, want) {
+			t.Errorf("a leaf of %d bytes with %d of our keys: error %v, want %v", len(script), keys, err, want)
+		}
+	}
+}
+
+// TestCountsInAPSBTAllocateNothing sends transactions that announce millions of elements and then end.
+func TestCountsInAPSBTAllocateNothing(t *testing.T) {
+	version, oneInput := []byte{2, 0, 0, 0}, append([]byte{1}, make([]byte, 41)...)
+	count := func(n uint32) []byte { return binary.LittleEndian.AppendUint32([]byte{0xfe}, n) }
+	unsigned := slices.Concat(version, oneInput, []byte{1}, make([]byte, 9+4))
+	for name, transactions := range map[string][][]byte{
+		"inputs":            {slices.Concat(version, count(800_000))},
+		"outputs":           {slices.Concat(version, oneInput, count(3_700_000))},
+		"outputs of parent": {unsigned, slices.Concat(version, oneInput, count(3_700_000))},
+		"witness of parent": {unsigned, slices.Concat(version, []byte{0, 1}, oneInput, []byte{0}, count(4_000_000))},
+	} {
+		data := bytes.NewBuffer(slices.Clone(psbtMagic))
+		for _, tx := range transactions {
+			psbtMap{field(0, tx)}.write(data)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := DecodePSBT(data.Bytes())
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, ErrPSBT) || allocated > 32<<20 {
+			t.Errorf("%s: %d bytes allocated %d MiB, error %v; want little and %v",
+				name, data.Len(), allocated>>20, err, ErrPSBT)
+		}
+	}
 }
