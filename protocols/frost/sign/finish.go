@@ -75,17 +75,16 @@ func (m *Machine) Show(now protocols.Time, w Wanted, signatures [][]byte) protoc
 // onDone takes finished signatures. They count only if they verify under the keys and messages that this member
 // computed itself.
 func (m *Machine) onDone(fx *effects, l *lot, from int, msg *message) {
-	if l.checking[from] {
-		return // one at a time per member
+	if l.checked[from] {
+		return // one try per member
 	}
 	if len(msg.list) != l.size() {
 		m.fault(fx, l, from, FaultBadSignature, "wrong number of signatures", nil)
 		return
 	}
-	l.checking[from] = true
+	l.checked[from] = true
 	key, targets := l.key, l.targets[l.name.first:l.end]
 	work(m, fx, l, l.size(), func() bool { return key.verify(targets, msg.list) }, func(fx *effects, valid bool) {
-		delete(l.checking, from)
 		if valid {
 			m.finish(fx, l, msg.list)
 		} else {

@@ -317,3 +317,19 @@ func TestM2ThousandSignatures(t *testing.T) {
 	}
 	t.Logf("%d of %d faulty, %d signatures after %d s of the members' clock", faulty, n, items, w.Now/1000)
 }
+
+// A member cannot make another member verify false signatures again and again while a request stays open.
+func TestFalseSignaturesOfAMemberAreVerifiedOnce(t *testing.T) {
+	w := newWorld(t, 1, 3, 4, nil)
+	id := reqID(1)
+	w.approve(0, id, w.items(1))
+	w.Run(100)
+	done := message{kind: kindDone, lot: lotName{request: id}, list: [][]byte{make([]byte, 64)}}
+	for range 10 {
+		w.Do(0, w.nodes[0].M.Step(w.Now, name(1), done.encode()))
+		w.Run(100)
+	}
+	if got := len(w.nodes[0].faults); got != 1 {
+		t.Errorf("ten false DONE messages were verified %d times, want once", got)
+	}
+}

@@ -46,7 +46,7 @@ type lot struct {
 	hold     protocols.Time // until then only trusted members are asked to sign; 0: there was no need yet
 	wake     protocols.Time // when advance has something to do
 
-	checking map[int]bool // participants whose DONE is being verified: one at a time
+	checked map[int]bool // participants whose DONE is being verified, or was false
 }
 
 // size is the number of items.
@@ -150,7 +150,7 @@ func (m *Machine) newRequest(id, keyID [32]byte, items []Item) (r *request, fail
 		l := &lot{
 			request: r, name: lotName{id, first}, end: min(first+maxLot, len(items)), next: m.now, wake: protocols.Never,
 			ranks: slices.Concat(ranks[turn:], ranks[:turn]), offers: make(map[int]*offer),
-			seats: make([]seat, k.N()), checking: make(map[int]bool),
+			seats: make([]seat, k.N()), checked: make(map[int]bool),
 		}
 		l.digest = digestItems(m.cfg.Federation, id, k.group, items[first:l.end])
 		r.lots = append(r.lots, l)
