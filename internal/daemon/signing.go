@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -25,10 +24,8 @@ func (t turn) signerLocal() module.Local { return t.Replica.Local(t.now, signer.
 // [signer.Reactor.Propose].
 func (d *Daemon) ProposeSigning(ctx context.Context, public []byte, p signer.Proposal) (signer.Status, error) {
 	var status signer.Status
+	p.PublicKey = public
 	err := d.do(ctx, func(t turn) error {
-		if key, ok := t.Keys.Key(p.Key); ok && public != nil && !bytes.Equal(key.Public, public) {
-			return fmt.Errorf("%w: %q now names another key", signer.ErrUnknownKey, p.Key)
-		}
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Propose(local, p)
 			return effects, err

@@ -12,8 +12,11 @@ import (
 
 // A Proposal is what an application gives to [Reactor.Propose].
 type Proposal struct {
-	// Key is the name of a signer key.
-	Key     string
+	// Key is the name of a signer key. A name can be used again after its key has been retired, so PublicKey says
+	// which key is meant. Nil means the key that has the name now.
+	Key       string
+	PublicKey []byte
+
 	Payload Payload
 
 	// Context is passed to the validators. It has at most MaxContext bytes.
@@ -72,8 +75,12 @@ func (r *Reactor) Propose(local module.Local, p Proposal) (status Status, fx mod
 	if err := p.check(); err != nil {
 		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+	if key, ok := r.cfg.Keys.Key(p.Key); ok && p.PublicKey == nil {
+		p.PublicKey = key.Public
+	}
 	if e := r.store.byIdempotencyKey[p.IdempotencyKey]; e != nil {
-		if e.Key != p.Key || !e.Payload.equal(&p.Payload) || !bytes.Equal(e.Context, p.Context) {
+		isSameKey := e.Key == p.Key && (p.PublicKey == nil || bytes.Equal(e.PublicKey, p.PublicKey))
+		if !isSameKey || !e.Payload.equal(&p.Payload) || !bytes.Equal(e.Context, p.Context) {
 			return status, fx, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
 		}
 		return r.status(local, e), fx, nil
@@ -108,6 +115,8 @@ func (r *Reactor) newEntry(local module.Local, p Proposal) (*entry, error) {
 		return nil, ErrNotMember
 	case !ok || !key.Usable:
 		return nil, fmt.Errorf("%w: %q", ErrUnknownKey, p.Key)
+	case !bytes.Equal(key.Public, p.PublicKey):
+		return nil, fmt.Errorf("%w: %q now names another key", ErrUnknownKey, p.Key)
 	case key.Kind != keys.Signer:
 		return nil, ErrTreasuryKey
 	case deadline <= now || deadline > now+MaxLifetime:

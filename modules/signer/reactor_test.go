@@ -667,3 +667,32 @@ func TestLogAcceptsNothingForTheSigner(t *testing.T) {
 		t.Error("Restore must accept the module's own snapshot and nothing else")
 	}
 }
+
+// TestIdempotencyKeyBelongsToOnePublicKey checks rule G9: after a name has been given to a new key, a retry never
+// returns a signature of the old key for the new key, and a retry for the old key still gets its result.
+func TestIdempotencyKeyBelongsToOnePublicKey(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	n, proposal := c.nodes[0], hashProposal("a")
+	proposal.IdempotencyKey = "order 17"
+	id := n.propose(proposal)
+	c.run(second)
+	key := n.keys["app"]
+	oldPublic := key.Public
+	key.Public = append([]byte{oldPublic[0] ^ 1}, oldPublic[1:]...)
+	n.keys["app"] = key
+
+	for _, public := range [][]byte{nil, key.Public} {
+		proposal.PublicKey = public
+		if status, _, err := n.reactor.Propose(n, proposal); !errors.Is(err, ErrIdempotency) {
+			t.Errorf("retry for the new key = state %v, error %v; want %v", status.State, err, ErrIdempotency)
+		}
+	}
+	proposal.PublicKey = oldPublic
+	if status, _, err := n.reactor.Propose(n, proposal); err != nil || status.ID != id {
+		t.Errorf("retry for the old key = request %v, error %v; want %v", status.ID, err, id)
+	}
+	proposal.IdempotencyKey = "order 18"
+	if _, _, err := n.reactor.Propose(n, proposal); !errors.Is(err, ErrUnknownKey) {
+		t.Errorf("new request for the old key: error %v, want %v", err, ErrUnknownKey)
+	}
+}
