@@ -20,17 +20,19 @@ type change func(t turn) (request []byte, err error)
 // the order of the log, and vote only for the oldest. So the votes meet, and the change is decided once.
 func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error {
 	a := &approval{self: d.self, module: moduleName, change: c}
-	var stepErr error
-	err := d.await(ctx, func(t turn) (done bool, _ error) {
-		if done, stepErr = a.step(t); done || stepErr != nil {
-			a.withdrawDuplicate(t)
+	var isOver bool
+	var result error
+	err := d.await(ctx, func(t turn) (bool, error) {
+		isOver, result = a.step(t)
+		if isOver = isOver || result != nil; isOver {
+			d.detach(a.withdrawDuplicate)
 		}
-		return done, stepErr
+		return isOver, nil
 	})
 	switch {
-	case stepErr != nil:
-		return stepErr
-	case err != nil && a.hasActed:
+	case isOver:
+		return result
+	case a.hasActed:
 		return unknownOutcome(cmp.Or(a.backed, a.own), err)
 	}
 	return err
@@ -42,10 +44,11 @@ type approval struct {
 	module string
 	change change
 
-	pending  *act             // the opening or the vote that the log does not show yet, or nil
-	backed   module.RequestID // the open request that this call votes for, or 0
-	own      module.RequestID // the request that this call has opened, or 0
-	hasActed bool
+	pending   *act             // the opening or the vote that the log does not show yet, or nil
+	backed    module.RequestID // the open request that this call votes for, or 0
+	own       module.RequestID // the request that this call has opened, or 0
+	isOpening bool             // whether pending opens a request
+	hasActed  bool             // whether this member's vote may be in the log
 
 	// wantsOwn is true after a request that this call backed was withdrawn. The call then opens a request of its own,
 	// because a faulty member could keep opening and withdrawing requests.
@@ -77,14 +80,14 @@ func (a *approval) step(t turn) (done bool, err error) {
 	})
 	switch {
 	case oldest < 0 || a.wantsOwn:
-		a.backed, a.wantsOwn = 0, false
+		a.backed, a.wantsOwn, a.isOpening = 0, false, true
 		return false, a.begin(t, func(t turn) (replica.Ticket, error) {
 			return t.Replica.Open(t.now, a.module, request, replica.OpenOptions{Approve: true})
 		})
 	case open[oldest].ID == a.backed:
 		return false, nil
 	}
-	a.backed = open[oldest].ID
+	a.backed, a.isOpening = open[oldest].ID, false
 	if slices.Contains(open[oldest].Yes, a.self) {
 		a.hasActed = true
 		return false, nil
@@ -110,7 +113,7 @@ func (a *approval) followPending(t turn) error {
 	if !done {
 		return nil
 	}
-	if isOpening := a.backed == 0; isOpening && err == nil {
+	if a.isOpening && err == nil {
 		a.own = a.pending.request
 	}
 	a.pending = nil
@@ -124,9 +127,12 @@ func (a *approval) followPending(t turn) error {
 	return nil
 }
 
-// withdrawDuplicate ends this call's own request if it is still open, so that it stays in nobody's inbox.
-func (a *approval) withdrawDuplicate(t turn) {
+// withdrawDuplicate ends this call's own request if it is still open, so that it stays in nobody's inbox. It reports
+// false while the log has yet to show that request.
+func (a *approval) withdrawDuplicate(t turn) (done bool) {
+	_ = a.followPending(t) // if the log has skipped the opening, there is nothing to withdraw
 	if a.own != 0 {
-		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if it has ended; otherwise it expires after a week
+		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if the request has ended
 	}
+	return a.pending == nil || a.own != 0
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -222,24 +221,25 @@ func (d *Daemon) drain() {
 }
 
 // begin gives a call its first turn.
-func (d *Daemon) begin(c *call) {
-	if c.take(turn{Core: d.core, now: d.now(), effects: &d.batch}) {
-		d.ended = append(d.ended, c)
-	} else {
-		d.waiting = append(d.waiting, c)
-	}
-}
+func (d *Daemon) begin(c *call) { d.run(c, turn{Core: d.core, now: d.now(), effects: &d.batch}) }
 
 // resume gives each waiting call a turn.
 func (d *Daemon) resume(events []module.Event) {
 	t := turn{Core: d.core, now: d.now(), events: events, effects: &d.batch}
-	d.waiting = slices.DeleteFunc(d.waiting, func(c *call) bool {
-		ended := c.take(t)
-		if ended {
-			d.ended = append(d.ended, c)
-		}
-		return ended
-	})
+	calls := d.waiting
+	d.waiting = nil
+	for _, c := range calls {
+		d.run(c, t)
+	}
+}
+
+// run gives a call one turn.
+func (d *Daemon) run(c *call, t turn) {
+	if c.take(t) {
+		d.ended = append(d.ended, c)
+	} else {
+		d.waiting = append(d.waiting, c)
+	}
 }
 
 // settle makes the batch durable, and only then lets it take effect. It returns the events of the batch.

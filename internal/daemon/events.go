@@ -19,7 +19,7 @@ import (
 func (d *Daemon) handle(event module.Event) {
 	switch e := event.(type) {
 	case core.RosterChanged:
-		d.roster.set(e.Peers)
+		d.roster.cards, d.roster.isStale = e.Peers, true
 		return
 	case signer.Validate:
 		d.validate(e)

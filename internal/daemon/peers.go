@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"crypto/ed25519"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -13,10 +14,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// MaxLinks is the largest number of nodes that a member connects to: all members and applicants, and some former nodes.
+// The network's limits for strangers grow with it.
+const MaxLinks = protocols.MaxMembers + 32
+
 // A roster holds what the daemon knows about the nodes that the core wants to be connected to.
 type roster struct {
-	cards map[module.MemberID]*membership.Card // from the core's last RosterChanged
-	up    map[module.MemberID]bool             // peers whose direct link works
+	cards []*membership.Card       // from the core's last RosterChanged; former nodes come last
+	up    map[module.MemberID]bool // peers whose direct link works
 
 	// successors is the ID of the committee whose members are linked in addition to cards, or zero; see updateLinks.
 	// isStale is true if the network has not been told of the present cards.
@@ -29,6 +34,11 @@ type roster struct {
 
 func newRoster() roster {
 	return roster{up: make(map[module.MemberID]bool), witnesses: make(map[module.MemberID]bool)}
+}
+
+// card returns the card of a node, or nil.
+func (r *roster) card(id module.MemberID) *membership.Card {
+	return protocols.Find(r.cards, func(card *membership.Card) bool { return card.NodeID() == id })
 }
 
 func selfOf(cfg core.Config) module.MemberID {
@@ -44,14 +54,7 @@ func (d *Daemon) FirstPeers() []*membership.Card {
 			cards = changed.Peers
 		}
 	}
-	return cards
-}
-
-func (r *roster) set(cards []*membership.Card) {
-	r.cards, r.isStale = make(map[module.MemberID]*membership.Card), true
-	for _, card := range cards {
-		r.cards[card.NodeID()] = card
-	}
+	return cards[:min(len(cards), MaxLinks)]
 }
 
 // updateLinks tells the network which nodes to connect to, if that has changed.
@@ -69,11 +72,17 @@ func (d *Daemon) updateLinks() {
 	d.roster.isStale, d.roster.successors = false, successors.ID
 
 	var members []p2p.Member
-	for id, card := range d.roster.cards {
-		members = append(members, p2p.Member{ID: id, Addrs: card.Addrs})
-	}
 	for _, id := range successors.Members {
-		members = append(members, p2p.Member{ID: id}) // the network ignores a repeated ID
+		if d.roster.card(id) == nil {
+			members = append(members, p2p.Member{ID: id})
+		}
+	}
+	for _, card := range d.roster.cards {
+		members = append(members, p2p.Member{ID: card.NodeID(), Addrs: card.Addrs})
+	}
+	if len(members) > MaxLinks {
+		d.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", MaxLinks)
+		members = members[:MaxLinks]
 	}
 	if err := d.network.SetMembers(members); err != nil {
 		d.cfg.Log.Error("cannot connect to the new members", "err", err)
@@ -81,7 +90,7 @@ func (d *Daemon) updateLinks() {
 	}
 	// The network reports nothing more about a node that it has dropped.
 	for id := range d.roster.up {
-		if d.roster.cards[id] == nil && !successors.Has(id) {
+		if !slices.ContainsFunc(members, func(m p2p.Member) bool { return m.ID == id }) {
 			d.receive(p2p.PeerDown{ID: id})
 		}
 	}
@@ -126,7 +135,7 @@ func (d *Daemon) name(id module.MemberID) string {
 	if card := d.core.Membership.Card(id); card != nil {
 		return card.Name
 	}
-	if card := d.roster.cards[id]; card != nil {
+	if card := d.roster.card(id); card != nil {
 		return card.Name
 	}
 	return peer.ID(id).String()

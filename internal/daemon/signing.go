@@ -52,6 +52,7 @@ func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 		for _, event := range t.events {
 			if finished, ok := event.(signer.Finished); ok && finished.Status.ID == id {
 				status = finished.Status
+				status.Result = bytes.Clone(status.Result) // subscribers have the same event
 			}
 		}
 		return status.State != signer.Open, err

@@ -29,9 +29,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxLinks bounds the nodes that a member links to: members with applicants, former nodes, and a newer committee.
-const maxLinks = 3 * protocols.MaxMembers
-
 // Config describes a member. Package frostfed documents the fields.
 type Config struct {
 	Dir        Dir
@@ -142,7 +139,7 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 		return nil, err
 	}
 	pc.Federation = n.Charter.ID()
-	pc.Capacity = maxLinks
+	pc.Capacity = daemon.MaxLinks
 	pc.Cards, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
 	pc.Logger = logging.Limit(cfg.Log)
 	pc.MemberAddrs = make(map[peer.ID][]string)
