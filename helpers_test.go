@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -155,16 +157,21 @@ func hasRole(role frostfed.Role) func(frostfed.Status) bool {
 	return func(s frostfed.Status) bool { return s.Role == role }
 }
 
-// awaitProposals waits until a member sees so many open proposals.
-func awaitProposals(t *testing.T, m *frostfed.Member, count int) []frostfed.Proposal {
+// awaitProposals waits until a member sees so many open proposals whose description contains a text.
+func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []frostfed.Proposal {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	events := m.Events(ctx)
-	proposals, err := m.Proposals(ctx)
+	list := func() ([]frostfed.Proposal, error) {
+		all, err := m.Proposals(ctx)
+		isOther := func(p frostfed.Proposal) bool { return !strings.Contains(p.Description, text) }
+		return slices.DeleteFunc(all, isOther), err
+	}
+	proposals, err := list()
 	if err == nil && len(proposals) != count {
 		for range events {
-			if proposals, err = m.Proposals(ctx); err != nil || len(proposals) == count {
+			if proposals, err = list(); err != nil || len(proposals) == count {
 				break
 			}
 		}

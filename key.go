@@ -44,6 +44,9 @@ func (s Suite) String() string {
 // The signing methods block until the signature is complete. If so many validators refuse that fewer than t remain, the
 // error wraps [ErrRefused] and gives their reasons. If ctx ends or the request expires, members may already have
 // signed, so the error is an [*UnknownOutcomeError].
+//
+// No error proves that a signature does not exist. Faulty members can refuse and yet complete a signature in secret,
+// if at least t-f honest validators have approved.
 type Key struct {
 	member *Member
 	key    keys.Key

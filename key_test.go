@@ -160,8 +160,8 @@ func TestKeys(t *testing.T) {
 func TestValidators(t *testing.T) {
 	t.Parallel()
 	// The context of a request tells the validators what to do.
-	var postponed, panics atomic.Int32
-	release, hanging := make(chan struct{}), make(chan string, 16)
+	var postponed atomic.Int32
+	release, hanging, panicking := make(chan struct{}), make(chan string, 16), make(chan string, 64)
 	defer close(release)
 	c := frostfedtest.NewCluster(t, 4, validators(func(name string) frostfed.Validator {
 		return func(_ context.Context, r frostfed.Request) error {
@@ -169,8 +169,10 @@ func TestValidators(t *testing.T) {
 			case strings.Contains(order, name+" hangs"):
 				hanging <- r.ID
 				<-release // it ignores its context
+			case strings.Contains(order, name+" panics loudly"):
+				panicking <- r.ID
+				fallthrough
 			case strings.Contains(order, name+" panics"):
-				panics.Add(1)
 				panic("a bug")
 			case strings.Contains(order, name+" refuses"):
 				return fmt.Errorf("%s dislikes it", name)
@@ -205,13 +207,15 @@ func TestValidators(t *testing.T) {
 	})
 
 	t.Run("a panic is no approval", func(t *testing.T) {
-		before := panics.Load()
-		deadline := frostfed.WithDeadline(time.Now().Add(time.Second))
-		_, err := key.Sign(patient(t), hash("x"), order("member1 panics, member3 panics"), deadline)
-		wantUnknown(t, "Sign", err, frostfed.ErrAbandoned)
-		if panics.Load() == before {
-			t.Error("no validator has panicked")
-		}
+		ctx, cancel := context.WithCancel(patient(t))
+		go func() {
+			for range 4 { // so at least one validator was asked again
+				<-panicking
+			}
+			cancel()
+		}()
+		_, err := key.Sign(ctx, hash("x"), order("member1 panics loudly, member3 panics loudly"))
+		wantUnknown(t, "Sign", err, context.Canceled)
 	})
 
 	t.Run("a call that stops waiting names its request", func(t *testing.T) {

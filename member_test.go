@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed"
@@ -85,7 +84,7 @@ func TestApprovals(t *testing.T) {
 		for _, m := range members {
 			await(t, m, "the rotation ends", func(s frostfed.Status) bool { return s.Committee > before })
 		}
-		awaitProposals(t, members[0], 0)
+		awaitProposals(t, members[0], "", 0)
 		must(t, "a late Rotate", members[0].Rotate(patient(t), before))
 		if s, err := members[0].Status(t.Context()); s.Committee != before+1 || s.Changing {
 			t.Errorf("committee = %d, changing = %t, error %v; want %d at rest", s.Committee, s.Changing, err, before+1)
@@ -99,16 +98,15 @@ func TestApprovals(t *testing.T) {
 			_, err := members[0].Key(ctx, "slow")
 			result <- err
 		}()
-		p := awaitProposals(t, members[0], 1)[0]
-		if p.Author != "member1" || !slices.Equal(p.Yes, []string{"member1"}) ||
-			!strings.Contains(p.Description, "slow") {
+		p := awaitProposals(t, members[0], "slow", 1)[0]
+		if p.Author != "member1" || !slices.Equal(p.Yes, []string{"member1"}) {
 			t.Errorf("proposal = %+v, want member1's request for the key slow, with its vote", p)
 		}
 		cancel()
 		if id := wantUnknown(t, "Key", <-result, context.Canceled); id != fmt.Sprint(p.ID) {
 			t.Errorf("the error names request %q, want %d", id, p.ID)
 		}
-		awaitProposals(t, members[1], 1)
+		awaitProposals(t, members[1], "slow", 1)
 		must(t, "Vote", members[1].Vote(patient(t), p.ID, true))
 		keyAt(t, members[2], "slow") // the third approval
 	})
@@ -117,9 +115,9 @@ func TestApprovals(t *testing.T) {
 		result := make(chan error)
 		go func() { result <- members[0].Remove(patient(t), "member4") }()
 		for _, m := range members[2:] {
-			awaitProposals(t, m, 1)
+			awaitProposals(t, m, "member4", 1)
 		}
-		id := awaitProposals(t, members[0], 1)[0].ID
+		id := awaitProposals(t, members[0], "member4", 1)[0].ID
 		for _, m := range members[2:] {
 			must(t, "Vote", m.Vote(patient(t), id, false))
 		}
@@ -145,7 +143,7 @@ func TestApprovals(t *testing.T) {
 				t.Errorf("%s: error = %v, want a definite error", what, err)
 			}
 		}
-		awaitProposals(t, m, 0)
+		awaitProposals(t, m, "", 0)
 	})
 }
 

@@ -3,19 +3,22 @@ package frostfed_test
 import (
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 var errEmpty = errors.New("empty")
 
-// A diary is a module that appends each decided request and each statement to a text. It panics on the statement "!".
-// It is also its own reactor, which refuses the request "no".
+// A diary is a module that appends each decided request and each statement to a text. It panics on the statement "!",
+// and emits a statement that is a proof of cheating. It is also its own reactor, which refuses the request "no".
 type diary struct {
 	text []byte
 	wish []byte // a statement that the reactor makes until the text ends with it
@@ -37,6 +40,9 @@ func (d *diary) Apply(env module.Env, _ module.MemberID, statement []byte) error
 		return errEmpty
 	case "!":
 		panic("a bug")
+	}
+	if proof, err := evidence.Parse(statement); err == nil {
+		env.Emit(proof)
 	}
 	d.text = append(d.text, statement...)
 	env.Emit(written(d.text))
@@ -108,4 +114,26 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 	wantUnknown(t, "Submit that makes the module panic", m.Submit(ctx, "diary", []byte("!")), frostfed.ErrHalted)
 	<-m.Done()
 	wantError(t, "Err", m.Err(), frostfed.ErrHalted)
+}
+
+func TestProofOfCheatingIsSavedOnceInTheDataFolder(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, func(_ string, cfg *frostfed.Config) {
+		d := new(diary)
+		cfg.Modules = []module.Instance{{Module: d, Reactor: d}}
+	})
+	proof, err := os.ReadFile("testdata/evidence.pem")
+	must(t, "read the proof", err)
+	for range 2 {
+		must(t, "Submit", c.Member("member1").Submit(patient(t), "diary", proof))
+	}
+	c.Stop("member1") // waits for the files
+
+	files, err := filepath.Glob(filepath.Join(c.Config("member1").Dir, "evidence", "*"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("files of evidence = %q, %v; want one", files, err)
+	}
+	if saved, err := os.ReadFile(files[0]); !bytes.Equal(saved, proof) {
+		t.Errorf("saved proof = %q, %v; want %q", saved, err, proof)
+	}
 }
