@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed"
@@ -158,7 +159,7 @@ func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
 	await(t, first, "the rotation ends", func(s frostfed.Status) bool { return s.Committee == 2 })
 	result := make(chan error, 1)
 	go func() { result <- first.RetireTreasury(patient(t), 1) }()
-	if p := awaitProposals(t, second, "", 1)[0]; !strings.Contains(p.Description, `retire the key "treasury/1"`) {
+	if p := awaitProposals(t, second, "retire", 1)[0]; !strings.Contains(p.Description, `retire the key "treasury/1"`) {
 		t.Errorf("proposal = %+v, want the request to retire treasury/1", p)
 	}
 	must(t, "the second approval", second.RetireTreasury(patient(t), 1))
