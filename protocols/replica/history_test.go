@@ -142,6 +142,7 @@ func TestMemberCatchesUpByRanges(t *testing.T) {
 	c.faulty[0], c.faulty[1] = true, true
 	c.drop = func(from, to int, m message) bool { return c.faulty[from] && to == absent && m.kind != msgExtent }
 
+	c.Delay = func(from, _ int) protocols.Time { return protocols.Time(10 + 20*from) } // The faulty peers are first.
 	c.start(absent)
 	far := extent{length: 1 << 40}
 	for bad := range 2 {
@@ -198,6 +199,31 @@ func TestMemberFarBehindTakesSnapshot(t *testing.T) {
 	c.stop(0)
 	c.vote(id, true, 1, 2, absent)
 	c.waitEnded(id, Approved)
+}
+
+// TestMemberLeadsRightAfterSnapshot checks rule R9: a snapshot alone, without later entries, makes a member ready to
+// propose and vote again.
+func TestMemberLeadsRightAfterSnapshot(t *testing.T) {
+	const absent = 3
+	c := newPruningCluster(t, 4, 1)
+	c.stop(absent)
+	c.outrun(0)
+	for h := c.Nodes[1].M.history; h.newest() != h.length()-1; c.waitIdle() {
+		c.addEntries(1, 1)
+	}
+	c.drop = func(from, _ int, m message) bool { return from == absent && m.kind == msgCommand }
+	c.start(absent)
+	c.waitCaughtUp()
+
+	r := c.Nodes[absent].M
+	if got, want := r.seat.agreement.View().Slot, uint64(len(c.states)); got != want {
+		t.Errorf("open slot of the agreement = %d, want %d", got, want)
+	}
+	cmd := c.forge(0, nil)
+	r.mempool.add(c.Now, &cmd, true)
+	if !slices.ContainsFunc(r.mempool.batch(c.Now), func(cmd Command) bool { return cmd.Author == 0 }) {
+		t.Error("the next command of member 0 is not in the batch, want it proposed")
+	}
 }
 
 // TestNewcomerVerifiesChainOfClosingEntries checks rules R9 and M6: a node that knows only the founders accepts a
