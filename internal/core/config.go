@@ -17,7 +17,7 @@ type Config struct {
 	Keys    *memberkey.Keys
 
 	// Invitation is how this node learned of the federation, or nil for a founder. The node talks to the committee that
-	// the invitation names until its own log has reached that committee.
+	// the invitation names until that committee has confirmed its state; see [Core.IsTrusted].
 	Invitation *membership.Invitation
 
 	// Modules holds the application's own modules, in their initial state.

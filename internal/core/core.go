@@ -56,6 +56,7 @@ type Core struct {
 	roster  []*membership.Card       // the nodes that were last given to Peers and to the driver
 	up      map[module.MemberID]bool // the peers that Peers has last reported as up
 	stopped bool                     // whether the replica has diverged or halted; never reset
+	trusted bool                     // see IsTrusted; only updateTrust sets it, and it is never reset
 
 	// deadline is when the reactors want to advance next. It is in the past if an input awaits a Tick.
 	deadline protocols.Time
@@ -116,6 +117,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	var out Effects
 	c.fromPeers(now, networkEffects, &out)
 	c.fromReplica(now, logEffects, &out)
+	c.updateTrust()
 	c.updateRoster(now, &out)
 	return c, out, nil
 }
@@ -187,6 +189,7 @@ func (c *Core) Done(now protocols.Time, jobID string, result any) (out Effects) 
 func (c *Core) Tick(now protocols.Time) (out Effects) {
 	c.deadline = protocols.Never
 	c.fromReplica(now, c.Replica.Tick(now), &out)
+	c.updateTrust()
 	c.updateRoster(now, &out)
 	c.advanceReactors(now, &out)
 	c.updateSessions(now, &out)
@@ -201,6 +204,17 @@ func (c *Core) Deadline() protocols.Time {
 		deadline = min(deadline, c.sessions.machine.Deadline())
 	}
 	return deadline
+}
+
+// IsTrusted reports whether the state is known to be genuine. That holds for a founder, and for a node with an
+// invitation once the invitation's committee has confirmed the state. Until then former members may have forged all of
+// it, including the keys, so no service runs.
+func (c *Core) IsTrusted() bool { return c.trusted }
+
+func (c *Core) updateTrust() {
+	invitation := c.cfg.Invitation
+	c.trusted = c.trusted || invitation == nil || invitation.Number == 0 ||
+		c.Replica.IsConfirmedBy(invitation.Committee())
 }
 
 // Waits returns everything that this member is waiting for (R10).

@@ -31,6 +31,10 @@ func (m *member) Step(now protocols.Time, from protocols.NodeID, body []byte) co
 type federation struct {
 	*drivetest.World[*member, module.Event]
 	results [][]byte // of the finished signing requests
+
+	charter    *membership.Charter
+	newcomer   protocols.NodeID       // the node after the founders
+	invitation *membership.Invitation // of the newcomer
 }
 
 func must[T any](value T, err error) T {
@@ -40,28 +44,31 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// newFederation starts founders whose validators approve everything.
+// newFederation starts founders whose validators approve everything. One more node is prepared and not started.
 func newFederation(t testing.TB, n int) *federation {
 	random := rand.NewChaCha8([32]byte{})
 	var secrets []*memberkey.Keys
 	var cards []*membership.Card
-	for i := range n {
+	for i := range n + 1 {
 		secrets = append(secrets, must(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0)))
 		aux := func() [32]byte { return [32]byte{} }
 		cards = append(cards, must(membership.NewCard(secrets[i], fmt.Sprint("m", i), 0, nil, aux)))
 	}
-	charter := must(membership.NewCharter("test", "regtest", cards, core.BuiltinModules()))
+	charter := must(membership.NewCharter("test", "regtest", cards[:n], core.BuiltinModules()))
 
 	ids := protocols.Map(cards, (*membership.Card).NodeID)
-	f := &federation{World: drivetest.New[*member, module.Event](t, 1, ids...)}
+	f := &federation{World: drivetest.New[*member, module.Event](t, 1, ids[:n]...), charter: charter}
 	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
 		date := func() int64 { return int64(f.Now) }
 		cfg := core.Config{Charter: charter, Keys: secrets[i], HasValidator: true, Rand: random, Date: date}
+		if i == n {
+			cfg.Invitation = f.invitation
+		}
 		c, fx, err := core.New(f.Now, cfg, records)
 		if err != nil {
 			t.Fatalf("start member %d: %v", i, err)
 		}
-		for _, id := range ids {
+		for _, id := range ids[:n] {
 			if id != ids[i] {
 				fx.Append(c.LinkUp(f.Now, id))
 			}
@@ -75,7 +82,7 @@ func newFederation(t testing.TB, n int) *federation {
 			}
 		}
 	}
-	f.Out = f.handle
+	f.Out, f.newcomer = f.handle, ids[n]
 	for i := range n {
 		f.Start(i)
 	}
@@ -158,5 +165,35 @@ func TestOneKeySignsAfterFoundingSwitchAndRestart(t *testing.T) {
 		if waits := node.M.Waits(f.Now); len(waits) > 0 {
 			t.Errorf("member %d of an idle federation waits for %v, want nothing", i, waits)
 		}
+	}
+}
+
+// A newcomer's peers stop after the closing entry that names the committee of its invitation. Former members could have
+// signed all entries so far, so the newcomer must not trust the keys that they lead to.
+func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T) {
+	f := newFederation(t, 4)
+	source := f.Nodes[0].M
+	f.Until(30_000, func() bool { return source.Replica.Committee().Number == 1 })
+	for i := 1; i < 4; i++ {
+		f.Stop(i)
+	}
+	f.Lose(func(int, int) bool { return true })
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.Join(f.newcomer)
+	f.Start(4)
+	f.Do(0, source.LinkUp(f.Now, f.newcomer))
+	f.Run(30_000)
+	newcomer := f.Nodes[4].M
+	if committee := newcomer.Replica.Committee(); committee.ID != f.invitation.Committee().ID || newcomer.IsTrusted() {
+		t.Fatalf("after the closing entry: committee %d, trusted = %t; want committee 1 and no trust",
+			committee.Number, newcomer.IsTrusted())
+	}
+
+	for i := 1; i < 4; i++ {
+		f.Start(i)
+	}
+	f.Run(60_000)
+	if !newcomer.IsTrusted() {
+		t.Errorf("no trust after committee 1 has decided entries; waits: %v", newcomer.Waits(f.Now))
 	}
 }

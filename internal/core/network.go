@@ -19,8 +19,8 @@ func (c *Core) updateRoster(now protocols.Time, out *Effects) {
 		return
 	}
 	roster := c.Membership.Peers()
-	if invitation := c.cfg.Invitation; invitation != nil && c.Replica.Committee().Number < invitation.Number {
-		roster = invitation.Members
+	if !c.trusted {
+		roster = c.cfg.Invitation.Members
 	}
 	if slices.Equal(roster, c.roster) {
 		return

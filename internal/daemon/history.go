@@ -61,6 +61,3 @@ func (d *Daemon) checkHistory() error {
 	}
 	return nil
 }
-
-// isTrusted reports whether the state has reached the committee of the invitation. An earlier state may be forged.
-func (d *Daemon) isTrusted() bool { return d.core.Replica.Committee().Number >= d.invited.Number }

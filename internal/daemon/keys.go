@@ -14,7 +14,7 @@ import (
 // Keys returns the live keys, oldest first. A newcomer has none until it has verified the federation's history.
 func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
 	return query(ctx, d, func(t turn) ([]keys.Key, error) {
-		if !d.isTrusted() {
+		if !d.core.IsTrusted() {
 			return nil, nil
 		}
 		return t.Keys.Keys(), nil

@@ -131,7 +131,7 @@ func (d *Daemon) role() Role {
 	isCurrent := d.core.Replica.Committee().Number == d.newestCommittee().Number
 	n, isActive := turn{Core: d.core}.activeNode(d.self)
 	switch {
-	case !d.isTrusted():
+	case !d.core.IsTrusted():
 		return Outsider
 	case d.core.Membership.IsGuest(d.self) && (isCurrent || d.newestCommittee().Has(d.self)):
 		return Applicant
@@ -149,7 +149,7 @@ func (d *Daemon) role() Role {
 
 func (d *Daemon) isReady() bool {
 	_, isFounded := d.core.Keys.Treasury()
-	return isFounded && d.isTrusted() && d.core.Replica.Committee().Has(d.self) && d.newestCommittee().Has(d.self)
+	return isFounded && d.core.IsTrusted() && d.core.Replica.Committee().Has(d.self) && d.newestCommittee().Has(d.self)
 }
 
 // reachable returns the set of nodes that messages reach, including this node.
