@@ -329,3 +329,32 @@ func TestSlowSubscriberLearnsHowManyEventsItLost(t *testing.T) {
 		t.Errorf("event = %+v, want the next event with 3 lost", got)
 	}
 }
+
+// The founders may all have left, or be too few to tolerate one faulty member, so their word does not stop a newcomer.
+func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		members := []*membership.Card{f.nodes[0].card, f.nodes[1].card}
+		for i := range 5 {
+			seed := module.Sum("later member", []byte{byte(i)})
+			secrets, err := memberkey.Derive(seed[:], 0)
+			f.must(err)
+			card, err := membership.NewCard(secrets, fmt.Sprint("later", i), 1, nil, func() [32]byte { return seed })
+			f.must(err)
+			members = append(members, card)
+		}
+		invitation, err := membership.NewInvitation(f.charter, 7, members, nil)
+		f.must(err)
+		f.start(4, invitation)
+		n := f.nodes[4]
+		for _, card := range members[:2] {
+			n.events <- p2p.IdentityInUse{Witness: card.NodeID()}
+		}
+		if synctest.Wait(); n.Err() != nil {
+			t.Fatalf("Err after the word of two members of seven = %v, want nil", n.Err())
+		}
+		n.events <- p2p.IdentityInUse{Witness: members[2].NodeID()}
+		if synctest.Wait(); !errors.Is(n.Err(), ErrCloned) {
+			t.Errorf("Err after the word of three members of seven = %v, want ErrCloned", n.Err())
+		}
+	})
+}

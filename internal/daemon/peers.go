@@ -120,7 +120,10 @@ func (d *Daemon) noteWitness(id module.MemberID) {
 		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity", "peer", d.name(id))
 	}
 	d.roster.witnesses[id] = true
-	committee := d.core.Replica.Committee()
+	committee := d.newestCommittee() // not that of the state, whose members may have left long ago
+	if d.invited.Number > committee.Number {
+		committee = d.invited
+	}
 	isWitness := func(id module.MemberID) bool { return d.roster.witnesses[id] }
 	if protocols.Count(committee.Members, isWitness) > committee.MaxFaulty() {
 		d.fail(ErrCloned)
