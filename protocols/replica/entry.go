@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -100,6 +102,11 @@ func (cmd *Command) size() int { return commandOverhead + len(cmd.Findings)*hash
 // hasOnlyFindings reports whether the command has one or more findings and no operations.
 func (cmd *Command) hasOnlyFindings() bool { return len(cmd.Findings) > 0 && len(cmd.Ops) == 0 }
 
+// hasOnlyVotes reports whether the command has one or more operations, all of which are votes.
+func (cmd *Command) hasOnlyVotes() bool {
+	return len(cmd.Ops) > 0 && !slices.ContainsFunc(cmd.Ops, func(op Op) bool { return !op.isVote() })
+}
+
 // An Op is one operation of a command. Any kind and any body can be decoded, so that a malformed operation does not
 // invalidate the entry that contains it (R3).
 type Op struct {
@@ -132,6 +139,14 @@ func statementOp(name string, statement []byte) Op {
 func requestOp(kind OpKind, id module.RequestID) Op {
 	return newOp(kind, func(c *codec.Codec) { codec.Int(c, 8, &id) })
 }
+
+// request returns the request that a vote or a withdrawal names, or false if the body is malformed.
+func (op Op) request() (id module.RequestID, ok bool) {
+	ok = codec.Read([]byte(op.Body), func(c *codec.Codec) { codec.Int(c, 8, &id) })
+	return id, ok
+}
+
+func (op Op) isVote() bool { return op.Kind == OpYes || op.Kind == OpNo }
 
 func (op Op) size() int { return opOverhead + len(op.Body) }
 

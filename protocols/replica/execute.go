@@ -116,8 +116,7 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.RequestID, er
 			return x.open(author, o)
 		}
 	case OpYes, OpNo, OpWithdraw:
-		var id module.RequestID
-		if codec.Read(body, func(c *codec.Codec) { codec.Int(c, 8, &id) }) {
+		if id, ok := op.request(); ok {
 			return id, x.state.requests.answer(author, op.Kind, id)
 		}
 	}

@@ -345,6 +345,45 @@ func TestLeaderGathersFindings(t *testing.T) {
 	}
 }
 
+// TestLeaderGathersVotes checks rule R8: votes wait for a short delay unless they end a request.
+func TestLeaderGathersVotes(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		yes    bool
+		voters []int
+		want   Outcome
+	}{
+		{"yes", true, []int{0, 1, 2}, Approved},
+		{"no", false, []int{0, 1}, Refused},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, 4, 1)
+			c.Delay = func(int, int) protocols.Time { return 1 }
+			c.startAll()
+			id := c.open(0, vaultName, nil)
+			c.waitIdle()
+			before, start := len(c.states), c.Now
+			for _, voter := range tt.voters {
+				c.Run(20)
+				c.vote(id, tt.yes, voter)
+			}
+			c.waitEnded(id, tt.want)
+			if took, entries := c.Now-start, len(c.states)-before; took >= voteDelay || entries != 1 {
+				t.Errorf("the votes took %d ms and %d entries, want less than %d ms and 1", took, entries, voteDelay)
+			}
+
+			id = c.open(0, vaultName, nil)
+			c.waitIdle()
+			before = len(c.states)
+			c.vote(id, tt.yes, 0)
+			c.Run(voteDelay + 20)
+			if got := len(c.states) - before; got != 1 {
+				t.Errorf("entries soon after the delay of a lone vote = %d, want 1", got)
+			}
+		})
+	}
+}
+
 // TestBadMessagesAreFaults checks rule R2: a command that no entry could contain is its sender's fault, and does not
 // reach the mempool.
 func TestBadMessagesAreFaults(t *testing.T) {

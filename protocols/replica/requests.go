@@ -230,6 +230,31 @@ func (t *requestTable) answer(from module.MemberID, kind OpKind, id module.Reque
 	return nil
 }
 
+// endsAny reports whether the votes in commands would end a request. It changes nothing.
+func (t *requestTable) endsAny(commands []Command, committee module.Committee) bool {
+	copies := make(map[*request]*request)
+	for _, cmd := range commands {
+		for _, op := range cmd.Ops {
+			if !op.isVote() {
+				continue
+			}
+			id, ok := op.request()
+			r := t.find(id)
+			if !ok || r == nil {
+				continue
+			}
+			if copies[r] == nil {
+				copies[r] = &request{author: r.author, votes: maps.Clone(r.votes)}
+			}
+			copies[r].votes[committee.Members[cmd.Author]] = op.Kind
+			if copies[r].outcome(committee) != stillOpen {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // dropEnded removes the requests that have ended, and rebuilds the index.
 func (t *requestTable) dropEnded() {
 	t.open = slices.DeleteFunc(t.open, func(r *request) bool { return r.isEnded })

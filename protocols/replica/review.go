@@ -81,7 +81,7 @@ func (rv *reviewer) track(now protocols.Time, out *Effects) protocols.Time {
 func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, out *Effects) []Op {
 	isAct := make(map[Op]bool)
 	for _, op := range acts {
-		if op.Kind == OpYes || op.Kind == OpNo {
+		if op.isVote() {
 			isAct[op] = true
 		}
 	}

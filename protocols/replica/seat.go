@@ -191,22 +191,32 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 	}
 }
 
+// voteDelay is how long a leader waits while all it has are votes that end no request (R8). It covers the time in which
+// the votes that policies cast together reach the leader, and is short because an operator's call waits for its vote.
+const voteDelay protocols.Time = 200
+
 // host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
 type host struct{ r *Replica }
 
 // proposalTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
 //
-// Votes for a block arrive one by one, as it spreads through the Bitcoin network. Proposing each of them at once would
-// cost up to t entries and would not bring the decision any sooner (R8).
+// Votes arrive one by one. Proposing each of them at once would cost up to t entries, and the deciding vote would have
+// to wait for the entry before it (R8).
 func (h host) proposalTime(now protocols.Time) protocols.Time {
 	r := h.r
 	if r.state.isClosing() {
 		return now
 	}
-	decides := len(r.state.decisions(r.mempool.batch(now))) > 0
+	batch := r.mempool.batch(now)
+	decides := len(r.state.decisions(batch)) > 0 || r.state.requests.endsAny(batch, r.state.committee)
 	return r.mempool.readyAt(func(cmd *Command) protocols.Time {
-		if cmd.hasOnlyFindings() && !decides {
+		switch {
+		case decides:
+			return 0
+		case cmd.hasOnlyFindings():
 			return r.cfg.FindingDelay
+		case cmd.hasOnlyVotes():
+			return voteDelay
 		}
 		return 0
 	})
