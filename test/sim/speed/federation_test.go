@@ -1,0 +1,308 @@
+package speed
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// Durations in milliseconds.
+const (
+	roundTrip protocols.Time = 100 // the mean, if there is jitter
+	second    protocols.Time = 1000
+	minute                   = 60 * second
+)
+
+const keyName = "key"
+
+// A member adapts a Core to package drivetest, whose messages have no protocol: their first byte selects it.
+type member struct {
+	*core.Core
+
+	// deadline is the Core's after its last input. The world asks every member for it before each event, and computing
+	// it each time would cost more than all else together.
+	deadline protocols.Time
+}
+
+func (m *member) Deadline() protocols.Time { return m.deadline }
+
+var channels = append(protocols.Acknowledged(), protocols.Overlay)
+
+func (m *member) Step(now protocols.Time, from protocols.NodeID, body []byte) core.Effects {
+	return m.Core.Step(now, from, channels[body[0]], body[1:])
+}
+
+// A federation is a full mesh of members with one signer key. Computing, writing and validating take no time.
+type federation struct {
+	*drivetest.World[*member, module.Event]
+
+	// jitter is how far the delay of a frame may differ from half a round trip, in either direction.
+	jitter protocols.Time
+
+	serial  uint64                   // makes each request and each message unique
+	opened  []module.RequestID       // the requests that the log has opened, oldest first
+	decided map[module.RequestID]int // how many members have applied the approval of a request
+	signed  [][]byte                 // the signatures that proposers have got
+
+	// These count for all members together.
+	approvals     int // applied approvals of requests
+	written, sent int // bytes
+}
+
+// founded holds the disks of a federation of each size after its founding, which costs more than most measurements.
+var founded = make(map[int][]drive.Disk)
+
+// newFederation returns an idle federation of n members, in the order in which they lead.
+func newFederation(tb testing.TB, n int, seed uint64, tuning core.Tuning) *federation {
+	if founded[n] == nil {
+		f := start(tb, make([]drive.Disk, n), 0, core.Tuning{})
+		f.found()
+		founded[n] = protocols.Map(f.Nodes, func(node *drivetest.Node[*member]) drive.Disk { return node.Disk })
+	}
+	f := start(tb, founded[n], seed, tuning)
+	f.Run(10 * second)
+	return f
+}
+
+// start starts a member on a copy of each disk.
+func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning) *federation {
+	secrets := make(map[protocols.NodeID]*memberkey.Keys)
+	var cards []*membership.Card
+	for i := range disks {
+		secret := must(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0))
+		card := must(membership.NewCard(secret, fmt.Sprint("m", i), 0, nil, func() [32]byte { return [32]byte{} }))
+		secrets[card.NodeID()], cards = secret, append(cards, card)
+	}
+	modules := append(core.BuiltinModules(), membership.ModuleSpec{Name: pollName, Version: 1})
+	charter := must(membership.NewCharter("speed", "regtest", cards, modules))
+	ids := charter.Committee().Members
+
+	f := &federation{
+		World:   drivetest.New[*member, module.Event](tb, seed, ids...),
+		decided: make(map[module.RequestID]int),
+	}
+	random := rand.NewChaCha8(module.Sum("speed", fmt.Append(nil, seed, len(disks[0]))))
+	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
+		c, fx, err := core.New(f.Now, core.Config{
+			Charter: charter, Keys: secrets[ids[i]], Modules: []module.Instance{{Module: poll{}, Reactor: poll{}}},
+			HasValidator: true, Rand: random, Date: func() int64 { return int64(f.Now) }, Tuning: tuning,
+		}, records)
+		if err != nil {
+			tb.Fatalf("start member %d: %v", i, err)
+		}
+		for _, id := range ids {
+			fx.Append(c.LinkUp(f.Now, id))
+		}
+		return &member{Core: c}, fx
+	}
+	f.Delay, f.Send, f.Alter, f.Out = f.delay, f.send, f.afterInput, f.handle
+	for i, disk := range disks {
+		maps.Copy(f.Nodes[i].Disk, disk)
+		f.Start(i)
+	}
+	return f
+}
+
+// found waits for the founding, and makes the signer key.
+func (f *federation) found() {
+	f.await("the founding", func() bool { return f.Nodes[0].M.Replica.Committee().Number == 1 })
+	f.Run(10 * second)
+	request := keys.NewKeyRequest(keyName, keys.Bitcoin)
+	must(f.operator(0).Open(f.Now, keys.Name, request, replica.OpenOptions{}))
+	f.Run(10 * second)
+	f.vote(f.opened[0], f.living()...)
+	f.await("the key", func() bool { key, _ := f.Nodes[0].M.Keys.Key(keyName); return key.Usable })
+	f.Run(10 * second)
+}
+
+func (f *federation) delay(from, to int) protocols.Time {
+	if from == to {
+		return 0 // a job
+	}
+	return roundTrip/2 - f.jitter + protocols.Time(f.Rand.Int64N(int64(2*f.jitter+1)))
+}
+
+func (f *federation) send(from, to int, e protocols.Envelope) {
+	f.sent += len(e.Body)
+	f.Carry(from, to, append([]byte{byte(slices.Index(channels, e.Protocol))}, e.Body...))
+}
+
+func (f *federation) afterInput(i int, fx *core.Effects) {
+	m := f.Nodes[i].M
+	m.deadline = m.Core.Deadline()
+	for _, record := range fx.Persist {
+		f.written += len(record.Key) + len(record.Value)
+	}
+}
+
+func (f *federation) handle(i int, event module.Event) {
+	switch event := event.(type) {
+	case signer.Validate:
+		f.After(0, i, func() {
+			f.callSigner(i, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+				return r.Verdict(local, event.Ticket, signer.Verdict{Vote: signer.Approve}), nil
+			})
+		})
+	case signer.Finished:
+		f.signed = append(f.signed, event.Status.Result)
+	case replica.Opened:
+		if event.Author == f.Nodes[i].ID {
+			f.opened = append(f.opened, event.ID)
+		}
+	case replica.Ended:
+		if event.Outcome == replica.Approved {
+			f.decided[event.ID]++
+			f.approvals++
+		}
+	case replica.Failed, replica.Halted, replica.Diverged:
+		f.Fatalf("member %d reports %#v", i, event)
+	}
+}
+
+// operator returns a member's replica for a call of its operator, after which a Tick is due.
+func (f *federation) operator(i int) *replica.Replica {
+	m := f.Nodes[i].M
+	m.deadline = f.Now
+	return m.Replica
+}
+
+func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) (module.Effects, error)) {
+	m := f.Nodes[i].M
+	f.Do(i, must(m.Call(f.Now, signer.Name, func(local module.Local) (module.Effects, error) {
+		return call(m.Signer, local)
+	})))
+}
+
+// await lets time pass until done returns true, and returns how many round trips that took.
+func (f *federation) await(what string, done func() bool) float64 {
+	start := f.Now
+	if f.Until(10*minute, done); !done() {
+		f.Fatalf("waited 10 minutes in vain for %s: %v", what, f.Nodes[f.living()[0]].M.Waits(f.Now))
+	}
+	return float64(f.Now-start) / float64(roundTrip)
+}
+
+// living returns the members that run.
+func (f *federation) living() (members []int) {
+	for i := range f.Nodes {
+		if f.Up(i) {
+			members = append(members, i)
+		}
+	}
+	return members
+}
+
+// shuffled returns the members that run, in random order.
+func (f *federation) shuffled() []int {
+	members := f.living()
+	f.Rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	return members
+}
+
+// kill ends the processes of some members, and closes their links.
+func (f *federation) kill(members []int) {
+	for _, dead := range members {
+		f.Stop(dead)
+	}
+	f.Run(roundTrip)
+	for _, i := range f.living() {
+		for _, dead := range members {
+			f.Do(i, f.Nodes[i].M.LinkDown(f.Now, f.Nodes[dead].ID))
+		}
+	}
+}
+
+func (f *federation) unique() []byte {
+	f.serial++
+	return binary.BigEndian.AppendUint64(make([]byte, 24), f.serial)
+}
+
+// sign lets a member ask for a signature, and returns how many round trips later that member has it.
+func (f *federation) sign(proposer int) float64 {
+	message := f.unique()
+	f.signed = nil
+	f.callSigner(proposer, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+		payload := signer.Payload{Kind: signer.BIP340, Data: message}
+		_, fx, err := r.Propose(local, signer.Proposal{Key: keyName, Payload: payload})
+		return fx, err
+	})
+	trips := f.await("a signature", func() bool { return len(f.signed) > 0 })
+	if key, _ := f.Nodes[proposer].M.Keys.Key(keyName); !memberkey.Verify(key.Public, message, f.signed[0]) {
+		f.Fatalf("signature of %x = %x, which does not verify", message, f.signed[0])
+	}
+	return trips
+}
+
+// open opens requests on which nobody has voted, and waits until the log is idle.
+func (f *federation) open(count int) []module.RequestID {
+	f.opened = nil
+	for range count {
+		must(f.operator(f.living()[0]).Open(f.Now, pollName, f.unique(), replica.OpenOptions{}))
+	}
+	f.await("new requests", func() bool { return len(f.opened) == count })
+	f.rest()
+	return slices.Clone(f.opened)
+}
+
+// vote lets members vote for a request now.
+func (f *federation) vote(id module.RequestID, voters ...int) {
+	for _, i := range voters {
+		must(f.operator(i).Vote(f.Now, id, true))
+	}
+}
+
+// awaitDecision returns after how many round trips all living members have applied the approval of a request.
+func (f *federation) awaitDecision(id module.RequestID) float64 {
+	living := len(f.living())
+	defer delete(f.decided, id)
+	return f.await("a decision", func() bool { return f.decided[id] == living })
+}
+
+// rest lets all traffic end, and gives each member the budget for another command (R8).
+func (f *federation) rest() { f.Run(2 * second) }
+
+const pollName = "poll"
+
+// routine begins the requests that every member's policy approves. All other requests are left to the operators.
+var routine = []byte("routine")
+
+// A poll is a module without state, whose requests do nothing. It is its own reactor.
+type poll struct{}
+
+func (poll) Name() string                                    { return pollName }
+func (poll) Apply(module.Env, module.MemberID, []byte) error { return nil }
+func (poll) Check(module.View, module.Proposal) error        { return nil }
+func (poll) Decide(module.Env, module.Proposal) error        { return nil }
+func (poll) EndEntry(module.Env)                             {}
+func (poll) Snapshot() []byte                                { return nil }
+func (poll) Restore([]byte) error                            { return nil }
+func (poll) Desired(module.Local) (_, _ [][]byte)            { return nil, nil }
+
+func (poll) Review(_ module.Local, p module.Proposal) error {
+	if bytes.HasPrefix(p.Body, routine) {
+		return nil
+	}
+	return module.ErrUndecided
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}

@@ -1,0 +1,195 @@
+package speed
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+var full = flag.Bool("full", false, "also test federations of 16 and 31 members")
+
+var sizes = []int{4, 7, 16, 31}
+
+// An operation is something that a user waits for.
+type operation struct {
+	name string
+
+	// measure repeats the operation, and returns the round trips that each repetition took.
+	measure func(f *federation, count int) []float64
+
+	// These are the most round trips that it may take without jitter: if all members live, and if f are dead.
+	limit, limitWithDead float64
+}
+
+var operations = []operation{
+	{"sign", measureSigning, 2, 2},
+	{"last-vote", measureLastVote, 2, 2.5},
+	{"all-votes", measureAllVotes, 2, 2.5},
+
+	// The log decides one entry at a time, so this vote waits for a whole other entry first.
+	{"busy-log", measureBusyLog, 4, 5},
+}
+
+// measureSigning measures from a proposal to the signature at the proposer.
+func measureSigning(f *federation, count int) (trips []float64) {
+	for range count {
+		trips = append(trips, f.sign(f.shuffled()[0]))
+		f.rest()
+	}
+	return trips
+}
+
+// measureLastVote measures from the only vote that a request lacks to the decision at the slowest member. Each
+// repetition takes one entry, so the leader moves on by one member each time.
+func measureLastVote(f *federation, count int) []float64 {
+	return measureVotes(f, count, func(int) {})
+}
+
+// measureBusyLog is measureLastVote at the worst moment: the voter has just sent a command without the vote.
+func measureBusyLog(f *federation, count int) []float64 {
+	return measureVotes(f, count, func(voter int) {
+		must(f.operator(voter).Submit(f.Now, pollName, f.unique()))
+		f.Run(1)
+	})
+}
+
+func measureVotes(f *federation, count int, beforeLastVote func(voter int)) (trips []float64) {
+	requests := f.open(count)
+	var last []int
+	for _, id := range requests {
+		voters := f.shuffled()
+		f.vote(id, voters[1:protocols.Threshold(len(f.Nodes))]...)
+		last = append(last, voters[0])
+	}
+	f.rest()
+	for i, id := range requests {
+		beforeLastVote(last[i])
+		f.vote(id, last[i])
+		trips = append(trips, f.awaitDecision(id))
+		f.rest()
+	}
+	return trips
+}
+
+// measureAllVotes measures from the moment at which all members vote, as their policies do when a request opens, to the
+// decision at the slowest member.
+func measureAllVotes(f *federation, count int) (trips []float64) {
+	for _, id := range f.open(count) {
+		f.vote(id, f.living()...)
+		trips = append(trips, f.awaitDecision(id))
+		f.rest()
+	}
+	return trips
+}
+
+// A condition is the state of the network and of the members.
+type condition struct {
+	jitter protocols.Time
+	dead   string // which f members are dead: "none", "neighbours" in the order of leaders, or "random"
+}
+
+// conditions begins with the three that the test uses.
+var conditions = []condition{
+	{0, "none"}, {0, "neighbours"}, {roundTrip / 4, "random"},
+	{0, "random"}, {roundTrip / 4, "none"}, {roundTrip / 4, "neighbours"},
+}
+
+func (c condition) String() string { return fmt.Sprintf("jitter=%dms/dead=%s", c.jitter, c.dead) }
+
+func (c condition) federation(tb testing.TB, n int, seed uint64) *federation {
+	f := newFederation(tb, n, seed, core.Tuning{})
+	f.jitter = c.jitter
+	switch c.dead {
+	case "neighbours":
+		f.kill(f.living()[:protocols.MaxFaulty(n)])
+	case "random":
+		f.kill(f.shuffled()[:protocols.MaxFaulty(n)])
+	}
+	return f
+}
+
+// limit returns the most round trips that an operation may take. With jitter, each frame may have the longest delay.
+func (c condition) limit(op operation) float64 {
+	stretch := 1 + float64(2*c.jitter)/float64(roundTrip)
+	if c.dead == "none" {
+		return stretch * op.limit
+	}
+	return stretch * op.limitWithDead
+}
+
+// TestRoundTrips asserts the limits for the slowest repetition, which bounds every percentile. It also checks rule R8:
+// a leader that proposed its own vote at once would need 3 round trips for votes that are cast together.
+func TestRoundTrips(t *testing.T) {
+	for _, n := range sizes {
+		if n > 7 && !*full {
+			break
+		}
+		for _, c := range conditions[:3] {
+			t.Run(fmt.Sprintf("n=%d/%v", n, c), func(t *testing.T) {
+				f := c.federation(t, n, 1)
+				for _, op := range operations {
+					trips := op.measure(f, min(n, 4))
+					t.Logf("%s: %v", op.name, trips)
+					if got, want := slices.Max(trips), c.limit(op); got > want {
+						t.Errorf("%s took %v round trips, want at most %v", op.name, got, want)
+					}
+				}
+			})
+		}
+	}
+}
+
+// BenchmarkRoundTrips reports percentiles. Give it a number of repetitions, as in -benchtime 200x.
+func BenchmarkRoundTrips(b *testing.B) {
+	const perFederation = 50 // repetitions, after which other members are dead
+	for _, n := range sizes {
+		for _, c := range conditions {
+			for _, op := range operations {
+				b.Run(fmt.Sprintf("n=%d/%v/op=%s", n, c, op.name), func(b *testing.B) {
+					var trips []float64
+					for len(trips) < b.N {
+						f := c.federation(b, n, uint64(len(trips)))
+						trips = append(trips, op.measure(f, min(perFederation, b.N-len(trips)))...)
+					}
+					b.ReportMetric(0, "ns/op")
+					b.ReportMetric(percentile(trips, 50), "p50-trips")
+					b.ReportMetric(percentile(trips, 99), "p99-trips")
+				})
+			}
+		}
+	}
+}
+
+// BenchmarkUnnoticedFailure reports the first signature and the first decision after the next f leaders have fallen
+// silent with their links still open, as after a power cut. The decision waits for time-outs, so its unit is seconds.
+func BenchmarkUnnoticedFailure(b *testing.B) {
+	for _, n := range sizes {
+		b.Run(fmt.Sprint("n=", n), func(b *testing.B) {
+			var signing, deciding float64
+			for b.Loop() {
+				f := newFederation(b, n, 1, core.Tuning{})
+				id := f.open(1)[0]
+				leader := f.Index(f.Nodes[0].M.Replica.Status(f.Now).Leader)
+				for i := range protocols.MaxFaulty(n) {
+					f.Stop((leader + i) % n)
+				}
+				signing = f.sign(f.living()[0])
+				f.vote(id, f.living()...)
+				deciding = f.awaitDecision(id)
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(signing, "sign-trips")
+			b.ReportMetric(deciding*float64(roundTrip)/float64(second), "decide-s")
+		})
+	}
+}
+
+// percentile returns the least value that p percent of the values do not exceed.
+func percentile(values []float64, p float64) float64 {
+	return slices.Sorted(slices.Values(values))[int(math.Ceil(p*float64(len(values))/100))-1]
+}
