@@ -184,6 +184,16 @@ func (c *Core) Done(now protocols.Time, jobID string, result any) (out Effects) 
 	return out
 }
 
+// JobOwner returns the name of the module that has asked for a job, and "" for the signing sessions.
+func (c *Core) JobOwner(jobID string) string {
+	for _, r := range c.reactors {
+		if strings.HasPrefix(jobID, r.prefix) {
+			return r.name
+		}
+	}
+	return ""
+}
+
 // Tick does all that is due. The parts run from the log upwards, so each sees the entries that were just applied, and
 // the network runs last, so that all their messages leave together.
 func (c *Core) Tick(now protocols.Time) (out Effects) {

@@ -20,7 +20,8 @@ const (
 	// maxBatch is the largest number of inputs that share one write.
 	maxBatch = 256
 
-	// maxWorkers is the number of slow computations that run beside the loop.
+	// maxWorkers is the number of slow computations that run beside the loop for each module, and for the signing
+	// sessions. They share no queue, because other members decide how much work some modules have.
 	maxWorkers = 2
 
 	// syncInterval is how often an idle daemon asks its store whether the disk has failed.
@@ -86,12 +87,11 @@ type Daemon struct {
 	// only a history that includes this committee.
 	invited module.Committee
 
-	ctx     context.Context // ends when the daemon stops; its cause is the reason
-	stop    context.CancelCauseFunc
-	wg      sync.WaitGroup // all goroutines but those of the validator, which may never return
-	calls   chan *call
-	workers chan struct{} // holds one token for each running job
-	hub     hub
+	ctx   context.Context // ends when the daemon stops; its cause is the reason
+	stop  context.CancelCauseFunc
+	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
+	calls chan *call
+	hub   hub
 
 	// After Run, only the loop uses the fields below.
 	network Network
@@ -102,6 +102,7 @@ type Daemon struct {
 	roster  roster
 	faults  map[faultKey]int
 	tickets validations
+	workers map[string]chan struct{} // by the owner of jobs; holds one token for each running job
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -114,7 +115,7 @@ func New(cfg Config) (*Daemon, error) {
 		self:    selfOf(cfg.Core),
 		start:   time.Now(),
 		calls:   make(chan *call),
-		workers: make(chan struct{}, maxWorkers),
+		workers: make(map[string]chan struct{}),
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
 		tickets: make(validations),
@@ -275,14 +276,19 @@ func (d *Daemon) idleTime() time.Duration {
 
 // startJob runs a slow computation beside the loop, and gives the result to the core.
 func (d *Daemon) startJob(job protocols.Job) {
+	owner := d.core.JobOwner(job.ID)
+	if d.workers[owner] == nil {
+		d.workers[owner] = make(chan struct{}, maxWorkers)
+	}
+	workers := d.workers[owner]
 	d.wg.Go(func() {
 		select {
-		case d.workers <- struct{}{}:
+		case workers <- struct{}{}:
 		case <-d.ctx.Done():
 			return
 		}
 		result := job.Run()
-		<-d.workers
+		<-workers
 		_ = d.do(d.ctx, func(t turn) error { // fails only if the daemon has stopped
 			t.effects.Append(t.Done(t.now, job.ID, result))
 			return nil

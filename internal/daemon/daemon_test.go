@@ -358,3 +358,28 @@ func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
 		}
 	})
 }
+
+// TestSlowPSBTsDelayNoOtherJob checks rule G6: faulty members can keep the signer's workers busy with PSBTs that take
+// seconds to decode, but signing sessions and ceremonies have workers of their own.
+func TestSlowPSBTsDelayNoOtherJob(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n, release, ran := f.nodes[0], make(chan struct{}), make(chan string, 2)
+		defer close(release)
+		start := func(id string, run func()) {
+			f.must(n.do(f.context(), func(turn) error {
+				n.startJob(protocols.Job{ID: id, Run: func() any { run(); return nil }})
+				return nil
+			}))
+			synctest.Wait()
+		}
+		for range maxWorkers {
+			start("reactor/6/signer/slow", func() { <-release })
+		}
+		for _, id := range []string{"sign/0/quick", "reactor/4/keys/quick"} {
+			start(id, func() { ran <- id })
+		}
+		if len(ran) != cap(ran) {
+			t.Errorf("%d of %d other jobs ran while the signer's workers were busy, want all", len(ran), cap(ran))
+		}
+	})
+}
