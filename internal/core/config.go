@@ -48,6 +48,9 @@ type Tuning struct {
 	RequestLifetime protocols.Time
 	KeepEntries     uint64
 	KeepTime        protocols.Time
+
+	// Verify must give the same answers as protocols.VerifyIdentity. A simulation shares a cache among its nodes.
+	Verify protocols.Verify
 }
 
 // BuiltinModules returns the modules that the charter of a new federation lists before the application's own.

@@ -65,6 +65,9 @@ type Core struct {
 // New returns a member that resumes from records, which are empty at the first start. It returns an error if the
 // configuration is invalid or a record is corrupt.
 func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Effects, error) {
+	if cfg.Tuning.Verify == nil {
+		cfg.Tuning.Verify = protocols.VerifyIdentity
+	}
 	c := &Core{
 		cfg:  cfg,
 		self: protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey)),
@@ -82,7 +85,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		Charter:         protocols.Map(cfg.Charter.Modules, moduleVersion),
 		Modules:         instances,
 		Sign:            c.sign,
-		Verify:          protocols.VerifyIdentity,
+		Verify:          c.cfg.Tuning.Verify,
 		Date:            cfg.Date,
 		Nonce:           binary.BigEndian.Uint64(nonce[:]),
 		Restored:        cfg.Restored,
@@ -124,8 +127,8 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 
 // builtinModules creates the modules that every federation has. Each gets the modules below it as arguments.
 func (c *Core) builtinModules() []module.Instance {
-	c.Membership = membership.New(c.cfg.Charter, protocols.VerifyIdentity)
-	c.Keys = keys.New(c.Membership, protocols.VerifyIdentity)
+	c.Membership = membership.New(c.cfg.Charter, c.cfg.Tuning.Verify)
+	c.Keys = keys.New(c.Membership, c.cfg.Tuning.Verify)
 
 	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{HostSecret: c.cfg.Keys.Host.Secret, Sign: c.sign})
 	c.membershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
