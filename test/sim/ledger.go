@@ -35,8 +35,20 @@ type ledger struct {
 	hasCause    map[*Node]bool // whether the node has had a cause for its removal
 	isOut       map[*Node]bool // whether the node has departed or was dropped
 
+	opened       map[*Node]int     // number of requests that the node has opened
+	lastCommands map[*Node]command // the last command of each member under the present committee
+	switchSlot   uint64            // of the last closing entry
+
+	// ceremony is the newest ceremony, which began at ceremonySince. dealings holds those of its first session.
+	ceremony      keys.CeremonyStarted
+	ceremonySince Time
+	dealings      []dealing
+
 	// checkedRecords holds the key records whose shares were checked.
 	checkedRecords map[module.Hash]bool
+
+	// faults counts by kind the faults that honest nodes have reported.
+	faults map[string]int
 
 	// evidence holds the first proof of each offence.
 	evidence []*evidence.Evidence
@@ -49,12 +61,18 @@ type outcome struct {
 	events string // their types
 }
 
+type dealing struct {
+	dealer *Node
+	body   []byte
+}
+
 func newLedger(w *World) ledger {
 	founders := w.Charter.Committee()
 	return ledger{
 		world: w, committee: founders, committees: []module.Committee{founders},
 		hasCause: make(map[*Node]bool), isOut: make(map[*Node]bool),
-		checkedRecords: make(map[module.Hash]bool), offences: make(map[module.Hash]bool),
+		opened: make(map[*Node]int), lastCommands: make(map[*Node]command),
+		checkedRecords: make(map[module.Hash]bool), faults: make(map[string]int), offences: make(map[module.Hash]bool),
 	}
 }
 
@@ -64,7 +82,7 @@ func (l *ledger) isOpen(id module.RequestID) bool {
 	return slices.ContainsFunc(l.open, func(r replica.Request) bool { return r.ID == id })
 }
 
-// Evidence returns one proof for each offence that any node has reported.
+// Evidence returns one proof for each offence that an honest node has reported.
 func (w *World) Evidence() []*evidence.Evidence { return w.ledger.evidence }
 
 // observe checks a batch of a node, whether or not the process survives it.
@@ -76,8 +94,8 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 		}
 	}
 	for _, fault := range batch.Faults {
-		if culprit := w.byID[fault.Culprit]; n.IsHonest() && culprit != nil && culprit.IsHonest() {
-			l.checkBlame(n, culprit, fault)
+		if n.IsHonest() {
+			l.checkBlame(n, w.byID[fault.Culprit], fault)
 		}
 	}
 	hasApplied := false
@@ -92,7 +110,7 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 			w.failf("S1: %v reports %T%+v", n, event, event)
 		case replica.Failed:
 			if n.IsHonest() {
-				l.checkFailure(n, event.Err)
+				w.failf("%v reports a failure: %v", n, event.Err)
 			}
 		}
 	}
@@ -126,9 +144,27 @@ func (l *ledger) checkOutcome(n *Node, applied replica.Applied, events []module.
 	}
 	l.outcomes = append(l.outcomes, got)
 	l.world.checkFairness(l.entries[applied.Slot])
+	l.recordCommands(l.entries[applied.Slot])
 	for _, event := range events {
 		l.record(event)
 		l.world.expectConsequences(event)
+	}
+}
+
+// recordCommands takes the commands of the newest entry.
+func (l *ledger) recordCommands(e entry) {
+	for _, cmd := range e.commands {
+		author := l.world.byID[l.committee.Members[cmd.Author]]
+		if last := l.lastCommands[author].Seq; cmd.Seq != last+1 {
+			l.world.failf("R2: the log has command %d of %v after its command %d", cmd.Seq, author, last)
+		}
+		l.lastCommands[author] = cmd
+		for _, op := range cmd.Ops {
+			s, ok := parseKeysStatement(op)
+			if ok && s.kind == keysDealing && s.ceremony == l.ceremony.Number && s.session == 0 {
+				l.dealings = append(l.dealings, dealing{author, s.body})
+			}
+		}
 	}
 }
 
@@ -142,6 +178,8 @@ func (l *ledger) record(event module.Event) {
 		l.recordEnd(event)
 	case replica.Switched:
 		l.committee, l.committees = event.Committee, append(l.committees, event.Committee)
+		l.switchSlot = uint64(w.Entries() - 1)
+		clear(l.lastCommands)
 		w.logf("slot %d: committee %d is %v", w.Entries()-1, l.committee.Number, w.Members())
 	case membership.TargetChosen:
 		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, w.nodes(event.Target))
@@ -154,6 +192,8 @@ func (l *ledger) record(event module.Event) {
 		l.isOut[w.byID[event.Card.NodeID()]] = true
 	case membership.Departed:
 		l.isOut[w.byID[event.Card.NodeID()]] = true
+	case keys.CeremonyStarted:
+		l.ceremony, l.ceremonySince, l.dealings = event, w.Now(), nil
 	case keys.KeyUsable:
 		w.logf("slot %d: the key %q is usable", w.Entries()-1, event.Key.Name)
 		l.keys, l.everUsable = append(l.keys, event.Key), append(l.everUsable, event.Key.Name)
@@ -174,6 +214,7 @@ func (l *ledger) recordOpening(request replica.Request) {
 		w.failf("S3: request %d was opened after request %d", request.ID, l.lastRequest)
 	}
 	l.lastRequest, l.open = request.ID, append(l.open, request)
+	l.opened[w.byID[request.Author]]++
 	for _, r := range w.requests {
 		if r.ID == 0 && r.author.ID == request.Author && r.key == request.Key {
 			r.ID, r.Err = request.ID, nil
@@ -207,11 +248,15 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 	}
 }
 
-// recordCause checks that an honest node is never convicted, and is overdue only after a real absence (S6).
 func (l *ledger) recordCause(card *membership.Card, cause membership.Cause, consequence string) {
 	w, n := l.world, l.world.byID[card.NodeID()]
 	w.logf("slot %d: %v %s: %v", w.Entries()-1, n, consequence, cause)
 	l.hasCause[n] = true
+	w.checkCause(n, cause.Reason)
+}
+
+// checkCause checks that an honest node is never convicted, and is overdue only after a real absence (S6).
+func (w *World) checkCause(n *Node, reason membership.Reason) {
 	timeouts := w.cfg.Tuning.Timeouts
 	patience := map[membership.Reason]Time{
 		membership.Cheated: protocols.Never,
@@ -221,21 +266,17 @@ func (l *ledger) recordCause(card *membership.Card, cause membership.Cause, cons
 	if !n.IsMember() {
 		patience[membership.Stalled] = timeouts.ApplicantSteps
 	}
-	if absence := w.absenceOf(n); n.IsHonest() && absence+absenceSlack < patience[cause.Reason] {
-		w.failf("S6: %v is honest and was absent for %v, but is removed as %v", n, duration(absence), cause)
+	if absence := w.absenceOf(n); n.IsHonest() && absence+absenceSlack < patience[reason] {
+		w.failf("S6: %v is honest and was absent for %v, but counts as %v", n, duration(absence), reason)
 	}
 }
 
 // checkBlame fails if one honest node blames another. Only an old disk can make an honest node vote twice.
 func (l *ledger) checkBlame(n, culprit *Node, fault protocols.Fault) {
-	if fault.Kind != agree.FaultTwoVotes {
+	l.faults[fault.Kind]++
+	if culprit.IsHonest() && (fault.Kind != agree.FaultTwoVotes || !culprit.hadOldDisk) {
 		l.world.failf("S6: %v blames the honest %v for %s: %s", n, culprit, fault.Kind, fault.Detail)
 	}
-}
-
-// checkFailure fails if an honest node reports a local problem.
-func (l *ledger) checkFailure(n *Node, err error) {
-	l.world.failf("%v reports a failure: %v", n, err)
 }
 
 // checkEvidence checks a proof as an outsider would, who has nothing but the file (S6).
@@ -245,7 +286,7 @@ func (l *ledger) checkEvidence(n *Node, found *evidence.Evidence) {
 	switch {
 	case err != nil && n.IsHonest():
 		w.failf("the evidence of %v does not verify: %v", n, err)
-	case err != nil || l.offences[verdict.ID]:
+	case !n.IsHonest() || l.offences[verdict.ID]:
 	case w.byID[verdict.Culprit].IsHonest():
 		w.failf("S6: %v proves that the honest %v %s", n, w.byID[verdict.Culprit], verdict.Summary)
 	default:

@@ -37,6 +37,12 @@ type goal struct {
 type goals struct {
 	pending []*goal
 
+	// faults counts the nodes that have become faulty or were switched off. Each renews the deadlines of ceremonies.
+	faults int
+
+	// lastSet is when the newest goal was set.
+	lastSet Time
+
 	// absent holds the honest nodes that have been off or cut off since absentSince.
 	absent      []*Node
 	absentSince Time
@@ -50,6 +56,12 @@ func (w *World) expect(what string, limit Time, isDone func() bool) {
 	g := &goal{what: what, limit: limit, since: w.Now(), isDone: isDone}
 	w.goals.pending = append(w.goals.pending, g)
 	w.After(limit, func() { w.checkGoal(g) })
+	if w.goals.lastSet < w.Now() {
+		w.goals.lastSet = w.Now()
+		for _, n := range filter(w.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
+			n.agent.planMove()
+		}
+	}
 }
 
 func (w *World) checkGoal(g *goal) {
@@ -119,14 +131,14 @@ func (w *World) signingLimit() Time { return 2*w.cfg.Validators.Max + 2*Minute }
 // the operators have replaced it (L3).
 func (w *World) ceremonyLimit() Time {
 	blockers := protocols.Count(w.Nodes, func(n *Node) bool { return !n.isCorrect() && !w.ledger.hasLeft(n) })
-	perBlocker := w.cfg.Tuning.Timeouts.MemberSteps*5/4 + 2*w.cfg.Operators.Max + logLimit
+	perBlocker := w.cfg.Tuning.Timeouts.MemberSteps*5/4 + 3*w.cfg.Operators.Max + 2*logLimit
 	return logLimit + Time(blockers)*perBlocker
 }
 
 // expectCeremony sets the deadline for something that needs a ceremony. Other ceremonies may come first, and each of
 // them renews the deadline.
 func (w *World) expectCeremony(what string, isDone func() bool) {
-	progress := func() int { return len(w.ledger.committees) + len(w.ledger.checkedRecords) + len(w.Nodes) }
+	progress := func() int { return len(w.ledger.committees) + len(w.ledger.checkedRecords) + w.goals.faults }
 	before, isRenewed := progress(), false
 	w.expect(what, w.ceremonyLimit(), func() bool {
 		if !isRenewed && !isDone() && progress() != before {
@@ -150,6 +162,14 @@ func (w *World) expectConsequences(event module.Event) {
 	case membership.Departing:
 		n := w.byID[event.Card.NodeID()]
 		w.expectCeremony(fmt.Sprintf("%v has departed (L3)", n), func() bool { return l.hasLeft(n) })
+	case membership.DepartureWaiting:
+		if n := w.byID[event.Card.NodeID()]; !n.isCorrect() {
+			w.replaceBlocker(n)
+		}
+	case keys.CeremonyStarted:
+		if event.Key.Request != 0 {
+			w.watchKeyGeneration(event.Number)
+		}
 	case membership.Departed:
 		if n := w.byID[event.Card.NodeID()]; n.IsHonest() {
 			w.expect(fmt.Sprintf("%v is released (M7)", n), logLimit, n.IsGone)

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/drive"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -30,6 +31,7 @@ type Node struct {
 	world      *World
 	keys       *memberkey.Keys
 	invitation *membership.Invitation // nil for a founder
+	agent      *agent                 // nil for an honest node
 	process    *process               // nil while the node is off
 	tickAt     Time                   // the deadline of the process on the world's clock
 
@@ -38,6 +40,15 @@ type Node struct {
 
 	// isRestored is true from the restore of a backup until a process has committed its first batch.
 	isRestored bool
+
+	// hadOldDisk is true once a backup was restored.
+	hadOldDisk bool
+
+	// atStart holds the calls that wait for the next process.
+	atStart []func()
+
+	// isReplaced is true once the operators have asked to admit another node in its place.
+	isReplaced bool
 
 	// isGone is true once the node is off for ever.
 	isGone bool
@@ -63,8 +74,9 @@ type process struct {
 	// retries holds what the operator does if an act fails or its result stays unknown.
 	retries map[replica.Ticket]func()
 
-	// isDoomed is true if the process dies in the middle of its next batch.
+	// isDoomed is true if the process dies in the middle of its next batch. The node then stays off for downtime.
 	isDoomed bool
+	downtime Time
 
 	ticks    int // number of ticks at lastTick
 	lastTick Time
@@ -100,7 +112,7 @@ func (n *Node) String() string { return n.Card.Name }
 func (n *Node) Now() Time { return n.world.Now() - n.process.started }
 
 // IsHonest reports whether the node follows the protocol.
-func (n *Node) IsHonest() bool { return true }
+func (n *Node) IsHonest() bool { return n.agent == nil }
 
 // IsGone reports whether the node is off for ever.
 func (n *Node) IsGone() bool { return n.isGone }
@@ -132,8 +144,15 @@ func (n *Node) Start() {
 	}
 	n.Core, n.applied = c, 0
 	n.process = &process{machine: c, started: w.Now(), retries: make(map[replica.Ticket]func())}
+	if n.agent != nil {
+		n.process.machine, effects = newProxy(n.agent, c, effects)
+	}
 	n.carryOut(effects)
 	n.isRestored = false
+	for _, f := range n.atStart {
+		w.After(0, f)
+	}
+	n.atStart = nil
 	w.network.rewire()
 }
 
@@ -150,15 +169,17 @@ func (n *Node) Crash() {
 }
 
 // CrashInNextBatch lets the process crash before the commit of its next batch, or after any number of its frames.
-func (n *Node) CrashInNextBatch() {
+// The node starts again after downtime.
+func (n *Node) CrashInNextBatch(downtime Time) {
 	if n.process != nil {
-		n.process.isDoomed = true
+		n.process.isDoomed, n.process.downtime = true, downtime
 	}
 }
 
 // SwitchOff stops the node for ever. While it is a member, it counts among the f faulty members.
 func (n *Node) SwitchOff() {
 	n.isGone = true
+	n.world.goals.faults++
 	n.flush(len(n.deferred))
 	n.end("is switched off")
 	n.world.network.rewire()
@@ -171,7 +192,7 @@ func (n *Node) Backup() drive.Disk { return maps.Clone(n.disk) }
 func (n *Node) Restore(backup drive.Disk, isDeclared bool) {
 	n.Crash()
 	n.world.logf("%v gets an old disk (declared: %v)", n, isDeclared)
-	n.disk, n.isRestored = maps.Clone(backup), isDeclared
+	n.disk, n.isRestored, n.hadOldDisk = maps.Clone(backup), isDeclared, true
 }
 
 func (n *Node) end(how string) {
@@ -239,6 +260,7 @@ func (n *Node) carryOut(batch core.Effects) {
 	}
 	if dies {
 		n.Crash()
+		w.After(p.downtime, n.Start)
 		return
 	}
 	for _, job := range batch.Work {
@@ -268,6 +290,16 @@ func (n *Node) handle(event module.Event) {
 		if n.IsHonest() {
 			n.after(0, n.SwitchOff) // as soon as M7 allows
 		}
+	case agree.Older:
+		if n.IsHonest() {
+			n.world.logf("%v finds a vote in slot %d that it has forgotten (copied: %v)", n, event.Slot, event.Copied)
+		} else {
+			n.after(0, n.vouch) // The vote is one that the agent has rewritten.
+		}
+	case membership.Overdue:
+		if n.IsHonest() {
+			n.world.handleOverdue(n.world.byID[event.Card.NodeID()], event.Reason)
+		}
 	case replica.Gap:
 		n.world.logf("%v takes a snapshot from slot %d to %d", n, event.From, event.To)
 	case signer.Validate:
@@ -280,6 +312,14 @@ func (n *Node) handle(event module.Event) {
 	}
 }
 
+// vouch tells the process that no other process runs with its identity.
+func (n *Node) vouch() {
+	n.Do(func(now Time) core.Effects {
+		effects, _ := n.Core.Vouch(now) // An error means that it has no seat, and so does not abstain.
+		return effects
+	})
+}
+
 // describe returns the node's position in the log and what it waits for.
 func (n *Node) describe() string {
 	if n.process == nil {
@@ -288,8 +328,11 @@ func (n *Node) describe() string {
 	s := n.Core.Replica.Status(n.Now())
 	text := fmt.Sprintf("%v (honest: %v): committee %d, slot %d, round %d",
 		n, n.IsHonest(), s.Committee.Number, s.Slot, s.Round)
+	if s.NotVoting != nil {
+		text += fmt.Sprintf(" (%v)", s.NotVoting)
+	}
 	for _, wait := range n.Core.Waits(n.Now()) {
-		text += fmt.Sprintf("\n    waits until %s %v", wait.Until, n.world.nodes(wait.Members))
+		text += fmt.Sprintf("; %s %v", wait.Reason, n.world.nodes(wait.Members))
 	}
 	return text
 }

@@ -58,11 +58,12 @@ func (n *Node) insist(isNeeded func() bool, act func() (replica.Ticket, error)) 
 	if n.isGone || !isNeeded() {
 		return
 	}
-	retry := func() { n.world.After(retryDelay, func() { n.insist(isNeeded, act) }) }
+	again := func() { n.insist(isNeeded, act) }
 	if n.process == nil {
-		retry()
+		n.atStart = append(n.atStart, again)
 		return
 	}
+	retry := func() { n.world.After(retryDelay, again) }
 	n.Do(func(Time) core.Effects {
 		if ticket, err := act(); err != nil {
 			retry()
@@ -97,13 +98,16 @@ func (w *World) wanted(id module.RequestID) *Request {
 	return protocols.Find(w.requests, func(r *Request) bool { return r.ID == id })
 }
 
-// Author returns an honest member that is not about to go, chosen at random.
+// Author returns an honest member that is not about to go, chosen at random. It prefers members that are running.
 func (w *World) Author() *Node {
 	members := filter(w.Members(), func(n *Node) bool { return n.isCorrect() && !w.ledger.hasCause[n] })
 	if len(members) == 0 {
 		w.failf("no honest member is left")
 	}
-	return members[w.random.IntN(len(members))]
+	if running := filter(members, func(n *Node) bool { return n.process != nil }); len(running) > 0 {
+		members = running
+	}
+	return pick(w, members)
 }
 
 // NewKey asks for a signer key.
@@ -142,7 +146,7 @@ func (w *World) Join(replaces *Node) *Node { return w.admit(w.addNode(), replace
 func (w *World) admit(n, replaces *Node) *Node {
 	var place module.MemberID
 	if replaces != nil {
-		place = replaces.ID
+		place, replaces.isReplaced = replaces.ID, true
 	}
 	w.logf("the operators want to admit %v in place of %v", n, replaces)
 	cards := protocols.Map(w.Members(), func(member *Node) *membership.Card { return member.Card })
@@ -154,6 +158,53 @@ func (w *World) admit(n, replaces *Node) *Node {
 	}
 	w.Request(w.Author(), membership.Name, membership.AdmitRequest(n.Card, place))
 	return n
+}
+
+// handleOverdue is what the operators do when an honest member reports an expired time-out. The log removes the node
+// by itself, unless fewer than four members would remain (M2). Then the operators replace it.
+func (w *World) handleOverdue(n *Node, reason membership.Reason) {
+	w.checkCause(n, reason)
+	w.After(logLimit, func() {
+		isStaying := func(member *Node) bool { return !w.ledger.hasCause[member] }
+		if !n.isCorrect() && n.IsMember() && isStaying(n) && protocols.Count(w.Members(), isStaying) <= 4 {
+			w.replaceBlocker(n)
+		}
+	})
+}
+
+// replaceBlocker lets the operators replace a faulty member, unless it goes by other means.
+func (w *World) replaceBlocker(n *Node) {
+	w.After(w.draw(w.cfg.Operators), func() {
+		if !n.isReplaced && !w.ledger.hasLeft(n) {
+			w.Join(n)
+		}
+	})
+}
+
+// watchKeyGeneration lets the operators look at the waits if a signer key takes long. No time-out ends such a ceremony,
+// so they replace the members that block it. These must all be faulty (L3).
+func (w *World) watchKeyGeneration(number uint64) {
+	known := len(w.ledger.checkedRecords)
+	var look func()
+	look = func() {
+		switch {
+		case w.ledger.ceremony.Number != number || len(w.ledger.checkedRecords) > known:
+		case w.Now()-w.goals.calmSince < logLimit:
+			w.After(logLimit, look)
+		default:
+			n := w.Author()
+			waits := n.Core.Waits(n.Now())
+			wait := protocols.Find(waits, func(wait module.Wait) bool { return wait.Reason == keys.WaitGeneration })
+			blockers := w.nodes(wait.Members)
+			if len(blockers) == 0 || slices.ContainsFunc(blockers, (*Node).isCorrect) {
+				w.failf("L3: %v names %v as blockers of ceremony %d, want faulty members only", n, blockers, number)
+			}
+			for _, blocker := range blockers {
+				w.replaceBlocker(blocker)
+			}
+		}
+	}
+	w.After(logLimit, look)
 }
 
 // Leave lets the operator of a member or an applicant say that it leaves.

@@ -1,18 +1,29 @@
 package sim
 
 import (
+	"bytes"
 	"flag"
+	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 var trace = flag.Bool("journal", false, "log each line of a world's journal")
 
+// forgetful makes nodes prune their logs after a few entries.
+var forgetful = core.Tuning{KeepEntries: 8, KeepTime: 1}
+
 // found returns a world whose federation is founded and has the Bitcoin key "k".
 func found(t *testing.T, cfg Config) *World {
 	t.Helper()
+	t.Parallel()
 	cfg.Trace = *trace
 	w := New(t, cfg)
 	w.Settle()
@@ -21,27 +32,168 @@ func found(t *testing.T, cfg Config) *World {
 	return w
 }
 
-// wantSignature lets an honest member ask for a signature, which the world verifies.
-func wantSignature(t *testing.T, w *World, name string) *Signing {
+// wantSignature lets a member ask for a signature, which the world verifies.
+func wantSignature(t *testing.T, proposer *Node, name string) *Signing {
 	t.Helper()
-	s := w.Sign(w.Author(), name)
-	w.Until("the request has ended", Day, func() bool { return s.State != signer.Open })
+	s := proposer.world.Sign(proposer, name)
+	proposer.world.Until("the request has ended", Day, func() bool { return s.State != signer.Open })
 	if s.State != signer.Signed {
-		t.Fatalf("signing with %q ended as %v, want a signature", name, s.State)
+		t.Fatalf("signing with %q at %v ended as %v, want a signature", name, proposer, s.State)
 	}
 	return s
 }
 
+// collect returns a list to which the world adds the events of one type that a node reports, or any honest node if
+// that is nil.
+func collect[E any](w *World, only *Node) *[]E {
+	events, next := new([]E), w.OnEvent
+	w.OnEvent = func(n *Node, event module.Event) {
+		if event, ok := event.(E); ok && (n == only || only == nil && n.IsHonest()) {
+			*events = append(*events, event)
+		}
+		if next != nil {
+			next(n, event)
+		}
+	}
+	return events
+}
+
 func TestSigningAndChangesOnALineOfForwarders(t *testing.T) {
 	w := found(t, Config{Founders: 4, Line: true})
-	wantSignature(t, w, "k")
-	middle := w.Nodes[1]
-	joiner := w.Join(nil)
-	w.Settle()
-	w.Leave(middle)
+	end, middle := w.Nodes[0], w.Nodes[1]
+	wantSignature(t, end, "k")
+	joiner := w.Join(middle)
 	w.Settle()
 	if !joiner.IsMember() || !middle.IsGone() {
-		t.Fatalf("members = %v, want %v in place of %v", w.Members(), joiner, middle)
+		t.Fatalf("members = %v, want %v in place of %v, which is switched off", w.Members(), joiner, middle)
 	}
-	wantSignature(t, w, "k")
+	wantSignature(t, joiner, "k")
+	for _, peer := range joiner.Core.Peers.Status() {
+		if peer.Peer == end.ID && len(peer.Via) < 2 {
+			t.Errorf("the route between the ends has the forwarders %v, want two or more", w.nodes(peer.Via))
+		}
+	}
+}
+
+// TestSameKeySignsAfterEveryFounderIsReplaced checks rules K3 and K9: keys are inherited, and the seed of a former
+// member opens no record that was made after it left.
+func TestSameKeySignsAfterEveryFounderIsReplaced(t *testing.T) {
+	w := found(t, Config{Founders: 4, Tuning: forgetful})
+	w.NewKey("ed", rfc9591.Ed25519)
+	w.Settle()
+	founders, before := w.Members(), w.signerKeys()
+	for _, founder := range founders {
+		w.Join(founder)
+		w.Sign(w.Author(), "k")
+		w.Settle()
+	}
+	if slices.ContainsFunc(founders, func(n *Node) bool { return n.IsMember() || !n.IsGone() }) {
+		t.Fatalf("members = %v, want none of the founders %v", w.Members(), founders)
+	}
+	n := w.Author()
+	for _, key := range before {
+		if s := wantSignature(t, n, key.Name); !bytes.Equal(s.Key.Public, key.Public) {
+			t.Errorf("the key %q is %x, want %x as under the founders", key.Name, s.Key.Public, key.Public)
+		}
+	}
+
+	w.NewKey("later", keys.Bitcoin)
+	w.Settle()
+	for _, key := range n.Core.Keys.Keys() {
+		record := must(decodeKeyRecord(n.Core.Replica.Local(n.Now(), keys.Name).Blob(key.Record)))
+		for _, holder := range w.Nodes {
+			if err := record.open(holder); (err == nil) != holder.IsMember() {
+				t.Errorf("opening the record of %q with the seed of %v gives %v, want a share only for members",
+					key.Name, holder, err)
+			}
+		}
+	}
+}
+
+// TestOldDiskCatchesUpByASnapshot checks rule R9: a member whose disk is two committees old gets a snapshot with the
+// state's blobs, and then votes and signs. The others have pruned their logs, which hold a request in parts and drafts.
+func TestOldDiskCatchesUpByASnapshot(t *testing.T) {
+	w := found(t, Config{Founders: 4, Tuning: forgetful})
+	n := w.Nodes[0]
+	backup, gaps, opened := n.Backup(), collect[replica.Gap](w, n), collect[replica.Opened](w, n)
+	large := w.Post(n, 600_000)
+	for range 2 {
+		w.Rotate()
+		w.Publish(100_000, Second)
+		w.Publish(10, Second)
+		w.Settle()
+	}
+	isDraft := func(e replica.Opened) bool { return e.Author == "" }
+	if large.Outcome != replica.Approved || !slices.ContainsFunc(*opened, isDraft) {
+		t.Fatalf("the large notice is %q, want it approved, and a draft among %d requests", large.Outcome, len(*opened))
+	}
+	n.Restore(backup, true)
+	n.Start()
+	w.Settle()
+	w.Run(Minute)
+	if len(*gaps) == 0 {
+		t.Fatalf("%v has caught up without a gap, want a snapshot", n)
+	}
+
+	w.Nodes[1].SwitchOff() // The restored member is needed from now on.
+	w.Publish(10, Second)
+	wantSignature(t, n, "k")
+	w.Settle()
+}
+
+// TestOutagesCountAgainstNobody checks rule M3: neither a month in which all are off nor a week without a quorum makes
+// anybody overdue, although the absent members owe steps of a reconfiguration.
+func TestOutagesCountAgainstNobody(t *testing.T) {
+	w := found(t, Config{Founders: 5})
+	late := w.Nodes[:2]
+	overdue := collect[membership.Overdue](w, nil)
+	late[0].Stop()
+	rotation := w.Rotate()
+	w.Until("the rotation begins", Minute, rotation.IsDone)
+	for _, n := range w.Nodes {
+		n.Crash()
+	}
+	w.Run(30 * Day)
+	for _, n := range w.Nodes[2:] {
+		n.Start()
+	}
+	w.Run(4 * Day)
+	for _, n := range slices.Backward(late) {
+		n.Start()
+		w.Run(Hour)
+	}
+	w.Settle()
+	if len(*overdue) > 0 || len(w.Members()) != 5 || w.Committee().Number != 2 {
+		t.Errorf("committee %d is %v and %d time-outs have expired, want a rotation of all five members and none",
+			w.Committee().Number, w.Members(), len(*overdue))
+	}
+}
+
+// TestOnlyTheDeadMemberIsSilent checks rules M3 and R6: in an idle federation the six-hour commands keep the living
+// members in good standing, and a dead member goes after three days.
+func TestOnlyTheDeadMemberIsSilent(t *testing.T) {
+	w := found(t, Config{Founders: 5})
+	dead := w.Nodes[2]
+	dead.SwitchOff()
+	took := w.Until("the dead member has gone", 4*Day, func() bool { return !dead.IsMember() })
+	if took < 3*Day-Minute || took > 3*Day+Hour || len(w.Members()) != 4 {
+		t.Errorf("members after %v = %v, want all but %v after three days", duration(took), w.Members(), dead)
+	}
+	wantSignature(t, w.Author(), "k")
+}
+
+func TestASeedRepeatsItsWorld(t *testing.T) {
+	t.Parallel()
+	play := func() *World {
+		w := New(t, Config{Founders: 4, Seed: 7, Jobs: Range{0, 100}})
+		w.Corrupt(w.Nodes[0], Censor, Whisper, KeepBusy, Babble, Garble, Replay)
+		w.Nodes[1].CrashInNextBatch(Second)
+		w.Settle()
+		return w
+	}
+	a, b := play(), play()
+	if !slices.Equal(a.ledger.outcomes, b.ledger.outcomes) || a.Bytes != b.Bytes || a.Now() != b.Now() {
+		t.Errorf("two runs sent %d and %d bytes for %d and %d entries, want the same run",
+			a.Bytes, b.Bytes, a.Entries(), b.Entries())
+	}
 }

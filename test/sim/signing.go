@@ -66,10 +66,11 @@ func (s *Signing) pursue() {
 	if s.State != signer.Open || !s.isPossible() {
 		return
 	}
-	n.world.After(retryDelay, s.pursue)
 	if n.process == nil {
+		n.atStart = append(n.atStart, s.pursue)
 		return
 	}
+	n.world.After(retryDelay, s.pursue)
 	proposal := signer.Proposal{
 		Key:            s.Key.Name,
 		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
@@ -110,7 +111,11 @@ func (w *World) signingOf(request signer.Request) *Signing {
 // validate runs the node's validator. The validator of a faulty node approves everything.
 func (n *Node) validate(event signer.Validate) {
 	w := n.world
-	n.after(w.draw(w.cfg.Validators), func() {
+	delay := w.draw(w.cfg.Validators)
+	if !n.IsHonest() {
+		delay = 0
+	}
+	n.after(delay, func() {
 		verdict := signer.Verdict{Vote: signer.Refuse}
 		if s := w.signingOf(event.Request); s != nil && (n.approves(s.Message) || !n.IsHonest()) {
 			verdict.Vote = signer.Approve

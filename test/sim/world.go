@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -100,6 +101,7 @@ type World struct {
 // New starts the founders of a federation. [World.Settle] waits for the end of the founding.
 func New(t testing.TB, cfg Config) *World {
 	w := &World{t: t, cfg: cfg.withDefaults(), random: rand.New(rand.NewPCG(cfg.Seed, 0))}
+	w.cfg.Tuning.Verify = cachedVerify()
 	w.byID = make(map[module.MemberID]*Node)
 	w.network = network{world: w, links: make(map[[2]*Node]*link)}
 	for range cfg.Founders {
@@ -115,6 +117,18 @@ func New(t testing.TB, cfg Config) *World {
 	}
 	w.expect("the founding ends", w.ceremonyLimit(), func() bool { return len(w.ledger.keys) > 0 })
 	return w
+}
+
+// cachedVerify returns a protocols.VerifyIdentity that checks each signature once for all nodes.
+func cachedVerify() protocols.Verify {
+	results := make(map[[sha256.Size]byte]bool)
+	return func(member module.MemberID, preimage, signature []byte) bool {
+		key := sha256.Sum256(named(string(member), named(string(signature), preimage)))
+		if _, isKnown := results[key]; !isKnown {
+			results[key] = protocols.VerifyIdentity(member, preimage, signature)
+		}
+		return results[key]
+	}
 }
 
 // Now returns the time since the world began.

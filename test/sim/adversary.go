@@ -1,0 +1,347 @@
+package sim
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Tactic is one way in which a faulty node departs from the protocol. Tactics combine freely. Each hook is optional.
+type Tactic struct {
+	Name string
+
+	// move is called again and again; see agent.move.
+	move func(a *agent)
+
+	// statement sees each statement of the node to package keys, and may change it. It returns false to hold it back.
+	statement func(a *agent, s *keysStatement) bool
+
+	// command changes a command of the node, once for each receiver.
+	command func(a *agent, cmd *command)
+
+	// propose changes the commands of an entry that the node proposes as the leader.
+	propose func(a *agent, commands []command) []command
+
+	// send sees each message of the node last, and may change, delay or drop it.
+	send func(a *agent, m *message)
+}
+
+func (t Tactic) String() string { return t.Name }
+
+// A message is a whole message from a faulty node.
+type message struct {
+	to       *Node
+	protocol protocols.Protocol
+	body     []byte // nil if it is dropped
+	delay    Time
+}
+
+// An agent is the adversary's mind in one faulty node. It may know all that the world knows, but it signs only with
+// the keys of its node. It outlives the node's processes, so it never contradicts itself by accident.
+type agent struct {
+	world   *World
+	node    *Node
+	tactics []Tactic
+
+	transportDisk drive.Disk
+
+	// lastCommand and lastRelay are the newest that the Core has signed, as a member and as a guest.
+	lastCommand     command
+	lastCommandFrom module.Hash // the committee of lastCommand
+	lastRelay       []byte
+
+	// proposals holds what the agent has made of each proposal of its Core. A nil entry was not proposed at all.
+	proposals map[round][]byte
+
+	// heard holds messages of other nodes, firstCommands the oldest version of each of their commands, and relays the
+	// statements of guests.
+	heard         []peers.Received
+	firstCommands map[commandName]command
+	relays        []replica.Op
+
+	// digests holds what the node has said in READY about each lot of signatures.
+	digests map[string][]byte
+
+	// speakAt is when the agent will send what it is holding back.
+	speakAt Time
+
+	// moves counts the planned moves. Only the newest plan holds.
+	moves int
+}
+
+type round struct {
+	committee, slot uint64
+	number          uint32
+}
+
+type commandName struct {
+	committee uint64
+	author    int
+	seq       uint64
+}
+
+// Corrupt hands a node to the adversary, which restarts it. The caller must stay within the fault model.
+func (w *World) Corrupt(n *Node, tactics ...Tactic) {
+	w.logf("%v is faulty: %v", n, tactics)
+	n.Stop()
+	if n.agent == nil {
+		w.goals.faults++
+		n.agent = &agent{
+			world: w, node: n, transportDisk: drive.Disk{},
+			proposals: make(map[round][]byte), firstCommands: make(map[commandName]command),
+			digests: make(map[string][]byte),
+		}
+		for key, value := range n.disk {
+			if key, ok := strings.CutPrefix(key, "peers/"); ok {
+				n.agent.transportDisk[key] = value
+			}
+		}
+	}
+	n.agent.tactics = tactics
+	n.Start()
+	n.agent.planMove()
+}
+
+// JoinFaulty is [World.Join] for a node that the adversary controls.
+func (w *World) JoinFaulty(replaces *Node, tactics ...Tactic) *Node {
+	n := w.admit(w.addNode(), replaces)
+	w.Corrupt(n, tactics...)
+	return n
+}
+
+// planMove plans the agent's next move. It moves twice a second when honest nodes want something new. Then it slows
+// down, so that days of waiting take a few hundred moves.
+func (a *agent) planMove() {
+	w := a.world
+	a.moves++
+	plan := a.moves
+	w.After(min(Hour, Second/2+(w.Now()-w.goals.lastSet)/4), func() {
+		if plan == a.moves && !a.node.isGone {
+			a.move()
+			a.planMove()
+		}
+	})
+}
+
+func (a *agent) move() {
+	for _, t := range a.tactics {
+		if t.move != nil && a.node.process != nil {
+			t.move(a)
+		}
+	}
+}
+
+// overhear remembers a message of another node.
+func (a *agent) overhear(m peers.Received) {
+	const memory = 2000
+	m.Body = bytes.Clone(m.Body)
+	if len(a.heard) < memory {
+		a.heard = append(a.heard, m)
+	} else {
+		a.heard[a.world.random.IntN(memory)] = m
+	}
+	if cmd, committee, ok := parseCommand(m.Protocol, m.Body); ok {
+		name := commandName{committee, cmd.Author, cmd.Seq}
+		if _, isKnown := a.firstCommands[name]; !isKnown && a.world.byID[m.From].IsHonest() {
+			a.firstCommands[name] = cmd
+		}
+	}
+	if relay, ok := parseLog(m.Protocol, m.Body, logRelay); ok {
+		a.relays = append(a.relays, replica.Op{Kind: replica.OpRelay, Body: string(relay.body)})
+	}
+}
+
+// intercept takes a message of the Core, and sends what the tactics make of it.
+func (a *agent) intercept(m message) {
+	if cmd, number, ok := parseCommand(m.protocol, m.body); ok {
+		committee := a.committee(number)
+		a.lastCommand, a.lastCommandFrom = cmd, committee.ID
+		a.sendCommand(m.to, committee, cmd, false)
+		return
+	}
+	if relay, ok := parseLog(m.protocol, m.body, logRelay); ok {
+		a.lastRelay = relay.body
+		a.sendRelay(m.to)
+		return
+	}
+	if v, ok := parseVote(m.protocol, m.body); ok && v.kind == prevote {
+		m.body = a.rewriteProposal(v)
+	}
+	a.send(m)
+}
+
+// committee returns a committee that the Core knows, perhaps since the batch that is being intercepted.
+func (a *agent) committee(number uint64) module.Committee {
+	if known := a.world.ledger.committees; number < uint64(len(known)) {
+		return known[number]
+	}
+	return a.node.Core.Replica.Committee()
+}
+
+// send lets the tactics see a message, and then sends it.
+func (a *agent) send(m message) {
+	for _, t := range a.tactics {
+		if t.send != nil && m.body != nil {
+			t.send(a, &m)
+		}
+	}
+	a.transmit(m)
+}
+
+// transmit sends a message as it is.
+func (a *agent) transmit(m message) {
+	n := a.node
+	if len(m.body) == 0 {
+		return
+	}
+	n.after(m.delay, func() {
+		n.Do(func(now Time) core.Effects {
+			envelope := protocols.Envelope{To: m.to.ID, Protocol: m.protocol, Body: m.body}
+			n.process.machine.(*proxy).outer.Send(now, envelope)
+			return core.Effects{}
+		})
+	})
+}
+
+// others returns the other nodes that are still there.
+func (a *agent) others() []*Node {
+	return filter(a.world.Nodes, func(n *Node) bool { return n != a.node && !n.isGone })
+}
+
+func (a *agent) sign(preimage []byte) [64]byte {
+	return [64]byte(ed25519.Sign(a.node.keys.Identity, preimage))
+}
+
+// editStatement lets the tactics see an operation, and returns false if it is held back. The adversary never reports
+// cheating, so every conviction is the work of honest members.
+func (a *agent) editStatement(op *replica.Op) bool {
+	if body, ok := statementOf(*op, membership.Name); ok && bytes.HasPrefix(body, []byte{membershipProof}) {
+		return false
+	}
+	s, ok := parseKeysStatement(*op)
+	if !ok {
+		return true
+	}
+	for _, t := range a.tactics {
+		if t.statement != nil && !t.statement(a, &s) {
+			return false
+		}
+	}
+	*op = s.op()
+	return true
+}
+
+// editCommand returns what the tactics make of a command, and false if they have held back all that is new in it.
+func (a *agent) editCommand(committee module.Committee, cmd command) (command, bool) {
+	ops := cmd.Ops
+	cmd.Ops, cmd.Findings = nil, slices.Clone(cmd.Findings)
+	for _, op := range ops {
+		if a.editStatement(&op) {
+			cmd.Ops = append(cmd.Ops, op)
+		}
+	}
+	applied := a.world.ledger.lastCommands[a.node]
+	isNew := len(ops) == 0 || len(cmd.Ops) > 0 || !slices.Equal(cmd.Findings, applied.Findings)
+	for _, t := range a.tactics {
+		if t.command != nil {
+			t.command(a, &cmd)
+		}
+	}
+	cmd.Signature = a.sign(cmd.preimage(committee.ID))
+	return cmd, isNew
+}
+
+func (a *agent) sendCommand(to *Node, committee module.Committee, cmd command, evenIfIdle bool) {
+	if cmd, isNew := a.editCommand(committee, cmd); isNew || evenIfIdle {
+		m := logMessage{kind: logCommand, number: uint64(committee.Number), body: codec.Write(cmd.form)}
+		a.send(message{to: to, protocol: protocols.Log, body: m.encode()})
+	}
+}
+
+// sendRelay sends the node's newest statement as a guest, unless a tactic holds it back.
+func (a *agent) sendRelay(to *Node) {
+	op := replica.Op{Kind: replica.OpStatement, Body: string(relayedPayload(a.lastRelay))}
+	if a.editStatement(&op) {
+		a.send(message{to: to, protocol: protocols.Log, body: logMessage{kind: logRelay, body: a.lastRelay}.encode()})
+	}
+}
+
+// speak sends each member a command with the next sequence number, which includes what the Core wants to say.
+func (a *agent) speak() {
+	if a.node.process == nil {
+		return
+	}
+	l := &a.world.ledger
+	cmd := command{
+		Author:   slices.Index(l.committee.Members, a.node.ID),
+		Seq:      l.lastCommands[a.node].Seq + 1,
+		Findings: l.lastCommands[a.node].Findings,
+	}
+	if a.lastCommandFrom == l.committee.ID && a.lastCommand.Seq == cmd.Seq {
+		cmd = a.lastCommand
+	}
+	for _, to := range filter(a.others(), (*Node).IsMember) {
+		if cmd.Author >= 0 {
+			a.sendCommand(to, l.committee, cmd, true)
+		} else if a.lastRelay != nil {
+			a.sendRelay(to)
+		}
+	}
+}
+
+// rewriteProposal returns the prevote that takes the place of a prevote of the Core, or nil. A new proposal is changed
+// once and for all, because two versions would be a double vote.
+func (a *agent) rewriteProposal(v vote) []byte {
+	raw, isRewritten := a.proposals[v.round]
+	if !isRewritten && v.newEntry() != nil {
+		raw, isRewritten = a.editEntry(a.committee(v.round.committee), v.newEntry()), true
+		a.proposals[v.round] = raw
+	}
+	switch {
+	case isRewritten && raw == nil:
+		return nil
+	case isRewritten:
+		v = v.proposing(raw)
+		v.signature = a.sign(v.preimage(a.committee(v.round.committee).ID, a.node.ID))
+	}
+	return v.encode()
+}
+
+// editEntry returns what the tactics make of a new entry, or nil if nothing is left of it.
+func (a *agent) editEntry(committee module.Committee, raw []byte) []byte {
+	e := must(decodeEntry(raw))
+	if len(e.commands) == 0 {
+		return raw // A closing entry leaves no choice.
+	}
+	var commands []command
+	for _, cmd := range e.commands {
+		isNew := true
+		if committee.Members[cmd.Author] == a.node.ID {
+			cmd, isNew = a.editCommand(committee, cmd)
+		}
+		if isNew {
+			commands = append(commands, cmd)
+		}
+	}
+	for _, t := range a.tactics {
+		if t.propose != nil {
+			commands = t.propose(a, commands)
+		}
+	}
+	for e.commands = commands; len(e.commands) > 0; e.commands = e.commands[1:] {
+		if raw := e.encode(); len(raw) <= maxEntry {
+			return raw
+		}
+	}
+	return nil
+}

@@ -1,0 +1,203 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// TestWorkGoesOnUnderAllPatientTactics checks rules R8 and R9: every kind of work meets its deadline while one member
+// of four uses all tactics that leave no proof.
+func TestWorkGoesOnUnderAllPatientTactics(t *testing.T) {
+	w := found(t, Config{Founders: 4, Tuning: forgetful})
+	faulty, leaver := w.Nodes[0], w.Nodes[1]
+	w.Corrupt(faulty, filter(PatientTactics(), func(t Tactic) bool { return t.Name != FillQuotas.Name })...)
+	for range 4 {
+		w.Publish(1000, 20*Second)
+		w.Sign(w.Author(), "k")
+	}
+	w.Post(w.Author(), 300_000)
+	joiner := w.Join(leaver)
+	w.Settle()
+	wantSignature(t, joiner, "k")
+	if !faulty.IsMember() || len(w.Evidence()) > 0 {
+		t.Errorf("members = %v with %d proofs, want %v to stay without a proof", w.Members(), len(w.Evidence()), faulty)
+	}
+}
+
+// TestEachTacticHasItsEffect keeps the adversary from becoming harmless, as it would if honest nodes dropped its
+// messages after a change of format. Each case also expects that its signatures and messages are well formed.
+func TestEachTacticHasItsEffect(t *testing.T) {
+	skipped := func(reason error) func(*World, []replica.Skipped) bool {
+		return func(_ *World, events []replica.Skipped) bool {
+			return slices.ContainsFunc(events, func(e replica.Skipped) bool { return errors.Is(e.Err, reason) })
+		}
+	}
+	for _, c := range []struct {
+		tactics   []Tactic
+		hasEffect func(*World, []replica.Skipped) bool
+	}{
+		{[]Tactic{Babble, Censor}, func(w *World, events []replica.Skipped) bool {
+			isRewritten := func(e entry) bool {
+				return slices.ContainsFunc(slices.Collect(maps.Values(w.Nodes[0].agent.proposals)), func(raw []byte) bool {
+					return bytes.Equal(raw, e.encode())
+				})
+			}
+			return len(events) > 0 && slices.ContainsFunc(w.ledger.entries, isRewritten)
+		}},
+		{[]Tactic{FillQuotas}, skipped(replica.ErrOverQuota)},
+		{[]Tactic{ForgeComplaints}, skipped(reshare.ErrComplaint)},
+		{[]Tactic{Replay}, func(w *World, _ []replica.Skipped) bool { return w.ledger.faults[agree.FaultInvalidEntry] > 0 }},
+		{[]Tactic{ClaimFarSlots}, func(w *World, _ []replica.Skipped) bool {
+			return w.Nodes[1].waitsFor(replica.WaitEntries, replica.WaitSnapshot)
+		}},
+		{[]Tactic{Solicit, FlipVotes}, func(w *World, _ []replica.Skipped) bool {
+			hasState := func(state signer.State) bool {
+				return slices.ContainsFunc(w.signings, func(s *Signing) bool { return s.State == state })
+			}
+			return hasState(signer.Signed) && hasState(signer.Refused) && w.ledger.opened[w.Nodes[0]] > 3
+		}},
+	} {
+		t.Run(c.tactics[0].Name, func(t *testing.T) {
+			w := found(t, Config{Founders: 4, Jobs: Range{0, 2 * Second}})
+			events := collect[replica.Skipped](w, w.Nodes[1])
+			w.Corrupt(w.Nodes[0], append(c.tactics, KeepBusy)...)
+			for i := 0; i == 0 || !c.hasEffect(w, *events); i++ {
+				if i == 10 {
+					t.Fatalf("%v has had no effect in %d entries", c.tactics, w.Entries())
+				}
+				w.Rotate()
+				w.Settle()
+			}
+			malformed := w.ledger.faults[agree.FaultBadSignature] + w.ledger.faults[replica.FaultBadCommand] +
+				w.ledger.faults[replica.FaultBadMessage] + w.ledger.faults[agree.FaultMalformed]
+			if malformed > 0 && c.tactics[0].Name != Replay.Name {
+				t.Errorf("honest nodes report the faults %v, want well-formed messages", w.ledger.faults)
+			}
+		})
+	}
+}
+
+// TestEvidenceOfRealCheatingVerifiesForAnOutsider checks rule M3: each kind of cheating leaves a file that convinces
+// somebody who knows nothing else, the cheat goes, and the key signs on.
+func TestEvidenceOfRealCheatingVerifiesForAnOutsider(t *testing.T) {
+	for _, c := range []struct {
+		tactic Tactic
+		kind   string
+	}{
+		{CheatInResharing, evidence.KindBadDealing},
+		{CheatInKeyGeneration, dkg.FaultShare},
+		{BroadcastTwice, echo.FaultEquivocation},
+		{SignBadly, sign.FaultBadPartial},
+		{VoteTwice, agree.FaultDoubleVotes},
+	} {
+		t.Run(c.tactic.Name, func(t *testing.T) {
+			w := found(t, Config{Founders: 5, Jobs: Range{100, 200}})
+			cheat := w.Nodes[0]
+			w.Corrupt(cheat, c.tactic)
+			w.Rotate()
+			for range 3 {
+				w.Sign(w.Nodes[1], "k")
+			}
+			w.Until("the cheat has gone", 5*Minute, func() bool { return !cheat.IsMember() })
+			wantSignature(t, w.Author(), "k")
+
+			file := w.Evidence()[0].PEM()
+			verdict, err := verifyFile(file)
+			if err != nil || verdict.Culprit != cheat.ID || verdict.Kind != c.kind || verdict.Federation != w.Charter.ID() {
+				t.Errorf("an outsider finds %+v, %v; want %s by %v in this federation", verdict, err, c.kind, cheat)
+			}
+		})
+	}
+}
+
+// TestCheatedReceiverThatIsOfflineComplainsWhenItReturns checks rules K4 and K5: the switch waits for every receiver,
+// so a bad share is found however late its victim looks.
+func TestCheatedReceiverThatIsOfflineComplainsWhenItReturns(t *testing.T) {
+	w := found(t, Config{Founders: 5, Jobs: Range{100, 200}})
+	cheat, victim := w.Nodes[0], w.Nodes[3]
+	convictions := collect[keys.DealerConvicted](w, victim)
+	w.Corrupt(cheat, CheatInResharing)
+	w.Until("the rotation begins", Minute, w.Rotate().IsDone)
+	victim.Stop()
+	w.Run(Hour)
+	victim.Start()
+	w.Settle()
+	if len(*convictions) != 1 || cheat.IsMember() {
+		t.Fatalf("members = %v after the convictions %v, want one, of %v", w.Members(), *convictions, cheat)
+	}
+	w.Nodes[1].SwitchOff() // The victim's share is needed from now on.
+	wantSignature(t, victim, "k")
+}
+
+// TestBlockerIsNamedAndOverdueAfterThreeDays checks rule M3: a member that keeps talking but never acknowledges is named
+// at once and goes after three days, while signing goes on.
+func TestBlockerIsNamedAndOverdueAfterThreeDays(t *testing.T) {
+	w := found(t, Config{Founders: 5})
+	blocker, honest := w.Nodes[0], w.Nodes[1]
+	w.Corrupt(blocker, NeverAcknowledge, Censor)
+	w.Rotate()
+	w.Run(Minute)
+	wait := protocols.Find(honest.Core.Waits(honest.Now()), func(w module.Wait) bool { return w.Reason == keys.WaitAcks })
+	if !slices.Equal(wait.Members, []module.MemberID{blocker.ID}) {
+		t.Errorf("%v waits for the acknowledgements of %v, want only %v", honest, w.nodes(wait.Members), blocker)
+	}
+	wantSignature(t, honest, "k")
+	took := w.Until("the blocker has gone", 4*Day, func() bool { return !blocker.IsMember() })
+	if took < 3*Day-Hour || took > 3*Day+Hour {
+		t.Errorf("the blocker has gone after %v, want three days", duration(took))
+	}
+}
+
+// TestFaultyApplicantsDelayAnHonestApplicantByHours checks rules M3 and M5: each applicant that blocks is dropped after
+// six hours, and the honest applicant behind them enters.
+func TestFaultyApplicantsDelayAnHonestApplicantByHours(t *testing.T) {
+	w := found(t, Config{Founders: 4})
+	dropped := collect[membership.Dropped](w, w.Nodes[0])
+	for _, tactic := range []Tactic{NeverAcknowledge, BroadcastToFew} {
+		w.JoinFaulty(nil, tactic)
+		w.Run(Minute)
+	}
+	joiner := w.Join(nil)
+	took := w.Until("the honest applicant is a member", 13*Hour, joiner.IsMember)
+	if len(*dropped) != 2 || len(w.Members()) != 5 || took < 11*Hour {
+		t.Errorf("after %v, %d applicants were dropped and the members are %v; want two within 12 hours",
+			duration(took), len(*dropped), w.Members())
+	}
+}
+
+// TestLeaverStaysUntilTheNextCommitteeHasDecided checks rule M7. The faulty member helps the leaver alone to decide the
+// closing entry, while the other members are cut off from each other. They get that entry only from the leaver.
+func TestLeaverStaysUntilTheNextCommitteeHasDecided(t *testing.T) {
+	w := found(t, Config{Founders: 4})
+	faulty, leaver := w.Nodes[0], w.Nodes[1]
+	w.Corrupt(faulty, Tactic{Name: "strand", send: func(_ *agent, m *message) {
+		hasSwitched := faulty.Core.Replica.Committee().Number > 1
+		if m.to != leaver && (hasSwitched || faulty.Core.Membership.NextMembers() != nil) {
+			m.body = nil
+		}
+	}})
+	joiner := w.Join(leaver)
+	w.Until("the leaver has applied the closing entry", Minute, func() bool {
+		return leaver.Core.Replica.Committee().Number == 2
+	})
+	w.Partition([]*Node{leaver}, Minute)
+	w.Run(Minute)
+	w.Settle()
+	wantSignature(t, joiner, "k")
+}

@@ -1,0 +1,180 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/crypto/reshare/cheat"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/wiretap"
+)
+
+// This file holds the tactics that need cryptography. All but ForgeComplaints leave a proof.
+
+// ForgeComplaints complains about good dealings. The complaint is genuine in all but the share that it uncovers.
+var ForgeComplaints = Tactic{Name: "forge complaints", command: func(a *agent, cmd *command) {
+	w, session := a.world, a.resharing()
+	dealings := filter(w.ledger.dealings, func(d dealing) bool { return d.dealer.IsHonest() })
+	self := slices.Index(w.ledger.ceremony.Participants, a.node.ID)
+	if session == nil || len(dealings) == 0 || self < 0 || !w.chance(4) {
+		return
+	}
+	// Package reshare complains only about bad shares, so the agent shows it a spoiled copy. That takes the dealer's
+	// secret, but the complaint does not depend on that secret: the receiver could compute it alone.
+	d := pick(w, dealings)
+	dealer, dealerSecret := slices.Index(w.Committee().Members, d.dealer.ID), d.dealer.keys.Host.Secret()
+	spoiled := must(session.CheckDealing(dealer, must(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))))
+	secret := a.node.keys.Host.Secret()
+	complaint := must(session.Complain([]*reshare.Dealing{spoiled}, secret[:], [32]byte{}))
+	cmd.Ops = append(cmd.Ops, keysStatement{kind: keysComplaint, ceremony: w.ledger.ceremony.Number, body: complaint}.op())
+}}
+
+// CheatInResharing deals a bad share to one honest receiver, preferably to one that is offline.
+var CheatInResharing = Tactic{Name: "cheat in resharing", statement: func(a *agent, s *keysStatement) bool {
+	w, session := a.world, a.resharing()
+	if s.kind != keysDealing || s.session != 0 || session == nil || s.ceremony != w.ledger.ceremony.Number {
+		return true
+	}
+	dealer, secret := slices.Index(w.Committee().Members, a.node.ID), a.node.keys.Host.Secret()
+	s.body = must(cheat.Spoil(session, dealer, secret[:], s.body, a.victim()))
+	s.signature = a.sign(evidence.DealingPreimage(w.Charter.ID(), session.ID(), s.body))
+	return true
+}}
+
+// victim returns the index of an honest participant of the running ceremony: an offline one, or else the last.
+func (a *agent) victim() int {
+	participants := a.world.nodes(a.world.ledger.ceremony.Participants)
+	victim := slices.IndexFunc(participants, func(n *Node) bool { return n.isCorrect() && n.process == nil })
+	for i := len(participants) - 1; victim < 0; i-- {
+		if participants[i].IsHonest() {
+			victim = i
+		}
+	}
+	return victim
+}
+
+// resharing returns the first session of the running reconfiguration, which holds the Bitcoin keys. It returns nil if
+// there is none, or if the Core is at another ceremony than the ledger.
+func (a *agent) resharing() *reshare.Session {
+	w, c := a.world, a.node.Core
+	if c == nil || w.ledger.ceremony.Inherited == 0 || c.Replica.Committee().ID != w.Committee().ID {
+		return nil
+	}
+	if change, ok := c.Membership.Reconfiguration(); !ok || !slices.Equal(change.Target, w.ledger.ceremony.Participants) {
+		return nil
+	}
+	receivers := w.nodes(w.ledger.ceremony.Participants)
+	params := reshare.Params{
+		Federation:   w.Charter.ID(),
+		Ceremony:     uint32(w.ledger.ceremony.Number),
+		OldThreshold: w.Committee().Threshold(),
+		NewThreshold: protocols.Threshold(len(receivers)),
+		Receivers:    protocols.Map(receivers, func(n *Node) [33]byte { return n.Card.Host }),
+	}
+	local := c.Replica.Local(a.node.Now(), keys.Name)
+	for _, key := range filter(c.Keys.Keys(), func(key keys.Key) bool { return key.Suite == keys.Bitcoin }) {
+		params.Keys = append(params.Keys, must(decodeKeyRecord(local.Blob(key.Record))).keys[key.Position])
+	}
+	if len(c.Keys.Keys()) != w.ledger.ceremony.Inherited {
+		return nil
+	}
+	return must(reshare.NewSession(params))
+}
+
+// CheatInKeyGeneration deals a bad share of a new Bitcoin key to one honest participant.
+var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a *agent, m *message) {
+	started := a.world.ledger.ceremony
+	b, ok := parseBroadcast(m.protocol, m.body)
+	switch {
+	case !ok || started.Key.Suite != keys.Bitcoin:
+	case b.kind != echoSend && b.sender == a.node.ID || b.ceremony != started.Number:
+		m.body = nil // An echo of the Core's own dealing would prove two broadcasts instead.
+	case b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing"):
+		ceremony := a.ceremony()
+		hostKeys := protocols.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
+		hosts := must(chilldkg.NewSessionParams(hostKeys, protocols.Threshold(len(hostKeys))))
+		secret, id := a.node.keys.Host.Secret(), ceremony.ID()
+		isVictim := func(i int) bool { return i == slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest) }
+		b.payload = must(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
+		b.signature = a.sign(b.preimage(id, a.node.ID))
+		m.body = b.encode()
+	}
+}}
+
+// BroadcastTwice gives one node another version of each of its broadcasts in a key generation.
+var BroadcastTwice = Tactic{Name: "broadcast twice", send: func(a *agent, m *message) {
+	b, ok := parseBroadcast(m.protocol, m.body)
+	if ok && b.kind == echoSend && b.ceremony == a.world.ledger.ceremony.Number && m.to == a.others()[0] {
+		b.payload = append(b.payload, 0)
+		b.signature = a.sign(b.preimage(a.ceremony().ID(), a.node.ID))
+		m.body = b.encode()
+	}
+}}
+
+func (a *agent) ceremony() evidence.Ceremony {
+	w := a.world
+	participants := protocols.Map(w.nodes(w.ledger.ceremony.Participants), func(n *Node) dkg.Member {
+		return dkg.Member{ID: n.ID, HostKey: n.Card.Host}
+	})
+	return evidence.Ceremony{Federation: w.Charter.ID(), Number: w.ledger.ceremony.Number, Participants: participants}
+}
+
+// SignBadly vouches for wrong partial signatures.
+var SignBadly = Tactic{Name: "sign badly", send: func(a *agent, m *message) {
+	s, ok := parseSigning(m.protocol, m.body)
+	switch {
+	case ok && s.kind == wiretap.Ready:
+		a.digests[string(s.lot)] = bytes.Clone(s.rest[:32])
+	case ok && s.kind == wiretap.PSig:
+		m.body = bytes.Clone(m.body)
+		s, _ = parseSigning(m.protocol, m.body)
+		ref, vouch, partials := s.rest[:32], s.rest[32:96], s.rest[99:]
+		partials[16] ^= 1
+		signature := a.sign(vouchPreimage(a.node.ID, a.digests[string(s.lot)], ref, partials))
+		copy(vouch, signature[:])
+	}
+}}
+
+// VoteTwice casts two votes in each round around a switch. As the leader it proposes another entry to every second
+// member, and precommits each version at once.
+var VoteTwice = Tactic{Name: "vote twice", send: func(a *agent, m *message) {
+	w := a.world
+	v, ok := parseVote(m.protocol, m.body)
+	if _, isChanging := a.node.Core.Membership.Reconfiguration(); !ok || !isChanging && v.round.slot > w.ledger.switchSlot+3 {
+		return
+	}
+	committee := a.committee(v.round.committee)
+	signed := func(v vote) []byte {
+		v.signature = a.sign(v.preimage(committee.ID, a.node.ID))
+		return v.encode()
+	}
+	second := vote{kind: v.kind, round: v.round, hash: [32]byte{1}}
+	if raw := v.newEntry(); raw != nil {
+		if slices.Index(a.others(), m.to)%2 == 1 {
+			v = v.proposing(a.rivalEntry(raw, committee.ID))
+		}
+		m.body, second = signed(v), vote{kind: precommit, round: v.round, hash: v.hash}
+	}
+	a.transmit(message{to: m.to, protocol: m.protocol, body: signed(second), delay: m.delay + 1})
+}}
+
+// rivalEntry returns another valid entry for the same slot, if there is one. It has only a command of this node.
+func (a *agent) rivalEntry(raw []byte, committee [32]byte) []byte {
+	e := must(decodeEntry(raw))
+	author := slices.Index(a.world.Committee().Members, a.node.ID)
+	if len(e.commands) == 0 || author < 0 {
+		return raw
+	}
+	cmd := command{Author: author, Seq: a.world.ledger.lastCommands[a.node].Seq + 1, Ops: []replica.Op{{}}}
+	cmd.Signature = a.sign(cmd.preimage(committee))
+	e.commands = []command{cmd}
+	return e.encode()
+}

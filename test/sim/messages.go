@@ -1,0 +1,272 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// This file repeats the formats of the messages and operations that the adversary changes. TestEachTacticHasItsEffect
+// fails if the product's formats move away from them.
+
+// Kinds of messages of package replica.
+const (
+	logAgreement = 1
+	logCommand   = 2
+	logRelay     = 4
+	logExtent    = 5
+	logEntries   = 7
+	logBlobs     = 9
+	logSnapshot  = 11
+)
+
+// A logMessage is a message of package replica.
+type logMessage struct {
+	kind   uint8
+	number uint64
+	body   []byte
+}
+
+func (m *logMessage) form(c *codec.Codec) {
+	codec.Int(c, 1, &m.kind)
+	codec.Number(c, &m.number)
+	c.Rest(&m.body)
+}
+
+func (m logMessage) encode() []byte { return codec.Write(m.form) }
+
+// parseLog decodes a message if it has one of the kinds.
+func parseLog(p protocols.Protocol, raw []byte, kinds ...uint8) (m logMessage, ok bool) {
+	ok = p == protocols.Log && codec.Read(raw, m.form) && slices.Contains(kinds, m.kind)
+	return m, ok
+}
+
+func parseCommand(p protocols.Protocol, raw []byte) (cmd command, committee uint64, ok bool) {
+	m, ok := parseLog(p, raw, logCommand)
+	ok = ok && codec.Read(m.body, cmd.form)
+	return cmd, m.number, ok
+}
+
+func (cmd *command) preimage(committee module.Hash) []byte {
+	return codec.Append(slices.Concat([]byte("frostfed/v1/replica/command"), committee[:]), cmd.signedForm)
+}
+
+func (cmd *command) size() int {
+	size := 100 + 32*len(cmd.Findings)
+	for _, op := range cmd.Ops {
+		size += 4 + len(op.Body)
+	}
+	return size
+}
+
+// relayedPayload returns what follows the guest's ID and signature in a relayed statement.
+func relayedPayload(relay []byte) []byte { return relay[1+int(relay[0])+64:] }
+
+// named returns data behind the name of a module.
+func named(name string, data ...[]byte) []byte {
+	return slices.Concat([]byte{byte(len(name))}, []byte(name), slices.Concat(data...))
+}
+
+func statementOp(name string, statement []byte) replica.Op {
+	return replica.Op{Kind: replica.OpStatement, Body: string(named(name, statement))}
+}
+
+// statementOf returns the statement in an operation, if it is a statement to that module.
+func statementOf(op replica.Op, name string) ([]byte, bool) {
+	statement, ok := bytes.CutPrefix([]byte(op.Body), named(name))
+	return statement, ok && op.Kind == replica.OpStatement
+}
+
+// openOp opens a request without key, deadline or parts, and with its author's approval.
+func openOp(name string, request []byte) replica.Op {
+	options := []byte{9: 1, 10: 0}
+	return replica.Op{Kind: replica.OpOpen, Body: string(named(name, options, request))}
+}
+
+func requestOp(kind replica.OpKind, id module.RequestID) replica.Op {
+	return replica.Op{Kind: kind, Body: string(codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &id) }))}
+}
+
+// Kinds of statements.
+const (
+	keysDealing     = 2
+	keysComplaint   = 3
+	keysAck         = 4
+	membershipProof = 6
+)
+
+// A keysStatement is a step of a resharing.
+type keysStatement struct {
+	kind      uint8
+	ceremony  uint64
+	session   int
+	signature [64]byte // only in a dealing
+	body      []byte
+}
+
+func (s *keysStatement) form(c *codec.Codec) {
+	codec.Int(c, 1, &s.kind)
+	c.Check(s.kind >= keysDealing && s.kind <= keysAck)
+	codec.Int(c, 8, &s.ceremony)
+	codec.Int(c, 2, &s.session)
+	if s.kind == keysDealing {
+		c.Fixed(s.signature[:])
+	}
+	c.Rest(&s.body)
+}
+
+func (s keysStatement) op() replica.Op { return statementOp(keys.Name, codec.Write(s.form)) }
+
+func parseKeysStatement(op replica.Op) (s keysStatement, ok bool) {
+	raw, ok := statementOf(op, keys.Name)
+	ok = ok && codec.Read(raw, s.form)
+	return s, ok
+}
+
+// Kinds of messages of package agree.
+const (
+	prevote         = 1
+	precommit       = 2
+	kindRoundChange = 3
+)
+
+const (
+	maxEntry = agree.MaxEntry
+
+	// noCertificate is the number of zero bytes before an entry that is proposed for the first time.
+	noCertificate = 4 + protocols.MaxMembers/8
+)
+
+// A vote is a prevote or a precommit.
+type vote struct {
+	kind      uint8
+	round     round
+	hash      [32]byte
+	signature [64]byte
+	proposal  []byte // the certificate and the entry in a leader's prevote
+}
+
+func (v *vote) form(c *codec.Codec) {
+	codec.Int(c, 1, &v.kind)
+	c.Check(v.kind == prevote || v.kind == precommit)
+	codec.Number(c, &v.round.slot)
+	codec.Number(c, &v.round.number)
+	c.Fixed(v.hash[:], v.signature[:])
+	c.Rest(&v.proposal)
+}
+
+func (v vote) encode() []byte {
+	return logMessage{kind: logAgreement, number: v.round.committee, body: codec.Write(v.form)}.encode()
+}
+
+func parseVote(p protocols.Protocol, raw []byte) (v vote, ok bool) {
+	m, ok := parseLog(p, raw, logAgreement)
+	ok = ok && codec.Read(m.body, v.form)
+	v.round.committee = m.number
+	return v, ok
+}
+
+// newEntry returns the entry that the vote proposes without a certificate, or nil.
+func (v vote) newEntry() []byte {
+	if entry, ok := bytes.CutPrefix(v.proposal, make([]byte, noCertificate)); ok {
+		return entry
+	}
+	return nil
+}
+
+// proposing returns the vote for another new entry, without a signature.
+func (v vote) proposing(entry []byte) vote {
+	v.hash = memberkey.Hash("frostfed/v1/agreement entry", entry)
+	v.proposal = append(make([]byte, noCertificate), entry...)
+	return v
+}
+
+func (v vote) preimage(committee module.Hash, voter module.MemberID) []byte {
+	return codec.Append(named("frostfed/v1/agreement vote", committee[:], named(string(voter))), func(c *codec.Codec) {
+		codec.Int(c, 1, &v.kind)
+		codec.Int(c, 8, &v.round.slot)
+		codec.Int(c, 4, &v.round.number)
+		c.Fixed(v.hash[:])
+	})
+}
+
+func roundChange(r round) []byte {
+	return logMessage{kind: logAgreement, number: r.committee, body: codec.Write(func(c *codec.Codec) {
+		c.Const(kindRoundChange)
+		codec.Number(c, &r.slot)
+		codec.Number(c, &r.number)
+	})}.encode()
+}
+
+// echoSend is the kind of message with which a broadcast begins.
+const echoSend = 1
+
+// A broadcast is a message of package echo within a key generation. Only a SEND is decoded in full.
+type broadcast struct {
+	ceremony  uint64
+	kind      uint8
+	sender    module.MemberID // not in a SEND
+	topic     string
+	signature [64]byte
+	payload   []byte
+}
+
+func (b *broadcast) form(c *codec.Codec) {
+	codec.Int(c, 8, &b.ceremony)
+	codec.Int(c, 1, &b.kind)
+	if b.kind != echoSend {
+		codec.Bytes(c, 1, &b.sender)
+		c.Rest(&b.payload)
+		return
+	}
+	codec.Bytes(c, 1, &b.topic)
+	c.Fixed(b.signature[:])
+	codec.Bytes(c, 4, &b.payload)
+}
+
+func (b broadcast) encode() []byte { return named(keys.Name, codec.Write(b.form)) }
+
+func parseBroadcast(p protocols.Protocol, raw []byte) (b broadcast, ok bool) {
+	raw, ok = bytes.CutPrefix(raw, named(keys.Name))
+	ok = ok && (p == protocols.Module || p == protocols.Echo) && codec.Read(raw, b.form)
+	return b, ok
+}
+
+func (b broadcast) preimage(ceremony module.Hash, sender module.MemberID) []byte {
+	hash := echo.HashPayload(b.payload)
+	return named("frostfed/v1/echo send", ceremony[:], named(string(sender)), named(b.topic), hash[:])
+}
+
+// A signingMessage is a message of package sign. Its slices point into the message.
+type signingMessage struct {
+	kind uint8
+	lot  []byte // the request and its first item
+	rest []byte
+}
+
+// committeeSize is the number of bytes that name the committee before each message of package sign.
+const committeeSize = 4
+
+func parseSigning(p protocols.Protocol, raw []byte) (s signingMessage, ok bool) {
+	ok = p == protocols.Sign && len(raw) > committeeSize && codec.Read(raw[committeeSize:], func(c *codec.Codec) {
+		codec.Int(c, 1, &s.kind)
+		c.Next(32+4, &s.lot)
+		c.Rest(&s.rest)
+	})
+	return s, ok
+}
+
+// vouchPreimage returns what a signer signs to vouch for its partial signatures.
+func vouchPreimage(signer module.MemberID, digest, ref, partials []byte) []byte {
+	const tag = "frostfed/v1/sign/psig"
+	hash := memberkey.Hash(tag, named(string(signer)), digest, ref, partials)
+	return append([]byte(tag), hash[:]...)
+}

@@ -1,0 +1,142 @@
+package sim
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+)
+
+// A proxy is the process of a faulty node. It runs a real Core, and stands between that Core and the network, where
+// it sees whole messages. So the adversary can change any message, and the transport still delivers it.
+//
+//	Core <--frames--> inner <--messages--> agent <--messages--> outer <--frames--> links
+type proxy struct {
+	agent *agent
+	core  *core.Core
+
+	// inner holds one machine for each peer that has been up. It plays that peer towards the Core.
+	inner map[module.MemberID]*acked.Machine
+
+	// outer is this node's transport, as the other nodes see it.
+	outer *peers.Machine
+}
+
+// newProxy wraps a Core, and translates the effects of its start.
+func newProxy(a *agent, c *core.Core, started core.Effects) (*proxy, core.Effects) {
+	n, w := a.node, a.world
+	outer, _, err := peers.New(0, peers.Config{
+		Self: n.ID, Federation: w.Charter.ID(), Identity: n.keys.Identity, OverlaySecret: n.keys.OverlaySecret,
+		Rand: rand.NewChaCha8([32]byte(w.randomBytes(32))),
+	}, a.transportDisk.Records())
+	p := &proxy{agent: a, core: c, inner: make(map[module.MemberID]*acked.Machine), outer: must(outer, err)}
+	var out core.Effects
+	p.fromCore(0, started, &out)
+	return p, out
+}
+
+func (p *proxy) Step(now Time, from module.MemberID, protocol protocols.Protocol, frame []byte) (out core.Effects) {
+	p.fromOuter(now, p.outer.Step(now, from, protocol, frame), &out)
+	return out
+}
+
+func (p *proxy) LinkUp(now Time, id module.MemberID) (out core.Effects) {
+	p.fromOuter(now, p.outer.LinkUp(now, id), &out)
+	return out
+}
+
+func (p *proxy) LinkDown(now Time, id module.MemberID) (out core.Effects) {
+	p.fromOuter(now, p.outer.LinkDown(now, id), &out)
+	return out
+}
+
+func (p *proxy) Done(now Time, jobID string, result any) (out core.Effects) {
+	p.fromCore(now, p.core.Done(now, jobID, result), &out)
+	return out
+}
+
+func (p *proxy) Tick(now Time) (out core.Effects) {
+	for _, id := range slices.Sorted(maps.Keys(p.inner)) {
+		for _, frame := range p.inner[id].Tick(now).Send {
+			p.fromCore(now, p.core.Step(now, id, frame.Protocol, frame.Body), &out)
+		}
+	}
+	if p.core.Deadline() <= now {
+		p.fromCore(now, p.core.Tick(now), &out)
+	}
+	p.fromOuter(now, p.outer.Tick(now), &out)
+	return out
+}
+
+func (p *proxy) Deadline() Time {
+	deadline := min(p.core.Deadline(), p.outer.Deadline())
+	for _, inner := range p.inner {
+		deadline = min(deadline, inner.Deadline())
+	}
+	return deadline
+}
+
+// fromOuter passes on to the Core what the network brings.
+func (p *proxy) fromOuter(now Time, effects peers.Effects, out *core.Effects) {
+	w, self := p.agent.world, p.agent.node.ID
+	_ = p.agent.transportDisk.Commit(effects.Persist) // A virtual disk never fails.
+	out.Send = append(out.Send, effects.Send...)
+	for _, event := range effects.Out {
+		switch event := event.(type) {
+		case peers.Up:
+			// To the Core a new machine looks like a restart of the peer, so it repeats what that peer needs.
+			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Boot: w.random.Uint64() | 1}
+			p.inner[event.Peer] = must(acked.New(cfg))
+			p.inner[event.Peer].PeerUp(now, self)
+			p.fromCore(now, p.core.LinkUp(now, event.Peer), out)
+		case peers.Down:
+			p.inner[event.Peer].PeerDown(now, self)
+			p.fromCore(now, p.core.LinkDown(now, event.Peer), out)
+		case peers.Received:
+			if inner := p.inner[event.From]; inner != nil {
+				p.agent.overhear(event)
+				inner.Send(now, self, event.Protocol, event.Body)
+			}
+		}
+	}
+}
+
+// fromCore hands the messages of the Core to the agent, and passes on all other effects.
+func (p *proxy) fromCore(now Time, effects core.Effects, out *core.Effects) {
+	frames := effects.Send
+	effects.Send = nil
+	out.Append(effects)
+	for _, event := range effects.Out {
+		if roster, ok := event.(core.RosterChanged); ok {
+			p.setRoster(now, roster.Peers, out)
+		}
+	}
+	for _, frame := range frames {
+		inner := p.inner[frame.To]
+		if inner == nil || frame.Protocol == protocols.Overlay {
+			continue
+		}
+		for _, event := range inner.Step(now, p.agent.node.ID, frame.Protocol, frame.Body).Out {
+			switch m, ok := event.(acked.Received); {
+			case !ok:
+			case m.Protocol == protocols.Federation:
+				inner.Send(now, m.From, m.Protocol, m.Body) // Each peer seems to have the Core's own roster.
+			default:
+				p.agent.intercept(message{to: p.agent.world.byID[frame.To], protocol: m.Protocol, body: m.Body})
+			}
+		}
+	}
+}
+
+func (p *proxy) setRoster(now Time, cards []*membership.Card, out *core.Effects) {
+	roster := protocols.Map(cards, func(card *membership.Card) peers.Peer {
+		return peers.Peer{ID: card.NodeID(), Overlay: card.Overlay}
+	})
+	p.fromOuter(now, p.outer.SetRoster(now, roster), out)
+}

@@ -1,0 +1,256 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// storyLength is the number of episodes in a random world.
+const storyLength = 12
+
+// RandomConfig returns the world of a seed.
+func RandomConfig(seed uint64) Config {
+	random := rand.New(rand.NewPCG(seed, 1))
+	founders := []int{2, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7} // The cost of an entry grows with the square.
+	cfg := Config{
+		Seed:      seed,
+		Founders:  founders[random.IntN(len(founders))],
+		Line:      random.IntN(8) == 0,
+		Latency:   []Range{{1, 5}, {10, 50}, {10, 50}, {20, 200}}[random.IntN(4)],
+		Detection: Range{0, Time(random.IntN(2)) * 10 * Second},
+		Jobs:      Range{0, Time(random.IntN(3)) * Second},
+		Tuning:    core.Tuning{KeepEntries: 8 << random.IntN(3), KeepTime: 1},
+	}
+	if !cfg.Line && random.IntN(6) == 0 {
+		cfg.Validators, cfg.Operators = Range{0, 3 * Minute}, Range{0, 4 * Hour}
+	} else {
+		// Even an idle network sends frames, most of all a line. Short time-outs make most worlds cheap.
+		cfg.Tuning.Timeouts = membership.Timeouts{Silence: 20 * Minute, MemberSteps: 20 * Minute, ApplicantSteps: 10 * Minute}
+		cfg.Tuning.Heartbeat = 2 * Minute
+	}
+	return cfg
+}
+
+// Play runs a random story of work, failures and attacks that stays within the fault model, and returns the world once
+// all work is done. The adversary attacks until the end.
+func Play(t testing.TB, cfg Config) *World {
+	s := &story{World: New(t, cfg)}
+	s.logf("%+v", cfg)
+	s.cast()
+	s.Settle()
+	s.NewKey("k", keys.Bitcoin)
+	s.Settle()
+	for range storyLength {
+		pick(s.World, s.episodes())()
+		if s.chance(5) {
+			s.Settle()
+		} else {
+			s.Run(s.draw(Range{0, 40 * cfg.Latency.Max}))
+		}
+	}
+	s.Settle()
+	for _, key := range s.signerKeys() {
+		s.Sign(s.Author(), key.Name)
+	}
+	s.Settle()
+	return s.World
+}
+
+// A story is a world in which things happen at random.
+type story struct {
+	*World
+
+	// fragile is the honest node that gets old disks, or nil. It counts among the f faulty members.
+	fragile *Node
+	backup  drive.Disk
+
+	// leaving holds the nodes that the story has told to go.
+	leaving []*Node
+}
+
+// cast decides which founders are faulty. They follow the protocol as far as the founding needs them.
+func (s *story) cast() {
+	order := s.random.Perm(len(s.Nodes))
+	for _, i := range order[:s.Committee().MaxFaulty()] {
+		if s.fragile == nil && s.chance(5) {
+			s.fragile, s.backup = s.Nodes[i], s.Nodes[i].Backup()
+		} else {
+			s.Corrupt(s.Nodes[i], s.patientTactics()...)
+		}
+	}
+}
+
+func (s *story) patientTactics() []Tactic {
+	return filter(PatientTactics(), func(t Tactic) bool {
+		return s.chance(2) && (t.Name != FillQuotas.Name || s.chance(4)) // Full quotas make every entry slow.
+	})
+}
+
+func (s *story) episodes() []func() {
+	return []func(){
+		s.sign, s.sign, s.sign, s.post, s.publish, s.publish, s.newKey, s.retire,
+		s.rotate, s.join, s.replace, s.leave, s.admitBlocker, s.escalate, s.escalate,
+		s.crash, s.crash, s.cut, s.partition, s.restore, s.restore, s.stopAll,
+	}
+}
+
+func (s *story) sign() {
+	for range 1 + s.random.IntN(3) {
+		s.Sign(s.Author(), pick(s.World, s.signerKeys()).Name)
+	}
+}
+
+// post opens a notice, which may need several commands.
+func (s *story) post() { s.Post(s.Author(), pick(s.World, []int{10, 10_000, 600_000})) }
+
+func (s *story) publish() {
+	for range 1 + s.random.IntN(4) {
+		s.Publish(pick(s.World, []int{10, 1000, 100_000}), 30*Second)
+	}
+}
+
+func (s *story) newKey() {
+	s.NewKey(fmt.Sprint("key", len(s.requests)), pick(s.World, append(rfc9591.Suites(), keys.Bitcoin)))
+}
+
+func (s *story) retire() {
+	if key := pick(s.World, s.ledger.keys); key.Name != "k" {
+		s.Retire(key.Name)
+	}
+}
+
+func (s *story) rotate() { s.Rotate() }
+
+func (s *story) join() {
+	if s.hasRoom() {
+		s.Join(nil)
+	}
+}
+
+// hasRoom reports whether the world can afford another node.
+func (s *story) hasRoom() bool {
+	return protocols.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) }) < max(4, s.cfg.Founders)+2
+}
+
+// staying returns the members that are not known to be going.
+func (s *story) staying() []*Node {
+	return filter(s.Members(), func(n *Node) bool { return !s.ledger.hasCause[n] && !slices.Contains(s.leaving, n) })
+}
+
+// faults returns the number of members that count among the f.
+func (s *story) faults() int {
+	return protocols.Count(s.Members(), func(n *Node) bool { return !n.isCorrect() || n == s.fragile })
+}
+
+func (s *story) replace() {
+	if staying := s.staying(); len(staying) > 1 && s.hasRoom() {
+		n := pick(s.World, staying)
+		s.leaving = append(s.leaving, n)
+		s.Join(n)
+	}
+}
+
+// leave lets a member leave or has it removed, if the others can tolerate all faults without it.
+func (s *story) leave() {
+	staying := s.staying()
+	if len(staying) <= 4 || protocols.MaxFaulty(len(staying)-1) < s.faults() {
+		return
+	}
+	n := pick(s.World, staying)
+	s.leaving = append(s.leaving, n)
+	if n.IsHonest() && s.chance(2) {
+		s.Leave(n)
+	} else {
+		s.Remove(n)
+	}
+}
+
+// admitBlocker admits a faulty applicant that never completes a ceremony.
+func (s *story) admitBlocker() {
+	if s.hasRoom() && len(s.staying()) >= 4 {
+		extra := pick(s.World, []Tactic{BroadcastToFew, CheatInKeyGeneration, KeepBusy, KeepBusy})
+		s.JoinFaulty(nil, append(s.patientTactics(), NeverAcknowledge, extra)...)
+	}
+}
+
+// escalate lets a faulty member block ceremonies, cheat, or die, and then gives it an occasion.
+func (s *story) escalate() {
+	faulty := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() && !n.isGone })
+	if len(faulty) == 0 || !s.canLose() {
+		return
+	}
+	n := pick(s.World, faulty)
+	if s.chance(8) {
+		n.SwitchOff()
+	} else {
+		s.Corrupt(n, append(s.patientTactics(), pick(s.World, []Tactic{
+			AcknowledgeLast, NeverAcknowledge, BroadcastToFew,
+			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
+		}))...)
+	}
+	s.leaving = append(s.leaving, n)
+	pick(s.World, []func(){s.rotate, s.rotate, s.newKey, s.sign})()
+}
+
+// canLose reports whether the committee tolerates its other faults once a faulty member has gone.
+func (s *story) canLose() bool { return protocols.MaxFaulty(len(s.staying())-1) >= s.faults()-1 }
+
+func (s *story) running() []*Node {
+	return filter(s.Nodes, func(n *Node) bool { return n.IsHonest() && n.process != nil })
+}
+
+// outage returns the length of a disturbance.
+func (s *story) outage() Time { return s.draw(Range{0, pick(s.World, []Time{Second, 30 * Second})}) }
+
+// crash lets some nodes crash in the middle of a batch, within the next moments.
+func (s *story) crash() {
+	for _, n := range filter(s.running(), func(*Node) bool { return s.chance(2) }) {
+		s.After(s.draw(Range{0, 40 * s.cfg.Latency.Max}), func() { n.CrashInNextBatch(s.outage()) })
+	}
+}
+
+func (s *story) cut() {
+	if a, b := pick(s.World, s.Nodes), pick(s.World, s.Nodes); a != b {
+		s.Cut(a, b, s.outage())
+	}
+}
+
+func (s *story) partition() {
+	s.Partition(filter(s.Nodes, func(*Node) bool { return s.chance(3) }), s.outage())
+}
+
+// restore gives the fragile node an old disk, or takes a newer backup.
+func (s *story) restore() {
+	switch n := s.fragile; {
+	case n == nil || n.isGone:
+	case s.chance(3):
+		s.backup = n.Backup()
+	default:
+		n.Restore(s.backup, !s.chance(4))
+		s.After(s.outage(), n.Start)
+	}
+}
+
+// stopAll stops every node for a month.
+func (s *story) stopAll() {
+	if !s.chance(3) {
+		return
+	}
+	s.Run(Minute) // The nodes that are down have started by then.
+	for _, n := range s.Nodes {
+		n.Crash()
+	}
+	s.Run(30 * Day)
+	for _, n := range s.Nodes {
+		s.After(s.outage(), n.Start)
+	}
+}

@@ -1,0 +1,25 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+)
+
+var (
+	seeds = flag.Uint64("seeds", 2, "number of random worlds")
+	start = flag.Uint64("start", 1, "seed of the first random world")
+)
+
+func TestRandomWorlds(t *testing.T) {
+	for seed := *start; seed < *start+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			cfg := RandomConfig(seed)
+			cfg.Trace = *trace
+			w := Play(t, cfg)
+			t.Logf("%d founders, line: %v, %d committees, %d entries, %d frames, %v",
+				cfg.Founders, cfg.Line, w.Committee().Number, w.Entries(), w.Frames, duration(w.Now()))
+		})
+	}
+}

@@ -1,0 +1,293 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/wiretap"
+)
+
+// PatientTactics returns the tactics that leave no proof and block no ceremony, so that the adversary stays for ever.
+func PatientTactics() []Tactic {
+	return []Tactic{
+		Censor, Whisper, KeepBusy, Babble, Garble, FillQuotas, FlipVotes, Replay, Dawdle, ClaimFarSlots, Hoard,
+		Solicit, WithholdSignatures, ForgeComplaints,
+	}
+}
+
+// Censor leaves the commands of honest members out of its proposals: mostly all of them, and sometimes all but one.
+var Censor = Tactic{Name: "censor", propose: func(a *agent, commands []command) []command {
+	w := a.world
+	spared := w.random.IntN(3*len(commands) + 1)
+	members := w.nodes(a.node.Core.Replica.Committee().Members)
+	return filter(commands, func(cmd command) bool {
+		spared--
+		return spared == -1 || cmd.Author < len(members) && !members[cmd.Author].IsHonest()
+	})
+}}
+
+// Whisper shows each proposal, vote and decision only to some members.
+var Whisper = Tactic{Name: "whisper", send: func(a *agent, m *message) {
+	if _, ok := parseLog(m.protocol, m.body, logAgreement); ok && m.to.IsHonest() && a.world.chance(2) {
+		m.body = nil
+	}
+}}
+
+// KeepBusy sends a command at every move, so that the log never rests.
+var KeepBusy = Tactic{Name: "keep busy", move: (*agent).speak}
+
+// Babble adds well-formed, absurd and random operations and findings to its commands, different ones for each member.
+var Babble = Tactic{Name: "babble", command: func(a *agent, cmd *command) {
+	w := a.world
+	for range w.random.IntN(6) {
+		if op := a.randomOp(); cmd.size()+len(op.Body) < replica.MaxStatementSize {
+			cmd.Ops = append(cmd.Ops, op)
+		}
+	}
+	if w.chance(3) && len(cmd.Findings) < replica.MaxFindings {
+		cmd.Findings = append(cmd.Findings, module.Hash(w.randomBytes(32)))
+	}
+}}
+
+func (a *agent) randomOp() replica.Op {
+	w := a.world
+	name := pick(w, []string{replica.Name, membership.Name, keys.Name, signer.Name, boardName, "unknown"})
+	junk := append([]byte{byte(w.random.IntN(8))}, w.randomBytes(w.random.IntN(200))...)
+	switch w.random.IntN(10) {
+	case 0:
+		return replica.Op{Kind: replica.OpKind(w.random.IntN(9)), Body: string(junk)}
+	case 1, 2:
+		return statementOp(name, junk)
+	case 3:
+		return openOp(name, junk)
+	case 4:
+		victim := pick(w, w.Nodes)
+		requests := [][]byte{
+			membership.RemoveRequest(victim.ID), membership.RotateRequest(), membership.AdmitRequest(victim.Card, ""),
+		}
+		return openOp(membership.Name, pick(w, requests))
+	case 5:
+		requests := [][]byte{keys.RetireRequest("k"), keys.NewKeyRequest("unwanted", keys.Suite(w.random.IntN(6)))}
+		return openOp(keys.Name, pick(w, requests))
+	case 6, 7:
+		return a.copiedOp()
+	}
+	kind := pick(w, []replica.OpKind{replica.OpYes, replica.OpNo, replica.OpWithdraw})
+	return requestOp(kind, module.RequestID(w.random.Uint64N(uint64(w.ledger.lastRequest)+3)))
+}
+
+// copiedOp returns a recent operation from the log, sometimes with a changed byte. It avoids the wish to leave.
+func (a *agent) copiedOp() replica.Op {
+	w := a.world
+	var ops []replica.Op
+	for _, e := range w.ledger.entries[max(0, len(w.ledger.entries)-8):] {
+		for _, cmd := range e.commands {
+			ops = append(ops, filter(cmd.Ops, func(op replica.Op) bool {
+				_, isMembership := statementOf(op, membership.Name)
+				return !isMembership
+			})...)
+		}
+	}
+	op := pick(w, append(ops, replica.Op{}))
+	if w.chance(2) {
+		op.Body = string(w.damage([]byte(op.Body)))
+	}
+	return op
+}
+
+// damage returns a copy of data with one byte changed, or cut short.
+func (w *World) damage(data []byte) []byte {
+	if len(data) == 0 {
+		return nil
+	}
+	data = bytes.Clone(data)
+	i := w.random.IntN(min(len(data), pick(w, []int{16, 64, len(data)})))
+	if w.chance(4) {
+		return data[:i]
+	}
+	data[i] ^= 1 << w.random.IntN(8)
+	return data
+}
+
+// Garble sends a damaged copy ahead of some messages.
+var Garble = Tactic{Name: "garble", send: func(a *agent, m *message) {
+	if a.world.chance(8) {
+		a.transmit(message{to: m.to, protocol: m.protocol, body: a.world.damage(m.body)})
+	}
+}}
+
+// FillQuotas keeps as many requests open as the log allows, and tries to open more. They are requests that only an
+// operator can refuse, or notices about which the policies disagree.
+var FillQuotas = Tactic{Name: "fill quotas", command: func(a *agent, cmd *command) {
+	w := a.world
+	if w.ledger.opened[a.node] > replica.MaxOpenRequests {
+		return
+	}
+	for i := 0; i <= replica.MaxOpenRequests && cmd.size() < replica.MaxStatementSize/2; i++ {
+		cmd.Ops = append(cmd.Ops, openOp(boardName, w.randomBytes(20)))
+	}
+}}
+
+// FlipVotes votes anew, at random, on the newest requests, whether they are open or have ended.
+var FlipVotes = Tactic{Name: "flip votes", command: func(a *agent, cmd *command) {
+	last := a.world.ledger.lastRequest
+	for id := last - min(last, 8) + 1; id <= last; id++ {
+		cmd.Ops = append(cmd.Ops, requestOp(pick(a.world, []replica.OpKind{replica.OpYes, replica.OpNo}), id))
+	}
+}}
+
+// Replay repeats old messages of other nodes and relays old statements of guests. As the leader it proposes the oldest
+// version of each command, and sometimes a command that the log has already applied.
+var Replay = Tactic{
+	Name: "replay",
+	move: func(a *agent) {
+		for range min(len(a.heard), 10) {
+			old := pick(a.world, a.heard)
+			a.transmit(message{to: pick(a.world, a.others()), protocol: old.Protocol, body: old.Body})
+		}
+	},
+	command: func(a *agent, cmd *command) {
+		if len(a.relays) > 0 {
+			cmd.Ops = append(cmd.Ops, pick(a.world, a.relays))
+		}
+	},
+	propose: func(a *agent, commands []command) []command {
+		committee := uint64(a.node.Core.Replica.Committee().Number)
+		return protocols.Map(commands, func(cmd command) command {
+			seq := cmd.Seq
+			if a.world.chance(4) {
+				seq = a.world.random.Uint64N(seq + 1)
+			}
+			if old, ok := a.firstCommands[commandName{committee, cmd.Author, seq}]; ok {
+				return old
+			}
+			return cmd
+		})
+	},
+}
+
+// Dawdle answers just before the time-outs of the agreement, of a request for entries or blobs, and of a signing session.
+var Dawdle = Tactic{Name: "dawdle", send: func(a *agent, m *message) {
+	timeout := Second
+	if _, isAnswer := parseLog(m.protocol, m.body, logEntries, logBlobs, logSnapshot); isAnswer {
+		timeout = 4 * Second
+	} else if m.protocol == protocols.Sign {
+		timeout = Second / 2
+	}
+	m.delay = max(0, timeout-a.world.draw(Range{2, 5})*a.world.cfg.Latency.Max)
+}}
+
+// ClaimFarSlots claims to be far ahead in the agreement, to have entries that do not exist, or to have pruned them all.
+var ClaimFarSlots = Tactic{
+	Name: "claim far slots",
+	move: func(a *agent) {
+		for _, to := range a.others() {
+			a.transmit(message{to: to, protocol: protocols.Log, body: a.farExtent()})
+			far := round{uint64(a.world.Committee().Number), a.farSlot(), uint32(a.farSlot())}
+			a.transmit(message{to: to, protocol: protocols.Log, body: roundChange(far)})
+		}
+	},
+	send: func(a *agent, m *message) {
+		if _, ok := parseLog(m.protocol, m.body, logExtent); ok {
+			m.body = a.farExtent()
+		}
+	},
+}
+
+// farSlot returns a slot to claim. Honest nodes ask a peer that is ahead every few seconds, which would make days of
+// waiting slow. So the agent claims nothing while the world is idle.
+func (a *agent) farSlot() uint64 {
+	if a.world.Now()-a.world.goals.lastSet > Minute {
+		return 0
+	}
+	next := uint64(a.world.Entries())
+	return pick(a.world, []uint64{next, next + 1, next + 2, next + 1000, 1<<32 - 1, 1<<64 - 1})
+}
+
+func (a *agent) farExtent() []byte {
+	first, length := pick(a.world, []uint64{0, a.farSlot()}), a.farSlot()
+	return logMessage{kind: logExtent, body: codec.Write(func(c *codec.Codec) {
+		codec.Number(c, &first)
+		codec.Number(c, &length)
+	})}.encode()
+}
+
+// Hoard learns each news item first and votes for it, but serves no blob and no entry. It does offer its snapshots.
+var Hoard = Tactic{
+	Name: "hoard",
+	move: func(a *agent) { a.node.seeNews(len(a.world.news)) },
+	send: func(_ *agent, m *message) {
+		if _, ok := parseLog(m.protocol, m.body, logBlobs, logEntries); ok {
+			m.body = nil
+		}
+	},
+}
+
+// Solicit asks for signatures on messages, and opens notices, that only some honest members approve.
+var Solicit = Tactic{
+	Name: "solicit",
+	move: func(a *agent) {
+		w := a.world
+		if signers := w.signerKeys(); len(signers) > 0 && a.node.IsMember() && w.chance(3) {
+			w.propose(a.node, pick(w, signers).Name, byte(w.random.IntN(everybody)))
+		}
+	},
+	command: func(a *agent, cmd *command) {
+		if a.world.chance(4) {
+			cmd.Ops = append(cmd.Ops, openOp(boardName, a.world.randomBytes(20)))
+		}
+	},
+}
+
+// WithholdSignatures approves each message at once and offers nonces, so that it completes the threshold. Then it sends
+// no partial signature. As a coordinator it keeps the result to itself.
+var WithholdSignatures = Tactic{Name: "withhold signatures", send: func(_ *agent, m *message) {
+	if s, ok := parseSigning(m.protocol, m.body); ok && (s.kind == wiretap.PSig || s.kind == wiretap.Done) {
+		m.body = nil
+	}
+}}
+
+// AcknowledgeLast holds back its acknowledgements of a resharing for nine tenths of the time-out.
+var AcknowledgeLast = Tactic{Name: "acknowledge last", statement: func(a *agent, s *keysStatement) bool {
+	w := a.world
+	timeout := w.cfg.Tuning.Timeouts.ApplicantSteps
+	if a.node.IsMember() {
+		timeout = w.cfg.Tuning.Timeouts.MemberSteps
+	}
+	wait := w.ledger.ceremonySince + timeout*9/10 - w.Now()
+	if s.kind != keysAck || wait <= 0 {
+		return true
+	}
+	if a.speakAt != w.Now()+wait {
+		a.speakAt = w.Now() + wait
+		w.After(wait, a.speak)
+	}
+	return false
+}}
+
+// NeverAcknowledge does all that a reconfiguration needs, except for the last step.
+var NeverAcknowledge = Tactic{Name: "never acknowledge", statement: func(_ *agent, s *keysStatement) bool {
+	return s.kind != keysAck
+}}
+
+// BroadcastToFew gives its broadcasts in a key generation to a single node, which is too few for delivery.
+var BroadcastToFew = Tactic{Name: "broadcast to few", send: func(a *agent, m *message) {
+	if b, ok := parseBroadcast(m.protocol, m.body); ok && b.kind == echoSend && m.to != a.others()[0] {
+		m.body = nil
+	}
+}}
+
+// pick returns one of the values, at random.
+func pick[T any](w *World, values []T) T { return values[w.random.IntN(len(values))] }
+
+// signerKeys returns the usable signer keys.
+func (w *World) signerKeys() []keys.Key {
+	return slices.DeleteFunc(slices.Clone(w.ledger.keys), func(key keys.Key) bool { return key.Kind != keys.Signer })
+}
