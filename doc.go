@@ -1,8 +1,8 @@
 // Package frostfed runs one member of a threshold-signing federation inside your own program.
 //
 // The n members of a federation hold keys together. A signature needs t = ⌈2n/3⌉ of them, and each member asks its own
-// [Validator] before it takes part. No private key ever exists in one place, and there is no coordinator. Members can
-// join and leave while the public keys stay the same.
+// [Validator] before it takes part. No private key ever exists in one place, and no member is a fixed coordinator.
+// Members can join and leave while the public keys stay the same.
 //
 //	m, err := frostfed.Open(ctx, frostfed.Config{
 //		Dir:        "fed",

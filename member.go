@@ -117,19 +117,20 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string) error {
 func (m *Member) Remove(ctx context.Context, name string) error { return m.node.Remove(ctx, name) }
 
 // Leave announces that this member leaves, which needs no approval and cannot be undone. It returns when the log holds
-// the announcement. The member stays until four others would remain. Keep it running until its role is [RoleDeparted].
+// the announcement. The member stays for as long as fewer than four other members would remain. Keep it running until
+// its role is [RoleDeparted].
 func (m *Member) Leave(ctx context.Context) error { return m.node.Leave(ctx) }
 
-// Rotate approves that the same members take over from the committee with a number, and waits for the decision. They
-// get new shares of all keys, which cannot be combined with the old shares. A stolen seed also gives the new shares, so
-// replace such a member instead.
+// Rotate approves replacing the given committee by a new committee of the same members, and waits for the decision.
+// They get new shares of all keys, which cannot be combined with the old shares. A stolen seed also gives the new
+// shares, so replace such a member instead.
 //
 // The number comes from [Status.Committee]. Rotate does nothing if that committee has ended or is being replaced.
 func (m *Member) Rotate(ctx context.Context, committee uint32) error {
 	return m.node.Rotate(ctx, committee)
 }
 
-// Vouch lets a member vote again that abstains because it was restored or has seen votes of a copy; see [Status.Waits].
+// Vouch ends the abstention of a member that was restored or has seen votes of a copy of itself; see [Status.Waits].
 // Call it only if the log cannot go on without this member, and you are sure that no copy of the member runs. The
 // member may contradict a vote that it has forgotten, and so counts as one of the f faulty members.
 func (m *Member) Vouch(ctx context.Context) error { return m.node.Vouch(ctx) }

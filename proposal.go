@@ -57,8 +57,8 @@ func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte
 	return m.node.Submit(ctx, moduleName, statement)
 }
 
-// View calls read while the member stands still, so that read can look at the state of [Config.Modules]. Another member
-// may be a moment ahead or behind. read must be quick, and must not call the member.
+// View calls read while the member's event loop is paused, so that read can look at the state of [Config.Modules].
+// Another member may be a moment ahead or behind. read must be quick, and must not call the member.
 func (m *Member) View(ctx context.Context, read func()) error {
 	return m.node.View(ctx, func(protocols.Time, *core.Core) { read() })
 }

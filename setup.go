@@ -14,7 +14,7 @@ import (
 )
 
 // A Card introduces a member: it binds a name to public keys and addresses. It is one line of text without any secret.
-// Whoever accepts a card trusts its owner with a share, so exchange cards over an authenticated channel.
+// The owner of an accepted card gets a share of every key, so exchange cards over an authenticated channel.
 type Card string
 
 // An Invitation holds all that a new member needs to find a federation and to verify its history. It is one line of
@@ -54,8 +54,9 @@ func Identity(cfg Config) (crypto.PrivKey, error) {
 	return crypto.UnmarshalEd25519PrivateKey(keys.Identity)
 }
 
-// Found makes the member a founder of a new federation, for ever. All founders must call it and then [Open] their
-// members. The federation works once all of them have been online together; see [Member.Ready].
+// Found makes the member a founder of a new federation, to which its data folder then belongs permanently. All founders
+// must call it and then [Open] their members. The federation works once all of them have been online together; see
+// [Member.Ready].
 //
 // Four members are the smallest federation that tolerates a faulty member.
 func Found(ctx context.Context, cfg Config, how Founding) error {

@@ -41,7 +41,7 @@ const (
 	RoleOutsider  = Role(daemon.Outsider)  // not admitted, or not yet aware of its admission
 	RoleApplicant = Role(daemon.Applicant) // admitted, and waiting for its shares
 	RoleMember    = Role(daemon.Member)    // in the current committee
-	RoleLeaving   = Role(daemon.Leaving)   // on its way out, and still needed
+	RoleLeaving   = Role(daemon.Leaving)   // departing or departed, but must keep running
 	RoleDeparted  = Role(daemon.Departed)  // a former member that may be switched off
 )
 
