@@ -12,8 +12,8 @@
 //   - A module may be a [Switcher], a [Host], a [BlobOwner] or [Versioned]. Package membership is the [Governor].
 //   - A reactor may be a [Timer], a [Service], a [Signer], a [Describer] or a [Waiter].
 //
-// All methods are called from one goroutine and must not block. Labels such as R4 refer to the numbered rules in
-// docs/spec.
+// The driver is the code that calls these methods, in practice package internal/core. It calls all of them from one
+// goroutine, and they must not block. Labels such as R4 refer to the numbered rules in docs/spec.
 //
 // This package is experimental, and its interfaces may change.
 package module

@@ -50,7 +50,8 @@ type Proposal struct {
 	// ID is the number of a request. It is 0 for a finding, and while a request is being opened.
 	ID RequestID
 
-	// Author is the member that opened a request. It is empty for a finding and for a draft; see [Env].
+	// Author is the member that opened a request. It is empty for a finding, and for a request that a module has opened
+	// with [Env.Draft].
 	Author MemberID
 }
 
@@ -72,6 +73,9 @@ type RequestID uint64
 
 // An Event reports something to the application. Each package documents the types that it emits.
 type Event any
+
+// MaxStatementSize is the size in bytes of the largest statement of a member (R3).
+const MaxStatementSize = 224 << 10
 
 // MaxBlobSize is the size in bytes of the largest finding and of the largest blob.
 const MaxBlobSize = 512 << 10
@@ -124,9 +128,9 @@ type Governor interface {
 	NextMembers() []MemberID
 }
 
-// A Host is a Module that also accepts statements of guests, which follow the log but are not in the committee.
-// Members relay these statements, and can replay them until the next switch. So each statement must name what it
-// belongs to, such as the number of a ceremony.
+// A Host is a Module that also accepts statements of guests. A guest is a node that follows the log but is not in the
+// committee, such as an applicant. Members relay these statements, and can replay them until the next switch. So each
+// statement must name what it belongs to, such as the number of a ceremony.
 type Host interface {
 	// IsGuest reports whether Apply accepts statements of a node that is not in the committee.
 	IsGuest(id MemberID) bool

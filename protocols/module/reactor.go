@@ -8,10 +8,10 @@ import (
 
 // A Reactor is one member's private half of a module. It may read the module's state but must not modify it.
 //
-// A reactor tracks no progress. It is asked again whenever something has changed, and the caller sends whatever the
-// log does not yet reflect. The caller retains the returned bytes.
+// A reactor tracks no progress. It is asked again whenever something has changed, and the driver sends whatever the log
+// does not yet reflect. The driver retains the returned bytes.
 //
-// A reactor must not remember what the operator did, because an old disk would then do it again (R6).
+// A reactor must not store the operator's votes or requests, because a restored backup would then repeat them (R6).
 type Reactor interface {
 	// Desired returns the statements that the state does not yet reflect, and this member's present findings, most
 	// important first.

@@ -1,6 +1,6 @@
 package module
 
-// A Signer is a Reactor that uses the federation's keys. A signature comes into being when a threshold of members list
+// A Signer is a Reactor that uses the federation's keys. A signature is made when a threshold of members list
 // the same task. Tasks are declared rather than started, so they survive a restart and a switch of committees.
 type Signer interface {
 	// Signing returns all that this member should be signing now. A task that is no longer listed is cancelled. The
