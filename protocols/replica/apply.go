@@ -87,13 +87,13 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 	if d == nil || d.slot <= r.state.slot || r.stopped != nil {
 		return
 	}
-	before := r.state.ledger
+	before := r.state.logState
 	err := r.state.restore(d.root, d.blobs)
 	if isOutdated(err) {
 		return // The peer is behind or faulty.
 	}
 	if err != nil {
-		r.state.ledger = before
+		r.state.logState = before
 		r.stop(err, out)
 		return
 	}

@@ -39,8 +39,8 @@ type Config struct {
 	Date func() int64
 
 	// Nonce must be drawn at random at each start. It is how a process recognizes its own commands in the log. Without
-	// it, a member that catches up from an old disk would take an old command for its new one, and would leave the
-	// commands that the lost disk signed valid (R6).
+	// it, a restored member could mistake an old command in the log for the command that it has just sent. It would
+	// then stop sending too early, and later commands that it signed before the restore would stay valid (R6).
 	Nonce uint64
 
 	// Restored must be true at the first start after the database was restored from a backup. See agree.Config.

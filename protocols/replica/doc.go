@@ -13,6 +13,13 @@
 //
 // A replica keeps only recent entries. It restarts from a snapshot of the state, and so does a node that is too far
 // behind. A snapshot is a tree of blobs whose root hash is part of the next entry, so each blob is verified on arrival.
+// # Terms
+//
+//   - A proof is an entry together with its certificate; see [agree.VerifyProof].
+//   - An act is one call of the operator, such as [Replica.Vote]. It becomes one or more operations of a command.
+//   - A seat is a member's part in the agreement of the current committee.
+//   - The history is the recent part of the log that a node keeps. A checkpoint is a snapshot in the history.
+//   - A succession is a closing entry with the members that it names. The lineage is the list of all successions.
 //
 // # Guarantees
 //
@@ -30,7 +37,8 @@
 // The replicated state is in entry.go, state.go, execute.go, requests.go, findings.go, versions.go and snapshot.go.
 // A node's side begins in replica.go. It writes to the log in operator.go, reactors.go, review.go, relay.go and
 // reconcile.go; takes part in the agreement in seat.go and mempool.go; applies and stores the log in apply.go,
-// history.go, lineage.go and blobs.go; and exchanges it with peers in serve.go, follow.go and download.go.
+// history.go, lineage.go and blobs.go; and exchanges it with peers in serve.go, follow.go, download.go and
+// successions.go.
 //
 // Labels such as R4 refer to the numbered rules in docs/spec/replica.md.
 package replica

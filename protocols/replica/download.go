@@ -27,7 +27,7 @@ type downloader struct {
 	lineage *lineage
 	peers   peerTable
 
-	// isNeeded is true while this release cannot run the charter's versions any more, so it cannot apply slot 0 (U3).
+	// isNeeded is true while this release no longer runs the charter's versions, so it cannot apply slot 0 (U3).
 	isNeeded bool
 
 	// stuckSince is when a peer was first seen to have pruned stuckSlot, or protocols.Never if none has.

@@ -18,7 +18,7 @@ const (
 
 	// MaxStatementSize is the size in bytes of the largest statement of a member. It leaves room in a command for the
 	// most findings and votes.
-	MaxStatementSize = 224 << 10
+	MaxStatementSize = module.MaxStatementSize
 
 	// MaxGuestStatementSize is the size in bytes of the largest statement that members relay for a guest.
 	MaxGuestStatementSize = 8 << 10

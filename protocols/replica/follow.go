@@ -44,7 +44,7 @@ func (f *fetch) due(now protocols.Time, sources []module.MemberID, count int) ([
 	return ask, deadline
 }
 
-// done records that a peer owes no answer any more.
+// done records that a peer no longer owes an answer.
 func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
 
 // A follower fetches the entries and the decided findings that this node lacks (R9).

@@ -86,8 +86,8 @@ func (l *lineage) load(number uint64, value []byte) bool {
 	return entry != nil && entry.NextCommittee == l.newest().ID
 }
 
-// hasReleased reports whether a node has left the committee, and a later committee has decided one of the first applied
-// slots (M7).
+// hasReleased reports whether a node has left the committee, and a later committee has decided a slot below applied
+// (M7).
 func (l *lineage) hasReleased(id module.MemberID, applied uint64) bool {
 	for number, committee := range slices.Backward(l.committees) {
 		if committee.Has(id) {

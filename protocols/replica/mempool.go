@@ -73,7 +73,7 @@ func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
 // markApplied charges the author of an applied command and moves it to the end of the line.
 func (p mempool) markApplied(now protocols.Time, cmd *Command) {
 	q := &p[cmd.Author]
-	// A member that catches up applies many entries at once. That must not put their authors in debt.
+	// A member that catches up applies many entries at once. That must not take their authors' budgets below zero.
 	q.budget.Spend(now, min(cost(cmd), q.budget.Left(now)))
 	q.since = now
 	q.advance(cmd.Seq)

@@ -13,8 +13,8 @@ const (
 	maxQueuedBytes = 4 * MaxOpenBytes
 )
 
-// A Ticket identifies one act of the operator within this process. Tickets start at 1. An act that has a ticket ends
-// with a [Confirmed] event.
+// A Ticket identifies an act within this process. An act is one call of Open, Vote, Withdraw or Submit. Tickets start
+// at 1. An act that has a ticket ends with a [Confirmed] event.
 //
 // Acts enter the log in the order of the calls. They are held in memory only, so that an old disk cannot repeat them
 // (R6). If the process ends before the event, the result is unknown.
@@ -85,8 +85,9 @@ func (r *Replica) Withdraw(now protocols.Time, id module.RequestID) (Ticket, err
 	return r.act(now, requestOp(OpWithdraw, id))
 }
 
-// Submit makes a statement on behalf of the operator, such as the wish to leave. A guest of the module may call it too.
-// It returns ErrUnknownModule, ErrNotMember, ErrTooLarge, ErrBusy, or the reason why this replica has stopped.
+// Submit makes a statement on behalf of the operator, such as the announcement that it leaves. A guest of the module
+// may call it too. It returns ErrUnknownModule, ErrNotMember, ErrTooLarge, ErrBusy, or the reason why this replica has
+// stopped.
 func (r *Replica) Submit(now protocols.Time, name string, statement []byte) (Ticket, error) {
 	if r.stopped != nil {
 		return 0, r.stopped
@@ -159,8 +160,8 @@ func (o *operator) add(ops []Op) (Ticket, error) {
 
 func (o *operator) ops() []Op { return protocols.Map(o.queue, func(s step) Op { return s.op }) }
 
-// confirm takes the steps off the queue with which an applied command of this process begins. An act ends with its last
-// step or with the first step that the log has skipped.
+// confirm takes an applied command of this process. That command begins with a prefix of the queue, which confirm
+// removes. An act ends with its last step or with the first step that the log has skipped.
 func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 	done := 0
 	var ended Ticket
@@ -178,7 +179,8 @@ func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 	o.size = sizeOf(o.ops())
 }
 
-// abandonIf ends the acts that will not be sent any more. isLost must give the same answer for all steps of an act.
+// abandonIf ends the acts for which isLost is true, without sending them. isLost must give the same answer for all
+// steps of an act.
 func (o *operator) abandonIf(isLost func(Op) bool, reason error, out *Effects) {
 	var kept []step
 	for _, s := range o.queue {

@@ -38,8 +38,8 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 	ops = append(ops, r.reviewer.votes(now, acts, problems, out)...)
 	needed := ops
 
-	// Relays come last, because a guest can make the log skip what follows its statement (R3). Guests get only the
-	// upper half of this member's budget, and otherwise the room that a command pays for in any case (R8).
+	// Relays come last, because a guest can make the log skip what follows its statement (R3). Once half of this
+	// member's budget is spent, relays cause no command and only fill one up to minCommandCost (R8).
 	relays := r.relay.ops(r.state)
 	if surplusAt := r.mempool[r.seat.self].budget.When(authorBurst / 2); now >= surplusAt {
 		ops = fill(ops, relays, maxOpsSize)
@@ -57,8 +57,8 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 		deadline = min(deadline, heartbeatAt)
 	}
 
-	// While a command is pending, any other with its number may still be applied, with findings since dropped.
-	if blobs := r.history.blobs; r.seat.isCurrent && r.seat.pending == nil {
+	// While a command is pending, the log may apply an earlier version of it, whose findings must stay on disk.
+	if blobs := r.history.blobs; r.seat.hasFreshCommand && r.seat.pending == nil {
 		blobs.unpin(blobs.listed, r.state.findings[r.seat.self], out)
 	}
 	return deadline
@@ -83,7 +83,7 @@ func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
 	// sent is what the state will show of this member if it signs nothing more.
 	sent := r.seat.pending
 	if sent == nil {
-		if !r.seat.isCurrent {
+		if !r.seat.hasFreshCommand {
 			return true
 		}
 		sent = &Command{Findings: r.state.findings[r.seat.self]}
@@ -169,7 +169,7 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 	if cmd.Nonce != r.cfg.Nonce {
 		return
 	}
-	r.seat.isCurrent = true
+	r.seat.hasFreshCommand = true
 	r.reactors.lastCommand = now
 	r.operator.confirm(cmd.Ops, receipts, out)
 	for i, op := range cmd.Ops {
@@ -181,7 +181,7 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 	r.endRestored(out)
 }
 
-// endRestored records that no vote of a lost disk can count any more, or that the operator accepts the risk.
+// endRestored records that the votes of a lost disk can no longer count, or that the operator accepts the risk.
 func (r *Replica) endRestored(out *Effects) {
 	if r.isRestored {
 		r.isRestored = false

@@ -21,9 +21,9 @@ type seat struct {
 	// pending is the newest command that this process has signed, or nil if its sequence number has been used.
 	pending *Command
 
-	// isCurrent is true once a command of this process has been applied under this committee. Until then, a command
-	// that an earlier process signed may still be valid (R6).
-	isCurrent bool
+	// hasFreshCommand is true once a command of this process has been applied under this committee. Until then, a
+	// command that an earlier process signed may still be valid (R6).
+	hasFreshCommand bool
 
 	// proposeAt is when the next entry is due, or protocols.Never. Tick updates it.
 	proposeAt protocols.Time

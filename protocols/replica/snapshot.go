@@ -15,7 +15,7 @@ import (
 // This file turns the state into a snapshot and back. A snapshot is a tree of blobs (R9):
 //
 //	root     the hashes of the image's chunks; the hash of the root is the state hash
-//	image    the ledger and the modules' snapshots, which name the leaves by hash
+//	image    the logState and the modules' snapshots, which name the leaves by hash
 //	leaves   the chunks of the requests, and the modules' blobs
 //
 // An entry therefore certifies every byte of the state before it. A node can check each blob as it arrives, and no part
@@ -69,9 +69,9 @@ func (v *chunked) load(blobs blobSet) {
 
 // An image is the middle level of a snapshot.
 type image struct {
-	ledger  ledger
-	modules []moduleImage // the modules in force, in order
-	blobs   []module.Hash // what the modules list, in ascending order
+	logState logState
+	modules  []moduleImage // the modules in force, in order
+	blobs    []module.Hash // what the modules list, in ascending order
 }
 
 type moduleImage struct {
@@ -80,7 +80,7 @@ type moduleImage struct {
 }
 
 func (im *image) form(c *codec.Codec) {
-	im.ledger.form(c)
+	im.logState.form(c)
 	codec.List(c, 1, &im.modules, func(m *moduleImage) {
 		m.form(c)
 		codec.Bytes(c, 4, &m.snapshot)
@@ -90,7 +90,7 @@ func (im *image) form(c *codec.Codec) {
 
 // encode returns the image of the state.
 func (s *state) encode() chunked {
-	im := image{ledger: s.ledger, blobs: protocols.SortedIDs(s.blobs)}
+	im := image{logState: s.logState, blobs: protocols.SortedIDs(s.blobs)}
 	for _, v := range s.versions.inForce {
 		im.modules = append(im.modules, moduleImage{v, s.installed[v.Name].Snapshot()})
 	}
@@ -127,7 +127,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 		return nil, nil, errBadSnapshot
 	}
 	leaves := slices.Clone(im.blobs)
-	for _, body := range im.ledger.requests.bodies() {
+	for _, body := range im.logState.requests.bodies() {
 		leaves = append(leaves, body.hashes...)
 	}
 	if missing := blobs.missing(leaves); len(missing) > 0 {
@@ -154,7 +154,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 		}
 	}
 
-	s.ledger = im.ledger
+	s.logState = im.logState
 	for _, body := range s.requests.bodies() {
 		body.load(blobs)
 	}

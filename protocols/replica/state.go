@@ -19,7 +19,7 @@ type state struct {
 	// versions is the built-in module, which lists the modules in force. It is one of installed.
 	versions *versionTable
 
-	ledger
+	logState
 
 	// blobs holds the content of the blobs that the modules list. During an entry it also holds those put since.
 	blobs blobSet
@@ -30,8 +30,8 @@ type state struct {
 	next    module.Committee // what the next entry must name; the zero value if no committee is ready (M6)
 }
 
-// A ledger is the part of the state that belongs to no module.
-type ledger struct {
+// A logState is the part of the state that belongs to no module.
+type logState struct {
 	committee module.Committee
 	firstSlot uint64       // slot of the committee's first entry; at most slot
 	slot      uint64       // number of entries applied, which is also the slot of the next entry
@@ -40,7 +40,7 @@ type ledger struct {
 	requests  requestTable // the open requests
 }
 
-func (l *ledger) form(c *codec.Codec) {
+func (l *logState) form(c *codec.Codec) {
 	c.Fixed(l.committee.ID[:], l.committee.Federation[:])
 	codec.Int(c, 4, &l.committee.Number)
 	membersForm(c, &l.committee.Members)
@@ -51,7 +51,7 @@ func (l *ledger) form(c *codec.Codec) {
 }
 
 // install makes a committee the current one, from firstSlot on.
-func (l *ledger) install(committee module.Committee, firstSlot uint64) {
+func (l *logState) install(committee module.Committee, firstSlot uint64) {
 	l.committee = committee
 	l.firstSlot = firstSlot
 	l.seqs = make([]uint64, len(committee.Members))
@@ -59,7 +59,7 @@ func (l *ledger) install(committee module.Committee, firstSlot uint64) {
 }
 
 // decisions returns the findings that the commands of a valid entry would decide, without changing the state.
-func (l *ledger) decisions(commands []Command) []decision {
+func (l *logState) decisions(commands []Command) []decision {
 	return l.findings.with(commands).decisions(l.committee)
 }
 

@@ -11,13 +11,13 @@ import (
 // and it does not know the members that came later. The methods in this file let its driver fetch the closing entries
 // from any node, outside the links of members.
 
-// Committees returns all committees of which this node has a proof, indexed by number. The last one can be ahead of
-// [Replica.Committee]. The caller must not modify the result.
+// Committees returns the founders and all committees that a verified closing entry names, indexed by number. The last
+// one can be ahead of [Replica.Committee]. The caller must not modify the result.
 func (r *Replica) Committees() []module.Committee { return slices.Clip(r.lineage.committees) }
 
-// IsConfirmedBy reports whether a committee, or a successor of it, has certified the state. That the state has reached
-// the committee is not enough, because t members of any past committee can sign a false history whose closing entry
-// names it. The method can cost the verification of a certificate.
+// IsConfirmedBy reports whether a committee, or a successor of it, has certified the state. It is not enough that the
+// state names the committee as current: t members of any past committee can forge a history that ends in a closing
+// entry with the genuine committee's ID. The method can cost the verification of a certificate.
 func (r *Replica) IsConfirmedBy(committee module.Committee) bool {
 	slot := r.state.slot
 	if slot > r.history.first {
@@ -62,8 +62,9 @@ func (r *Replica) LearnSuccessions(data []byte) Effects {
 	return out
 }
 
-// IsReleased reports whether this node has departed and may switch off (M7). That is so after [Released]. It is also so
-// if the committee that took over from this node has a closing entry, because that is one of its certificates.
+// IsReleased reports whether this node has departed and may switch off (M7). It returns true after [Released]. It also
+// returns true if this node holds the closing entry of the first committee without it, because that entry has a
+// certificate of that committee.
 func (r *Replica) IsReleased() bool {
 	for number, committee := range slices.Backward(r.lineage.committees) {
 		if committee.Has(r.cfg.Self) {

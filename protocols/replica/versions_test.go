@@ -63,7 +63,7 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 		t.Errorf("Versions = %v, want the built-in module first and %v last", got, want)
 	}
 
-	// A new node cannot run the charter's version any more, although all entries are still there.
+	// A new node can no longer run the charter's version, although all entries are still there.
 	releases[4] = release{2, 3}
 	newcomer := c.addApplicant(0)
 	c.wantWait(newcomer, WaitSnapshot)
