@@ -26,9 +26,9 @@
 //	proposed --t prevotes--> locked --t precommits--> decided
 //	proposed, locked --t round changes--> a later round
 //
-// The signatures of a quorum under one vote are a certificate. A locked member prevotes another entry only if the
-// leader shows a prevote certificate for that entry from the round of the lock or later. No such certificate exists
-// if the locked entry was decided.
+// The signatures of a quorum under one vote are a certificate, and an entry with its precommit certificate is the proof
+// of its slot. A locked member prevotes another entry only if the leader shows a prevote certificate for that entry
+// from the round of the lock or later. No such certificate exists if the locked entry was decided.
 //
 // A member leaves a round when its timer expires, or at once if it has no connection to the leader. The timer runs only
 // while there is something to decide, so an idle committee sends nothing.
@@ -45,5 +45,5 @@
 //
 // Prevotes, precommits and locks: E. Buchman, J. Kwon, Z. Milosevic, The latest gossip on BFT consensus (2018). Round
 // changes that carry certificates: M. Castro, B. Liskov, Practical Byzantine fault tolerance (1999). The combination is
-// our own, and has no proof. test/model/agree.pml checks its safety for four members.
+// our own, and has no proof of correctness. test/model/agree.pml checks its safety for four members.
 package agree

@@ -29,10 +29,11 @@ func (m *Machine) resend(to int, out *Effects) {
 	}
 }
 
-// handleGreeting helps whichever of the two members is behind (A8). No exchange is endless: a member that is ahead
-// answers with a greeting only across a gap of several slots, and a member that is behind only across a gap of one.
+// handleGreeting helps whichever of the two members is behind (A8). Greetings cannot bounce for ever. The member that
+// is ahead answers with a greeting only if the gap is two slots or more, and the member that is behind only if the gap
+// is one slot.
 func (m *Machine) handleGreeting(from int, msg *message, out *Effects) {
-	if !m.foundInGreeting(from, msg.shown, out) {
+	if !m.checkShownVote(from, msg.shown, out) {
 		return
 	}
 	p := &m.peers[from]

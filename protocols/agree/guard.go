@@ -44,8 +44,9 @@ func (m *Machine) abstains() error {
 	return nil
 }
 
-// firstUnopened estimates the first slot that was not yet open when this process started. It takes f+1 peers to name a
-// slot, so faulty members alone cannot name a distant slot. It returns 0 until f+1 peers have greeted this process.
+// firstUnopened estimates the first slot that was not yet open when this process started. It uses the (f+1)-th highest
+// claim of the peers, so faulty members alone cannot raise the estimate. It returns 0 until f+1 peers have greeted this
+// process.
 func (m *Machine) firstUnopened() uint64 {
 	slots := protocols.Map(m.peers, func(p peer) uint64 { return p.firstUnopened })
 	slices.Sort(slots)
@@ -62,8 +63,8 @@ func (m *Machine) remembers(v *vote) bool {
 	return v.slot == m.slot && own.exists() && (own.round > v.round || own.matches(v))
 }
 
-// foundInGreeting handles the vote of this member that a peer shows. It returns false if the vote is forged.
-func (m *Machine) foundInGreeting(from int, v vote, out *Effects) bool {
+// checkShownVote handles the vote of this member that a peer shows. It returns false if the vote is forged.
+func (m *Machine) checkShownVote(from int, v vote, out *Effects) bool {
 	if m.remembers(&v) {
 		return true
 	}
@@ -73,21 +74,21 @@ func (m *Machine) foundInGreeting(from int, v vote, out *Effects) bool {
 	}
 	// The vote in a peer's first greeting was cast before this process started. A vote that is new in a later greeting
 	// was cast since, by another process.
-	m.foundOwnVote(v, m.peers[from].firstUnopened > 0, out)
+	m.abstainIfForgotten(v, m.peers[from].firstUnopened > 0, out)
 	return true
 }
 
-// foundInCertificate handles a genuine vote of this member in a certificate.
-func (m *Machine) foundInCertificate(v vote, out *Effects) {
+// checkCertifiedOwnVote handles a genuine vote of this member in a certificate.
+func (m *Machine) checkCertifiedOwnVote(v vote, out *Effects) {
 	// A forgotten precommit from before this process is harmless here, because its certificate decides the slot.
 	first := m.firstUnopened()
 	if sinceStart := first > 0 && v.slot >= first; sinceStart || v.kind == kindPrevote {
-		m.foundOwnVote(v, sinceStart, out)
+		m.abstainIfForgotten(v, sinceStart, out)
 	}
 }
 
-// foundOwnVote makes this member abstain if v, a genuine vote of its own, is missing from its records.
-func (m *Machine) foundOwnVote(v vote, sinceStart bool, out *Effects) {
+// abstainIfForgotten makes this member abstain if v, a genuine vote of its own, is missing from its records.
+func (m *Machine) abstainIfForgotten(v vote, sinceStart bool, out *Effects) {
 	g := &m.guard
 	if m.remembers(&v) || v.slot < max(g.abstainBelow, g.vouchedBelow) {
 		return

@@ -112,7 +112,7 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 		return x
 	case Never:
 		m.ballots[0][leader].proposal = nil
-		m.convict(leader, FaultInvalidEntry, out)
+		m.distrust(leader, FaultInvalidEntry, out)
 	case NotYet: // The next Tick asks again.
 	}
 	return nil

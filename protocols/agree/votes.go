@@ -13,7 +13,7 @@ type ballot struct {
 	precommit   heldVote // in this member's own ballot, the lock
 	proposal    *entry   // the entry that came with the prevote, if the member led that round
 	roundChange uint32   // the latest round that the member asked for, or 0
-	convicted   bool     // the member was caught in a fault, so its certificates and second votes are ignored
+	distrusted  bool     // the member was caught in a fault, so its certificates and second votes are ignored
 }
 
 // A heldVote is verified only when a quorum needs it, so a third of all votes cost no signature check.
@@ -55,9 +55,9 @@ func (m *Machine) ballot(member int, slot uint64) *ballot {
 // own returns this member's ballot in the open slot.
 func (m *Machine) own() *ballot { return &m.ballots[0][m.self] }
 
-// convict reports a fault, after which the member can cause no more checks of certificates in the open slot.
-func (m *Machine) convict(member int, fault string, out *Effects) {
-	m.ballots[0][member].convicted = true
+// distrust reports a fault, after which the member can cause no more checks of certificates in the open slot.
+func (m *Machine) distrust(member int, fault string, out *Effects) {
+	m.ballots[0][member].distrusted = true
 	out.Blame(m.cfg.Members[member], fault, "")
 }
 
@@ -84,7 +84,7 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 		if msg.kind == kindPrevote {
 			b.proposal = msg.entry
 		}
-	case msg.round < held.round || b.convicted:
+	case msg.round < held.round || b.distrusted:
 	case msg.hash == held.hash:
 		if msg.entry != nil {
 			b.proposal = msg.entry
@@ -93,7 +93,7 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 		// If two processes run with the peer's identity, this greeting shows the sender the other's vote (A10).
 		m.greetWith(from, held.vote, out)
 		if !m.checkVote(from, msg.vote, out) {
-			b.convicted = true
+			b.distrusted = true
 			out.Blame(m.cfg.Members[from], FaultBadSignature, "")
 		}
 	}
@@ -165,11 +165,11 @@ func (m *Machine) findEntry(h hash) []byte {
 
 // checkCertificate reports whether x, which came from a peer, has a quorum's votes of this kind for this slot.
 func (m *Machine) checkCertificate(from int, kind kind, slot uint64, x *entry, out *Effects) bool {
-	if m.ballots[0][from].convicted {
+	if m.ballots[0][from].distrusted {
 		return false
 	}
 	if !x.hasQuorum(len(m.peers), kind, slot, func(i int, v vote) bool { return m.checkVote(i, v, out) }) {
-		m.convict(from, FaultBadCertificate, out)
+		m.distrust(from, FaultBadCertificate, out)
 		return false
 	}
 	return true
@@ -190,11 +190,11 @@ func (m *Machine) checkVote(member int, v vote, out *Effects) bool {
 	}
 	switch {
 	case member == m.self:
-		m.foundInCertificate(v, out)
+		m.checkCertifiedOwnVote(v, out)
 	case held.vote == v:
 		held.verified = true
-	case held.conflicts(&v) && !b.convicted:
-		b.convicted = true
+	case held.conflicts(&v) && !b.distrusted:
+		b.distrusted = true
 		if held.verified || m.verify(member, &held.vote) {
 			held.verified = true
 			m.reportDoubleVote(member, doubleVote{held.vote, v}, out)
