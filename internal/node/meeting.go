@@ -43,8 +43,8 @@ type Founder struct {
 // An asker sends one question to the meeting and returns the answer.
 type asker func(ctx context.Context, question []byte) ([]byte, error)
 
-// Start hosts a meeting of so many founders, and calls show with the code that the others need. It returns once all
-// founders have stored the charter, or a while after this founder has.
+// Start hosts a meeting of the given number of founders, and calls show with the code that the others need. It returns
+// once all founders have stored the charter, or at most 30 seconds after this founder has stored it.
 func (f Founder) Start(ctx context.Context, name, network string, founders int, show func(code string)) error {
 	keys, card, err := f.prepare()
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 const (
 	// DefaultPort is the TCP port on which a member listens unless it is told otherwise.
 	DefaultPort = 9470
 
-	maxCardAddrs = 8
-	agent        = "frostfed"
+	agent = "frostfed"
 )
 
 // Network says how a member meets the other members. All addresses are multiaddrs.
@@ -129,7 +129,7 @@ func (n Network) cardAddrs() ([]string, error) {
 		}
 	}
 	var texts []string
-	for _, a := range addrs[:min(len(addrs), maxCardAddrs)] {
+	for _, a := range addrs[:min(len(addrs), membership.MaxCardAddrs)] {
 		texts = append(texts, a.String())
 	}
 	return texts, err

@@ -149,7 +149,7 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 		pc.MemberAddrs[id] = slices.DeleteFunc(slices.Clone(card.Addrs), isUnusable)
 	}
 	if invitation != nil {
-		// They are no seeds, because seeds are dialed and trusted with a member's quota for ever.
+		// The invitation's addresses do not become seeds, because a seed keeps a member's quota even after it has left.
 		for _, text := range invitation.Addrs {
 			if info, err := peer.AddrInfoFromString(text); err == nil && len(info.Addrs) > 0 {
 				pc.MemberAddrs[info.ID] = append(pc.MemberAddrs[info.ID], info.Addrs[0].String())
@@ -199,14 +199,11 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 			addrs = append(addrs, p.Addr+"/p2p/"+peer.ID(p.ID).String())
 		}
 	}
-	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > maxInvitationAddr })
+	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > membership.MaxInvitationAddrSize })
 	cards := protocols.Map(status.Members, func(p daemon.Peer) *membership.Card { return p.Card })
 	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
 	return membership.NewInvitation(n.Charter, status.Committee.Number, cards, addrs)
 }
-
-// maxInvitationAddr is the length of the longest address that an invitation can hold.
-const maxInvitationAddr = 255
 
 // recordStore is the part of a database that the daemon uses.
 type recordStore struct{ *store.Store }

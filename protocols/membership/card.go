@@ -21,12 +21,14 @@ const (
 	tagCard     = "frostfed/v1/card"
 
 	maxNameSize = 32
-	maxAddrs    = 8
 	maxAddrSize = 128
 
 	// maxCardSize is the size of a card with the longest name and addresses.
-	maxCardSize = 1 + 1 + maxNameSize + 32 + 33 + 32 + 32 + 8 + 1 + maxAddrs*(1+maxAddrSize) + 3*64
+	maxCardSize = 1 + 1 + maxNameSize + 32 + 33 + 32 + 32 + 8 + 1 + MaxCardAddrs*(1+maxAddrSize) + 3*64
 )
+
+// MaxCardAddrs is the largest number of addresses on a card.
+const MaxCardAddrs = 8
 
 // Errors about cards. They are wrapped with the name of the field that is wrong.
 var (
@@ -196,8 +198,8 @@ func (c *Card) checkFields() error {
 	if err := CheckName(c.Name); err != nil {
 		return err
 	}
-	if len(c.Addrs) > maxAddrs {
-		return fmt.Errorf("%w: it has %d addresses, and the limit is %d", ErrCard, len(c.Addrs), maxAddrs)
+	if len(c.Addrs) > MaxCardAddrs {
+		return fmt.Errorf("%w: it has %d addresses, and the limit is %d", ErrCard, len(c.Addrs), MaxCardAddrs)
 	}
 	for _, addr := range c.Addrs {
 		if !isMultiaddr(addr, maxAddrSize) {

@@ -17,11 +17,12 @@ const (
 	checksumSize     = 4
 
 	// MaxInvitationAddrs is the largest number of addresses in an invitation, apart from those in its cards.
-	MaxInvitationAddrs    = 64
-	maxInvitationAddrSize = 255
+	MaxInvitationAddrs = 64
+	// MaxInvitationAddrSize is the length in bytes of the longest such address.
+	MaxInvitationAddrSize = 255
 
 	maxInvitationSize = MaxCharterSize + 4 + 1 + protocols.MaxMembers*(1+maxCardSize) +
-		1 + MaxInvitationAddrs*(1+maxInvitationAddrSize) + checksumSize
+		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + checksumSize
 )
 
 // ErrInvitation is wrapped by all errors about invitations.
@@ -104,8 +105,8 @@ func (v *Invitation) verify() error {
 		return fmt.Errorf("it has %d addresses, and the limit is %d", len(v.Addrs), MaxInvitationAddrs)
 	}
 	for _, addr := range v.Addrs {
-		if !isMultiaddr(addr, maxInvitationAddrSize) {
-			return fmt.Errorf("%.40q is not a multiaddr of at most %d bytes", addr, maxInvitationAddrSize)
+		if !isMultiaddr(addr, MaxInvitationAddrSize) {
+			return fmt.Errorf("%.40q is not a multiaddr of at most %d bytes", addr, MaxInvitationAddrSize)
 		}
 	}
 	if err := v.Charter.verify(); err != nil {

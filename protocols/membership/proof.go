@@ -8,9 +8,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxProofSize is the size in bytes of the largest statement that a command of the log can carry (R3).
-const maxProofSize = 224 << 10
-
 // proofOf verifies evidence, and returns the statement that puts it into the log.
 func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 	verdict, err := e.Verify(m.verify)
@@ -23,8 +20,8 @@ func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 	return message{op: opProof, node: verdict.Culprit, offence: verdict.Kind, evidence: e.Bytes()}, nil
 }
 
-// isNews reports whether a proof would change the state.
-func (m *Module) isNews(proof message) bool {
+// isNewOffence reports whether a proof would change the state.
+func (m *Module) isNewOffence(proof message) bool {
 	n := m.active(proof.node)
 	return n != nil && !n.hasCause(Cause{Reason: Cheated, Offence: proof.offence})
 }
@@ -33,13 +30,14 @@ func (m *Module) isNews(proof message) bool {
 //
 // Verifying evidence can take seconds, and a faulty member could ask for it with every command. So a proof that would
 // change nothing is not verified, which is why the statement names the culprit and the offence in front of the
-// evidence. Nor is any proof of a node that has sent a false proof before: an honest member verifies what it sends.
+// evidence. The module also verifies no proof from a node that has sent a false proof before, because an honest member
+// verifies what it sends.
 func (m *Module) applyProof(env module.Env, from module.MemberID, claim message) error {
 	sender := m.active(from)
 	switch {
 	case sender == nil:
 		return ErrUnknownNode
-	case !m.isNews(claim):
+	case !m.isNewOffence(claim):
 		return nil
 	case sender.sentFalseProof:
 		return fmt.Errorf("%w: %s has sent a false proof before", module.ErrForged, sender.Card.Name)

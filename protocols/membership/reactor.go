@@ -96,7 +96,7 @@ func (r *Reactor) Heard(now protocols.Time, id module.MemberID) {
 // ignores evidence that would change nothing, such as evidence against a former node.
 func (r *Reactor) Report(e *evidence.Evidence) error {
 	proof, err := r.state.proofOf(e)
-	if err != nil || !r.state.isNews(proof) {
+	if err != nil || !r.state.isNewOffence(proof) {
 		return err
 	}
 	key := proofKey(proof)
@@ -113,7 +113,7 @@ func (r *Reactor) Report(e *evidence.Evidence) error {
 }
 
 func fitsCommand(proof message) bool {
-	return 1+1+len(proof.node)+1+len(proof.offence)+len(proof.evidence) <= maxProofSize
+	return 1+1+len(proof.node)+1+len(proof.offence)+len(proof.evidence) <= module.MaxStatementSize
 }
 
 // Handle ignores its input, because reactors of this module do not talk to each other.
@@ -140,7 +140,7 @@ func (r *Reactor) Advance(local module.Local) (effects module.Effects, changed b
 func (r *Reactor) forgetProofs() (deletions []protocols.Record) {
 	var needed []message
 	for _, proof := range r.proofs {
-		if r.state.isNews(proof) {
+		if r.state.isNewOffence(proof) {
 			needed = append(needed, proof)
 		} else {
 			deletions = append(deletions, protocols.Record{Key: proofKey(proof), Deferred: true})
@@ -159,7 +159,7 @@ func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	// The log may have applied a probe since the last Advance. Without this update it would be sent twice.
 	r.watchdog.update(local, r.state, r.owing())
 
-	isDue := func(proof message) bool { return r.state.isNews(proof) && fitsCommand(proof) }
+	isDue := func(proof message) bool { return r.state.isNewOffence(proof) && fitsCommand(proof) }
 	if i := slices.IndexFunc(r.proofs, isDue); i >= 0 {
 		statements = append(statements, r.proofs[i].encode())
 	}

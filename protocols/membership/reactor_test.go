@@ -320,7 +320,7 @@ func TestReportedProofIsKeptUntilTheLogHasIt(t *testing.T) {
 func TestProofThatIsTooLargeIsLeftToTheOperators(t *testing.T) {
 	o := newObserver(newBench(t, 5), 1, 2, 3, 4)
 	large := o.proofAgainst(1)
-	large.evidence = make([]byte, maxProofSize)
+	large.evidence = make([]byte, module.MaxStatementSize)
 	o.disk.Commit([]protocols.Record{{Key: proofKey(large), Value: large.encode()}})
 	o.restart()
 	o.wantWait(WaitProofTooLarge, 1)

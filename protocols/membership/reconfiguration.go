@@ -90,8 +90,8 @@ func (m *Module) eligible() nodes {
 	return m.applicants.filter(func(n *Node) bool { return n.passedGate })
 }
 
-// chooseTarget returns the staying members with as many applicants as is safe (M4). Nothing is known yet about the
-// applicants, so together with f faulty members they must stay below the target's threshold.
+// chooseTarget returns the staying members with as many applicants as is safe (M4). All applicants could be faulty, so
+// together with f faulty members they must stay below the target's threshold.
 func (m *Module) chooseTarget() []module.MemberID {
 	f, eligible := protocols.MaxFaulty(len(m.members)), m.eligible()
 	for count := min(max(1, f), len(eligible)); ; count-- {

@@ -25,11 +25,11 @@ type stopwatch struct {
 
 // allowance returns how much time may be provisional. It is 0 once the time-out has expired.
 func (w *stopwatch) allowance(timeout protocols.Time) protocols.Time {
-	return max(0, min(sliceOf(timeout), timeout-w.confirmed))
+	return max(0, min(twelfthOf(timeout), timeout-w.confirmed))
 }
 
-// sliceOf returns a twelfth of a time-out, rounded up.
-func sliceOf(timeout protocols.Time) protocols.Time { return (timeout-1)/confirmations + 1 }
+// twelfthOf returns a twelfth of a time-out, rounded up.
+func twelfthOf(timeout protocols.Time) protocols.Time { return (timeout-1)/confirmations + 1 }
 
 // update adds the time since the last update if the stopwatch was running, and then starts or stops it.
 func (w *stopwatch) update(now, timeout protocols.Time, run bool) {

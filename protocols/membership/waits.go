@@ -71,10 +71,11 @@ func (r *Reactor) unremovable() []module.MemberID {
 	return ids
 }
 
-// quiet returns the members that have been silent for two slices of the time-out. An idle member is silent for one.
+// quiet returns the members that have been silent for a sixth of the time-out. An idle member can be silent for a
+// twelfth.
 func (r *Reactor) quiet() (ids []module.MemberID) {
 	for _, t := range r.watchdog.timers {
-		if t.reason == Silent && t.elapsed() >= 2*sliceOf(r.watchdog.timeouts.Silence) {
+		if t.reason == Silent && t.elapsed() >= 2*twelfthOf(r.watchdog.timeouts.Silence) {
 			ids = append(ids, t.node)
 		}
 	}

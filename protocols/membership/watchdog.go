@@ -14,9 +14,9 @@ const (
 	day                 = 24 * hour
 )
 
-// Timeouts holds one member's patience with other nodes, in milliseconds (M3). A zero field means the default, which
-// suits mainnet, and protocols.Never turns a time-out off. Members need not use the same values, because a time-out
-// only leads to a vote.
+// Timeouts says how long a member waits for another node before it votes for a removal, in milliseconds (M3). A zero
+// field means the default, which suits mainnet, and protocols.Never turns a time-out off. Members need not use the same
+// values, because a time-out only leads to a vote.
 type Timeouts struct {
 	// Silence is how long a member may send nothing. The default is three days.
 	Silence protocols.Time
@@ -37,7 +37,7 @@ func (t Timeouts) withDefaults() Timeouts {
 	}
 }
 
-// A charge is a reason for which a node can become overdue.
+// A charge names a node and a reason for which it can become overdue. Each charge has one timer.
 type charge struct {
 	node      module.MemberID
 	admission uint64
@@ -160,7 +160,7 @@ func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 	}
 	if isDue {
 		w.saved = copyStarted(w.timers)
-		w.checkpointAt = now + sliceOf(min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps))
+		w.checkpointAt = now + twelfthOf(min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps))
 	}
 	record := protocols.Record{Key: timersKey, Value: codec.Write(timersForm(&w.saved)), Deferred: !w.mustSync}
 	w.mustSync = false
