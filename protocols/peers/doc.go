@@ -13,6 +13,8 @@
 //
 // Messages on one protocol arrive once and in order. If some may have been lost, the sender gets an [Up] event and
 // should send again what that peer still needs.
+// A neighbour is a peer with a direct link. A conversation is the state that package acked keeps for one peer: its
+// sequence numbers and its unacknowledged messages.
 //
 // # Changing rosters
 //
@@ -21,7 +23,7 @@
 //
 //  1. A conversation does not depend on the roster. It lasts as long as the peer is in the roster or has a direct link,
 //     so no roster change interrupts two neighbours. A neighbour outside the roster can use only [protocols.Log],
-//     whose entries prove themselves.
+//     whose entries carry certificates.
 //  2. Forwarding happens among nodes with equal rosters. A node builds a new overlay for each roster, and announces the
 //     roster's hash to its neighbours. A link joins the overlay when both ends have announced the same hash.
 //  3. A node reports [Up] for a neighbour with another roster: when its own roster changes, and then every 15 seconds.

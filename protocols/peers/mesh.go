@@ -106,7 +106,7 @@ type forwardedFrame struct {
 	frame    []byte
 }
 
-func (f *forwardedFrame) encoding(c *codec.Codec) {
+func (f *forwardedFrame) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &f.protocol)
 	c.Rest(&f.frame)
 }
@@ -135,7 +135,7 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 		}
 		// With each time-out the overlay tries harder: one route, then disjoint routes, then a flood.
 		plaintext := forwardedFrame{frame.Protocol, frame.Body}
-		m.handleSealed(now, m.mesh.sealed.Send(now, frame.To, codec.Write(plaintext.encoding), stats.Attempts), e)
+		m.handleSealed(now, m.mesh.sealed.Send(now, frame.To, codec.Write(plaintext.form), stats.Attempts), e)
 	}
 }
 
@@ -147,7 +147,7 @@ func (m *Machine) handleSealed(now protocols.Time, effects sealed.Effects, e *Ef
 			m.handleOverlay(now, m.mesh.overlay.Originate(now, event.To, event.Body, event.Try), e)
 		case sealed.Opened:
 			var plaintext forwardedFrame
-			if codec.Read(event.Body, plaintext.encoding) {
+			if codec.Read(event.Body, plaintext.form) {
 				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
 			} else {
 				e.Blame(event.From, FaultMalformed, "the encrypted message holds no frame")

@@ -22,7 +22,7 @@ const (
 type peer struct {
 	id protocols.NodeID
 
-	// These are the facts. Machine.update must be called after each change.
+	// These fields are the inputs. Machine.update must be called after each change.
 	inRoster bool // set by SetRoster
 	linked   bool // set by LinkUp and LinkDown
 	routed   bool // the current overlay knows a route
@@ -30,7 +30,7 @@ type peer struct {
 	stalled  bool // package acked has reported that the peer does not acknowledge
 	resend   bool // the caller must get an Up event, even if the peer is up already
 
-	// These fields follow from the facts. Machine.update keeps them current.
+	// These fields follow from the inputs. Machine.update keeps them current.
 	path Path // where frames go, whether or not the peer answers
 	up   bool // the last event was Up
 
@@ -95,7 +95,7 @@ func (m *Machine) removeStrangers() {
 	})
 }
 
-// update acts on changed facts about a peer: it chooses the path, and reports whether the peer is up.
+// update recomputes the path of a peer, and emits Up or Down if that is due.
 func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	m.updateOverlayLink(now, p, e)
 	if best := p.bestPath(); best != p.path {
@@ -128,7 +128,8 @@ func (p *peer) bestPath() Path {
 
 // setPath starts to use a path, and repeats on it what is unacknowledged.
 func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
-	// A new link is no reason to doubt a peer. A lost link is: the overlay learns of a crash only seconds later.
+	// A peer that gains a direct link stays up. A peer that loses its link must answer again first, because it may have
+	// crashed, which the overlay learns only seconds later.
 	p.path, p.heard, p.probeAt = path, p.heard && path == Direct, protocols.Never
 	if path == Unreachable {
 		m.acked.PeerDown(now, p.id)

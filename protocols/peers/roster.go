@@ -89,7 +89,7 @@ type announcement struct {
 	incarnation uint64
 }
 
-func (a *announcement) encoding(c *codec.Codec) {
+func (a *announcement) form(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(a.roster[:])
 	codec.Int(c, 8, &a.incarnation)
@@ -101,12 +101,12 @@ func (m *Machine) hasOtherRoster(p *peer) bool {
 }
 
 func (m *Machine) announce(now protocols.Time, p *peer) {
-	m.acked.Send(now, p.id, announcements, codec.Write(m.announcement.encoding))
+	m.acked.Send(now, p.id, announcements, codec.Write(m.announcement.form))
 }
 
 func (m *Machine) receiveAnnouncement(now protocols.Time, p *peer, body []byte, e *Effects) {
 	var a announcement
-	if !codec.Read(body, a.encoding) {
+	if !codec.Read(body, a.form) {
 		e.Blame(p.id, FaultMalformed, "the announcement does not decode")
 		return
 	}

@@ -23,7 +23,7 @@ type accusation struct {
 	dealing [32]byte
 }
 
-func (a *accusation) encoding(c *codec.Codec) {
+func (a *accusation) form(c *codec.Codec) {
 	c.Next(chilldkg.ComplaintSize, &a.body)
 	c.Fixed(a.dealing[:])
 }
@@ -35,7 +35,7 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 	for _, dealer := range dealers {
 		if body, err := r.Complain(hostSecret, dealer, aux); err == nil {
 			a := accusation{body: body, dealing: notary.Hash(dealings[dealer].payload)}
-			complaint = codec.Append(complaint, a.encoding)
+			complaint = codec.Append(complaint, a.form)
 		}
 	}
 	return complaint
@@ -44,7 +44,7 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 // parseComplaint returns the accusations in a complaint, or false if no honest author would have sent it.
 func (s *session) parseComplaint(author int, complaint []byte) ([]accusation, bool) {
 	var list []accusation
-	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.encoding(c) }) })
+	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.form(c) }) })
 	if !ok || len(list) == 0 {
 		return nil, false
 	}
@@ -68,7 +68,7 @@ type verdict struct {
 
 // judge returns at least one verdict for any complaint. It uses only delivered broadcasts, so all honest nodes agree.
 func (s *session) judge(notary Notary, author int, complaint broadcast, dealings []broadcast) []verdict {
-	p := proof{form: formComplaint, sender: author, broadcast: complaint}
+	p := proof{claim: claimComplaint, sender: author, broadcast: complaint}
 	accusations, ok := s.parseComplaint(author, complaint.payload)
 	if !ok {
 		return []verdict{{author, FaultComplaint, s.encodeProof(p)}}
@@ -81,7 +81,7 @@ func (s *session) judge(notary Notary, author int, complaint broadcast, dealings
 			verdicts = append(verdicts, verdict{author, FaultComplaint, nil})
 			continue
 		}
-		p.form, p.accused, p.dealing = formAccusation, a.accused, dealing
+		p.claim, p.accused, p.dealing = claimAccusation, a.accused, dealing
 		culprit, kind := s.judgeAccusation(author, a, dealing.payload)
 		verdicts = append(verdicts, verdict{culprit, kind, s.encodeProof(p)})
 	}

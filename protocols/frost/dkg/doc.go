@@ -12,7 +12,7 @@
 //  1. Its dealing: commitments to a random polynomial, and an encrypted share for every participant.
 //  2. Its response, once all n dealings are delivered and well formed. If its shares match the commitments, the
 //     response is a signature on the sum of the dealings. Otherwise it is a complaint, which lets everybody decrypt
-//     the disputed shares and see who lied.
+//     the disputed shares and see whether the dealer or the accuser has cheated.
 //
 // The sum of the dealings and the n signatures form the record. A record is public and certifies itself:
 // [VerifyRecord] computes the public key from it, and [RecoverShare] computes the secret share of a participant from

@@ -25,7 +25,7 @@ func (c *ceremony) accuse(author, accused int, dealing []byte) []byte {
 	body[3], body[7] = byte(author), byte(accused)
 	copy(body[8:], c.Participants[0].HostKey[:])
 	a := accusation{body: body, dealing: testNotary.Hash(dealing)}
-	return codec.Write(a.encoding)
+	return codec.Write(a.form)
 }
 
 func TestMalformedDealingConvictsItsSender(t *testing.T) {
@@ -186,7 +186,7 @@ func TestOnlyTheOwnerOfAnUnusableShareOwes(t *testing.T) {
 	}
 }
 
-// genuineProofs returns a ceremony in which participant 1 deals a bad share to participant 2, and a proof of each form
+// genuineProofs returns a ceremony in which participant 1 deals a bad share to participant 2, and a proof of each claim
 // against participant 1.
 func genuineProofs(tb testing.TB) (*ceremony, [][]byte) {
 	c := newCeremony(tb, testParams(Bitcoin, 3), 1)
@@ -196,9 +196,9 @@ func genuineProofs(tb testing.TB) (*ceremony, [][]byte) {
 	complaint, signature := c.sign(1, partComplaint, junk), testNotary.receipt(c.sign(1, partSignature, junk))
 	return c, [][]byte{
 		c.nodes[0].faults[0].Proof,
-		c.encodeProof(proof{form: formDealing, sender: 1, broadcast: c.sign(1, partDealing, junk)}),
-		c.encodeProof(proof{form: formComplaint, sender: 1, broadcast: complaint}),
-		c.encodeProof(proof{form: formSigned, sender: 1, broadcast: complaint, signature: signature}),
+		c.encodeProof(proof{claim: claimDealing, sender: 1, broadcast: c.sign(1, partDealing, junk)}),
+		c.encodeProof(proof{claim: claimComplaint, sender: 1, broadcast: complaint}),
+		c.encodeProof(proof{claim: claimSigned, sender: 1, broadcast: complaint, signature: signature}),
 	}
 }
 
@@ -222,12 +222,13 @@ func TestHonestBroadcastsProveNothing(t *testing.T) {
 	complaint := c.sign(2, partComplaint, c.payload(2, partComplaint))
 	secret := hostSecret(1)
 	second := c.sign(1, partDealing, must(c.scheme.Deal(secret[:], c.id, secret[:])))
+	receipt := testNotary.receipt(dealing)
 	for name, p := range map[string]proof{
-		"dealing":                    {form: formDealing, broadcast: dealing},
-		"complaint":                  {form: formComplaint, broadcast: complaint},
-		"complaint as dealing":       {form: formDealing, broadcast: complaint},
-		"dealing as signature":       {form: formSigned, broadcast: complaint, signature: testNotary.receipt(dealing)},
-		"the cheat's second dealing": {form: formAccusation, broadcast: complaint, accused: 1, dealing: second},
+		"dealing":                    {claim: claimDealing, broadcast: dealing},
+		"complaint":                  {claim: claimComplaint, broadcast: complaint},
+		"complaint as dealing":       {claim: claimDealing, broadcast: complaint},
+		"dealing as signature":       {claim: claimSigned, broadcast: complaint, signature: receipt},
+		"the cheat's second dealing": {claim: claimAccusation, broadcast: complaint, accused: 1, dealing: second},
 	} {
 		p.sender = 2
 		if got, err := VerifyProof(c.Participants, testNotary, c.encodeProof(p)); !errors.Is(err, ErrProof) {

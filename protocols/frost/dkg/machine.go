@@ -163,8 +163,9 @@ func (m *Machine) Done(jobID string, result any) Effects {
 // Record returns the record, or nil until all participants have signed. The caller must not modify it.
 func (m *Machine) Record() []byte { return m.record }
 
-// Waiting returns the participants that owe a step now, in order. A step is owed from when all that it needs is there
-// until it is done right, so a convicted participant keeps owing. Nobody owes anything once the record exists.
+// Waiting returns the participants that owe a step now, in order. A participant owes a step from when it has all inputs
+// for it until it has broadcast a valid message, so a convicted participant keeps owing. Nobody owes anything once the
+// record exists.
 func (m *Machine) Waiting() []protocols.NodeID {
 	if m.record != nil {
 		return nil

@@ -42,7 +42,7 @@ type receipt struct {
 	sig  [signatureSize]byte
 }
 
-func (r *receipt) encoding(c *codec.Codec) { c.Fixed(r.hash[:], r.sig[:]) }
+func (r *receipt) form(c *codec.Codec) { c.Fixed(r.hash[:], r.sig[:]) }
 
 func (n Notary) receipt(b broadcast) receipt { return receipt{hash: n.Hash(b.payload), sig: b.sig} }
 
@@ -53,60 +53,60 @@ func (s *session) signed(notary Notary, sender int, p part, r receipt) bool {
 
 // A proof is a signed broadcast with all that an outsider needs to judge it:
 //
-//	version u8=4 | form u8 | ceremony [32] | suite u8 | threshold u8 | sender u8 | signature [64] | payload u24+bytes
+//	version u8=4 | claim u8 | ceremony [32] | suite u8 | threshold u8 | sender u8 | signature [64] | payload u24+bytes
 //
-// The fields of the form follow. The ceremony, the suite and the threshold determine the topic, so the sender's
+// The fields of the claim follow. The ceremony, the suite and the threshold determine the topic, so the sender's
 // signature covers them.
 type proof struct {
-	form      form
+	claim     claim
 	params    Params // without the participants, which the verifier supplies
 	sender    int
 	broadcast broadcast
 
-	accused   int       // formAccusation: u8
-	dealing   broadcast // formAccusation: the dealing that the accusation names, encoded like the first broadcast
-	signature receipt   // formSigned: the sender's broadcast of its signature
+	accused   int       // claimAccusation: u8
+	dealing   broadcast // claimAccusation: the dealing that the accusation names, encoded like the first broadcast
+	signature receipt   // claimSigned: the sender's broadcast of its signature
 }
 
 const proofVersion = 4
 
-// A form tells what a proof claims about its broadcast.
-type form uint8
+// A claim is what a proof asserts about its broadcast.
+type claim uint8
 
 const (
-	formDealing    form = iota + 1 // it is a malformed dealing
-	formComplaint                  // it is a malformed complaint
-	formAccusation                 // it is a complaint, and one accusation convicts the sender or the accused
-	formSigned                     // it is a complaint, and the sender has also broadcast a signature
+	claimDealing    claim = iota + 1 // it is a malformed dealing
+	claimComplaint                   // it is a malformed complaint
+	claimAccusation                  // it is a complaint, and one accusation convicts the sender or the accused
+	claimSigned                      // it is a complaint, and the sender has also broadcast a signature
 )
 
-func (p *proof) encoding(c *codec.Codec) {
+func (p *proof) form(c *codec.Codec) {
 	c.Const(proofVersion)
-	codec.Int(c, 1, &p.form)
+	codec.Int(c, 1, &p.claim)
 	c.Fixed(p.params.Ceremony[:])
 	codec.Int(c, 1, &p.params.Suite)
 	codec.Int(c, 1, &p.params.Threshold, &p.sender)
-	p.broadcast.encoding(c)
-	switch p.form {
-	case formDealing, formComplaint:
-	case formAccusation:
+	p.broadcast.form(c)
+	switch p.claim {
+	case claimDealing, claimComplaint:
+	case claimAccusation:
 		codec.Int(c, 1, &p.accused)
-		p.dealing.encoding(c)
-	case formSigned:
-		p.signature.encoding(c)
+		p.dealing.form(c)
+	case claimSigned:
+		p.signature.form(c)
 	default:
 		c.Check(false)
 	}
 }
 
-func (b *broadcast) encoding(c *codec.Codec) {
+func (b *broadcast) form(c *codec.Codec) {
 	c.Fixed(b.sig[:])
 	codec.Bytes(c, 3, &b.payload) // reliable broadcast carries less than 2^24 bytes
 }
 
 func (s *session) encodeProof(p proof) []byte {
 	p.params = s.Params
-	return codec.Write(p.encoding)
+	return codec.Write(p.form)
 }
 
 // A Conviction is what a proof shows.
@@ -126,7 +126,7 @@ var errUnsigned = errors.New("a broadcast has an invalid signature")
 // order, and a notary for its broadcasts.
 func VerifyProof(participants []Member, notary Notary, encoded []byte) (Conviction, error) {
 	var p proof
-	if !codec.Read(encoded, p.encoding) || p.sender >= len(participants) {
+	if !codec.Read(encoded, p.form) || p.sender >= len(participants) {
 		return Conviction{}, fmt.Errorf("%w: malformed", ErrProof)
 	}
 	p.params.Participants = participants
@@ -143,29 +143,29 @@ func VerifyProof(participants []Member, notary Notary, encoded []byte) (Convicti
 
 func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string, err error) {
 	topic := partComplaint
-	if p.form == formDealing {
+	if p.claim == claimDealing {
 		topic = partDealing
 	}
 	if !s.signed(notary, p.sender, topic, notary.receipt(p.broadcast)) {
 		return 0, "", errUnsigned
 	}
-	switch p.form {
-	case formDealing:
+	switch p.claim {
+	case claimDealing:
 		if _, err := s.scheme.open(s.id, p.sender, p.broadcast.payload); err == nil {
 			return 0, "", errors.New("the dealing is well formed")
 		}
 		return p.sender, FaultDealing, nil
-	case formComplaint:
+	case claimComplaint:
 		if _, ok := s.parseComplaint(p.sender, p.broadcast.payload); ok {
 			return 0, "", errors.New("the complaint is well formed")
 		}
 		return p.sender, FaultComplaint, nil
-	case formSigned:
+	case claimSigned:
 		if !s.signed(notary, p.sender, partSignature, p.signature) {
 			return 0, "", errUnsigned
 		}
 		return p.sender, FaultSigned, nil
-	default: // formAccusation
+	default: // claimAccusation
 		accusations, _ := s.parseComplaint(p.sender, p.broadcast.payload)
 		i := slices.IndexFunc(accusations, func(a accusation) bool { return a.accused == p.accused })
 		dealing := notary.receipt(p.dealing)

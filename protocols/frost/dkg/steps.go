@@ -51,7 +51,7 @@ func (m *Machine) openDealing(i int, e *Effects) {
 		return result{dealing, err}
 	}, func(r result, e *Effects) {
 		if r.err != nil {
-			m.convict(i, FaultDealing, s.encodeProof(proof{form: formDealing, sender: i, broadcast: delivered}), e)
+			m.convict(i, FaultDealing, s.encodeProof(proof{claim: claimDealing, sender: i, broadcast: delivered}), e)
 			return
 		}
 		m.participants[i].dealing = r.dealing
@@ -145,7 +145,7 @@ func (m *Machine) checkSingleResponse(i int, e *Effects) {
 	if signature == nil || complaint == nil {
 		return
 	}
-	p := proof{form: formSigned, sender: i, broadcast: *complaint, signature: m.notary.receipt(*signature)}
+	p := proof{claim: claimSigned, sender: i, broadcast: *complaint, signature: m.notary.receipt(*signature)}
 	m.convict(i, FaultSigned, m.session.encodeProof(p), e)
 }
 
