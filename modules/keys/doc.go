@@ -1,12 +1,12 @@
 // Package keys is the module that makes a federation's threshold keys and hands them on to each new committee.
 //
-// The [Module] lists the live keys. For each key it holds a record: public data from which anybody can compute the
-// public shares, and a member can compute its secret share with its host key. No share is ever stored.
+// The [Module] lists the live keys. For each key it holds a record, which is public. From the record anybody can
+// compute the public shares, and a member can compute its secret share with its host key. No share is ever stored.
 //
 // Records are made by ceremonies, of which at most one runs. Every ceremony generates one key, by ChillDKG over echo
 // broadcast. The ceremony of a reconfiguration also reshares all live keys to the next committee, through the log:
 //
-//	key generation    first messages --> signatures -----> key record --+
+//	key generation    dealings --------> signatures -----> key record --+
 //	                                                                    +--> switch --> key proof
 //	resharing         t dealings ------> n acknowledgements ------------+
 //	                      ^                  |

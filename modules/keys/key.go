@@ -116,7 +116,7 @@ func (m *Module) Treasury() (Key, bool) {
 // be made.
 func (m *Module) Queued() []Order { return slices.Clone(m.queue) }
 
-// An Order describes a key that a ceremony will make.
+// An Order is the instruction to make a key: a decided request, or the need of a new committee for a treasury key.
 type Order struct {
 	Name  string
 	Suite Suite

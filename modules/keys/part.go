@@ -150,8 +150,8 @@ func (p *part) currentResponse(s *session) (response, bool) {
 	return r, ok && !s.isComplete() && p.basis == s.basis()
 }
 
-// verdict returns the complaint or acknowledgement that the state lacks of a participant, or nil.
-func (p *part) verdict(view module.View, s *session, receiver int) []byte {
+// responseStatement returns a participant's complaint or acknowledgement if the state lacks it, and otherwise nil.
+func (p *part) responseStatement(view module.View, s *session, receiver int) []byte {
 	r, ok := p.currentResponse(s)
 	switch {
 	case !ok:

@@ -179,7 +179,8 @@ func (r *Reactor) openRole(local module.Local, out *module.Effects) {
 	r.changed = true
 }
 
-// Desired returns the steps that the state lacks of this node, the small ones first, and its transcripts.
+// Desired returns this node's statements that the state lacks, small statements first. Its findings are the
+// transcripts.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	statements = r.proofStatements(local)
 	role := r.currentRole()
@@ -199,8 +200,8 @@ func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 		if response, ok := p.currentResponse(s); ok && s.transcript == none {
 			findings = append(findings, response.finding)
 		}
-		if verdict := p.verdict(local, s, c.indexOf(local.Self())); verdict != nil {
-			statements = append(statements, verdict)
+		if encoded := p.responseStatement(local, s, c.indexOf(local.Self())); encoded != nil {
+			statements = append(statements, encoded)
 		}
 	}
 	return slices.Concat(statements, large), findings

@@ -289,15 +289,15 @@ func TestNobodyAcknowledgesAnotherTranscript(t *testing.T) {
 	s.deal(0, 0, 1, 2)
 	session, _ := s.session(0)
 	p := &part{ceremony: 3, basis: session.basis(), response: &future[response]{isDone: true, value: s.respond(0, 4)}}
-	if got := p.verdict(s, session, 4); got != nil {
+	if got := p.responseStatement(s, session, 4); got != nil {
 		t.Errorf("verdict before the vote = %x, want none", got)
 	}
 	s.acknowledge(0)
-	if got, want := p.verdict(s, session, 4), s.ack(0, 4).encode(); !bytes.Equal(got, want) {
+	if got, want := p.responseStatement(s, session, 4), s.ack(0, 4).encode(); !bytes.Equal(got, want) {
 		t.Errorf("verdict on the right transcript = %x, want %x", got, want)
 	}
 	session.transcript = s.PutBlob([]byte("another transcript"))
-	if got := p.verdict(s, session, 4); got != nil {
+	if got := p.responseStatement(s, session, 4); got != nil {
 		t.Errorf("verdict on another transcript = %x, want none", got)
 	}
 }

@@ -43,7 +43,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 }
 
 // Owing returns the nodes that owe a step in the running ceremony, as far as this node can see, in ascending order. A
-// step is owed from when all that it needs is there until it is done right (M3).
+// node owes a step from when it has all inputs for it until it has sent a valid message (M3).
 func (r *Reactor) Owing() []module.MemberID {
 	role := r.currentRole()
 	if role == nil {
