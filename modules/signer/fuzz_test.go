@@ -14,15 +14,15 @@ func (n *node) wantConsistent() {
 	r, want := n.reactor, NewReactor(n.cfg)
 	for _, e := range r.all {
 		if e.review != nil {
-			want.charge(e.Proposer, share{open: 1, bytes: e.size()})
+			want.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
 		}
 	}
 	for _, e := range r.tickets {
-		want.charge(e.Proposer, share{validations: 1})
+		want.charge(e.Proposer, quotaUse{validations: 1})
 	}
-	if !maps.Equal(r.shares, want.shares) || len(r.byID) != len(r.all) {
-		n.cluster.Fatalf("%s has shares %+v and %d of %d entries by ID, want %+v and all",
-			n.id, r.shares, len(r.byID), len(r.all), want.shares)
+	if !maps.Equal(r.quotas, want.quotas) || len(r.byID) != len(r.all) {
+		n.cluster.Fatalf("%s has quotas %+v and %d of %d entries by ID, want %+v and all",
+			n.id, r.quotas, len(r.byID), len(r.all), want.quotas)
 	}
 }
 

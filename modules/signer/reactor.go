@@ -47,8 +47,8 @@ type Reactor struct {
 	// position is the highest position of any entry so far.
 	position uint64
 
-	// shares holds what each proposer uses at this member. It has no element for a proposer that uses nothing.
-	shares map[module.MemberID]share
+	// quotas holds what each proposer uses at this member. It has no element for a proposer that uses nothing.
+	quotas map[module.MemberID]quotaUse
 
 	// tickets holds the entry of each Validate event that has not been answered. That entry may have ended.
 	tickets    map[Ticket]*entry
@@ -64,7 +64,7 @@ type Reactor struct {
 	store store
 }
 
-// An entry is a request as this member knows it.
+// An entry is a request in this member's table, with its local state. It has nothing to do with an entry of the log.
 type entry struct {
 	Request
 
@@ -78,8 +78,8 @@ type entry struct {
 	own *ownRequest
 }
 
-// A share is what one proposer uses at this member (G6).
-type share struct {
+// A quotaUse is how much of its quota one proposer uses at this member (G6).
+type quotaUse struct {
 	open, bytes int // open requests, and the sum of their sizes
 	validations int // unanswered tickets
 	decoding    int // running jobs that compute a plan: 0 or 1
@@ -92,7 +92,7 @@ func NewReactor(cfg Config) *Reactor {
 	return &Reactor{
 		cfg:     cfg,
 		byID:    make(map[module.Hash]*entry),
-		shares:  make(map[module.MemberID]share),
+		quotas:  make(map[module.MemberID]quotaUse),
 		tickets: make(map[Ticket]*entry),
 		jobs:    make(map[string]func(module.Local, *module.Effects, any)),
 		store:   store{byIdempotencyKey: make(map[string]*entry)},
@@ -199,7 +199,7 @@ func (r *Reactor) add(e *entry) {
 	r.byID[e.ID], r.all = e, append(r.all, e)
 	if e.review != nil {
 		r.open = append(r.open, e)
-		r.charge(e.Proposer, share{open: 1, bytes: e.size()})
+		r.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
 	}
 }
 
@@ -209,7 +209,7 @@ func (r *Reactor) closeEntry(fx *module.Effects, e *entry) {
 		fx.Out = append(fx.Out, ValidationCancelled{e.review.ticket})
 	}
 	e.review, r.open = nil, without(r.open, e)
-	r.charge(e.Proposer, share{open: -1, bytes: -e.size()})
+	r.charge(e.Proposer, quotaUse{open: -1, bytes: -e.size()})
 }
 
 // remove forgets an entry.
@@ -236,17 +236,17 @@ func search(entries []*entry, position uint64) int {
 	return sort.Search(len(entries), func(i int) bool { return entries[i].position >= position })
 }
 
-// charge adds to a proposer's share. Negative values release it.
-func (r *Reactor) charge(proposer module.MemberID, change share) {
-	s := r.shares[proposer]
+// charge adds to what a proposer uses of its quota. Negative values release it.
+func (r *Reactor) charge(proposer module.MemberID, change quotaUse) {
+	s := r.quotas[proposer]
 	s.open += change.open
 	s.bytes += change.bytes
 	s.validations += change.validations
 	s.decoding += change.decoding
-	if s == (share{}) {
-		delete(r.shares, proposer)
+	if s == (quotaUse{}) {
+		delete(r.quotas, proposer)
 	} else {
-		r.shares[proposer] = s
+		r.quotas[proposer] = s
 	}
 }
 

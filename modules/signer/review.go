@@ -63,9 +63,9 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 	}
 }
 
-// checkQuota returns an error if a new request does not fit into its proposer's share (G6).
+// checkQuota returns an error if a new request does not fit into its proposer's quota (G6).
 func (r *Reactor) checkQuota(request *Request) error {
-	switch used := r.shares[request.Proposer]; {
+	switch used := r.quotas[request.Proposer]; {
 	case used.open >= MaxOpen:
 		return fmt.Errorf("%w: a member may have %d open requests", ErrLimit, MaxOpen)
 	case used.bytes+request.size() > MaxOpenBytes:
@@ -104,10 +104,10 @@ func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry
 	case v.plan == nil: // a job is decoding the payload, or it was refused
 	case !r.cfg.HasValidator:
 		answer(fx, e, Verdict{Refuse, "this member has no validator"})
-	case v.retryAt <= local.Now() && r.shares[e.Proposer].validations < MaxValidations:
+	case v.retryAt <= local.Now() && r.quotas[e.Proposer].validations < MaxValidations:
 		r.lastTicket++
 		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
-		r.charge(e.Proposer, share{validations: 1})
+		r.charge(e.Proposer, quotaUse{validations: 1})
 		fx.Out = append(fx.Out, Validate{v.ticket, e.clone(), bytes.Clone(v.plan.signingKey), v.plan.cloneSlots()})
 	}
 }
@@ -136,10 +136,10 @@ func (r *Reactor) decode(fx *module.Effects, e *entry) {
 	}
 	if e.Payload.Kind != PSBT {
 		accept(fx, run())
-	} else if r.shares[e.Proposer].decoding == 0 {
-		r.charge(e.Proposer, share{decoding: 1})
+	} else if r.quotas[e.Proposer].decoding == 0 {
+		r.charge(e.Proposer, quotaUse{decoding: 1})
 		startJob(r, fx, run, func(_ module.Local, fx *module.Effects, d decoded) {
-			r.charge(e.Proposer, share{decoding: -1})
+			r.charge(e.Proposer, quotaUse{decoding: -1})
 			if e.review != nil {
 				accept(fx, d)
 			}
@@ -155,7 +155,7 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (f
 		return fx
 	}
 	delete(r.tickets, ticket)
-	r.charge(e.Proposer, share{validations: -1})
+	r.charge(e.Proposer, quotaUse{validations: -1})
 	v := e.review
 	if v == nil {
 		return fx

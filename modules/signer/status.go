@@ -223,7 +223,7 @@ type Usage struct {
 
 // Usage returns the present usage.
 func (r *Reactor) Usage(local module.Local) Usage {
-	own := r.shares[local.Self()]
+	own := r.quotas[local.Self()]
 	return Usage{
 		Open: own.open, OpenBytes: own.bytes, StoredBytes: r.store.bytes, MaxStoredBytes: r.cfg.MaxStoredBytes,
 		Incoming: protocols.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
