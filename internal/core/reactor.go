@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A reactor is a module's reactor, as far as the replica does not drive it: its messages, records, jobs and signatures.
+// A reactor connects a module's reactor to messages, records, jobs and signing. The replica drives its other methods.
 type reactor struct {
 	name    string
 	log     *replica.Replica

@@ -20,8 +20,8 @@ const (
 	WaitFailed  = "signing_stopped" // this member has given up on the task in this committee
 )
 
-// A sessions value runs the signing sessions of one committee. It keeps them in step with the tasks that the reactors list.
-// Shares and signer indices change with each committee, so all sessions and nonces are dropped at a switch (M6).
+// A sessions value runs the signing sessions of one committee. It keeps them in step with the tasks that the reactors
+// list. Shares and signer indices change with each committee, so all sessions and nonces are dropped at a switch (M6).
 //
 // A message is the committee's number in 4 bytes, followed by a message of package sign. The number alone announces
 // that the sender has reached that committee, and asks the receiver to repeat what the sender has dropped until then.
@@ -105,7 +105,7 @@ func (s *sessions) step(now protocols.Time, from module.MemberID, message []byte
 	return signEffects{}
 }
 
-// peerUp announces this committee to a member. Its own announcement tells when it can receive.
+// peerUp announces this committee to a member. The member's own announcement shows when it is ready to receive.
 func (s *sessions) peerUp(now protocols.Time, id module.MemberID) signEffects {
 	if !s.committee.Has(id) {
 		return signEffects{}

@@ -17,7 +17,7 @@ type change func(t turn) (request []byte, err error)
 // approve votes for a change until it has been decided.
 //
 // Members that approve at the same moment each open a request with the same content. All of them see these requests in
-// the order of the log, and vote only for the oldest. So the votes meet, and the change is decided once.
+// the order of the log, and vote only for the oldest. So the votes are not split, and the change is decided once.
 func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error {
 	a := &approval{self: d.self, module: moduleName, change: c}
 	var isOver bool

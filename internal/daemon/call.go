@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A turn is what a call can use while the loop runs it.
+// A turn is one run of a call on the event loop. It holds all that the call may use during that run.
 type turn struct {
 	*core.Core
 	now protocols.Time
@@ -96,8 +96,8 @@ func query[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)) (T,
 	return result, nil
 }
 
-// View runs read while no entry is being applied, so that read can look at the state of any module. The member stands
-// still meanwhile, so read must be quick. It must change nothing, and must not call the daemon.
+// View runs read while no entry is being applied, so that read can look at the state of any module. The event loop is
+// paused meanwhile, so read must be quick. It must change nothing, and must not call the daemon.
 func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
 	return d.do(ctx, func(t turn) error {
 		read(t.now, t.Core)

@@ -5,10 +5,10 @@
 // leaves that a restart could contradict. A failed write stops the daemon, because its memory is then ahead of its
 // disk.
 //
-// Each operation on a member is a method of [Daemon], which both the library and the RPC service call. The methods may
+// The library and the RPC service both use a member through the methods of [Daemon]. The methods may
 // be called from any goroutine. A method that returns an error has changed nothing, unless the error is an
 // [*UnknownOutcomeError].
 //
-// The loop is in daemon.go, and call.go lets other goroutines use it. The operations are in proposals.go, members.go,
+// The loop is in daemon.go, and call.go lets other goroutines use it. The methods are in proposals.go, members.go,
 // keys.go, signing.go and status.go; approve.go has what approvals share.
 package daemon

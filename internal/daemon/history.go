@@ -14,7 +14,7 @@ import (
 // members that entered after its time. Such a node asks any peer for the closing entries that it lacks. They prove
 // which committee is the newest, so the node either learns that it is out, or links to that committee.
 
-// newestCommittee returns the last committee of which this node has a proof. Its state may not have reached it.
+// newestCommittee returns the last committee that a verified closing entry names. Its state may not have reached it.
 func (d *Daemon) newestCommittee() module.Committee {
 	committees := d.core.Replica.Committees()
 	return committees[len(committees)-1]

@@ -88,7 +88,7 @@ func (d *Daemon) Submit(ctx context.Context, moduleName string, statement []byte
 	return d.perform(ctx, a, a.step)
 }
 
-// An act is one operation that the operator puts into the log (R6).
+// An act is one call of the operator that must enter the log: an opening, a vote, a withdrawal or a statement (R6).
 type act struct {
 	start func(t turn) (replica.Ticket, error)
 

@@ -28,8 +28,8 @@ const (
 // WaitAdmission is the reason of the wait of a node that is an Outsider.
 const WaitAdmission = "admission"
 
-// Status describes a member and its federation. It leaves out what changes with every entry, so that a caller can wait
-// for it to change.
+// Status describes a member and its federation. It has no field that changes with every entry, such as the slot, so
+// [Daemon.NextStatus] returns only for changes that matter.
 type Status struct {
 	Name string
 	Role Role
@@ -125,7 +125,8 @@ func (d *Daemon) waits(t turn) []Wait {
 	return protocols.Map(t.Waits(t.now), func(w module.Wait) Wait { return Wait{Wait: w, Names: d.names(w.Members)} })
 }
 
-// role returns this node's role. The closing entries count more than the state, which may be far behind them.
+// role returns this node's role. The newest known closing entry takes precedence over the state, which may be far
+// behind.
 func (d *Daemon) role() Role {
 	committees := d.core.Replica.Committees()
 	isCurrent := d.core.Replica.Committee().Number == d.newestCommittee().Number

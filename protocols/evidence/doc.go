@@ -9,7 +9,7 @@
 //   - conflicting votes in two slots of the log (package agree);
 //   - a bad share in a resharing (package reshare).
 //
-// Silence, and anything that rests on one member's word, leaves no evidence.
+// Silence leaves no evidence, and neither does a fault in a message that its sender has not signed.
 //
 // # Why an honest member cannot be framed
 //
@@ -21,6 +21,6 @@
 // A verdict does not show that the culprit is or was a member. A faulty peer can invent a scope and convict itself.
 // Callers that act on a verdict look the culprit up among their members.
 //
-// Evidence convicts a key. A thief of that key can produce evidence, and so can two running copies of one member, or a
-// member that was restored from an old backup.
+// Evidence shows what a key has signed, not who used the key. A thief of that key can produce evidence, and so can two
+// running copies of one member, or a member that was restored from an old backup.
 package evidence
