@@ -1,66 +1,70 @@
-// Package echo is Bracha's reliable broadcast: each member can send payloads to all,
-// and either every honest member delivers the same payload or none delivers any.
+// Package echo implements Bracha's reliable broadcast. Each member can send payloads to all members, and either every
+// honest member delivers the same payload or no honest member delivers any.
 //
 // # Model
 //
-// n members, of which up to f = (n-1)/3 are malicious (below n = 4 none). Channels
-// are authenticated and, by package acked and Resync, eventually deliver between
-// honest members; there is no bound on delay. Honest members may crash and restart
-// at any moment with their disk intact. An instance is a pair (sender, topic); a
-// topic is used once. Guests broadcast and deliver, too. Their votes do not count, so n is the number of the others, and all guests may be
-// malicious.
+// Of n members at most f = (n-1)/3 are faulty. Channels are authenticated, and delays have no bound. Messages between
+// honest members arrive eventually, because package acked repeats them and the caller calls [Machine.Resync] after a
+// loss. Honest members may crash and restart at any moment, with their disks intact.
 //
-//   - Agreement: no two honest members deliver different payloads.
-//   - Validity: what an honest sender broadcasts, every honest member delivers.
-//   - Totality: if one honest member delivers, all do.
-//   - Integrity: at most once per instance and process, and only what the sender
-//     signed.
+// One broadcast is an instance, which is identified by its sender and its topic. A sender uses each topic once.
+//
+// A guest broadcasts and delivers like a member, but its votes do not count. Guests are not included in n, and any
+// number of them may be faulty.
+//
+//   - Agreement: no two honest members deliver different payloads for one instance.
+//   - Validity: every honest member delivers the payload of an honest sender.
+//   - Totality: if one honest member delivers a payload, all honest members do.
+//   - Integrity: a process delivers at most one payload for each instance, and only one that the sender has signed.
 //
 // # Messages
 //
-//	SEND     the payload, signed by its sender: federation, sender, topic and hash
-//	ECHO     the hash, once: "this came from the sender, and I store it"
-//	READY    the hash, once: "nobody honest will deliver anything else"
+//	SEND     the payload, with the sender's signature on [Config.Federation], the sender, the topic and the hash
+//	ECHO     a vote for a hash: "the sender has sent me this payload, and I store it"
+//	READY    a vote for a hash: "no honest member will deliver another payload"
 //	PULL     asks for a payload
 //	PAYLOAD  answers PULL
 //
-// ECHO and READY carry the sender's signature. So nobody can open an instance in
-// another's name, and two hashes for one topic, wherever they come from, are a proof
-// of equivocation that anyone can check with VerifyEquivocation. A signature is
-// verified once per hash, not once per vote. The comment of message in wire.go has
-// the exact forms.
+// A member sends at most one ECHO and one READY in each instance. Both carry the sender's signature, so nobody can open
+// an instance in another member's name. Two signed hashes for one topic are a proof of equivocation, which anybody can
+// check with [VerifyEquivocation]. A signature is verified once for each hash, not once for each vote. wire.go gives
+// the encodings.
 //
 // # States of an instance
 //
-//	(none) --SEND--> echoed              stores the payload, says ECHO
-//	any --(n+f)/2+1 ECHOs--> ready       says READY, once
-//	any --f+1 READYs--> ready            says READY, once
-//	ready --2f+1 READYs, payload here--> delivered
-//	ready --2f+1 READYs, payload missing--> pulling
-//	pulling --SEND or PAYLOAD with the hash--> delivered
-//	pulling --silence for two seconds--> pulling from the next member that said ECHO
-//	(none) --ECHO of an own broadcast that this disk lost--> pulling, to send it again
+//	from     on                                             to
+//	none     SEND                                           echoed: stores the payload and sends ECHO
+//	any      (n+f)/2+1 ECHOs, or f+1 READYs                 ready: sends READY
+//	ready    2f+1 READYs, with the payload                  delivered
+//	ready    2f+1 READYs, without the payload               pulling
+//	pulling  SEND or PAYLOAD with the right hash            delivered
+//	pulling  two seconds without an answer                  pulling from the next member that has sent ECHO
+//	none     ECHO of this member's own, lost broadcast      pulling, in order to send the payload again
 //
-// Payloads travel once; votes carry hashes. Several votes for one member leave in
-// one frame, packed by package acked, so n broadcasts at once cost about 3n(n-1)
-// frames rather than 2n^3.
+// A payload normally travels once to each member, because votes carry only its hash. Package acked packs all votes for
+// one receiver into one frame, so n simultaneous broadcasts cost about 3n(n-1) frames rather than 2n^3.
 //
-// # What is persisted, and why
+// # Persistence
 //
-// Before the message that tells of it: this member's payload (else a crash could make us
-// sign another), own ECHO and own READY (else we could vote twice, and two crashed
-// members would break agreement), the payload that was echoed (else all copies could
-// vanish after READY) and the delivered one. Votes of others are not persisted: a
-// restart is a new boot to package acked, its peers call Resync, and the votes come
-// again. Restore then says own votes again, too, and repeats Delivered.
+// A member stores these values before it sends a message that depends on them:
+//
+//   - its own payload, so that it does not sign a second payload after a crash;
+//   - its ECHO and its READY, so that it does not vote twice, which could break agreement;
+//   - the payload that it has echoed, so that a copy still exists when members have sent READY;
+//   - the payload that it has delivered.
+//
+// The votes of other members are not stored. Package acked reports a restart to the peers, which call Resync and so
+// send their votes again. After [Restore] a member also repeats its own votes and its [Delivered] events.
 //
 // # What is not guaranteed
 //
-// Order between instances. Delivery from a malicious sender. Anything if more than f
-// members are malicious, except that a signature still proves who sent what.
-// Totality for topics that some members do not admit.
+//   - Members may deliver different instances in different orders.
+//   - The broadcast of a faulty sender may never be delivered.
+//   - Totality does not hold for a topic that some honest members do not admit; see [Config.Admit].
+//   - With more than f faulty members no guarantee holds, except that a signature still proves who sent a payload.
 //
-// Source: G. Bracha, Asynchronous Byzantine agreement protocols, Information and
-// Computation 75 (1987), the broadcast primitive. Signatures in votes, hashes instead
-// of payloads, and PULL are additions; they leave Bracha's rules as they are.
+// # Sources
+//
+// G. Bracha, Asynchronous Byzantine agreement protocols, Information and Computation 75 (1987). This package adds the
+// signatures in votes, hashes in place of payloads, and PULL. Bracha's rules are unchanged.
 package echo

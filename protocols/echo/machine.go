@@ -32,13 +32,13 @@ const (
 	FaultBadPayload   = "bad_payload"       // answers a PULL with something else
 )
 
-// Config of a Machine.
+// Config configures a [Machine].
 type Config struct {
-	Federation [32]byte // federation ID: signatures of one mean nothing in another
+	Federation [32]byte // every broadcast signs it; package keys passes the ID of the ceremony
 	Self       protocols.NodeID
-	Members    []protocols.NodeID // with Self, in the order of the roster; at most protocols.MaxMembers
+	Members    []protocols.NodeID // including Self, in the same order everywhere; at most protocols.MaxMembers
 	// Guests are members whose votes do not count. They send and deliver like the others, and any number of them may be
-	// malicious: f is a third of the others.
+	// malicious: n and f refer to the remaining members.
 	Guests []protocols.NodeID
 
 	// Sign signs preimage with the key that Verify checks. Both get the whole
@@ -46,20 +46,20 @@ type Config struct {
 	Sign   func(preimage []byte) ([SignatureSize]byte, error)
 	Verify protocols.Verify
 
-	// Admit says for which topics an instance may be opened, and so bounds what is held: all honest members must admit the same
-	// ones in the end. Messages about others have no effect; a caller that rejects a topic for now must have them come again. nil admits all.
+	// Admit reports whether a sender may broadcast under a topic, and so bounds the machine's memory. All honest
+	// members must eventually admit the same topics. Messages about a rejected topic are dropped, so a caller that
+	// admits the topic later must have them sent again. A nil Admit admits every topic.
 	Admit func(sender protocols.NodeID, topic string) bool
 }
 
-// Delivered is a decision: every honest member delivers this Payload for (Sender,
-// Topic), and no honest member another one. Restore reports it again.
+// Delivered reports that every honest member will deliver this Payload, and no other, for Sender and Topic. Restore
+// reports it again.
 type Delivered struct {
 	Sender  protocols.NodeID
 	Topic   string
 	Payload []byte // shared with the machine: do not change it
-	// Hash is HashPayload of Payload, and Signature the sender's for it, which
-	// VerifyBroadcast checks: with them a stranger can be shown who broadcast this.
-	// Signatures are not unique: another member may hold another one.
+	// Hash is [HashPayload] of Payload, and Signature is the sender's signature on it. With both, [VerifyBroadcast]
+	// proves to an outsider who has sent the payload. Another member may hold a different valid signature.
 	Hash      Hash
 	Signature [SignatureSize]byte
 }

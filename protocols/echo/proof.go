@@ -20,8 +20,7 @@ type Equivocation struct {
 }
 
 // VerifyBroadcast reports whether sender signed the payload of this hash for topic in
-// federation, as Delivered reports. One who did has broadcast it, to somebody at
-// least; that all delivered it does not follow.
+// federation, as Delivered reports. A valid signature does not show that any member has delivered the payload.
 func VerifyBroadcast(federation [32]byte, sender protocols.NodeID, topic string, hash Hash, sig []byte, verify protocols.Verify) bool {
 	return len(sender) > 0 && len(sender) <= protocols.MaxNodeID && len(topic) > 0 && len(topic) <= MaxTopic && len(sig) == SignatureSize &&
 		verify(sender, preimage(federation, sender, topic, hash), sig)

@@ -70,11 +70,10 @@ func formVotes(c *codec.Codec, k *key, own *[3]*signed) {
 	}
 }
 
-// Restore rebuilds the machine from its records, in any order. Votes of others are
-// not among them: they come again by their Resync, because a restart is a new boot
-// to package acked. Effects repeat Delivered for each delivered instance, and name
-// equivocators again; own votes are repeated to all members by the next Ticks. It returns ErrRecord
-// if records do not fit together, and the errors of New.
+// Restore rebuilds the machine from its records, in any order. The records do not include the votes of other members,
+// which send them again by Resync. The effects repeat Delivered for each delivered instance, and report known
+// equivocations again. The next Ticks resend this member's votes. It returns ErrRecord if records do not fit together,
+// and the errors of New.
 func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) {
 	m, err := New(cfg)
 	if err != nil {

@@ -23,9 +23,8 @@ type replay struct {
 	after key            // the last instance done
 }
 
-// Resync says own SENDs, ECHOs and READYs of all live instances again to peer,
-// which lost what we told it before: some at once, the rest by Tick. A peer that is
-// no member is ignored.
+// Resync resends this member's SEND, ECHO and READY messages to a peer that has lost them. Some leave at once, and Tick
+// sends the rest. It ignores a peer that is not a member.
 func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) Effects {
 	m.now = now
 	var e Effects
