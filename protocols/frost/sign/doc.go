@@ -1,18 +1,26 @@
-// Package sign makes signatures with t of n members: FROST with the coordination of ROAST. It serves keys of two
-// schemes, BIP 445 for Bitcoin and RFC 9591 for other curves, through one small interface (scheme.go). It knows nothing
-// of transactions: it signs items that its own member computed and approved.
+// Package sign makes threshold signatures with t of n members, using FROST with the coordination of ROAST. It supports
+// BIP 445 for Bitcoin keys and RFC 9591 for other keys, behind the interface in scheme.go. It knows nothing of
+// transactions: it signs the items that the caller has computed and approved.
+//
+// # Terms
+//
+//   - An item is one message to sign, with its tweaks. A request is a list of items for one key.
+//   - A lot is a batch of up to 64 items of a request, which are signed together.
+//   - A session is one coordinator's attempt to sign a lot with a fixed set of t signers.
+//   - A seat is what a coordinator knows about one participant in a lot.
+//   - To vouch for a partial signature is to sign it, and its inputs, with [Config.Sign].
+//   - A liar is a member that has been caught breaking the protocol.
 //
 // # Model
 //
-// There are n members, the network is asynchronous, and channels are authenticated. With the machine for acknowledged
-// messages below, they are also reliable between living members. A signature needs t members that approve. Fewer than
-// t cannot forge one, whoever coordinates: a coordinator chooses only who signs and with which nonces, and can waste
-// nonces, not gain by them. If t honest members approve, all of them get the signature, while up to n-t others are
-// silent or lie.
+// The network is asynchronous, and channels are authenticated. Package acked makes them reliable between running
+// members. A signature needs t members that approve. Fewer than t members cannot forge a signature, even if one of them
+// coordinates: a coordinator only chooses the signers and their nonces, so it can waste nonces but gains nothing from
+// them. If t honest members approve, all of them get the signature, even if the other n-t members are faulty.
 //
 // # A signature
 //
-//	signer                     coordinator                 others
+//	signer                     coordinator                 other signers
 //	  Approve                    Approve                     Approve
 //	  |--- READY (nonces) ------>|<-- READY (nonces) --------|
 //	  |<-- SIGN (T, nonces) -----|   as soon as t are ready
@@ -20,82 +28,85 @@
 //	  |<-- DONE (signatures) ----|-------------------------->|   to all that sent READY
 //	  Signed                     Signed                      Signed
 //
-//	READY  I approve this request, or expect to; here are fresh public nonces for one session, or none
-//	NEED   coordinator -> signer: I need fresh nonces
-//	SIGN   coordinator -> signer: the set T of signers, and what they must know of each other's nonces
-//	PSIG   signer -> coordinator: partial signatures
-//	DONE   anyone -> anyone: the signatures, verified by each receiver
+//	READY  signer to coordinator: I approve this request or expect to, with fresh public nonces for one session or none
+//	NEED   coordinator to signer: send fresh nonces
+//	SIGN   coordinator to signer: the set T of signers, and the nonces of the session
+//	PSIG   signer to coordinator: partial signatures
+//	DONE   any member to any member: the signatures, which each receiver verifies
 //
-// A member that expects to approve a request can Prepare it. Then READY and SIGN are exchanged before it approves, and only
-// PSIG and DONE after that. It keeps each SIGN until then. READY promises nothing: nonces alone sign nothing.
+// A member that expects to approve a request can call [Machine.Prepare]. READY and SIGN are then exchanged before the
+// approval, and only PSIG and DONE after it. READY commits a member to nothing, because nonces alone sign nothing.
 //
-// The items of a request are signed in lots of 64. Lots do not wait for each other, and each has another first
-// coordinator. Items do not travel: each member uses its own, and READY carries their digest.
+// Lots do not wait for each other, and by default each lot has its own first coordinator. Items are never sent: each
+// member uses the items that it has computed, and READY carries their digest.
 //
 // # Nonces
 //
-// A signer makes nonces when a coordinator can use them: for the one whose turn it is when it approves, for others when
-// they ask. Pairs are made for one coordinator, lot and process. SIGN names them by their hash. They are gone as soon as
-// they sign, whatever follows. A signer without the named pairs, since it restarted, sends fresh ones. That is no fault.
+// A signer makes nonces only when a coordinator can use them: for the current coordinator when the signer approves, and
+// for other coordinators when they ask. Each nonce pair belongs to one coordinator, one lot and one process. SIGN names
+// the pairs by their hash, and the signer erases them as soon as it has signed with them. A signer that has lost the
+// pairs in a restart sends fresh nonces, which is not a fault.
 //
 // # Coordinators
 //
-// Members coordinate in the order of a hash over request and member. The caller can put one member in front, such as
-// the member that asked for the signature: see ApproveWithCoordinator.
+// A hash of the request and the member determines the order of the coordinators. [Machine.ApproveWithCoordinator] puts
+// a chosen member first, such as the member that has asked for the signature.
 //
-// A signer tells the next one that it approves when
-// the one before it has had two seconds, and tells all in the end. So the first honest member that approved hears of all
-// others that do, and can always coordinate. Members known to be away, or to lie, are told and not waited for. Several
-// coordinators at once are safe: their nonces are different.
+// A signer sends READY to the first coordinator, and to one more coordinator every two seconds. So an honest member
+// that has approved eventually learns of all other approvals, and can coordinate. A signer does not wait for a
+// coordinator that is unreachable or a known liar. Several coordinators can safely work at once, because each has its
+// own nonces.
 //
-// A coordinator has a seat for each participant:
+// A seat goes through these states:
 //
 //	            READY (nonces)         SIGN              PSIG              it verifies
 //	approves -----------------> ready ------> pending ---------> answered ------------> approves
 //	   ^                                         |                    |                    |
 //	   +----- READY: the nonces were lost -------+                    +--> out             +-- NEED
 //
-// While t members are ready it opens a session with t of them, as ROAST does. A session that does not complete has a
-// signer that stays pending or is out permanently, so n-t+1 sessions are enough. Each loss of nonces can spoil one more, up
-// to three for each member. The bound needs an answer to be verified before its signer is asked again. Otherwise only the
-// final signature is verified.
+// Whenever t members are ready, the coordinator opens a session with them, as in ROAST. A session that never completes
+// has a signer that stays pending or is excluded, so n-t+1 sessions are enough. Each loss of nonces can spoil one more
+// session, and a coordinator tolerates three such losses of each member. This bound requires the coordinator to verify
+// a partial signature before it asks that signer again. If the first session succeeds, it verifies only the result.
 //
-// Two things are not in the paper. Beside a session that may still complete, the next one waits half a second. And the
-// paper's signers send their next nonces with each answer, which most signatures would throw away: here a coordinator asks
-// for them when a session failed, which then takes one round trip more.
+// This package differs from the paper in three ways:
 //
-// Members that were proved to lie, or are away, are asked to sign only if no t others are ready within half a second.
+//   - While a session may still complete, the coordinator waits half a second before it opens the next session.
+//   - Signers do not send new nonces with each answer, because most requests would never use them. The coordinator asks
+//     for nonces after a session has failed, which costs one more round trip.
+//   - A known liar or an unreachable member is chosen only if no t other members are ready within half a second.
 //
 // # Proof of a bad partial signature
 //
-// With its host key a signer vouches for each PSIG: for the key with all public shares, the items, the nonces as the
-// coordinator gave them, its own public nonces and the partial signatures. READY and PSIG carry hashes of the first four, so
-// these messages alone show what it vouches for. The statement and this signature convict it before any stranger
-// (VerifyProof). This holds for keys of both schemes.
+// A signer vouches for each PSIG with its identity key. The signed statement covers the key with all public shares, the
+// items, the nonces from the coordinator, the signer's own public nonces, and the partial signatures. READY and PSIG
+// carry hashes of the first four values, so these messages alone determine the statement. If a partial signature is
+// wrong, the statement and its signature prove that to anybody; see [VerifyProof]. This holds for both schemes.
 //
-// An honest member cannot be convicted. All that decides whether its partial signature is right is in the statement. It
-// checks the same equation before it vouches, with the values that it vouches for. That equation holds whatever a
-// coordinator chose: false nonces make a signature useless, not a partial signature wrong.
+// An honest member cannot be convicted. The statement contains every input of the verification equation, and the member
+// checks that equation before it vouches. A coordinator cannot make the equation fail: false nonces make the final
+// signature invalid, but not the partial signature.
 //
 // # Bounds
 //
-// There is no limit that one member could use up for others. For each participant a lot holds one set of public nonces
-// and one set of secret ones, and makes at most as many sets as a run can need. Messages about requests that are not
-// approved yet share 256 KiB per sender. How many requests are approved is up to the caller.
+// No member can use up another member's quota. For each participant, a lot holds one set of public nonces and one set
+// of secret nonces, and makes no more sets than the sessions can need. Each sender has 256 KiB for messages about
+// requests that this member has not approved yet. The caller must limit the number of approved requests.
 //
-// # What is durable
+// # Persistence
 //
-// Nothing here. Secret nonces live in memory only and have no encoder. Approvals must be durable before Approve is called, and
-// so must signatures when Signed was handled: then members that were away are served after a restart, too (Wanted).
+// The machine stores nothing. Secret nonces exist only in memory, and no code encodes them. After a restart the caller
+// approves its open requests again. A caller that stores signatures can give them to members that missed them; see
+// [Wanted].
 //
-// # Not guaranteed
+// # What is not guaranteed
 //
-//   - A clone of a running memory (a VM snapshot, a forked migration) has the same nonces. If both copies sign, the share
-//     is lost.
-//   - A lying coordinator wastes its turn, two seconds long; nobody can prove that it lied about nonces.
-//   - A liar that does not vouch for its partial signatures is dropped by the coordinator and convicted by nobody.
-//   - Messages are not secret from members, and a member that approves learns who else does.
-//   - The order of coordinators can be biased by whoever chooses the request.
+//   - A copy of a running process, such as a snapshot of a virtual machine, has the same nonces. If both copies sign,
+//     they reveal the secret share.
+//   - A faulty coordinator wastes its two seconds, and nobody can prove that it has sent false nonces.
+//   - If a signer does not vouch for a bad partial signature, the coordinator excludes that signer but has no proof.
+//   - Messages are not secret from members, and a member that approves learns which other members approve.
+//   - The member that chooses a request can bias the order of the coordinators.
 //
 // # Sources
 //

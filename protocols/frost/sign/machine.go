@@ -11,15 +11,15 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Config of a Machine.
+// Config configures a [Machine].
 type Config struct {
 	Self       protocols.NodeID
 	Members    []protocols.NodeID // ordered
-	Federation [32]byte
-	Rand       io.Reader // cryptographic; the only source of nonces
+	Federation [32]byte           // part of each statement that a signer vouches for; the ID of the committee
+	Rand       io.Reader          // cryptographic; the only source of nonces
 
-	// Sign signs preimage with this member's host key. Verify checks such a signature of any member. They
-	// make a wrong partial signature something that a stranger can be shown.
+	// Sign signs preimage with this member's identity key, and Verify checks such a signature of any member. These
+	// signatures make a wrong partial signature provable to outsiders.
 	Sign   func(preimage []byte) ([64]byte, error)
 	Verify protocols.Verify
 }
@@ -37,7 +37,7 @@ const (
 	patience protocols.Time = 500
 )
 
-// Event is a decision of the machine: Signed, Progress, Failed or Wanted.
+// An Event is [Signed], [Progress], [Failed] or [Wanted].
 type Event interface{ event() }
 
 // Signed says that a request is complete. There is one signature per item, and each was verified under the key
@@ -55,7 +55,7 @@ type Progress struct {
 	Waiting    []protocols.NodeID // signers of the session that have not answered
 }
 
-// Failed says that this member cannot get the request signed as things are. Another one may still succeed.
+// Failed says that this member cannot get the request signed at present. Another member may still succeed.
 type Failed struct {
 	Request [32]byte
 	Reason  string // one of the Reason constants
@@ -69,8 +69,8 @@ const (
 	ReasonLiars        = "liars"         // more than n-t members misbehaved
 )
 
-// Wanted says that a member works on a request that this one has not approved, or finished in an earlier process. If the caller has
-// the signatures, it answers with Show.
+// Wanted reports that a peer works on a request which this machine does not know. This member may not have approved it,
+// or may have finished it before a restart. If the caller has the signatures, it answers with [Machine.Show].
 type Wanted struct {
 	Request [32]byte
 	Peer    protocols.NodeID
@@ -82,8 +82,8 @@ func (Progress) event() {}
 func (Failed) event()   {}
 func (Wanted) event()   {}
 
-// Kinds of Fault that this package reports. Only the first carries a Proof, and always; VerifyProof checks it.
-// The others are this member's word.
+// Kinds of Fault that this package reports. FaultBadPartial always has a proof, which [VerifyProof] checks. The other
+// faults cannot be proved to a third party.
 const (
 	FaultBadPartial   = "sign_bad_partial"   // a partial signature that its signer vouched for does not verify
 	FaultBadReply     = "sign_bad_reply"     // partial signatures of a wrong number, or wrong and not vouched for
@@ -233,7 +233,7 @@ func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
 	})
 }
 
-// Deadline is when Tick wants to be called.
+// Deadline returns when Tick must be called next.
 func (m *Machine) Deadline() protocols.Time {
 	at := protocols.Never
 	for _, l := range m.open {
@@ -252,8 +252,8 @@ func (m *Machine) Done(now protocols.Time, jobID string, result any) protocols.E
 	})
 }
 
-// Distrust says that a member was proved to have lied, in this process or an earlier one: it is asked last. It is not
-// excluded, since t members may need it, and lying costs them no more than its silence would.
+// Distrust reports that a member has provably cheated, so the machine asks it last. The machine does not exclude that
+// member, because it may be needed to reach t, and a bad answer does no more harm than no answer.
 func (m *Machine) Distrust(peer protocols.NodeID) {
 	if i, member := m.index[peer]; member && i != m.self {
 		m.peers[i].proven = true
@@ -287,8 +287,7 @@ func (m *Machine) hint(now protocols.Time, peer protocols.NodeID, down bool) eff
 	})
 }
 
-// Resync brings a member up to date that lost what was sent to it: it restarted, or was away for so long that messages
-// to it were dropped.
+// Resync resends what a member still needs. Call it when that member has restarted, or when messages to it were lost.
 func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
 		i, member := m.index[peer]

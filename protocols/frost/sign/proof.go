@@ -10,9 +10,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A signer vouches for each PSIG with its host key, over all that decides whether its partial signatures are right: the
-// key, the items, the nonces that the coordinator gathered, as it was given them, and its own public nonces. Whether
-// they are right is then plain to anyone, and nothing that the coordinator says enters. See the package comment.
+// A signer vouches for each PSIG with its identity key, over all that decides whether its partial signatures are right:
+// the key, the items, the nonces that the coordinator gathered, as it was given them, and its own public nonces.
+// Whether they are right is then plain to anyone, and nothing that the coordinator says enters. See the package
+// comment.
 
 // ErrProof is wrapped by the errors of VerifyProof: the proof shows nothing.
 var ErrProof = errors.New("invalid proof of a bad partial signature")
@@ -57,7 +58,7 @@ const (
 	proofVersion = 2
 )
 
-// vouchFor returns what the host key of a signer signs: the tag, and under it the hash of
+// vouchFor returns what a signer signs with its identity key: the tag, and under it the hash of
 //
 //	signer 1+len | digest 32, as in its READY | ref 32, as in its PSIG | k * psig 32
 //

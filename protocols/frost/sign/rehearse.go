@@ -13,9 +13,9 @@ var (
 	ErrPartial    = errors.New("this member's partial signature does not verify")
 )
 
-// Rehearse makes a partial signature of a message with this member's share of a key, in a session with invented nonces
-// of others, and verifies it as they would. It is then wiped, and of no use to anybody: the nonces belong to nobody.
-// rand is a cryptographic source.
+// Rehearse tests this member's share of a key. It makes a partial signature of a message in a session with invented
+// nonces for the other signers, verifies it, and wipes it. No real session could use that partial signature. rand is a
+// cryptographic source.
 func (m *Machine) Rehearse(id [32]byte, message []byte, rand io.Reader) error {
 	k := m.keys[id]
 	if k == nil || !k.usable(k.self) {

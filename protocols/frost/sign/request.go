@@ -52,11 +52,10 @@ type lot struct {
 // size is the number of items.
 func (l *lot) size() int { return l.end - l.name.first }
 
-// Approve says that this member's own validation accepted the request, and that whoever composes the machines has made
-// that durable: this member signs and coordinates it from now on. items must be this member's own computation, and
-// nobody may change them later. The first approval of a request stands, whatever was prepared before it. One that is
-// finished is answered Signed again. The caller bounds how many requests it approves. Members that are known not to
-// approve are the last ones to coordinate.
+// Approve makes this member sign and coordinate a request from now on. The caller has validated the request and
+// computed the items itself, and must not modify them afterwards. The first approval of a request counts, whatever was
+// prepared before it. Approving a finished request emits [Signed] again. The caller must limit the number of approved
+// requests. The members in without are known not to approve, and coordinate last.
 func (m *Machine) Approve(now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID) protocols.Effects[Event] {
 	return m.begin(now, id, keyID, items, preference{last: without}, true)
 }
