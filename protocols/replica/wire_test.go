@@ -1,0 +1,23 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/wireform"
+)
+
+func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
+	cmd := Command{Author: 1, Seq: 2, Nonce: 3, Findings: []module.Hash{{4}}, Ops: []Op{{Kind: OpYes, Body: "5"}}}
+	entry := Entry{PrevState: module.Hash{6}, Commands: []Command{cmd}}
+	request := blobRequest(hashList{{7}})
+	wireform.Hold(t, [][]byte{
+		cmd.preimage(module.Hash{8}),
+		codec.Write(entry.form),
+		codec.Write(request.form),
+		codec.Write((&extent{first: 9, length: 300}).form),
+		codec.Write((&byteList{[]byte("blob")}).form),
+	}, protocols.Log)
+}
