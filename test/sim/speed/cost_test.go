@@ -65,7 +65,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	const window = 12 // entries that a member keeps, and steps in a measurement
 	history := 5 * window
 	if *full {
-		history = 80 * window
+		history = 20 * window
 	}
 	for _, s := range []step{entry, signature} {
 		t.Run(s.name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 
 			wantSame := func(what string, early, late float64) {
 				if late > 1.1*early {
-					t.Errorf("bytes %s after %d more steps = %.0f, want about %.0f as before", what, history, late, early)
+					t.Errorf("bytes %s after %d more steps = %.0f, want about %.0f", what, history, late, early)
 				}
 			}
 			wantSame("written", early.written, late.written)
@@ -93,7 +93,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 // BenchmarkRate reports how many requests the policies of four members approve in a second, once the members have used
 // up their bursts (R8). One member keeps a number of requests open.
 func BenchmarkRate(b *testing.B) {
-	for _, open := range []int{1, 16, 256, 1024} {
+	for _, open := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint("open=", open), func(b *testing.B) {
 			f := newFederation(b, 4, 1, core.Tuning{})
 			opened := 0

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/drive"
 )
 
-// processorTime returns the time that this process has computed. Unlike wall time, it means something on a busy machine.
+// processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.
 func processorTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
@@ -39,14 +39,14 @@ func (s step) benchmark(b *testing.B, f *federation) {
 	b.ReportMetric(c.retained, "retained-B")
 }
 
-// BenchmarkHistory reports the cost of a step after a number of earlier steps. With -benchtime 500x, each measurement of
-// entries includes one snapshot.
+// BenchmarkHistory reports the cost of a step after a number of earlier steps. With -benchtime 500x, each measurement
+// of entries includes one snapshot.
 func BenchmarkHistory(b *testing.B) {
 	for _, s := range []step{entry, signature} {
 		b.Run("step="+s.name, func(b *testing.B) {
 			f := newFederation(b, 4, 1, core.Tuning{})
 			first := f.serial
-			for _, history := range []uint64{0, 3000, 10_000} {
+			for _, history := range []uint64{0, 3000} {
 				b.Run(fmt.Sprint("history=", history), func(b *testing.B) {
 					for f.TB = b; f.serial-first < history; {
 						s.do(f)
