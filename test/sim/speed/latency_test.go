@@ -133,7 +133,11 @@ func TestRoundTrips(t *testing.T) {
 			t.Run(fmt.Sprintf("n=%d/%v", n, c), func(t *testing.T) {
 				f := c.federation(t, n, 1)
 				for _, op := range operations {
-					trips := op.measure(f, min(n, 4))
+					count := 4
+					if op.name == "last-vote" && c.dead == "neighbours" {
+						count = n // so that each member's turn to lead comes once
+					}
+					trips := op.measure(f, count)
 					t.Logf("%s: %v", op.name, trips)
 					if got, want := slices.Max(trips), c.limit(op); got > want {
 						t.Errorf("%s took %v round trips, want at most %v", op.name, got, want)
