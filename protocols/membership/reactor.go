@@ -164,7 +164,7 @@ func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 		statements = append(statements, r.proofs[i].encode())
 	}
 	if r.watchdog.needsProbe() {
-		statements = append(statements, message{op: opProbe}.encode())
+		statements = append(statements, ProbeStatement())
 	}
 	for _, c := range r.watchdog.overdue() {
 		if r.state.checkOverdue(c.node, c.admission, c.reason) == nil {

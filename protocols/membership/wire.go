@@ -86,3 +86,21 @@ func (m *Module) LeaveStatement(self module.MemberID) ([]byte, error) {
 	}
 	return message{op: opLeave, admission: n.Admission}.encode(), nil
 }
+
+// ProbeStatement returns a statement without effect. A member submits it to see whether the log moves.
+func ProbeStatement() []byte { return message{op: opProbe}.encode() }
+
+// A Request is the content of a request to this module. A replacement has both fields, and a rotation has neither.
+type Request struct {
+	Admit  *Card // not verified
+	Remove module.MemberID
+}
+
+// ParseRequest decodes a request, or returns [ErrMalformed]. It does not check the request against the state.
+func ParseRequest(body []byte) (Request, error) {
+	m, err := decodeMessage(body)
+	if err != nil || m.op != opAdmit && m.op != opRotate && (m.op != opRemove || m.node == "") {
+		return Request{}, ErrMalformed
+	}
+	return Request{Admit: m.card, Remove: m.node}, nil
+}

@@ -38,6 +38,15 @@ func UpgradeRequest(v ModuleVersion) []byte {
 	return codec.Write(v.form)
 }
 
+// ParseUpgradeRequest is the inverse of [UpgradeRequest]. It returns ErrMalformed for other bytes.
+func ParseUpgradeRequest(body []byte) (ModuleVersion, error) {
+	var v ModuleVersion
+	if !codec.Read(body, v.form) {
+		return ModuleVersion{}, ErrMalformed
+	}
+	return v, nil
+}
+
 // A versionRange is the versions of one module that a release can run.
 type versionRange struct {
 	name           string
@@ -167,9 +176,9 @@ func (t *versionTable) Decide(env module.Env, p module.Proposal) error {
 
 // parse decodes a proposal and checks it against the state.
 func (t *versionTable) parse(committee module.Committee, p module.Proposal) (ModuleVersion, error) {
-	var v ModuleVersion
-	if !codec.Read(p.Body, v.form) {
-		return v, ErrMalformed
+	v, err := ParseUpgradeRequest(p.Body)
+	if err != nil {
+		return v, err
 	}
 	current := t.of(v.Name)
 	needed := committee.Threshold()
