@@ -53,12 +53,14 @@ var layers = map[string]layer{
 	"internal/policy":   {pure: true, imports: "bitcoin crypto/..."},
 	"internal/poolnode": {imports: shell + "bitcoin pool"},
 	"internal/core":     {pure: true, imports: pureCore},
-	"internal/daemon":   {imports: pureCore + shell + "internal/core internal/drive p2p"},
+	"internal/archive":  {pure: true, imports: pureCore},
+	"internal/daemon":   {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
 	"internal/node":     {imports: pureCore + shell + "internal/core internal/daemon p2p/..."},
-	"internal/api":      {imports: pureCore + shell + "internal/core internal/daemon internal/node api/..."},
-	".":                 {imports: pureCore + shell + "internal/api internal/core internal/daemon internal/node api/... p2p"},
-	"frostfedtest":      {imports: ". protocols/module " + shell},
-	"examples":          {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
+	"internal/api": {imports: pureCore + shell + "internal/archive " +
+		"internal/core internal/daemon internal/node api/..."},
+	".":            {imports: pureCore + shell + "internal/api internal/core internal/daemon internal/node api/... p2p"},
+	"frostfedtest": {imports: ". protocols/module " + shell},
+	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
 
 	// Only the command and the tests may use the old core.
 	"internal/legacy": {imports: everything + " test/..."},

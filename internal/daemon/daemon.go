@@ -8,12 +8,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/drive"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 const (
@@ -103,6 +105,8 @@ type Daemon struct {
 	faults  map[faultKey]int
 	tickets validations
 	workers map[string]chan struct{} // by the owner of jobs; holds one token for each running job
+	archive *archive.Archive
+	probe   replica.Ticket // the statement of Probe that the log does not show yet, or 0
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -125,6 +129,10 @@ func New(cfg Config) (*Daemon, error) {
 	}
 	var err error
 	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
+		return nil, err
+	}
+	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.name}
+	if d.archive, err = archive.Restore(memory, cfg.Records); err != nil {
 		return nil, err
 	}
 	d.cfg.Records = nil
@@ -151,6 +159,9 @@ func (d *Daemon) Close() {
 	d.stop(ErrClosed)
 	d.wg.Wait()
 }
+
+// Self returns this node.
+func (d *Daemon) Self() module.MemberID { return d.self }
 
 // Done is closed when the member stops, by Close or by itself.
 func (d *Daemon) Done() <-chan struct{} { return d.ctx.Done() }
@@ -247,6 +258,7 @@ func (d *Daemon) run(c *call, t turn) {
 func (d *Daemon) settle() ([]module.Event, error) {
 	batch := d.batch
 	d.batch = core.Effects{}
+	batch.Persist = append(batch.Persist, d.archive.Observe(time.Now().UnixMilli(), batch.Out)...)
 	err := drive.Driver[module.Event]{
 		Commit: d.cfg.Store.Write,
 		Send:   func(m protocols.Envelope) { d.network.Send(m.To, m.Protocol, m.Body) }, // the core sends again

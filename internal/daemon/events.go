@@ -31,6 +31,10 @@ func (d *Daemon) handle(event module.Event) {
 		return
 	case *evidence.Evidence:
 		d.saveEvidence(e)
+	case replica.Confirmed:
+		if e.Ticket == d.probe {
+			d.probe = 0
+		}
 	case replica.Diverged:
 		d.fail(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, replica.ErrDiverged))
 	case replica.Halted:
@@ -51,7 +55,9 @@ func (d *Daemon) saveEvidence(e *evidence.Evidence) {
 		}
 		if err != nil {
 			d.cfg.Log.Error("cannot save a proof of cheating", "err", err)
+			return
 		}
+		d.hub.publish(verdict)
 	})
 }
 

@@ -15,8 +15,8 @@ const subscriberBuffer = 1024
 type Event struct {
 	Time time.Time
 
-	// Value is an event of the replica, of a module or of a reactor, an *evidence.Evidence, or a protocols.Fault. The
-	// receiver must not modify it.
+	// Value is an event of the replica, of a module or of a reactor, a protocols.Fault, an *evidence.Evidence, or
+	// the evidence.Verdict that follows when its file is saved. The receiver must not modify it.
 	Value module.Event
 
 	// Lost is the number of events directly before this event that the subscriber was too slow to receive.

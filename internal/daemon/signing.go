@@ -63,13 +63,17 @@ func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 
 // CancelSigning ends an open request of this member. A signature may exist all the same.
 func (d *Daemon) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
-	return query(ctx, d, func(t turn) (status signer.Status, err error) {
-		err = t.callSigner(func(local module.Local) (effects module.Effects, err error) {
+	var status signer.Status
+	err := d.do(ctx, func(t turn) error {
+		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Cancel(local, id)
 			return effects, err
 		})
-		return status, err
 	})
+	if err != nil && status.State != 0 {
+		err = &UnknownOutcomeError{Request: id.String(), Err: err}
+	}
+	return status, err
 }
 
 // Signing returns the status of a request to sign.

@@ -1,0 +1,115 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// ErrUnknownProposal means that a proposal does not exist, or is no longer kept.
+var ErrUnknownProposal = errors.New("unknown proposal")
+
+// An Opening is a call that opens a proposal at most once, however often it is repeated.
+type Opening struct {
+	RequestID string // of 1 to archive.MaxRequestID bytes
+	Module    string
+	Body      []byte
+
+	// Deadline and Approve are those of replica.OpenOptions. A repeated call cannot change them.
+	Deadline int64
+	Approve  bool
+}
+
+// OpenOnce opens a proposal, and returns it once the log holds it. If the request ID has opened a proposal before, even
+// in an earlier process, OpenOnce returns that proposal.
+func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
+	var proposal archive.Proposal
+	var receipt archive.Receipt
+	var stepErr error
+	err := d.await(ctx, func(t turn) (bool, error) {
+		if receipt, stepErr = d.advanceOpening(t, o, receipt.Ticket); stepErr == nil && receipt.Proposal != 0 {
+			proposal, stepErr = d.proposal(receipt.Proposal)
+		}
+		return receipt.Proposal != 0, stepErr
+	})
+	if err != nil && stepErr == nil && receipt.WasSent() {
+		err = unknownOutcome(receipt.Proposal, err)
+	}
+	return proposal, err
+}
+
+// advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
+func (d *Daemon) advanceOpening(t turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
+	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
+		return archive.Receipt{}, c.Err
+	}
+	receipt, err := d.archive.Receipt(o.RequestID, o.Module, o.Body)
+	switch {
+	case err != nil || receipt.Proposal != 0 || receipt.Ticket != 0:
+		return receipt, err
+	case receipt.IsLost:
+		return receipt, unknownOutcome(0, replica.ErrResultUnknown)
+	case receipt.WasSent() && t.Replica.Local(t.now, replica.Name).LastCommand() == protocols.Never:
+		// An earlier process has signed a command with this proposal. The log may hold it in an entry that this member
+		// has not seen, or may still take it. Both are ruled out once the log holds a command of this process (R6).
+		if !d.newestCommittee().Has(d.self) {
+			return receipt, unknownOutcome(0, ErrNotMember)
+		}
+		return receipt, nil
+	}
+	options := replica.OpenOptions{Deadline: o.Deadline, Approve: o.Approve, Key: receipt.Key()}
+	ticket, err := t.Replica.Open(t.now, o.Module, o.Body, options)
+	if err != nil {
+		return receipt, err
+	}
+	t.effects.Persist = append(t.effects.Persist, d.archive.Send(time.Now().UnixMilli(), receipt, ticket))
+	return d.archive.Receipt(o.RequestID, o.Module, o.Body)
+}
+
+// confirmationOf returns the event for the end of an act, if it is among the events of a turn.
+func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
+	for _, event := range t.events {
+		if c, ok := event.(replica.Confirmed); ok && c.Ticket == ticket {
+			return c, true
+		}
+	}
+	return replica.Confirmed{}, false
+}
+
+// Proposal returns a proposal that is open or still kept, or ErrUnknownProposal.
+func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (archive.Proposal, error) {
+	return query(ctx, d, func(turn) (archive.Proposal, error) { return d.proposal(id) })
+}
+
+// ProposalsFrom returns the proposals whose ID is at least id, oldest first.
+func (d *Daemon) ProposalsFrom(ctx context.Context, id module.RequestID) ([]archive.Proposal, error) {
+	return query(ctx, d, func(turn) ([]archive.Proposal, error) { return d.archive.From(id), nil })
+}
+
+// AwaitProposal returns when a proposal is no longer open.
+func (d *Daemon) AwaitProposal(ctx context.Context, id module.RequestID) error {
+	return d.await(ctx, func(turn) (bool, error) { return !d.archive.IsOpen(id), nil })
+}
+
+// Inspect is like [Daemon.View], but read also gets the status and the archive of the same moment.
+func (d *Daemon) Inspect(ctx context.Context, read func(protocols.Time, *core.Core, Status, *archive.Archive)) error {
+	return d.do(ctx, func(t turn) error {
+		read(t.now, t.Core, d.status(t), d.archive)
+		return nil
+	})
+}
+
+func (d *Daemon) proposal(id module.RequestID) (archive.Proposal, error) {
+	p, ok := d.archive.Get(id)
+	if !ok {
+		return p, fmt.Errorf("%w: %d", ErrUnknownProposal, id)
+	}
+	return p, nil
+}
