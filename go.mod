@@ -6,6 +6,7 @@ toolchain go1.26.12
 
 require (
 	connectrpc.com/connect v1.21.1
+	connectrpc.com/grpcreflect v1.3.1
 	filippo.io/age v1.3.1
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/btcsuite/btcd v0.26.2

@@ -2,14 +2,22 @@ package frostfed
 
 import (
 	"context"
+	"errors"
+	"path/filepath"
 
+	"github.com/frostfed/frostfed/api/v2/client"
+	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // A Member is a running member of a federation. It is safe for concurrent use.
-type Member struct{ node *node.Node }
+type Member struct {
+	node *node.Node
+	api  *api.Server
+}
 
 // Open starts the member in cfg.Dir, which [Found] or [Join] has prepared. It returns once the member listens, without
 // waiting for other members. ctx limits only the start: the member runs until [Member.Close].
@@ -18,12 +26,26 @@ func Open(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Member{node: n}, nil
+	m := &Member{node: n, api: api.New(n, node.Dir(cfg.Dir))}
+	if cfg.ServeAPI {
+		if err := m.api.Listen(filepath.Join(cfg.Dir, client.SocketName), cfg.Logger); err != nil {
+			return nil, errors.Join(err, m.Close())
+		}
+	}
+	return m, nil
 }
 
 // Close stops the member and releases its data folder. Calls that are waiting return [ErrClosed]. Close does not wait
 // for validators. It may be called more than once.
-func (m *Member) Close() error { return m.node.Close() }
+func (m *Member) Close() error {
+	m.api.Close() // first, so that the socket is gone before another process can take the folder
+	return m.node.Close()
+}
+
+// Client returns the member's RPC client, which works inside this process and needs no socket. It has all that the
+// methods of Member leave out: the proposals of other members, votes, lists, health and limits. docs/library/api.md is
+// its reference, and package api/v2/client explains its errors.
+func (m *Member) Client() frostfedv2connect.MemberServiceClient { return m.api.Client() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
 func (m *Member) Done() <-chan struct{} { return m.node.Done() }

@@ -9,4 +9,5 @@
 //	invitation.txt   the invitation, if the member has joined
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
 //	evidence/*.pem   proofs of cheating, which anybody can verify
+//	api.sock         the socket of the API, while a member serves it
 package node

@@ -1,0 +1,54 @@
+// Package client calls version 2 of a member's API from another process. Inside the member's own process, use
+// frostfed.Member.Client. docs/library/api.md is the reference.
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"path/filepath"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+)
+
+// SocketName is the name of the socket in a member's data folder. It exists while a member runs with Config.ServeAPI.
+const SocketName = "api.sock"
+
+// New returns a client of the member with a data folder. It connects for each call, so there is nothing to close, and a
+// member that does not run shows as an error with the code UNAVAILABLE.
+func New(dir string, options ...connect.ClientOption) frostfedv2connect.MemberServiceClient {
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, SocketName))
+		},
+	}
+	return frostfedv2connect.NewMemberServiceClient(&http.Client{Transport: transport}, "http://frostfed", options...)
+}
+
+// ErrorInfo returns the detail of an error from either kind of client. It returns nil if the error is not the member's
+// answer, for example after a lost connection.
+func ErrorInfo(err error) *pb.ErrorInfo {
+	status := new(connect.Error)
+	if !errors.As(err, &status) {
+		return nil
+	}
+	for _, detail := range status.Details() {
+		value, _ := detail.Value() // a detail that does not decode is no ErrorInfo
+		if info, ok := value.(*pb.ErrorInfo); ok {
+			return info
+		}
+	}
+	return nil
+}
+
+// OutcomeUnknown reports whether a call that returned err may have taken effect, or still may. That is so if the member
+// says so, and if its answer has not arrived. It is then safe to repeat the call with the same request_id.
+func OutcomeUnknown(err error) bool {
+	info := ErrorInfo(err)
+	return err != nil && (info == nil || info.GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
+}

@@ -1,0 +1,109 @@
+package api
+
+import (
+	"math"
+	"slices"
+
+	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// builtinModules are the modules whose requests have messages of their own, or that take no requests.
+var builtinModules = []string{replica.Name, membership.Name, keys.Name, signer.Name}
+
+// encodeChange returns the request for the change in a proposal. It does not look at the state, so a repeated call has
+// the same content even after the change has taken effect.
+func encodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
+	switch change := p.GetChange().(type) {
+	case *pb.Proposal_AdmitMember_:
+		body, err = encodeAdmission(change.AdmitMember)
+		return membership.Name, body, err
+	case *pb.Proposal_RemoveMember_:
+		id, err := memberID(change.RemoveMember.GetMember())
+		return membership.Name, membership.RemoveRequest(id), err
+	case *pb.Proposal_RotateShares_:
+		return membership.Name, membership.RotateRequest(), nil
+	case *pb.Proposal_CreateKey_:
+		suite, err := suiteOf(change.CreateKey.GetSuite())
+		return keys.Name, keys.NewKeyRequest(change.CreateKey.GetKeyId(), suite), err
+	case *pb.Proposal_RetireKey_:
+		id, err := keyID(change.RetireKey.GetKey())
+		return keys.Name, keys.RetireRequest(id), err
+	case *pb.Proposal_UpgradeModule_:
+		name, version := change.UpgradeModule.GetModule(), change.UpgradeModule.GetVersion()
+		if version < 1 || version > math.MaxUint32 {
+			return "", nil, invalid("%d is not a version", version)
+		}
+		return replica.Name, replica.UpgradeRequest(replica.ModuleVersion{Name: name, Version: uint32(version)}), nil
+	case *pb.Proposal_ModuleRequest_:
+		if name := change.ModuleRequest.GetModule(); name == "" || slices.Contains(builtinModules, name) {
+			return "", nil, invalid("module_request must name a module of the application")
+		}
+		return change.ModuleRequest.GetModule(), change.ModuleRequest.GetBody(), nil
+	}
+	return "", nil, invalid("the proposal has no change")
+}
+
+func encodeAdmission(admit *pb.Proposal_AdmitMember) ([]byte, error) {
+	card, err := membership.ParseCard(admit.GetCard())
+	if err != nil {
+		return nil, invalid("card: %v", err)
+	}
+	var replaces module.MemberID
+	if admit.GetReplaces() != "" {
+		if replaces, err = memberID(admit.GetReplaces()); err != nil {
+			return nil, err
+		}
+	}
+	return membership.AdmitRequest(card, replaces), nil
+}
+
+// setChange is the inverse of encodeChange. It leaves the change unset if a faulty member has sent a malformed request.
+func setChange(p *pb.Proposal, moduleName string, body []byte) {
+	switch moduleName {
+	case membership.Name:
+		if r, err := membership.ParseRequest(body); err == nil {
+			setMembershipChange(p, r)
+		}
+	case keys.Name:
+		if r, err := keys.ParseRequest(body); err == nil {
+			setKeyChange(p, r)
+		}
+	case replica.Name:
+		if v, err := replica.ParseUpgradeRequest(body); err == nil {
+			upgrade := &pb.Proposal_UpgradeModule{Module: v.Name, Version: int64(v.Version)}
+			p.Change = &pb.Proposal_UpgradeModule_{UpgradeModule: upgrade}
+		}
+	default:
+		request := &pb.Proposal_ModuleRequest{Module: moduleName, Body: body}
+		p.Change = &pb.Proposal_ModuleRequest_{ModuleRequest: request}
+	}
+}
+
+func setMembershipChange(p *pb.Proposal, r membership.Request) {
+	switch {
+	case r.Admit != nil:
+		admit := &pb.Proposal_AdmitMember{Card: r.Admit.String()}
+		if r.Remove != "" {
+			admit.Replaces = memberName(r.Remove)
+		}
+		p.Change = &pb.Proposal_AdmitMember_{AdmitMember: admit}
+	case r.Remove != "":
+		p.Change = &pb.Proposal_RemoveMember_{RemoveMember: &pb.Proposal_RemoveMember{Member: memberName(r.Remove)}}
+	default:
+		p.Change = &pb.Proposal_RotateShares_{RotateShares: new(pb.Proposal_RotateShares)}
+	}
+}
+
+func setKeyChange(p *pb.Proposal, r keys.Request) {
+	switch r.Action {
+	case keys.NewKey:
+		p.Change = &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{KeyId: r.Name, Suite: suites[r.Suite]}}
+	case keys.Retire:
+		p.Change = &pb.Proposal_RetireKey_{RetireKey: &pb.Proposal_RetireKey{Key: keyCollection + r.Name}}
+	}
+}

@@ -1,0 +1,136 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Errors that the handlers find themselves.
+var (
+	errInvalid  = errors.New("invalid argument")
+	errNotFound = errors.New("not found")
+	errWrongKey = errors.New("wrong key")
+	errInternal = errors.New("internal error")
+)
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", errInvalid, fmt.Sprintf(format, args...))
+}
+
+// A class is a set of errors that callers treat alike.
+type class struct {
+	code   connect.Code
+	reason pb.ErrorInfo_Reason
+	hint   string
+	errors []error
+}
+
+// classes holds the errors that leave no change behind. The first class that matches counts.
+var classes = []class{
+	{connect.CodeUnavailable, pb.ErrorInfo_REASON_STOPPED, "start the member, and call again", []error{
+		daemon.ErrClosed, daemon.ErrDisk, daemon.ErrCloned, daemon.ErrHalted,
+	}},
+	{connect.CodeDeadlineExceeded, pb.ErrorInfo_REASON_TIMEOUT, "call again with a later deadline", []error{
+		context.DeadlineExceeded,
+	}},
+	{connect.CodeCanceled, pb.ErrorInfo_REASON_CANCELED, "call again", []error{context.Canceled}},
+	{connect.CodeInternal, pb.ErrorInfo_REASON_INTERNAL, "check the member's log and its data folder", []error{
+		errInternal, replica.ErrPanic,
+	}},
+	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
+		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
+	}},
+	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
+		errNotFound, daemon.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,
+		membership.ErrUnknownNode, replica.ErrUnknownModule,
+	}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED, "use a new request_id for new content", []error{
+		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen,
+	}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "use what exists, or choose another name", []error{
+		keys.ErrExists, membership.ErrNameTaken, membership.ErrKeyTaken,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_MEMBER, "call a member of the committee", []error{
+		daemon.ErrNotMember,
+	}},
+	{connect.CodePermissionDenied, pb.ErrorInfo_REASON_NOT_AUTHOR, "call the member that created it", []error{
+		replica.ErrNotAuthor, signer.ErrNotProposer,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED, "get the proposal to see its outcome", []error{
+		replica.ErrNotOpen, replica.ErrExpired,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_WRONG_KEY, "choose a usable signer key that fits", []error{
+		errWrongKey, signer.ErrTreasuryKey,
+	}},
+	{connect.CodeResourceExhausted, pb.ErrorInfo_REASON_LIMIT_REACHED, "see GetStatus, and call again later", []error{
+		archive.ErrFull, signer.ErrLimit, keys.ErrLimit, membership.ErrTooMany, replica.ErrBusy, replica.ErrOverQuota,
+	}},
+}
+
+// rejected is the class of all other errors. They come from modules, which may be the application's own.
+var rejected = class{
+	code: connect.CodeFailedPrecondition, reason: pb.ErrorInfo_REASON_REJECTED,
+	hint: "the same call fails until the federation's state changes",
+}
+
+// toStatus gives an error its code and its ErrorInfo.
+func toStatus(ctx context.Context, err error) error {
+	if status := new(connect.Error); errors.As(err, &status) {
+		return err
+	}
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		err = context.Cause(ctx) // tells a caller that has gone from a socket that is being closed
+	}
+	c := rejected
+	for _, candidate := range classes {
+		if slices.ContainsFunc(candidate.errors, func(target error) bool { return errors.Is(err, target) }) {
+			c = candidate
+			break
+		}
+	}
+	return newStatus(c.code, err, &pb.ErrorInfo{Reason: c.reason, Hint: c.hint})
+}
+
+// explainOutcome must see the error of each call that changes something. If the outcome is unknown, it returns the
+// status that says so. collection is that of the resource, and requestID is empty unless the call creates it.
+func explainOutcome(err error, collection, requestID string) error {
+	unknown := new(daemon.UnknownOutcomeError)
+	if !errors.As(err, &unknown) {
+		return err
+	}
+	info := &pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, RequestId: requestID, Hint: "repeat the call"}
+	switch {
+	case requestID != "" && (errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, daemon.ErrNotMember)):
+		info.Hint = "this member cannot find out, so list the proposals at another member"
+	case requestID != "":
+		info.Hint = fmt.Sprintf("repeat the call with the request_id %q", requestID)
+	}
+	if unknown.Request != "" {
+		info.Resource = collection + unknown.Request
+	}
+	return newStatus(connect.CodeUnknown, err, info)
+}
+
+// maxErrorText bounds the text of an error in bytes, as it may quote the request.
+const maxErrorText = 1024
+
+func newStatus(code connect.Code, err error, info *pb.ErrorInfo) error {
+	text := err.Error()
+	status := connect.NewError(code, fmt.Errorf("%s; %s", printable(text[:min(len(text), maxErrorText)]), info.Hint))
+	if detail, err := connect.NewErrorDetail(info); err == nil { // fails only for invalid UTF-8, which info cannot have
+		status.AddDetail(detail)
+	}
+	return status
+}

@@ -1,0 +1,139 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+)
+
+// A roster is a copy of who belongs to the federation.
+type roster struct {
+	committee module.Committee
+	names     map[module.MemberID]string
+}
+
+func newRoster(c *core.Core) roster {
+	r := roster{committee: c.Replica.Committee(), names: make(map[module.MemberID]string)}
+	for _, card := range c.Membership.Peers() {
+		r.names[card.NodeID()] = card.Name
+	}
+	return r
+}
+
+func (s *service) roster(ctx context.Context) (r roster, err error) {
+	err = s.node.View(ctx, func(_ protocols.Time, c *core.Core) { r = newRoster(c) })
+	return r, err
+}
+
+// ref returns the reference to a node, and nil for the empty ID.
+func (r roster) ref(id module.MemberID) *pb.MemberRef {
+	if id == "" {
+		return nil
+	}
+	return &pb.MemberRef{Name: memberName(id), DisplayName: cmp.Or(r.names[id], peer.ID(id).String())}
+}
+
+func (s *service) GetMember(ctx context.Context, request *pb.GetMemberRequest) (*pb.Member, error) {
+	id, err := memberID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	members, err := s.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m := protocols.Find(members, func(m *pb.Member) bool { return m.Name == memberName(id) }); m != nil {
+		return m, nil
+	}
+	return nil, fmt.Errorf("%s: %w", request.GetName(), errNotFound)
+}
+
+func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
+	p, err := newPage[*pb.Member](request, "", "display_name", "role", "reachability")
+	if err != nil {
+		return nil, err
+	}
+	members, err := s.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.addByName(members, (*pb.Member).GetName)
+	return &pb.ListMembersResponse{Members: p.items, NextPageToken: p.next}, nil
+}
+
+func (s *service) members(ctx context.Context) (members []*pb.Member, err error) {
+	err = s.node.View(ctx, func(_ protocols.Time, c *core.Core) {
+		r, links := newRoster(c), c.Peers.Status()
+		add := func(role pb.Role, nodes []membership.Node) {
+			for _, n := range nodes {
+				members = append(members, s.member(r, links, role, n))
+			}
+		}
+		add(pb.Role_ROLE_MEMBER, c.Membership.Members())
+		add(pb.Role_ROLE_APPLICANT, c.Membership.Applicants())
+		add(pb.Role_ROLE_DEPARTED, c.Membership.Former())
+	})
+	return members, err
+}
+
+func (s *service) member(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
+	m := &pb.Member{
+		Name: memberName(n.ID), DisplayName: n.Card.Name, Role: role, Card: n.Card.String(),
+		Replaces: r.ref(n.Replaces),
+	}
+	if role == pb.Role_ROLE_MEMBER && n.Departing {
+		m.Role = pb.Role_ROLE_LEAVING
+	}
+	for _, cause := range n.Causes {
+		m.Causes = append(m.Causes, enumOf[pb.Member_Cause]("CAUSE_", cause.Reason.String()))
+	}
+	m.Causes = slices.Compact(m.Causes) // one for each offence
+
+	var link peers.Status
+	if i := slices.IndexFunc(links, func(link peers.Status) bool { return link.Peer == n.ID }); i >= 0 {
+		link = links[i]
+	}
+	m.Forwarders = protocols.Map(link.Via, r.ref)
+	if link.RTT > 0 {
+		m.RoundTrip = durationpb.New(time.Duration(link.RTT) * time.Millisecond)
+	}
+	switch {
+	case n.ID == s.node.Self():
+		m.Reachability = pb.Member_REACHABILITY_SELF
+	case link.Silent:
+		m.Reachability = pb.Member_REACHABILITY_SILENT
+	default:
+		m.Reachability = enumOf[pb.Member_Reachability]("REACHABILITY_", link.Path.String())
+	}
+	return m
+}
+
+func (s *service) GetInvitation(ctx context.Context, _ *pb.GetInvitationRequest) (*pb.Invitation, error) {
+	invitation, err := s.node.Invite(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Invitation{Text: invitation.String(), Committee: int64(invitation.Number)}, nil
+}
+
+func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.LeaveResponse, error) {
+	if self := memberName(s.node.Self()); request.GetName() != self {
+		return nil, invalid("name must be that of this member, %s", self)
+	}
+	if err := s.node.Leave(ctx); err != nil {
+		return nil, explainOutcome(err, "", "")
+	}
+	return new(pb.LeaveResponse), nil
+}

@@ -1,0 +1,121 @@
+// Package api serves version 2 of a member's API: in the same process, and on a Unix socket.
+//
+// The handlers only translate. They hold no state, and all that must survive a restart belongs to the daemon. The files
+// in api/proto define the API, and docs/library/api.md states its rules.
+package api
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpcreflect"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/httpd"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	// maxRequestSize holds the largest proposal, also in JSON.
+	maxRequestSize = 2 * replica.MaxOpenBytes
+
+	// maxMargin is the longest time by which a handler gives up before its caller does; see withMargin.
+	maxMargin = time.Second
+)
+
+// A Server is the API of one member.
+type Server struct {
+	handler http.Handler
+
+	ctx    context.Context // ends at Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // the goroutine that serves the socket
+}
+
+// service implements the calls. Its methods may return any error; see toStatus.
+type service struct {
+	node *node.Node
+	dir  node.Dir
+}
+
+// New returns the API of a running member.
+func New(n *node.Node, dir node.Dir) *Server {
+	mux := http.NewServeMux()
+	mux.Handle(frostfedv2connect.NewMemberServiceHandler(&service{node: n, dir: dir},
+		connect.WithInterceptors(connect.UnaryInterceptorFunc(intercept)),
+		connect.WithReadMaxBytes(maxRequestSize),
+		connect.WithCodec(strictJSON{"json"}),
+		connect.WithCodec(strictJSON{"json; charset=utf-8"}),
+	))
+	reflector := grpcreflect.NewStaticReflector(frostfedv2connect.MemberServiceName)
+	mux.Handle(grpcreflect.NewHandlerV1(reflector))
+	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
+
+	s := &Server{handler: mux}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Client returns a client that calls the handlers without a connection. Its messages are still encoded, so it behaves
+// like any other client and shares no memory with the member.
+func (s *Server) Client() frostfedv2connect.MemberServiceClient {
+	return frostfedv2connect.NewMemberServiceClient(inProcess{s.handler}, "http://frostfed",
+		connect.WithAcceptCompression("gzip", nil, nil))
+}
+
+// Listen serves the API on a Unix socket until Close. The caller must hold the lock of the data folder. log may be nil.
+func (s *Server) Listen(path string, log *slog.Logger) error {
+	listener, err := listen(path)
+	if err != nil {
+		return err
+	}
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	server := httpd.Server{
+		Name: "API socket", Handler: s.handler, HTTP2: true, Trusted: true, Stopped: daemon.ErrClosed, Log: log,
+	}
+	s.wg.Go(func() {
+		if err := server.Serve(s.ctx, listener); err != nil {
+			log.Error("the API socket has failed", "err", err)
+		}
+	})
+	return nil
+}
+
+// Close ends the calls on the socket, and removes the socket.
+func (s *Server) Close() {
+	s.cancel()
+	s.wg.Wait()
+}
+
+// intercept does what all unary calls have in common.
+func intercept(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+		ctx, cancel := withMargin(ctx)
+		defer cancel()
+		response, err := next(ctx, request)
+		if err != nil {
+			return nil, toStatus(ctx, err)
+		}
+		makePrintable(response.Any().(proto.Message).ProtoReflect())
+		return response, nil
+	}
+}
+
+// withMargin returns a context that ends a little before ctx. A caller whose time runs out then still gets the member's
+// answer, which tells whether the call has changed anything.
+func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/4, maxMargin)))
+}
