@@ -106,3 +106,16 @@ func TestForkStopsVotingForEver(t *testing.T) {
 		t.Errorf("after Vouch and a restart: %d votes, reason %v; want none and %v", len(n.sent), err, ErrForked)
 	}
 }
+
+// TestPeerThatLeftIsGreetedAfterCatchingUp checks rule A8: a peer's ROUND-CHANGE counts even if this member was far
+// behind when it arrived. The peer runs no timer, and may have no other honest member to learn the decision from.
+func TestPeerThatLeftIsGreetedAfterCatchingUp(t *testing.T) {
+	const slot = 7
+	n := alone(t)
+	n.receive(2, voteMessage(2, kindPrecommit, slot, 0, entryA))
+	n.receive(2, roundChange(slot, 1, nil))
+	out := n.M.Learn(0, slot, encodeProof(withCertificate(entryA, kindPrecommit, slot, 0, 0, 2, 3)))
+	if got := sentKinds(out); !slices.Equal(got, []kind{kindGreeting}) || out.Send[0].To != name(2) {
+		t.Errorf("after learning the slot: sent %v, want one greeting to the peer that has left the round", got)
+	}
+}

@@ -48,6 +48,10 @@ type peer struct {
 	// firstUnopened is one more than the slot in the peer's first greeting to this process, or 0 before that greeting.
 	firstUnopened uint64
 
+	// leftSlot and leftRound are the peer's latest ROUND-CHANGE, also if that slot is outside the window (A8).
+	leftSlot  uint64
+	leftRound uint32
+
 	latest       vote // the peer's latest vote, unverified; greetings show it to the peer (A10)
 	latestStored bool // latest is in the records
 

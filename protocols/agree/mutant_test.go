@@ -30,7 +30,7 @@ var mutants = []mutant.Case{
 	{"the time-out is constant", "TestTimeoutGrowsUntilMessagesArriveInTime", "0 of 1", "roundchange.go",
 		"m.failedRounds++", ""},
 	{"a member that left is not greeted", "TestMemberThatLeftTheRoundLearnsTheDecision", "3 of 4", "round.go",
-		"if hasLeft[i] &&", "if false && hasLeft[i] &&"},
+		"if hasLeft &&", "if false && hasLeft &&"},
 	{"nobody is reminded", "TestMemberThatMissedAllVotesIsReminded", "0 of 1", "greeting.go",
 		"if p.slot < m.slot &&", "if false &&"},
 	{"stored votes do not count", "TestVotesSurviveCrashes", "votes twice", "records.go",

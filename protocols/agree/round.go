@@ -169,7 +169,6 @@ func (m *Machine) decide(x *entry, out *Effects) {
 
 // advance opens the slot after a decided slot, which is the open slot or a later one.
 func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
-	hasLeft := protocols.Map(m.ballots[0], func(b ballot) bool { return b.roundChange > x.round })
 	for range min(decided-m.slot, window-1) + 1 {
 		past := m.ballots[0]
 		copy(m.ballots[:], m.ballots[1:])
@@ -184,7 +183,8 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 		p.asked, p.sentDecision = false, false
 		// A peer that has left the deciding round runs no timer. If faulty members kept their votes from that peer,
 		// nothing else would tell it of the decision.
-		if hasLeft[i] && p.slot < m.slot {
+		hasLeft := p.leftSlot == decided && p.leftRound > x.round
+		if hasLeft && p.slot < m.slot {
 			m.greet(i, out)
 		}
 	}

@@ -136,6 +136,9 @@ func (m *Machine) handleRoundChange(from int, msg *message, out *Effects) {
 		return
 	}
 	b, p := m.ballot(from, msg.slot), &m.peers[from]
+	if msg.slot != p.leftSlot || msg.round > p.leftRound {
+		p.leftSlot, p.leftRound = msg.slot, msg.round
+	}
 	if b == nil {
 		return
 	}
