@@ -83,7 +83,7 @@ func (r *Replica) checkpoint(out *Effects) {
 
 // installSnapshot replaces the state by a snapshot from a peer, if one has arrived completely (R9).
 func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
-	d := r.downloader.takeComplete()
+	d := r.downloader.takeComplete(now)
 	if d == nil || d.slot <= r.state.slot || r.stopped != nil {
 		return
 	}
@@ -137,6 +137,7 @@ func (r *Replica) changeCommittee() {
 	r.seat = nil
 	r.mempool = newMempool(r.state.seqs)
 	r.relay.sent = nil
+	r.server.announced = 0 // The old agreement is gone, and can no longer tell its members of the closing entry.
 }
 
 // stop ends the application of entries for the life of this process (R10).

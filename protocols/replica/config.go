@@ -60,8 +60,9 @@ type Config struct {
 	// protocols.Never turns it off.
 	RequestLifetime protocols.Time
 
-	// KeepEntries and KeepTime say how much of the log this node keeps for its peers (R9). It deletes an entry only
-	// when both are exceeded, and takes a snapshot every KeepEntries/4 entries. The defaults are 2,000 and an hour.
+	// KeepEntries and KeepTime say how much of the log this node keeps for its peers (R9). It deletes an entry
+	// when both are exceeded or 64 MiB of entries follow it, and takes a snapshot every KeepEntries/4 entries. The
+	// defaults are 2,000 and an hour.
 	KeepEntries uint64
 	KeepTime    protocols.Time
 }

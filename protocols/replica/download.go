@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// snapshotPatience is how long a node tries to get its next entry after some peer has claimed that it is pruned.
+	// snapshotPatience is how long a node tries to get its next entry after a peer has offered a later snapshot.
 	snapshotPatience = 3 * fetchTimeout
 
 	// downloadPatience is how long a download may go without a new blob before its peer loses its turn.
@@ -30,10 +30,6 @@ type downloader struct {
 	// isNeeded is true while this release no longer runs the charter's versions, so it cannot apply slot 0 (U3).
 	isNeeded bool
 
-	// stuckSince is when a peer was first seen to have pruned stuckSlot, or protocols.Never if none has.
-	stuckSince protocols.Time
-	stuckSlot  uint64
-
 	offerFetch fetch
 	downloads  map[module.MemberID]*download // by the peer that serves it; each is for a slot after the state's
 }
@@ -47,6 +43,10 @@ type download struct {
 	blobs   blobSet       // the part of the snapshot that has arrived
 	missing []module.Hash // what is lacking on the first incomplete level; empty once there is nothing more to fetch
 
+	stuckSlot uint64         // the slot of the state when the offer arrived
+	startAt   protocols.Time // until then the snapshot is neither requested nor installed
+
+	asked    module.Hash    // the first blob of the last request
 	askAt    protocols.Time // when to send the next request
 	giveUpAt protocols.Time
 }
@@ -78,37 +78,36 @@ func (d *downloader) sources(slot uint64) []module.MemberID {
 
 // request sends the requests that are due for a node whose next slot is slot, and returns when it must be called again.
 //
-// A snapshot leaves a gap in the events, so a faulty peer must not be able to force one. The node waits until count
-// peers have pruned the slot, or until it has tried in vain for snapshotPatience.
-func (d *downloader) request(now protocols.Time, slot uint64, count int, out *Effects) protocols.Time {
-	sources := d.sources(slot)
+// A snapshot leaves a gap in the events, so faulty peers must not be able to force one. Unless f+1 members have pruned
+// the slot, a download waits for snapshotPatience and ends if the slot is applied. That wait begins with the offer,
+// which is the first proof that the slot has an entry at all.
+func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) protocols.Time {
+	sources, committee := d.sources(slot), d.lineage.newest()
+	isPruned := protocols.Count(sources, committee.Has) > committee.MaxFaulty()
 	maps.DeleteFunc(d.downloads, func(id module.MemberID, dl *download) bool {
-		return dl.slot <= slot || now >= dl.giveUpAt || !slices.Contains(sources, id)
+		isUseless := dl.slot <= slot || !isPruned && dl.stuckSlot != slot
+		return isUseless || now >= dl.giveUpAt || !slices.Contains(sources, id)
 	})
-	if len(sources) == 0 {
-		d.stuckSince = protocols.Never
-		clear(d.offerFetch.expires)
-		return protocols.Never
-	}
-	if d.stuckSince == protocols.Never || d.stuckSlot != slot {
-		d.stuckSince, d.stuckSlot = now, slot
-	}
-	if startAt := d.stuckSince + snapshotPatience; len(sources) < count && now < startAt {
-		return startAt
-	}
 
 	// A peer keeps its turn while its download lasts, and for a time-out after it. So a node does not fetch a snapshot
 	// that it cannot use over and over.
 	for id := range d.downloads {
 		d.offerFetch.expires[id] = now + fetchTimeout
 	}
-	ask, deadline := d.offerFetch.due(now, sources, count)
-	message{kind: msgSnapshotRequest, number: uint64(d.lineage.newest().Number)}.send(out, ask...)
+	ask, deadline := d.offerFetch.due(now, sources, committee)
+	message{kind: msgSnapshotRequest, number: uint64(committee.Number)}.send(out, ask...)
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
 		dl := d.downloads[id]
+		if isPruned {
+			dl.startAt = min(dl.startAt, now)
+		}
+		if now < dl.startAt || len(dl.missing) == 0 {
+			deadline = min(deadline, max(now, dl.startAt))
+			continue
+		}
 		if now >= dl.askAt {
 			blobRequest(dl.missing).send(out, id)
-			dl.askAt = now + fetchTimeout
+			dl.asked, dl.askAt = dl.missing[0], now+fetchTimeout
 		}
 		deadline = min(deadline, dl.askAt)
 	}
@@ -123,7 +122,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 		return false
 	}
 	known := uint64(len(d.lineage.successions))
-	if _, isAsked := d.offerFetch.expires[from]; !isAsked || d.downloads[from] != nil || m.number > known {
+	if !d.offerFetch.owes(from) || d.downloads[from] != nil || m.number > known {
 		return true
 	}
 	for _, s := range o.successions[min(known-m.number, uint64(len(o.successions))):] {
@@ -144,7 +143,8 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 		out.Blame(from, agree.FaultBadCertificate, "snapshot")
 		return true
 	}
-	dl := &download{slot: o.slot, proof: o.proof, root: entry.PrevState, giveUpAt: now + downloadPatience}
+	dl := &download{slot: o.slot, proof: o.proof, root: entry.PrevState, stuckSlot: slot}
+	dl.startAt, dl.giveUpAt = now+snapshotPatience, now+downloadPatience
 	dl.blobs, dl.missing = make(blobSet), []module.Hash{dl.root}
 	dl.add(d.history.blobs.content)
 	d.downloads[from] = dl
@@ -154,20 +154,22 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 // receive gives a peer's blobs to all downloads, because honest peers mostly offer the same snapshot.
 func (d *downloader) receive(now protocols.Time, from module.MemberID, blobs blobSet) {
 	for id, dl := range d.downloads {
-		if dl.add(blobs) {
+		isNew := dl.add(blobs)
+		if isNew {
 			dl.add(d.history.blobs.content)
 			dl.giveUpAt = now + downloadPatience
-			if id == from {
-				dl.askAt = now
-			}
+		}
+		// An answer counts even if another peer was faster. That peer could otherwise make each part cost a time-out.
+		if id == from && (isNew || blobs.has(dl.asked)) {
+			dl.askAt = now
 		}
 	}
 }
 
-// takeComplete removes and returns a download that lacks nothing, or returns nil.
-func (d *downloader) takeComplete() *download {
+// takeComplete removes and returns a download that has started and lacks nothing, or returns nil.
+func (d *downloader) takeComplete(now protocols.Time) *download {
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
-		if dl := d.downloads[id]; len(dl.missing) == 0 {
+		if dl := d.downloads[id]; len(dl.missing) == 0 && now >= dl.startAt {
 			delete(d.downloads, id)
 			return dl
 		}

@@ -13,35 +13,59 @@ import (
 // fetchTimeout is how long a node waits for an answer before it asks another peer.
 const fetchTimeout = 4 * second
 
-// A fetch spreads requests over the peers that may have something (R9). It keeps requests open at f+1 peers, so one of
-// them is honest, and a peer that answers slowly delays only its own request. The zero value is ready to use.
+// A fetch spreads requests over the peers that may have something (R9). It keeps requests open at f+1 members, so one
+// of them is honest, and a peer that answers slowly delays only its own request. Any number of the other peers may be
+// faulty, so they take their turns separately. The zero value is ready to use.
 type fetch struct {
-	turn    int                                // number of sources passed; successive requests go to successive peers
+	// memberTurn and otherTurn count the sources passed, so that successive requests go to successive peers.
+	memberTurn, otherTurn int
+
 	expires map[module.MemberID]protocols.Time // the peers that owe an answer, and until when
 }
 
-// due returns the sources to ask now so that count of them owe an answer, and when the next of their time-outs ends.
-func (f *fetch) due(now protocols.Time, sources []module.MemberID, count int) ([]module.MemberID, protocols.Time) {
+// due returns the sources to ask now, so that f+1 members of a committee and as many other sources owe an answer. It
+// also returns when the next of their time-outs ends.
+func (f *fetch) due(
+	now protocols.Time, sources []module.MemberID, committee module.Committee,
+) ([]module.MemberID, protocols.Time) {
 	if f.expires == nil {
 		f.expires = make(map[module.MemberID]protocols.Time)
 	}
 	maps.DeleteFunc(f.expires, func(id module.MemberID, at protocols.Time) bool {
 		return at <= now || !slices.Contains(sources, id)
 	})
-	var ask []module.MemberID
-	for len(f.expires) < min(count, len(sources)) {
-		id := sources[f.turn%len(sources)]
-		f.turn++
-		if _, owes := f.expires[id]; !owes {
-			f.expires[id] = now + fetchTimeout
-			ask = append(ask, id)
+	var members, others []module.MemberID
+	for _, id := range sources {
+		if committee.Has(id) {
+			members = append(members, id)
+		} else {
+			others = append(others, id)
 		}
 	}
+	count := committee.MaxFaulty() + 1
+	ask := append(f.choose(now, members, &f.memberTurn, count), f.choose(now, others, &f.otherTurn, count)...)
 	deadline := protocols.Never
 	for _, at := range f.expires {
 		deadline = min(deadline, at)
 	}
 	return ask, deadline
+}
+
+// choose returns the next sources of a group, so that count of the group owe an answer.
+func (f *fetch) choose(now protocols.Time, group []module.MemberID, turn *int, count int) []module.MemberID {
+	var ask []module.MemberID
+	for owing := protocols.Count(group, f.owes); owing+len(ask) < min(count, len(group)); *turn++ {
+		if id := group[*turn%len(group)]; !f.owes(id) {
+			f.expires[id] = now + fetchTimeout
+			ask = append(ask, id)
+		}
+	}
+	return ask
+}
+
+func (f *fetch) owes(id module.MemberID) bool {
+	_, ok := f.expires[id]
+	return ok
 }
 
 // done records that a peer no longer owes an answer.
@@ -87,22 +111,22 @@ func (f *follower) ahead() []module.MemberID {
 	})
 }
 
-// requestEntries asks count peers for the next entries, and returns when it must be called again.
-func (f *follower) requestEntries(now protocols.Time, count int, out *Effects) protocols.Time {
-	ask, deadline := f.entryFetch.due(now, f.ahead(), count)
+// requestEntries asks peers for the next entries, and returns when it must be called again.
+func (f *follower) requestEntries(now protocols.Time, committee module.Committee, out *Effects) protocols.Time {
+	ask, deadline := f.entryFetch.due(now, f.ahead(), committee)
 	message{kind: msgEntryRequest, number: f.history.length()}.send(out, ask...)
 	return deadline
 }
 
-// requestBlobs asks count peers for the missing findings, and returns when it must be called again. The voters come
+// requestBlobs asks peers for the missing findings, and returns when it must be called again. The voters come
 // first. The others follow, because all voters of an old entry may have left the federation.
-func (f *follower) requestBlobs(now protocols.Time, count int, out *Effects) protocols.Time {
+func (f *follower) requestBlobs(now protocols.Time, committee module.Committee, out *Effects) protocols.Time {
 	hasVoted := func(id module.MemberID) bool { return slices.Contains(f.missing[0].voters, id) }
 	sources := f.peers.reachable(anybody)
 	slices.SortStableFunc(sources, func(a, b module.MemberID) int {
 		return protocols.TrueFirst(hasVoted(a), hasVoted(b))
 	})
-	ask, deadline := f.blobFetch.due(now, sources, count)
+	ask, deadline := f.blobFetch.due(now, sources, committee)
 	blobRequest(protocols.Map(f.missing, func(d decision) module.Hash { return d.finding })).send(out, ask...)
 	return deadline
 }
@@ -112,13 +136,13 @@ func (r *Replica) catchUp(now protocols.Time, out *Effects) protocols.Time {
 	if r.stopped != nil {
 		return protocols.Never
 	}
-	count := r.lineage.newest().MaxFaulty() + 1
-	deadline := r.downloader.request(now, r.state.slot, count, out)
+	committee := r.lineage.newest()
+	deadline := r.downloader.request(now, r.state.slot, out)
 	switch {
 	case len(r.follower.missing) > 0:
-		return min(deadline, r.follower.requestBlobs(now, count, out))
+		return min(deadline, r.follower.requestBlobs(now, committee, out))
 	case r.UpToDate():
-		return min(deadline, r.follower.requestEntries(now, count, out))
+		return min(deadline, r.follower.requestEntries(now, committee, out))
 	}
 	return deadline
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// maxKeptSize is the size in bytes of the entries after a checkpoint at which all before that checkpoint is deleted,
+// however recent. Entries are held in memory, and faulty leaders can fill each of theirs.
+const maxKeptSize = 64 << 20
+
 // A history is the recent part of the log that this node keeps, in memory and on disk (R9).
 type history struct {
 	// proofs holds the committed entries from slot first on, with their certificates. Each of them decodes.
@@ -114,10 +118,14 @@ func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *
 	saveLater(out, numberedKey(recordCheckpoint, slot), codec.Write(cp.form))
 }
 
-// prune deletes all that precedes the newest checkpoint that is old enough, both in entries and in time.
+// prune deletes all that precedes the newest checkpoint that is old enough: in bytes, or both in entries and in time.
 func (h *history) prune(date int64, keepEntries uint64, keepTime protocols.Time, out *Effects) {
+	size, slot := 0, h.length()
 	for _, cp := range slices.Backward(h.checkpoints) {
-		if h.length()-cp.slot >= keepEntries && protocols.Time(date-cp.date) >= keepTime {
+		for ; slot > cp.slot; slot-- {
+			size += len(h.proof(slot - 1))
+		}
+		if size >= maxKeptSize || h.length()-cp.slot >= keepEntries && protocols.Time(date-cp.date) >= keepTime {
 			h.deleteBefore(cp.slot, out)
 			return
 		}

@@ -45,7 +45,7 @@ const (
 
 // Messages between any two nodes.
 const (
-	msgRelay           messageKind = 4  // the body is a guestStatement of the sender
+	msgRelay           messageKind = 4  // the number is the sender's next slot, and the body its guestStatement
 	msgExtent          messageKind = 5  // the body is the extent of the sender's history
 	msgEntryRequest    messageKind = 6  // the number is the first slot that the sender lacks
 	msgEntries         messageKind = 7  // the number is a slot, and the body is a byteList of proofs from there on

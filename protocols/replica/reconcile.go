@@ -31,6 +31,11 @@ func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *problemSet, out *Effects) protocols.Time {
 	deadline := r.reviewer.track(now, out)
 
+	// While a command is pending, the log may apply an earlier version of it, whose findings must stay on disk.
+	if blobs := r.history.blobs; r.seat.hasFreshCommand && r.seat.pending == nil {
+		blobs.unpin(blobs.listed, slices.Concat(r.state.findings[r.seat.self], d.findings), out)
+	}
+
 	// The operator's acts come first, which is how operator.confirm recognizes them.
 	acts := r.operator.ops()
 	ops := fill(nil, acts, maxOpsSize-reviewsSize)
@@ -55,11 +60,6 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 	}
 	if now < heartbeatAt {
 		deadline = min(deadline, heartbeatAt)
-	}
-
-	// While a command is pending, the log may apply an earlier version of it, whose findings must stay on disk.
-	if blobs := r.history.blobs; r.seat.hasFreshCommand && r.seat.pending == nil {
-		blobs.unpin(blobs.listed, r.state.findings[r.seat.self], out)
 	}
 	return deadline
 }
@@ -145,9 +145,9 @@ func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
 		return
 	}
 	g.signature = sig
-	sent := newRelayed(g)
+	sent := newRelayed(g, r.state.slot)
 	r.relay.sent = &sent
-	message{kind: msgRelay, body: []byte(sent.op.Body)}.send(out, r.peers.reachable(r.state.committee.Has)...)
+	sent.message().send(out, r.peers.reachable(r.state.committee.Has)...)
 }
 
 // observe takes note of what an applied command has carried into the log for this node.
@@ -157,7 +157,7 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 		if op.Kind != OpRelay || errors.Is(receipts[i].err, ErrAfterForgery) {
 			continue
 		}
-		if statement, isOwn := r.relay.observe(op); isOwn {
+		if statement, isOwn := r.relay.observe(op, r.state.slot-1); isOwn {
 			r.operator.confirm([]Op{statement}, receipts[i:], out)
 			r.reactors.observe(now, statement, receipts[i].err)
 		}

@@ -23,20 +23,28 @@ type relayed struct {
 	guest     module.MemberID
 	statement Op // what the guest would put into a command if it were a member
 	op        Op // the OpRelay that stands for it
+
+	// slot is the number of entries that the guest had applied. It may have made the same statement in one of them.
+	slot uint64
 }
 
-func newRelayed(g guestStatement) relayed {
-	return relayed{guest: g.guest, statement: Op{OpStatement, string(g.payload)}, op: newOp(OpRelay, g.form)}
+func newRelayed(g guestStatement, slot uint64) relayed {
+	statement := Op{OpStatement, string(g.payload)}
+	return relayed{guest: g.guest, statement: statement, op: newOp(OpRelay, g.form), slot: slot}
 }
 
-// receive takes the body of a msgRelay, and returns false if it is malformed.
-func (rl *relay) receive(from module.MemberID, body []byte) bool {
+func (w *relayed) message() message {
+	return message{kind: msgRelay, number: w.slot, body: []byte(w.op.Body)}
+}
+
+// receive takes a msgRelay, and returns false if it is malformed.
+func (rl *relay) receive(from module.MemberID, m message) bool {
 	var g guestStatement
-	if !codec.Read(body, g.form) || g.guest != from {
+	if !codec.Read(m.body, g.form) || g.guest != from {
 		return false
 	}
 	rl.forget(from)
-	rl.waiting = append(rl.waiting, newRelayed(g))
+	rl.waiting = append(rl.waiting, newRelayed(g, m.number))
 	return true
 }
 
@@ -49,6 +57,9 @@ func (rl *relay) forget(id module.MemberID) {
 func (rl *relay) ops(s *state) []Op {
 	var ops []Op
 	for _, w := range rl.waiting {
+		if w.slot > s.slot {
+			continue
+		}
 		if _, err := s.parseRelay([]byte(w.op.Body)); err == nil {
 			ops = append(ops, w.op)
 		}
@@ -56,9 +67,9 @@ func (rl *relay) ops(s *state) []Op {
 	return ops
 }
 
-// observe takes an OpRelay that the log has executed. If it carried this node's own statement, observe returns that.
-func (rl *relay) observe(op Op) (statement Op, isOwn bool) {
-	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.op == op })
+// observe takes an OpRelay that a slot has executed. If it carried this node's own statement, observe returns that.
+func (rl *relay) observe(op Op, slot uint64) (statement Op, isOwn bool) {
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.op == op && w.slot <= slot })
 	if rl.sent == nil || rl.sent.op != op {
 		return Op{}, false
 	}

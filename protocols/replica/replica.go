@@ -103,8 +103,7 @@ func assemble(cfg Config) (*Replica, error) {
 	r.server = server{history: r.history, lineage: r.lineage, peers: r.peers}
 	r.follower = follower{history: r.history, peers: r.peers}
 	r.downloader = downloader{
-		history: r.history, lineage: r.lineage, peers: r.peers,
-		stuckSince: protocols.Never, downloads: make(map[module.MemberID]*download),
+		history: r.history, lineage: r.lineage, peers: r.peers, downloads: make(map[module.MemberID]*download),
 	}
 	r.reactors = &reactorSet{
 		self: cfg.Self, date: cfg.Date, state: s, byName: reactors,
@@ -172,7 +171,7 @@ func (r *Replica) PeerUp(now protocols.Time, id module.MemberID) Effects {
 	r.follower.entryFetch.done(id)
 	r.server.extent().send(&out, id)
 	if r.relay.sent != nil && r.state.committee.Has(id) {
-		message{kind: msgRelay, body: []byte(r.relay.sent.op.Body)}.send(&out, id)
+		r.relay.sent.message().send(&out, id)
 	}
 	if r.seat != nil && r.seat.committee.Has(id) {
 		delete(r.seat.greeted, id)
@@ -217,7 +216,7 @@ func (r *Replica) handle(now protocols.Time, from module.MemberID, m message, ou
 		return true
 	case msgRelay:
 		r.Refresh(now)
-		return r.relay.receive(from, m.body)
+		return r.relay.receive(from, m)
 	case msgExtent:
 		return codec.Read(m.body, r.peers.get(from).extent.form)
 	case msgEntryRequest, msgBlobRequest, msgSnapshotRequest:

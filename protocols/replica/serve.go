@@ -22,7 +22,7 @@ type server struct {
 	lineage *lineage
 	peers   peerTable
 
-	announced uint64 // length of the history when peers were last told
+	announced uint64 // length of the history when peers were last told, or 0 after a switch
 }
 
 // handle answers a request if the peer is within its budget. It returns false if the request is malformed.

@@ -1,0 +1,204 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/drivetest"
+)
+
+// This file has attacks that depend on an exact order of messages, which random runs do not find.
+
+// receivers returns to whom the effects send a message of one kind.
+func receivers(out Effects, kind messageKind) []module.MemberID {
+	var ids []module.MemberID
+	for _, envelope := range out.Send {
+		if messageKind(envelope.Body[0]) == kind {
+			ids = append(ids, envelope.To)
+		}
+	}
+	return ids
+}
+
+// tell gives a message to a replica and lets it act, without carrying out the effects.
+func (c *cluster) tell(r *Replica, from int, m message) Effects {
+	out := r.Step(c.Now, idOf(from), encode(m))
+	out.Append(r.Tick(c.Now))
+	return out
+}
+
+// TestSwitchIsAnnouncedAfterAWait checks rule R9: a member tells its peers of a switch even if the closing entry had to
+// wait for a finding. If a faulty member has shown the certificate to nobody else, the others would wait for ever.
+func TestSwitchIsAnnouncedAfterAWait(t *testing.T) {
+	const blind = 3
+	c := newCluster(t, 5, 1)
+	c.startAll()
+	c.drop = func(_, to int, m message) bool { return to == blind && m.kind == msgBlobs }
+	for _, i := range []int{0, 1, 2, 4} {
+		c.showBlocks(i, "main", 1)
+	}
+	c.Run(5 * second)
+	c.change(removeRequest(idOf(blind)), 0, 1, 2, 4)
+	r := c.Nodes[blind].M
+	c.Until(timeLimit, func() bool { return slices.ContainsFunc(r.unapplied, (*Entry).isClosing) })
+	c.Do(blind, r.Tick(c.Now))
+
+	blobs := byteList{c.Nodes[0].M.history.blobs.content[r.follower.missing[0].finding]}
+	out := c.tell(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+	if got := receivers(out, msgExtent); r.Committee().Number != 1 || len(got) != 4 {
+		t.Errorf("in committee %d the member tells %q, want committee 1 and all peers", r.Committee().Number, got)
+	}
+}
+
+// TestOutsidersCannotTakeAllRequests checks rule R9: any number of applicants and former members may be faulty, so they
+// do not count among the f+1 peers that a node asks.
+func TestOutsidersCannotTakeAllRequests(t *testing.T) {
+	const absent = 3
+	for name, claim := range map[string]extent{"entries": {0, 1 << 40}, "snapshot": {1 << 39, 1 << 40}} {
+		c := newCluster(t, 4, 1)
+		if name == "snapshot" {
+			c.configure = func(_ int, cfg *Config) { cfg.KeepEntries, cfg.KeepTime = keptEntries, 1 }
+		}
+		c.startAll()
+		c.stop(absent)
+		c.outrun(0)
+		c.start(absent)
+		c.Send = func(from, to int, envelope protocols.Envelope) {
+			if to < len(c.founders.Members) {
+				c.deliver(from, to, envelope)
+			}
+		}
+		for range 16 {
+			outsider := c.addNode()
+			c.Do(absent, c.Nodes[absent].M.PeerUp(c.Now, idOf(outsider)))
+			c.Do(absent, c.tell(c.Nodes[absent].M, outsider, message{kind: msgExtent, body: codec.Write(claim.form)}))
+		}
+		if got, limit := c.waitCaughtUp(), 2*second; got > limit {
+			t.Errorf("%s: catching up took %d ms, want at most %d ms", name, got, limit)
+		}
+	}
+}
+
+// TestEarlyClaimCannotForceGap checks rule R9: a faulty peer claims to have pruned an entry long before that entry
+// exists, and sends a snapshot as soon as the member is two entries behind. An outsider's claim does not help it.
+func TestEarlyClaimCannotForceGap(t *testing.T) {
+	const bad, victim = 0, 3
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	outsider := c.addApplicant(0)
+	c.waitIdle()
+	c.drop = func(from, to int, m message) bool {
+		return from == victim && m.kind == msgSnapshotRequest || to == victim && m.kind == msgExtent
+	}
+	far := extent{first: 1 << 39, length: 1 << 40}
+	for _, liar := range []int{bad, outsider} {
+		c.Carry(liar, victim, encode(message{kind: msgExtent, body: codec.Write(far.form)}))
+	}
+	c.Run(snapshotPatience + second)
+
+	c.drop = func(_, to int, _ message) bool { return to == victim }
+	c.addEntries(bad, 1)
+	var snapshot byteList
+	for _, blob := range c.Nodes[bad].M.state.snapshot() {
+		snapshot = append(snapshot, blob)
+	}
+	c.addEntries(bad, 1)
+	h, r := c.Nodes[bad].M.history, c.Nodes[victim].M
+	o := offer{slot: h.length() - 1, proof: h.proof(h.length() - 1)}
+	c.Do(victim, c.tell(r, bad, message{kind: msgSnapshot, body: codec.Write(o.form)}))
+	c.Do(victim, c.tell(r, bad, message{kind: msgBlobs, body: codec.Write(snapshot.form)}))
+	c.drop = nil
+	c.addEntries(1, 1)
+	c.Run(2 * snapshotPatience)
+	if got := eventsOf[Gap](c.members[victim].events); got != nil {
+		t.Errorf("gaps = %v, want none", got)
+	}
+}
+
+// TestFaultyPeerCannotSlowSnapshot checks rule R9: a faulty peer sends each part of a snapshot just before an honest
+// peer does, and nothing otherwise. The honest peer is still asked for the next part at once.
+func TestFaultyPeerCannotSlowSnapshot(t *testing.T) {
+	const bad, absent = 0, 3
+	c := newPruningCluster(t, 4, 1)
+	c.stop(absent)
+	c.open(1, vaultName, filler("request", 6*chunkSize))
+	c.outrun(1)
+	c.drop = func(from, to int, m message) bool {
+		if m.kind == msgBlobs && from != bad {
+			c.Do(to, c.Nodes[to].M.Step(c.Now, idOf(bad), encode(m)))
+		}
+		return m.kind == msgBlobs && from == bad
+	}
+	c.start(absent)
+	if got, limit := c.waitCaughtUp(), fetchTimeout; got > limit {
+		t.Errorf("catching up took %d ms, want at most %d ms", got, limit)
+	}
+}
+
+// TestLargeEntriesAreDeletedSooner checks rule R9: faulty members cannot make a node keep an hour of full entries.
+func TestLargeEntriesAreDeletedSooner(t *testing.T) {
+	cfg, h, proof := Config{}.withDefaults(), newHistory(), make([]byte, MaxCommandSize)
+	most, least := 0, int(cfg.KeepEntries)
+	for slot := range 3 * cfg.KeepEntries {
+		var out Effects
+		h.append(proof, &out)
+		if slot > 0 && slot%(cfg.KeepEntries/4) == 0 {
+			h.addCheckpoint(slot, startDate, nil, &out)
+			h.prune(startDate, cfg.KeepEntries, cfg.KeepTime, &out)
+			least = min(least, len(h.proofs))
+		}
+		most = max(most, len(h.proofs))
+	}
+	if least < 500 || most > 1001 {
+		t.Errorf("kept entries = %d to %d, want one or two intervals of 500", least, most)
+	}
+}
+
+// TestBusyMemberDeletesItsOldFindings checks rule R5: a member forgets the findings that it no longer lists, even if it
+// has a new command to send after each entry.
+func TestBusyMemberDeletesItsOldFindings(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	r := c.Nodes[0].M
+	c.members[0].keeper.desired = func() (statements, findings [][]byte) {
+		return [][]byte{[]byte(vaultWithdraw + "\x00")}, nil
+	}
+	for range 10 {
+		for i := range c.members {
+			c.showBlocks(i, "main", 1)
+		}
+		c.Run(3 * second)
+	}
+	if got := len(r.history.blobs.listed); got > 1 {
+		t.Errorf("after 10 blocks the member keeps %d findings for its votes, want at most 1", got)
+	}
+}
+
+// TestRepeatedGuestStatementOutlastsItsFirstCopy checks rule R3: a guest sees an entry before the honest members do,
+// and repeats the statement that the entry has refused. The members must not take that entry for the repetition.
+func TestRepeatedGuestStatementOutlastsItsFirstCopy(t *testing.T) {
+	const bad, member = 0, 3
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	guest := c.addNode()
+	c.change(admitRequest(idOf(guest), ""), 0, 1, 2)
+	c.Run(5 * second)
+	g := guestStatement{guest: idOf(guest), payload: encodePayload(rosterName, []byte("refused"))}
+	g.signature = signature(drivetest.Sign(g.guest, g.preimage(c.founders.ID)))
+	relay := message{kind: msgRelay, body: codec.Write(g.form)}
+
+	c.drop = func(_, to int, _ message) bool { return to == member }
+	c.Carry(guest, bad, encode(relay))
+	c.Run(5 * second)
+	r, h := c.Nodes[member].M, c.Nodes[bad].M.history
+	relay.number = h.length()
+	r.Step(c.Now, idOf(guest), encode(relay))
+	c.tell(r, bad, c.Nodes[bad].M.server.entries(r.state.slot))
+	cmd, want := r.seat.pending, Op{OpRelay, string(relay.body)}
+	if r.state.slot != h.length() || cmd == nil || !slices.Contains(cmd.Ops, want) {
+		t.Errorf("command in slot %d = %+v, want the guest's statement in slot %d", r.state.slot, cmd, h.length())
+	}
+}
