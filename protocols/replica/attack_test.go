@@ -202,3 +202,18 @@ func TestRepeatedGuestStatementOutlastsItsFirstCopy(t *testing.T) {
 		t.Errorf("command in slot %d = %+v, want the guest's statement in slot %d", r.state.slot, cmd, h.length())
 	}
 }
+
+// TestStoppedNodeTakesNoEntries checks rule R10: a stopped node prunes nothing, so a peer must not be able to push the
+// rest of the log into its memory.
+func TestStoppedNodeTakesNoEntries(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	r := c.Nodes[3].M
+	r.stop(ErrDiverged, new(Effects))
+	before := r.history.length()
+	c.addEntries(0, 3)
+	c.tell(r, 0, c.Nodes[0].M.server.entries(before))
+	if got := r.history.length(); got != before {
+		t.Errorf("length of the stopped node's log = %d, want %d as before", got, before)
+	}
+}

@@ -154,7 +154,7 @@ func (r *Replica) handleEntries(now protocols.Time, from module.MemberID, m mess
 	if !codec.Read(m.body, proofs.form) {
 		return false
 	}
-	if m.number > r.history.length() {
+	if m.number > r.history.length() || r.stopped != nil {
 		return true
 	}
 	known := r.history.length() - m.number
