@@ -13,7 +13,8 @@
 //
 //   - Agreement: no two honest members decide different entries for one slot, whatever the delays are.
 //   - Validity: at least t-f honest members validated each decided entry.
-//   - Progress: while the honest members reach each other in time, a slot takes at most f+1 rounds.
+//   - Progress: while the honest members reach each other in time and all have something to decide, a slot takes at
+//     most f+1 more rounds.
 //
 // # A slot
 //

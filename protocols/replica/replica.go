@@ -20,7 +20,8 @@ type Replica struct {
 	lineage *lineage
 
 	// unapplied holds the entries of the history from state.slot on. Tick applies them all unless a decided finding is
-	// missing or the replica has stopped. Until it is empty, this member neither proposes, validates nor signs.
+	// missing or the replica has stopped. Until it is empty, this member neither makes nor validates an entry, and
+	// signs no command.
 	unapplied []*Entry
 
 	// How it exchanges the log with its peers.
