@@ -27,7 +27,7 @@
 // [Member.Remove], [Member.Rotate] and [Member.Retire] are this member's approval: each votes for the open proposal
 // with that content, or opens one, and blocks until the members have decided. So t programs must make the same call,
 // in any order. A call returns at once if the change has been decided already. Operators can also answer the
-// proposals of other members with [Member.Proposals] and [Member.Vote].
+// proposals of other members through [Member.Client].
 //
 // # Errors
 //

@@ -15,6 +15,7 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 
 	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v2"
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
@@ -158,15 +159,15 @@ func hasRole(role frostfed.Role) func(frostfed.Status) bool {
 }
 
 // awaitProposals waits until a member sees so many open proposals whose description contains a text.
-func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []frostfed.Proposal {
+func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []*pb.Proposal {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	events := m.Events(ctx)
-	list := func() ([]frostfed.Proposal, error) {
-		all, err := m.Proposals(ctx)
-		isOther := func(p frostfed.Proposal) bool { return !strings.Contains(p.Description, text) }
-		return slices.DeleteFunc(all, isOther), err
+	list := func() ([]*pb.Proposal, error) {
+		open, err := m.Client().ListProposals(ctx, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
+		isOther := func(p *pb.Proposal) bool { return !strings.Contains(p.Description, text) }
+		return slices.DeleteFunc(open.GetProposals(), isOther), err
 	}
 	proposals, err := list()
 	if err == nil && len(proposals) != count {
@@ -180,6 +181,12 @@ func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []
 		t.Fatalf("open proposals = %+v (error %v), want %d", proposals, err, count)
 	}
 	return proposals
+}
+
+func vote(t *testing.T, m *frostfed.Member, p *pb.Proposal, vote pb.Vote) {
+	t.Helper()
+	_, err := m.Client().VoteProposal(patient(t), &pb.VoteProposalRequest{Name: p.Name, Vote: vote})
+	must(t, "VoteProposal", err)
 }
 
 // validators gives each member the validator that a function returns for its name.

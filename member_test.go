@@ -3,14 +3,13 @@ package frostfed_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v2"
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
@@ -100,15 +99,15 @@ func TestApprovals(t *testing.T) {
 			result <- err
 		}()
 		p := awaitProposals(t, members[0], "slow", 1)[0]
-		if p.Author != "member1" || !slices.Equal(p.Yes, []string{"member1"}) {
+		if p.Author.DisplayName != "member1" || len(p.YesVoters) != 1 || p.YesVoters[0].Name != p.Author.Name {
 			t.Errorf("proposal = %+v, want member1's request for the key slow, with its vote", p)
 		}
 		cancel()
-		if id := wantUnknown(t, "Key", <-result, context.Canceled); id != fmt.Sprint(p.ID) {
-			t.Errorf("the error names request %q, want %d", id, p.ID)
+		if id := wantUnknown(t, "Key", <-result, context.Canceled); "proposals/"+id != p.Name {
+			t.Errorf("the error names request %q, want %s", id, p.Name)
 		}
 		awaitProposals(t, members[1], "slow", 1)
-		must(t, "Vote", members[1].Vote(patient(t), p.ID, true))
+		vote(t, members[1], p, pb.Vote_VOTE_YES)
 		keyAt(t, members[2], "slow") // the third approval
 	})
 
@@ -118,9 +117,9 @@ func TestApprovals(t *testing.T) {
 		for _, m := range members[2:] {
 			awaitProposals(t, m, "member4", 1)
 		}
-		id := awaitProposals(t, members[0], "member4", 1)[0].ID
+		p := awaitProposals(t, members[0], "member4", 1)[0]
 		for _, m := range members[2:] {
-			must(t, "Vote", m.Vote(patient(t), id, false))
+			vote(t, m, p, pb.Vote_VOTE_NO)
 		}
 		wantError(t, "Remove", <-result, frostfed.ErrRefused)
 	})
@@ -131,14 +130,12 @@ func TestApprovals(t *testing.T) {
 		wantError(t, "Remove of a stranger", m.Remove(ctx, "nobody"), frostfed.ErrUnknownMember)
 		wantError(t, "Replace of a stranger", m.Replace(ctx, "nobody", cards[1]), frostfed.ErrUnknownMember)
 		for what, err := range map[string]error{
-			"Admit of a damaged card":         m.Admit(ctx, cards[1][:50]),
-			"Admit of a name that is taken":   m.Admit(ctx, cards[0]),
-			"Rotate of a future committee":    m.Rotate(ctx, 99),
-			"Vote on an unknown proposal":     m.Vote(ctx, 999, true),
-			"Withdraw of an unknown proposal": m.Withdraw(ctx, 999),
-			"Propose to an unknown module":    m.Propose(ctx, "nothing", nil),
-			"Propose of nonsense":             m.Propose(ctx, "keys", []byte{0xff}),
-			"Submit of nonsense":              m.Submit(ctx, "membership", []byte{0xff}),
+			"Admit of a damaged card":       m.Admit(ctx, cards[1][:50]),
+			"Admit of a name that is taken": m.Admit(ctx, cards[0]),
+			"Rotate of a future committee":  m.Rotate(ctx, 99),
+			"Propose to an unknown module":  m.Propose(ctx, "nothing", nil),
+			"Propose of nonsense":           m.Propose(ctx, "keys", []byte{0xff}),
+			"Submit of nonsense":            m.Submit(ctx, "membership", []byte{0xff}),
 		} {
 			if err == nil || errors.As(err, new(*frostfed.UnknownOutcomeError)) {
 				t.Errorf("%s: error = %v, want a definite error", what, err)

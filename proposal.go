@@ -5,42 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/module"
 )
-
-// A Proposal is an open request in the log, such as an admission. It takes effect when t members have voted yes, and is
-// refused when so many have voted no that t cannot be reached. After a week every member votes no.
-type Proposal struct {
-	ID          uint64
-	Module      string // "membership", "keys", or one of Config.Modules
-	Body        []byte // in the module's own encoding
-	Description string // one line for people
-	Author      string // name of the member that opened it; empty if a module did
-	Yes, No     []string
-}
-
-// Proposals returns the open proposals, oldest first.
-func (m *Member) Proposals(ctx context.Context) ([]Proposal, error) {
-	open, err := m.node.Proposals(ctx)
-	var list []Proposal
-	for _, p := range open {
-		list = append(list, Proposal{
-			ID: uint64(p.ID), Module: p.Module, Body: p.Body, Description: p.Description,
-			Author: p.AuthorName, Yes: p.YesNames, No: p.NoNames,
-		})
-	}
-	return list, err
-}
-
-// Vote casts or changes this member's vote on a proposal, and returns when the log holds the vote.
-func (m *Member) Vote(ctx context.Context, id uint64, yes bool) error {
-	return m.node.Vote(ctx, module.RequestID(id), yes)
-}
-
-// Withdraw ends a proposal that this member has opened.
-func (m *Member) Withdraw(ctx context.Context, id uint64) error {
-	return m.node.Withdraw(ctx, module.RequestID(id))
-}
 
 // Propose opens a request to one of [Config.Modules], and waits for the decision. It casts no vote: at every member,
 // including this member, the module's reactor or the operator answers. Each call is a request of its own.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -45,6 +47,7 @@ type testNode struct {
 	diskErr error // what the next write that must be durable returns
 	broken  bool  // a write has failed
 	leaked  int   // frames that were sent after that
+	disk    map[string][]byte
 }
 
 func (n *testNode) Write(records []protocols.Record) error {
@@ -53,6 +56,11 @@ func (n *testNode) Write(records []protocols.Record) error {
 	if protocols.MustSync(records) && n.diskErr != nil {
 		n.broken = true
 		return n.diskErr
+	}
+	for _, r := range records {
+		if n.disk[r.Key] = r.Value; r.Value == nil {
+			delete(n.disk, r.Key)
+		}
 	}
 	return nil
 }
@@ -91,7 +99,7 @@ func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
 		var cards []*membership.Card
 		for i := range 5 {
 			seed := module.Sum("test seed", []byte{byte(i)})
-			n := &testNode{f: f, events: make(chan p2p.Event, 1<<12)}
+			n := &testNode{f: f, events: make(chan p2p.Event, 1<<12), disk: make(map[string][]byte)}
 			var err error
 			n.keys, err = memberkey.Derive(seed[:], 0)
 			f.must(err)
@@ -112,16 +120,20 @@ func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
 	})
 }
 
-// start runs a node, and links it to the nodes before it.
+// start runs a node from its disk, and links it to the nodes before it.
 func (f *federation) start(i int, invitation *membership.Invitation) {
 	n := f.nodes[i]
+	var records []protocols.Record
+	for _, key := range slices.Sorted(maps.Keys(n.disk)) {
+		records = append(records, protocols.Record{Key: key, Value: n.disk[key]})
+	}
 	var err error
 	n.Daemon, err = New(Config{
 		Core: core.Config{
 			Charter: f.charter, Keys: n.keys, Invitation: invitation, HasValidator: true,
 			Rand: rand.Reader, Date: func() int64 { return time.Now().UnixMilli() },
 		},
-		Store: n, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
+		Records: records, Store: n, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
 		Validator: func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
 			<-ctx.Done()
 			return signer.Verdict{Vote: signer.Later}
@@ -220,8 +232,9 @@ func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
 
 		status, err := late.Status(f.context())
 		f.must(err)
-		proposals, err := late.Proposals(f.context())
+		proposals, err := late.ProposalsFrom(f.context(), 0)
 		f.must(err)
+		proposals = slices.DeleteFunc(proposals, func(p archive.Proposal) bool { return p.Outcome != archive.Open })
 		if status.Committee.Number != 2 || len(proposals) > 0 {
 			t.Errorf("committee %d with proposals %+v, want committee 2 and none", status.Committee.Number, proposals)
 		}

@@ -10,5 +10,5 @@
 // [*UnknownOutcomeError].
 //
 // The loop is in daemon.go, and call.go lets other goroutines use it. The methods are in proposals.go, members.go,
-// keys.go, signing.go and status.go; approve.go has what approvals share.
+// keys.go, signing.go, status.go, archive.go and probe.go; approve.go has what approvals share.
 package daemon

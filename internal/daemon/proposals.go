@@ -13,30 +13,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A Proposal is an open request in the log, prepared for people.
-type Proposal struct {
-	replica.Request
-	Description       string
-	AuthorName        string // empty for a draft
-	YesNames, NoNames []string
-}
-
-// Proposals returns the open requests, oldest first.
-func (d *Daemon) Proposals(ctx context.Context) ([]Proposal, error) {
-	return query(ctx, d, func(t turn) (list []Proposal, _ error) {
-		for _, r := range t.Replica.Requests() {
-			r.Body = bytes.Clone(r.Body)
-			p := Proposal{Request: r, Description: t.Replica.Describe(r)}
-			p.YesNames, p.NoNames = d.names(r.Yes), d.names(r.No)
-			if r.Author != "" {
-				p.AuthorName = d.name(r.Author)
-			}
-			list = append(list, p)
-		}
-		return list, nil
-	})
-}
-
 // Open opens a request, and returns its number once the log holds it.
 func (d *Daemon) Open(
 	ctx context.Context, moduleName string, request []byte, options replica.OpenOptions,
