@@ -1,0 +1,38 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		f.pass()
+		author := f.nodes[3]
+		opening := Opening{RequestID: "id", Module: membership.Name, Body: membership.RotateRequest()}
+		author.set(func() { author.isCut = true })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := author.OpenOnce(ctx, opening); !errors.As(err, new(*UnknownOutcomeError)) {
+			t.Fatalf("OpenOnce without an answer = %v, want an unknown outcome", err)
+		}
+		author.Close()
+		f.pass()
+		f.each(f.nodes[:2], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, 1, false) })
+
+		f.start(3, nil)
+		time.AfterFunc(time.Second, func() { author.set(func() { author.isCut = false }) })
+		p, err := author.OpenOnce(f.context(), opening)
+		f.must(err)
+		f.pass()
+		all, err := f.nodes[0].ProposalsFrom(f.context(), 0)
+		if err != nil || p.ID != 1 || p.Outcome != replica.Refused || len(all) != 1 {
+			t.Errorf("the repeated call = %+v, with %d proposals, %v; want only the refused proposal", p, len(all), err)
+		}
+	})
+}
