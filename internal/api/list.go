@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -10,7 +9,11 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed/protocols/module"
 )
+
+const tagQuery = "frostfed/v1/api/page token"
 
 const (
 	defaultPageSize = 50
@@ -53,7 +56,7 @@ func newPage[T proto.Message](request listRequest, parent string, fields ...stri
 	if err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q%q", descriptor.FullName(), parent, request.GetFilter()))
+	sum := module.Sum(tagQuery, []byte(string(descriptor.FullName())+"\n"+parent+"\n"+request.GetFilter()))
 	size := min(int(cmp.Or(request.GetPageSize(), defaultPageSize)), maxPageSize)
 	p := &page[T]{size: size, filter: f, query: string(sum[:8])}
 

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -20,6 +19,11 @@ const (
 
 	// MaxReceipts bounds the receipts. A full archive refuses new calls, and forgets no receipt early.
 	MaxReceipts = 16384
+)
+
+const (
+	tagKey     = "frostfed/v1/archive/request ID"
+	tagContent = "frostfed/v1/archive/content"
 )
 
 // Errors of [Archive.Receipt].
@@ -48,7 +52,7 @@ type Receipt struct {
 
 // Key returns the key that the request carries in the log, by which the archive recognizes it.
 func (r Receipt) Key() string {
-	sum := sha256.Sum256([]byte(r.RequestID))
+	sum := module.Sum(tagKey, []byte(r.RequestID))
 	return string(sum[:])
 }
 
@@ -58,7 +62,10 @@ func (r Receipt) WasSent() bool { return r.sent != 0 }
 // Receipt returns the receipt for a request ID of 1 to MaxRequestID bytes. For an unknown ID it returns a new receipt,
 // which [Archive.Send] stores.
 func (a *Archive) Receipt(requestID, moduleName string, body []byte) (Receipt, error) {
-	content := sha256.Sum256(fmt.Appendf(nil, "%q%s", moduleName, body))
+	content := module.Sum(tagContent, codec.Write(func(c *codec.Codec) {
+		codec.Bytes(c, 4, &moduleName)
+		c.Rest(&body)
+	}))
 	fresh := Receipt{RequestID: requestID, content: content}
 	switch known := a.receipts[fresh.Key()]; {
 	case known != nil && known.content != content:
