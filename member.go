@@ -118,7 +118,8 @@ func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 func (m *Member) Admit(ctx context.Context, card Card) error { return m.admit(ctx, card, "") }
 
 // Replace is [Member.Admit] for a newcomer that takes the place of the member with a name. That member stays until the
-// newcomer enters, but need not be online.
+// newcomer enters, but need not be online. Let a replacement complete before you approve the next: a change has room
+// for few newcomers, and needs every member whose replacement is left waiting.
 func (m *Member) Replace(ctx context.Context, name string, card Card) error {
 	if name == "" {
 		return ErrUnknownMember

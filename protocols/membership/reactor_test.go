@@ -360,6 +360,21 @@ func TestWaitsNameTheApplicantsOutsideTheTarget(t *testing.T) {
 	o.wantWait(WaitInLine, 6)
 }
 
+// TestWaitsNameAReplacedMemberThatBlocks checks rule M5: of two replacements only the later fits into the target, so
+// the ceremony needs the member that was replaced first, until the operators remove that member.
+func TestWaitsNameAReplacedMemberThatBlocks(t *testing.T) {
+	o := newObserver(newBench(t, 6), 1, 2, 3)
+	o.decide(replace(4, 6))
+	o.decide(replace(5, 7))
+	o.wantWait(WaitReplaced)
+	o.owing = []module.MemberID{idOf(4), idOf(7)}
+	o.wantWait(WaitReplaced, 4)
+
+	o.decide(remove(4))
+	o.wantTarget(0, 1, 2, 3, 7)
+	o.wantWait(WaitReplaced)
+}
+
 func TestRequestsAreDescribedAndLeftToTheOperator(t *testing.T) {
 	o := newObserver(newBench(t, 4))
 	for want, p := range map[string]module.Proposal{

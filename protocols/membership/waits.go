@@ -21,6 +21,10 @@ const (
 	// WaitInLine means that applicants are not in the running target, and enter in a later reconfiguration.
 	WaitInLine = "applicant_in_line"
 
+	// WaitReplaced means that the ceremony needs members whose replacements are still in line. If these members are
+	// offline, the operators must remove them (M5).
+	WaitReplaced = "replaced_member_needed"
+
 	// WaitTooFew means that members should go, but fewer than four would remain. The operators must act (M2).
 	WaitTooFew = "too_few_members"
 
@@ -53,6 +57,11 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	add(WaitGate, atGate.ids(), "these applicants meet the conditions for entry")
 	inLine := m.eligible().filter(func(n *Node) bool { return !m.isInTarget(n.ID) })
 	add(WaitInLine, inLine.ids(), "a later reconfiguration has room for these applicants")
+	needed := m.members.filter(func(n *Node) bool {
+		isReplaced := slices.ContainsFunc(inLine, func(applicant *Node) bool { return applicant.Replaces == n.ID })
+		return isReplaced && m.isInTarget(n.ID) && slices.Contains(r.owing(), n.ID)
+	})
+	add(WaitReplaced, needed.ids(), "these members take part, as their replacements are in line, or are removed")
 	add(WaitTooFew, r.unremovable(), "another member joins, or the operators remove or replace these members")
 	add(WaitSilent, r.quiet(), "a message arrives from these members, or they are removed")
 	add(WaitProofTooLarge, r.unprovable(), "the operators verify the evidence and remove these nodes")
