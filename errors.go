@@ -15,6 +15,7 @@ var (
 	ErrNotInitialized = node.ErrNotInitialized // Init has not been called for the data folder
 	ErrNoFederation   = node.ErrNoFederation   // neither Found nor Join has been called
 	ErrFederated      = node.ErrFederated      // the member already belongs to another federation
+	ErrDatabaseLost   = node.ErrDatabaseLost   // the database is gone, and Config.Restored is not set
 	ErrModules        = node.ErrModules        // Config.Modules lacks a module that the federation runs
 	ErrPassphrase     = keystore.ErrPassphrase // the passphrase does not open the seed
 	ErrLocked         = store.ErrLocked        // another process uses the data folder

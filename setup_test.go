@@ -194,3 +194,21 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	}
 	signAndVerify(t, keyAt(t, open(t, cfg), "first"), key.PublicKey(), "on the same host again")
 }
+
+func TestOpenRefusesALostDatabaseUnlessRestoredIsSet(t *testing.T) {
+	t.Parallel()
+	configs, cards := initMembers(t, "alice", "bob")
+	cfg := configs[0]
+	must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+	must(t, "Close", open(t, cfg).Close())
+
+	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+	for range 2 { // a refusal must not leave a new database behind
+		_, err := frostfed.Open(t.Context(), cfg)
+		wantError(t, "Open without the database", err, frostfed.ErrDatabaseLost)
+	}
+	restored := cfg
+	restored.Restored = true
+	must(t, "Close", open(t, restored).Close())
+	must(t, "Close", open(t, cfg).Close())
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -25,6 +26,7 @@ const (
 	cardFile       = "card.txt"
 	charterFile    = "charter.toml"
 	invitationFile = "invitation.txt"
+	startedFile    = "started.txt"
 )
 
 // maxFileSize bounds the text files of a data folder. The largest is an invitation to 128 members.
@@ -37,6 +39,7 @@ var (
 	ErrNoFederation   = errors.New("the member has neither founded nor joined a federation")
 	ErrFederated      = errors.New("the member already belongs to another federation")
 	ErrNotFounder     = errors.New("the founders' cards do not include this member's card")
+	ErrDatabaseLost   = errors.New("the member has run before, but its database is missing")
 )
 
 // A Dir is the path of a member's data folder.
@@ -203,6 +206,32 @@ func (d Dir) writeCharter(charter *membership.Charter) error {
 	}
 	if err := durable.Create(d.path(charterFile), text, 0o600); err != nil {
 		return fmt.Errorf("write the charter: %w", err)
+	}
+	return nil
+}
+
+// checkDatabase returns ErrDatabaseLost if the member has run before and has no database. With an empty database, the
+// member could contradict the votes that it has forgotten.
+func (d Dir) checkDatabase() error {
+	if _, err := os.Stat(d.path(startedFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	path := filepath.Join(d.path(stateDir), store.File)
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: put %s back, or start the member as restored", ErrDatabaseLost, path)
+	}
+	return err
+}
+
+// markStarted records, outside the database's folder, that the member has a database.
+func (d Dir) markStarted() error {
+	if _, err := os.Stat(d.path(startedFile)); err == nil {
+		return nil
+	}
+	const text = "This member has run, so it must not start with an empty database unless it is told so.\n"
+	if err := durable.Replace(d.path(startedFile), []byte(text), 0o600); err != nil {
+		return fmt.Errorf("record the first start: %w", err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@
 //	card.txt         the member's card
 //	charter.toml     the federation's charter, once the member has founded or joined one
 //	invitation.txt   the invitation, if the member has joined
+//	started.txt      a mark that the member has run, by which Open notices a lost database
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
 //	evidence/*.pem   proofs of cheating, which anybody can verify
 //	api.sock         the socket of the API, while a member serves it

@@ -76,6 +76,11 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if !cfg.Restored {
+		if err := cfg.Dir.checkDatabase(); err != nil {
+			return nil, err
+		}
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -88,6 +93,9 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	// The database's lock comes before the network, so that a second process never speaks with this identity.
 	id, self := n.Charter.ID(), protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
 	if n.db, err = store.Open(cfg.Dir.path(stateDir), append(id[:], self...)); err != nil {
+		return nil, err
+	}
+	if err := cfg.Dir.markStarted(); err != nil {
 		return nil, err
 	}
 	if n.Daemon, err = n.newDaemon(cfg, keys, invitation); err != nil {
