@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v2"
@@ -180,4 +181,30 @@ func TestNewcomerSaysThatItWaitsForItsAdmission(t *testing.T) {
 	}
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, cards[0]) })
 	must(t, "Ready", carol.Ready(patient(t)))
+}
+
+func TestTimeOutSaysWhatTheMemberWaitsFor(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2)
+	c.Key("bridge")
+	c.Stop("member1")
+	m := c.Start("member1")
+	key := keyAt(t, m, "bridge")
+	c.Stop("member2")
+
+	for name, call := range map[string]func(context.Context) error{
+		"Sign":   func(ctx context.Context) error { _, err := key.Sign(ctx, hash("alone")); return err },
+		"Retire": func(ctx context.Context) error { return m.Retire(ctx, key) },
+	} {
+		var err error
+		for limit := 50 * time.Millisecond; !errors.As(err, new(*frostfed.UnknownOutcomeError)); limit *= 2 {
+			ctx, cancel := context.WithTimeout(t.Context(), limit) // too short if the call has not even begun
+			err = call(ctx)
+			cancel()
+			wantError(t, name, err, context.DeadlineExceeded)
+		}
+		if !strings.Contains(err.Error(), "while waiting until") {
+			t.Errorf("%s without a quorum: got %q, want the member's waits", name, err)
+		}
+	}
 }

@@ -33,7 +33,7 @@ func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error
 	case isOver:
 		return result
 	case a.hasActed:
-		return unknownOutcome(cmp.Or(a.backed, a.own), err)
+		return unknownOutcome(cmp.Or(a.backed, a.own), d.explain(err))
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func (d *Daemon) awaitKey(ctx context.Context, name string, request module.Reque
 	case isRetired:
 		return keys.Key{}, fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
 	case err != nil:
-		return keys.Key{}, unknownOutcome(request, err)
+		return keys.Key{}, unknownOutcome(request, d.explain(err))
 	}
 	return key, nil
 }

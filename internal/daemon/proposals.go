@@ -103,7 +103,7 @@ func (d *Daemon) perform(ctx context.Context, a *act, step func(t turn) (done bo
 	case stepErr != nil:
 		return stepErr
 	case err != nil && a.ticket != 0:
-		return unknownOutcome(a.request, err)
+		return unknownOutcome(a.request, d.explain(err))
 	}
 	return err
 }

@@ -104,11 +104,12 @@ func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.Proposal) ([]
 		status, err = d.AwaitSigning(ctx, id)
 	}
 	if err != nil {
+		if unknown := new(UnknownOutcomeError); errors.As(err, &unknown) {
+			err = unknown.Err
+		}
+		err = d.explain(err) // before the cancellation ends the request's waits
 		if p.IdempotencyKey == "" {
 			_, _ = d.CancelSigning(d.ctx, id) // if the daemon has stopped, the request ends at its deadline
-		}
-		if unknown := new(UnknownOutcomeError); errors.As(err, &unknown) {
-			return nil, err
 		}
 		return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
 	}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -84,17 +85,34 @@ func (d *Daemon) Ready(ctx context.Context) error {
 		waits = d.waits(t)
 		return false, nil
 	})
-	if err != nil && ctx.Err() != nil && len(waits) > 0 {
-		return fmt.Errorf("%w, while waiting until %s", err, strings.Join(protocols.Map(waits, Wait.text), "; "))
+	if err != nil && ctx.Err() != nil {
+		return withWaits(err, waits)
 	}
 	return err
 }
 
+// explain adds the member's present waits to the error of a call whose time has run out.
+func (d *Daemon) explain(err error) error {
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return d.waits(t), nil }) // none if the daemon stops
+	return withWaits(err, waits)
+}
+
+func withWaits(err error, waits []Wait) error {
+	if len(waits) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w, while waiting until %s", err, strings.Join(protocols.Map(waits, Wait.text), "; "))
+}
+
 func (w Wait) text() string {
-	if len(w.Names) == 0 {
+	names := strings.Join(w.Names, ", ")
+	if names == "" || strings.HasSuffix(w.Until, ": "+names) {
 		return w.Until
 	}
-	return fmt.Sprintf("%s (%s)", w.Until, strings.Join(w.Names, ", "))
+	return fmt.Sprintf("%s (%s)", w.Until, names)
 }
 
 func (d *Daemon) status(t turn) Status {
