@@ -109,6 +109,8 @@ const (
 	Wait_REASON_SIGNER_PROPOSER Wait_Reason = 40
 	// This member can create no more signing requests at present.
 	Wait_REASON_SIGNER_LIMIT Wait_Reason = 41
+	// A change of members needs members whose replacements are in line. If they are offline, remove them.
+	Wait_REASON_REPLACED_MEMBER_NEEDED Wait_Reason = 42
 )
 
 // Enum value maps for Wait_Reason.
@@ -156,50 +158,52 @@ var (
 		39: "REASON_SIGNER_SIGNATURES",
 		40: "REASON_SIGNER_PROPOSER",
 		41: "REASON_SIGNER_LIMIT",
+		42: "REASON_REPLACED_MEMBER_NEEDED",
 	}
 	Wait_Reason_value = map[string]int32{
-		"REASON_UNSPECIFIED":       0,
-		"REASON_MODULE":            1,
-		"REASON_ADMISSION":         2,
-		"REASON_STOPPED":           3,
-		"REASON_SNAPSHOT":          4,
-		"REASON_ENTRIES":           5,
-		"REASON_BLOB":              6,
-		"REASON_QUORUM":            7,
-		"REASON_NOT_VOTING":        8,
-		"REASON_COMMAND":           9,
-		"REASON_COMMAND_BUDGET":    10,
-		"REASON_CLOSING_ENTRY":     11,
-		"REASON_VOTES":             12,
-		"REASON_UPGRADE":           13,
-		"REASON_LOCAL_PROBLEM":     14,
-		"REASON_RELEASE":           15,
-		"REASON_FOUNDERS_MISSING":  16,
-		"REASON_RECONFIGURATION":   17,
-		"REASON_APPLICANT_AT_GATE": 18,
-		"REASON_APPLICANT_IN_LINE": 19,
-		"REASON_TOO_FEW_MEMBERS":   20,
-		"REASON_MEMBER_SILENT":     21,
-		"REASON_PROOF_TOO_LARGE":   22,
-		"REASON_KEY_GENERATION":    23,
-		"REASON_DEALINGS":          24,
-		"REASON_TRANSCRIPT":        25,
-		"REASON_ACKNOWLEDGEMENTS":  26,
-		"REASON_KEY_PROOF":         27,
-		"REASON_KEY_QUEUED":        28,
-		"REASON_KEYS_FAILED":       29,
-		"REASON_KEY_SHARE":         30,
-		"REASON_SIGNERS":           31,
-		"REASON_SIGNING_STOPPED":   32,
-		"REASON_SIGNER_MEMBERSHIP": 33,
-		"REASON_SIGNER_KEY":        34,
-		"REASON_SIGNER_QUEUE":      35,
-		"REASON_SIGNER_VALIDATOR":  36,
-		"REASON_SIGNER_RETRY":      37,
-		"REASON_SIGNER_APPROVALS":  38,
-		"REASON_SIGNER_SIGNATURES": 39,
-		"REASON_SIGNER_PROPOSER":   40,
-		"REASON_SIGNER_LIMIT":      41,
+		"REASON_UNSPECIFIED":            0,
+		"REASON_MODULE":                 1,
+		"REASON_ADMISSION":              2,
+		"REASON_STOPPED":                3,
+		"REASON_SNAPSHOT":               4,
+		"REASON_ENTRIES":                5,
+		"REASON_BLOB":                   6,
+		"REASON_QUORUM":                 7,
+		"REASON_NOT_VOTING":             8,
+		"REASON_COMMAND":                9,
+		"REASON_COMMAND_BUDGET":         10,
+		"REASON_CLOSING_ENTRY":          11,
+		"REASON_VOTES":                  12,
+		"REASON_UPGRADE":                13,
+		"REASON_LOCAL_PROBLEM":          14,
+		"REASON_RELEASE":                15,
+		"REASON_FOUNDERS_MISSING":       16,
+		"REASON_RECONFIGURATION":        17,
+		"REASON_APPLICANT_AT_GATE":      18,
+		"REASON_APPLICANT_IN_LINE":      19,
+		"REASON_TOO_FEW_MEMBERS":        20,
+		"REASON_MEMBER_SILENT":          21,
+		"REASON_PROOF_TOO_LARGE":        22,
+		"REASON_KEY_GENERATION":         23,
+		"REASON_DEALINGS":               24,
+		"REASON_TRANSCRIPT":             25,
+		"REASON_ACKNOWLEDGEMENTS":       26,
+		"REASON_KEY_PROOF":              27,
+		"REASON_KEY_QUEUED":             28,
+		"REASON_KEYS_FAILED":            29,
+		"REASON_KEY_SHARE":              30,
+		"REASON_SIGNERS":                31,
+		"REASON_SIGNING_STOPPED":        32,
+		"REASON_SIGNER_MEMBERSHIP":      33,
+		"REASON_SIGNER_KEY":             34,
+		"REASON_SIGNER_QUEUE":           35,
+		"REASON_SIGNER_VALIDATOR":       36,
+		"REASON_SIGNER_RETRY":           37,
+		"REASON_SIGNER_APPROVALS":       38,
+		"REASON_SIGNER_SIGNATURES":      39,
+		"REASON_SIGNER_PROPOSER":        40,
+		"REASON_SIGNER_LIMIT":           41,
+		"REASON_REPLACED_MEMBER_NEEDED": 42,
 	}
 )
 
@@ -307,12 +311,12 @@ var File_frostfed_v2_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v2/wait.proto\x12\vfrostfed.v2\x1a\x18frostfed/v2/member.proto\"\xbd\t\n" +
+	"\x16frostfed/v2/wait.proto\x12\vfrostfed.v2\x1a\x18frostfed/v2/member.proto\"\xe0\t\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v2.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v2.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x88\b\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xab\b\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -356,7 +360,8 @@ const file_frostfed_v2_wait_proto_rawDesc = "" +
 	"\x17REASON_SIGNER_APPROVALS\x10&\x12\x1c\n" +
 	"\x18REASON_SIGNER_SIGNATURES\x10'\x12\x1a\n" +
 	"\x16REASON_SIGNER_PROPOSER\x10(\x12\x17\n" +
-	"\x13REASON_SIGNER_LIMIT\x10)B0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
+	"\x13REASON_SIGNER_LIMIT\x10)\x12!\n" +
+	"\x1dREASON_REPLACED_MEMBER_NEEDED\x10*B0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
 
 var (
 	file_frostfed_v2_wait_proto_rawDescOnce sync.Once
