@@ -20,6 +20,9 @@ import (
 type Tactic struct {
 	Name string
 
+	// isCostly is true if the tactic makes every entry slow to simulate. Random worlds use it less often.
+	isCostly bool
+
 	// move is called again and again; see agent.move.
 	move func(a *agent)
 
@@ -31,6 +34,9 @@ type Tactic struct {
 
 	// propose changes the commands of an entry that the node proposes as the leader.
 	propose func(a *agent, commands []command) []command
+
+	// swallows reports whether the node drops a frame of the overlay.
+	swallows func(frame []byte) bool
 
 	// send sees each message of the node last, and may change, delay or drop it.
 	send func(a *agent, m *message)
@@ -93,7 +99,6 @@ type commandName struct {
 // Corrupt hands a node to the adversary, which restarts it. The caller must stay within the fault model.
 func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 	w.logf("%v is faulty: %v", n, tactics)
-	n.Stop()
 	if n.agent == nil {
 		w.goals.faults++
 		n.agent = &agent{
@@ -101,12 +106,14 @@ func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 			proposals: make(map[round][]byte), firstCommands: make(map[commandName]command),
 			digests: make(map[string][]byte),
 		}
+		n.flush(len(n.deferred))
 		for key, value := range n.disk {
 			if key, ok := strings.CutPrefix(key, "peers/"); ok {
 				n.agent.transportDisk[key] = value
 			}
 		}
 	}
+	n.Stop()
 	n.agent.tactics = tactics
 	n.Start()
 	n.agent.planMove()
@@ -210,6 +217,12 @@ func (a *agent) transmit(m message) {
 			n.process.machine.(*proxy).outer.Send(now, envelope)
 			return core.Effects{}
 		})
+	})
+}
+
+func (a *agent) swallows(frame protocols.Envelope) bool {
+	return frame.Protocol == protocols.Overlay && slices.ContainsFunc(a.tactics, func(t Tactic) bool {
+		return t.swallows != nil && t.swallows(frame.Body)
 	})
 }
 

@@ -26,7 +26,7 @@ import (
 func TestWorkGoesOnUnderAllPatientTactics(t *testing.T) {
 	w := found(t, Config{Founders: 4, Tuning: forgetful})
 	faulty, leaver := w.Nodes[0], w.Nodes[1]
-	w.Corrupt(faulty, filter(PatientTactics(), func(t Tactic) bool { return t.Name != FillQuotas.Name })...)
+	w.Corrupt(faulty, filter(PatientTactics(), func(t Tactic) bool { return !t.isCostly })...)
 	for range 4 {
 		w.Publish(1000, 20*Second)
 		w.Sign(w.Author(), "k")
@@ -38,6 +38,47 @@ func TestWorkGoesOnUnderAllPatientTactics(t *testing.T) {
 	if !faulty.IsMember() || len(w.Evidence()) > 0 {
 		t.Errorf("members = %v with %d proofs, want %v to stay without a proof", w.Members(), len(w.Evidence()), faulty)
 	}
+}
+
+// TestBusyFaultyMemberDelaysNoCommand checks rule R8: when only one large command fits into an entry, the members
+// take turns, although the faulty member leaves the others out and always has a large command itself.
+func TestBusyFaultyMemberDelaysNoCommand(t *testing.T) {
+	w := found(t, Config{Founders: 4})
+	w.Corrupt(w.Nodes[0], Crowd, KeepBusy, Censor)
+	w.Run(Second)
+	for _, n := range w.Nodes[1:] {
+		w.Post(n, 1<<20)
+	}
+	w.Settle()
+}
+
+// TestMessagesThatFewApproveAreNotSigned checks rule G3: a faulty proposer gets a signature exactly if t-f honest
+// validators approve, however slowly they answer.
+func TestMessagesThatFewApproveAreNotSigned(t *testing.T) {
+	w := found(t, Config{Founders: 4, Validators: Range{Second, 3 * Minute}})
+	faulty := w.Nodes[0]
+	w.Corrupt(faulty)
+	byOne, byTwo := w.propose(faulty, "k", 0b0010), w.propose(faulty, "k", 0b0110)
+	w.Run(5 * Minute)
+	if byOne.State != signer.Refused || byTwo.State != signer.Signed {
+		t.Errorf("one honest approval gives %v and two give %v, want refused and signed", byOne.State, byTwo.State)
+	}
+}
+
+// TestLeaderThatVotesTwiceCannotForkASwitch checks rules A1 and M6: the honest members stay on one log while a leader
+// shows each of them another entry, with its own precommit, and the network delays their votes to each other.
+func TestLeaderThatVotesTwiceCannotForkASwitch(t *testing.T) {
+	w := found(t, Config{Founders: 4})
+	cheat := w.Nodes[0]
+	w.Corrupt(cheat, VoteTwice, KeepBusy)
+	w.Until("the rotation begins", Minute, w.Rotate().IsDone)
+	for range 10 {
+		w.Stall(w.Nodes[1], w.Nodes[2], Second/2)
+		w.Stall(w.Nodes[3], w.Nodes[2], Second/2)
+		w.Run(Second)
+	}
+	w.Until("the cheat is convicted and replaced", 5*Minute, func() bool { return !cheat.IsMember() })
+	w.Settle()
 }
 
 // TestEachTacticHasItsEffect keeps the adversary from becoming harmless, as it would if honest nodes dropped its
@@ -53,16 +94,17 @@ func TestEachTacticHasItsEffect(t *testing.T) {
 		hasEffect func(*World, []replica.Skipped) bool
 	}{
 		{[]Tactic{Babble, Censor}, func(w *World, events []replica.Skipped) bool {
+			proposals := slices.Collect(maps.Values(w.Nodes[0].agent.proposals))
 			isRewritten := func(e entry) bool {
-				return slices.ContainsFunc(slices.Collect(maps.Values(w.Nodes[0].agent.proposals)), func(raw []byte) bool {
-					return bytes.Equal(raw, e.encode())
-				})
+				return slices.ContainsFunc(proposals, func(raw []byte) bool { return bytes.Equal(raw, e.encode()) })
 			}
 			return len(events) > 0 && slices.ContainsFunc(w.ledger.entries, isRewritten)
 		}},
 		{[]Tactic{FillQuotas}, skipped(replica.ErrOverQuota)},
 		{[]Tactic{ForgeComplaints}, skipped(reshare.ErrComplaint)},
-		{[]Tactic{Replay}, func(w *World, _ []replica.Skipped) bool { return w.ledger.faults[agree.FaultInvalidEntry] > 0 }},
+		{[]Tactic{Replay}, func(w *World, _ []replica.Skipped) bool {
+			return w.ledger.faults[agree.FaultInvalidEntry] > 0
+		}},
 		{[]Tactic{ClaimFarSlots}, func(w *World, _ []replica.Skipped) bool {
 			return w.Nodes[1].waitsFor(replica.WaitEntries, replica.WaitSnapshot)
 		}},
@@ -107,19 +149,19 @@ func TestEvidenceOfRealCheatingVerifiesForAnOutsider(t *testing.T) {
 		{VoteTwice, agree.FaultDoubleVotes},
 	} {
 		t.Run(c.tactic.Name, func(t *testing.T) {
-			w := found(t, Config{Founders: 5, Jobs: Range{100, 200}})
+			w := found(t, Config{Founders: 5, Jobs: Range{200, 300}, Validators: Range{Second, Second}})
 			cheat := w.Nodes[0]
 			w.Corrupt(cheat, c.tactic)
+			w.Run(Second)
+			w.Sign(w.Nodes[1], "k")
 			w.Rotate()
-			for range 3 {
-				w.Sign(w.Nodes[1], "k")
-			}
 			w.Until("the cheat has gone", 5*Minute, func() bool { return !cheat.IsMember() })
 			wantSignature(t, w.Author(), "k")
 
 			file := w.Evidence()[0].PEM()
 			verdict, err := verifyFile(file)
-			if err != nil || verdict.Culprit != cheat.ID || verdict.Kind != c.kind || verdict.Federation != w.Charter.ID() {
+			isRight := verdict.Culprit == cheat.ID && verdict.Kind == c.kind && verdict.Federation == w.Charter.ID()
+			if err != nil || !isRight {
 				t.Errorf("an outsider finds %+v, %v; want %s by %v in this federation", verdict, err, c.kind, cheat)
 			}
 		})
@@ -145,21 +187,23 @@ func TestCheatedReceiverThatIsOfflineComplainsWhenItReturns(t *testing.T) {
 	wantSignature(t, victim, "k")
 }
 
-// TestBlockerIsNamedAndOverdueAfterThreeDays checks rule M3: a member that keeps talking but never acknowledges is named
-// at once and goes after three days, while signing goes on.
+// TestBlockerIsNamedAndOverdueAfterThreeDays checks rule M3: a member that keeps talking but never acknowledges is
+// named at once and goes after three days, while signing goes on.
 func TestBlockerIsNamedAndOverdueAfterThreeDays(t *testing.T) {
-	w := found(t, Config{Founders: 5})
+	hour, day, tuning := timeouts()
+	w := found(t, Config{Founders: 5, Tuning: tuning})
 	blocker, honest := w.Nodes[0], w.Nodes[1]
 	w.Corrupt(blocker, NeverAcknowledge, Censor)
 	w.Rotate()
 	w.Run(Minute)
-	wait := protocols.Find(honest.Core.Waits(honest.Now()), func(w module.Wait) bool { return w.Reason == keys.WaitAcks })
+	waits := honest.Core.Waits(honest.Now())
+	wait := protocols.Find(waits, func(wait module.Wait) bool { return wait.Reason == keys.WaitAcks })
 	if !slices.Equal(wait.Members, []module.MemberID{blocker.ID}) {
 		t.Errorf("%v waits for the acknowledgements of %v, want only %v", honest, w.nodes(wait.Members), blocker)
 	}
 	wantSignature(t, honest, "k")
-	took := w.Until("the blocker has gone", 4*Day, func() bool { return !blocker.IsMember() })
-	if took < 3*Day-Hour || took > 3*Day+Hour {
+	took := w.Until("the blocker has gone", 4*day, func() bool { return !blocker.IsMember() })
+	if took < 3*day-hour || took > 3*day+hour {
 		t.Errorf("the blocker has gone after %v, want three days", duration(took))
 	}
 }
@@ -167,37 +211,57 @@ func TestBlockerIsNamedAndOverdueAfterThreeDays(t *testing.T) {
 // TestFaultyApplicantsDelayAnHonestApplicantByHours checks rules M3 and M5: each applicant that blocks is dropped after
 // six hours, and the honest applicant behind them enters.
 func TestFaultyApplicantsDelayAnHonestApplicantByHours(t *testing.T) {
-	w := found(t, Config{Founders: 4})
+	hour, _, tuning := timeouts()
+	w := found(t, Config{Founders: 4, Tuning: tuning})
 	dropped := collect[membership.Dropped](w, w.Nodes[0])
 	for _, tactic := range []Tactic{NeverAcknowledge, BroadcastToFew} {
 		w.JoinFaulty(nil, tactic)
 		w.Run(Minute)
 	}
 	joiner := w.Join(nil)
-	took := w.Until("the honest applicant is a member", 13*Hour, joiner.IsMember)
-	if len(*dropped) != 2 || len(w.Members()) != 5 || took < 11*Hour {
+	took := w.Until("the honest applicant is a member", 13*hour, joiner.IsMember)
+	if len(*dropped) != 2 || len(w.Members()) != 5 || took < 11*hour {
 		t.Errorf("after %v, %d applicants were dropped and the members are %v; want two within 12 hours",
 			duration(took), len(*dropped), w.Members())
 	}
 }
 
-// TestLeaverStaysUntilTheNextCommitteeHasDecided checks rule M7. The faulty member helps the leaver alone to decide the
-// closing entry, while the other members are cut off from each other. They get that entry only from the leaver.
+// TestHoardedBlobComesFromOtherVoters checks rules R5 and R9: a member that has not seen a decided finding fetches it,
+// although the first voter serves nothing.
+func TestHoardedBlobComesFromOtherVoters(t *testing.T) {
+	w := found(t, Config{Founders: 4})
+	w.Corrupt(w.Nodes[0], Hoard)
+	w.Publish(100_000, Minute)
+	w.Settle()
+	if !slices.ContainsFunc(w.Nodes, func(n *Node) bool { return n.newsSeen == 0 }) {
+		t.Error("all nodes have seen the item themselves, want one that had to fetch it")
+	}
+}
+
+// TestLeaverStaysUntilTheNextCommitteeHasDecided checks rule M7. Only the leaver sees the precommits for the closing
+// entry, because its own frames are lost and the faulty member withholds its precommit. The others need the leaver.
 func TestLeaverStaysUntilTheNextCommitteeHasDecided(t *testing.T) {
 	w := found(t, Config{Founders: 4})
-	faulty, leaver := w.Nodes[0], w.Nodes[1]
+	faulty, leaver, others := w.Nodes[0], w.Nodes[1], w.Nodes[2:4]
+	isClosing := func(n *Node) bool { return n.Core.Membership.NextMembers() != nil }
+	hasSwitched := func(n *Node) bool { return n.Core.Replica.Committee().Number == 2 }
 	w.Corrupt(faulty, Tactic{Name: "strand", send: func(_ *agent, m *message) {
-		hasSwitched := faulty.Core.Replica.Committee().Number > 1
-		if m.to != leaver && (hasSwitched || faulty.Core.Membership.NextMembers() != nil) {
+		v, _ := parseVote(m.protocol, m.body)
+		if (isClosing(faulty) || hasSwitched(faulty)) && v.kind != prevote && v.kind != kindRoundChange {
 			m.body = nil
 		}
 	}})
 	joiner := w.Join(leaver)
-	w.Until("the leaver has applied the closing entry", Minute, func() bool {
-		return leaver.Core.Replica.Committee().Number == 2
-	})
+	w.Until("the closing entry is due", Minute, func() bool { return isClosing(leaver) })
+	for _, n := range append(slices.Clone(others), joiner) {
+		w.Stall(leaver, n, Minute)
+	}
+	w.Until("the leaver has applied the closing entry", Minute, func() bool { return hasSwitched(leaver) })
 	w.Partition([]*Node{leaver}, Minute)
 	w.Run(Minute)
+	if slices.ContainsFunc(others, hasSwitched) {
+		t.Fatal("a staying member has switched without the leaver, want the attack to hold it up")
+	}
 	w.Settle()
 	wantSignature(t, joiner, "k")
 }

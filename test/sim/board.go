@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 const (
@@ -29,6 +30,9 @@ var (
 // A board is an application's module that uses all that the log offers. Its requests are notices, which the members'
 // policies review. Its findings are the items of World.news, which reach each node at another time, as blocks do.
 type board struct {
+	// release is the newest version that this process can run. It is not part of the state.
+	release uint32
+
 	// height is the number of news items that were decided, and news holds the blobs of the last items.
 	height uint64
 	news   []module.Hash
@@ -36,8 +40,6 @@ type board struct {
 	// digest depends on all decisions and on the content of the blobs, so a member that lacks a blob diverges.
 	digest module.Hash
 }
-
-func newBoard() *board { return new(board) }
 
 func (b *board) form(c *codec.Codec) {
 	codec.Int(c, 8, &b.height)
@@ -56,8 +58,11 @@ func (b *board) EndEntry(module.Env)                             {}
 func (b *board) Blobs() []module.Hash                            { return b.news }
 func (b *board) Snapshot() []byte                                { return codec.Write(b.form) }
 
+func (b *board) Versions() (oldest, newest uint32) { return max(1, b.release-1), b.release }
+func (b *board) Upgrade(env module.Env)            { b.absorb([]byte{byte(env.Version())}) }
+
 func (b *board) Restore(snapshot []byte) error {
-	*b = board{}
+	*b = board{release: b.release}
 	return codec.Parse(snapshot, b.form)
 }
 
@@ -142,6 +147,38 @@ func (n *Node) seeNews(count int) {
 			return core.Effects{}
 		})
 	}
+}
+
+// Upgrade installs a release with the next version of the board, and restarts each node within lag. The previous
+// upgrade must have taken effect.
+func (w *World) Upgrade(lag Time) {
+	w.release++
+	version := w.release
+	w.logf("the operators install version %d of the board", version)
+	for _, n := range w.Nodes {
+		n.release = version
+		n.after(w.draw(Range{0, lag}), func() {
+			n.Stop()
+			n.Start()
+		})
+	}
+	isDone := func() bool { return w.ledger.version == version }
+
+	// A faulty member need not announce the version, so the operators must step in (U2).
+	var request *Request
+	var stepIn func()
+	stepIn = func() {
+		if isDone() {
+			return
+		}
+		if request == nil || request.IsDone() || request.isLost() {
+			next := replica.ModuleVersion{Name: boardName, Version: version}
+			request = w.Request(w.Author(), replica.Name, replica.UpgradeRequest(next))
+		}
+		w.After(Minute, stepIn)
+	}
+	w.After(lag+Minute, stepIn)
+	w.expect("the upgrade takes effect", lag+2*logLimit+2*w.cfg.Operators.Max, isDone)
 }
 
 // Post opens a notice of some size that every honest policy approves.

@@ -19,23 +19,34 @@ import (
 
 // This file holds the tactics that need cryptography. All but ForgeComplaints leave a proof.
 
-// ForgeComplaints complains about good dealings. The complaint is genuine in all but the share that it uncovers.
+// ForgeComplaints complains about good dealings.
 var ForgeComplaints = Tactic{Name: "forge complaints", command: func(a *agent, cmd *command) {
-	w, session := a.world, a.resharing()
-	dealings := filter(w.ledger.dealings, func(d dealing) bool { return d.dealer.IsHonest() })
-	self := slices.Index(w.ledger.ceremony.Participants, a.node.ID)
-	if session == nil || len(dealings) == 0 || self < 0 || !w.chance(4) {
+	w := a.world
+	if len(w.ledger.dealings) == 0 || !w.chance(4) {
 		return
 	}
-	// Package reshare complains only about bad shares, so the agent shows it a spoiled copy. That takes the dealer's
-	// secret, but the complaint does not depend on that secret: the receiver could compute it alone.
-	d := pick(w, dealings)
-	dealer, dealerSecret := slices.Index(w.Committee().Members, d.dealer.ID), d.dealer.keys.Host.Secret()
-	spoiled := must(session.CheckDealing(dealer, must(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))))
-	secret := a.node.keys.Host.Secret()
-	complaint := must(session.Complain([]*reshare.Dealing{spoiled}, secret[:], [32]byte{}))
-	cmd.Ops = append(cmd.Ops, keysStatement{kind: keysComplaint, ceremony: w.ledger.ceremony.Number, body: complaint}.op())
+	if complaint := a.falseComplaint(pick(w, w.ledger.dealings)); complaint != nil {
+		s := keysStatement{kind: keysComplaint, ceremony: w.ledger.ceremony.Number, body: complaint}
+		cmd.Ops = append(cmd.Ops, s.op())
+	}
 }}
+
+// falseComplaint returns a complaint that is genuine in all but the share that it uncovers, or nil if the node is no
+// receiver of an honest dealing.
+//
+// Package reshare complains only about bad shares, so the agent shows it a spoiled copy. That takes the dealer's
+// secret, but the complaint does not depend on that secret: the receiver could compute it alone.
+func (a *agent) falseComplaint(d dealing) []byte {
+	w, session := a.world, a.resharing()
+	self := slices.Index(w.ledger.ceremony.Participants, a.node.ID)
+	if session == nil || self < 0 || !d.dealer.IsHonest() {
+		return nil
+	}
+	dealer := slices.Index(w.Committee().Members, d.dealer.ID)
+	dealerSecret, secret := d.dealer.keys.Host.Secret(), a.node.keys.Host.Secret()
+	spoiled := must(session.CheckDealing(dealer, must(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))))
+	return must(session.Complain([]*reshare.Dealing{spoiled}, secret[:], [32]byte{}))
+}
 
 // CheatInResharing deals a bad share to one honest receiver, preferably to one that is offline.
 var CheatInResharing = Tactic{Name: "cheat in resharing", statement: func(a *agent, s *keysStatement) bool {
@@ -64,11 +75,12 @@ func (a *agent) victim() int {
 // resharing returns the first session of the running reconfiguration, which holds the Bitcoin keys. It returns nil if
 // there is none, or if the Core is at another ceremony than the ledger.
 func (a *agent) resharing() *reshare.Session {
-	w, c := a.world, a.node.Core
-	if c == nil || w.ledger.ceremony.Inherited == 0 || c.Replica.Committee().ID != w.Committee().ID {
+	w, c, started := a.world, a.node.Core, a.world.ledger.ceremony
+	if c == nil || started.Inherited == 0 || c.Replica.Committee().ID != w.Committee().ID {
 		return nil
 	}
-	if change, ok := c.Membership.Reconfiguration(); !ok || !slices.Equal(change.Target, w.ledger.ceremony.Participants) {
+	change, _ := c.Membership.Reconfiguration()
+	if !slices.Equal(change.Target, started.Participants) || len(c.Keys.Keys()) != started.Inherited {
 		return nil
 	}
 	receivers := w.nodes(w.ledger.ceremony.Participants)
@@ -82,9 +94,6 @@ func (a *agent) resharing() *reshare.Session {
 	local := c.Replica.Local(a.node.Now(), keys.Name)
 	for _, key := range filter(c.Keys.Keys(), func(key keys.Key) bool { return key.Suite == keys.Bitcoin }) {
 		params.Keys = append(params.Keys, must(decodeKeyRecord(local.Blob(key.Record))).keys[key.Position])
-	}
-	if len(c.Keys.Keys()) != w.ledger.ceremony.Inherited {
-		return nil
 	}
 	return must(reshare.NewSession(params))
 }
@@ -102,7 +111,8 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 		hostKeys := protocols.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
 		hosts := must(chilldkg.NewSessionParams(hostKeys, protocols.Threshold(len(hostKeys))))
 		secret, id := a.node.keys.Host.Secret(), ceremony.ID()
-		isVictim := func(i int) bool { return i == slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest) }
+		victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
+		isVictim := func(i int) bool { return i == victim }
 		b.payload = must(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
 		b.signature = a.sign(b.preimage(id, a.node.ID))
 		m.body = b.encode()
@@ -148,7 +158,8 @@ var SignBadly = Tactic{Name: "sign badly", send: func(a *agent, m *message) {
 var VoteTwice = Tactic{Name: "vote twice", send: func(a *agent, m *message) {
 	w := a.world
 	v, ok := parseVote(m.protocol, m.body)
-	if _, isChanging := a.node.Core.Membership.Reconfiguration(); !ok || !isChanging && v.round.slot > w.ledger.switchSlot+3 {
+	_, isChanging := a.node.Core.Membership.Reconfiguration()
+	if !ok || !isChanging && v.round.slot > w.ledger.switchSlot+3 {
 		return
 	}
 	committee := a.committee(v.round.committee)

@@ -32,7 +32,9 @@ type ledger struct {
 	keys        []keys.Key     // the live keys that are usable
 	everUsable  []string       // the names of all keys, in the order in which they became usable
 	news        int            // number of decided news items
+	version     uint32         // of the board
 	hasCause    map[*Node]bool // whether the node has had a cause for its removal
+	isDeparting map[*Node]bool // whether the node goes or went at a switch without being replaced
 	isOut       map[*Node]bool // whether the node has departed or was dropped
 
 	opened       map[*Node]int     // number of requests that the node has opened
@@ -69,8 +71,8 @@ type dealing struct {
 func newLedger(w *World) ledger {
 	founders := w.Charter.Committee()
 	return ledger{
-		world: w, committee: founders, committees: []module.Committee{founders},
-		hasCause: make(map[*Node]bool), isOut: make(map[*Node]bool),
+		world: w, version: 1, committee: founders, committees: []module.Committee{founders},
+		hasCause: make(map[*Node]bool), isDeparting: make(map[*Node]bool), isOut: make(map[*Node]bool),
 		opened: make(map[*Node]int), lastCommands: make(map[*Node]command),
 		checkedRecords: make(map[module.Hash]bool), faults: make(map[string]int), offences: make(map[module.Hash]bool),
 	}
@@ -108,6 +110,11 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 			l.checkEvidence(n, event)
 		case replica.Diverged, replica.Halted, agree.Forked:
 			w.failf("S1: %v reports %T%+v", n, event, event)
+		case replica.Objected:
+			if r := w.wanted(event.Request); r != nil && n.IsHonest() && !r.isDisputed {
+				r.isDisputed = true
+				w.After(w.draw(w.cfg.Operators), r.withdraw)
+			}
 		case replica.Failed:
 			if n.IsHonest() {
 				w.failf("%v reports a failure: %v", n, event.Err)
@@ -183,8 +190,12 @@ func (l *ledger) record(event module.Event) {
 		w.logf("slot %d: committee %d is %v", w.Entries()-1, l.committee.Number, w.Members())
 	case membership.TargetChosen:
 		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, w.nodes(event.Target))
+	case membership.Admitted:
+		w.byID[event.Card.NodeID()].isAdmitted = true
+		w.After(0, w.network.rewire)
 	case membership.Departing:
 		l.recordCause(event.Card, event.Cause, "departs")
+		l.isDeparting[w.byID[event.Card.NodeID()]] = true
 	case membership.DepartureWaiting:
 		l.recordCause(event.Card, event.Cause, "should depart")
 	case membership.Dropped:
@@ -199,6 +210,9 @@ func (l *ledger) record(event module.Event) {
 		l.keys, l.everUsable = append(l.keys, event.Key), append(l.everUsable, event.Key.Name)
 	case keys.KeyRetired:
 		l.keys = filter(l.keys, func(key keys.Key) bool { return key.Name != event.Key.Name })
+	case replica.Upgraded:
+		w.logf("slot %d: version %d of %s is in force", w.Entries()-1, event.Version, event.Name)
+		l.version = event.Version
 	case newsDecided:
 		if l.news == len(w.news) || !bytes.Equal(event.finding, newsFinding(uint64(l.news), w.news[l.news])) {
 			w.failf("S2: news item %d was decided, but no honest member has seen it", l.news+1)
@@ -235,7 +249,7 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 	wanted := w.wanted(ended.ID)
 	if wanted != nil {
 		wanted.Outcome, wanted.Err = ended.Outcome, ended.Err
-		w.logf("slot %d: request %s to %s is %s (%v)", w.Entries()-1, wanted.key, ended.Module, ended.Outcome, ended.Err)
+		w.logf("request %s to %s is %s (%v)", wanted.key, ended.Module, ended.Outcome, ended.Err)
 	}
 	approvers := filter(w.nodes(ended.Yes), func(n *Node) bool {
 		return wanted != nil || ended.Module == boardName && n.approves(ended.Body)
@@ -243,8 +257,8 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 	if ended.Outcome == replica.Approved && !w.haveQuorum(l.committee, approvers) {
 		w.failf("S2: request %d to %s was decided, but only %v approve it", ended.ID, ended.Module, approvers)
 	}
-	if ended.Outcome == replica.Withdrawn && wanted != nil {
-		w.failf("request %d has ended as withdrawn, but its author has not withdrawn it", ended.ID)
+	if wanted != nil && !wanted.isDisputed && (ended.Outcome == replica.Withdrawn || ended.Outcome == replica.Refused) {
+		w.failf("request %d has ended as %s, although all honest members want it", ended.ID, ended.Outcome)
 	}
 }
 

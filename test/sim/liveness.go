@@ -18,7 +18,7 @@ const (
 	// recoveryTime is how long after a disturbance the nodes may still be reconnecting and catching up.
 	recoveryTime = Minute
 
-	// absenceSlack is how much sooner than by its absence alone an honest node may be overdue: it needs time to recover.
+	// absenceSlack is how much sooner than by its absence alone an honest node may be overdue.
 	absenceSlack = recoveryTime
 )
 
@@ -88,7 +88,7 @@ func (w *World) Settle() {
 	entries := uint64(w.Entries())
 	for _, n := range filter(w.Members(), (*Node).isCorrect) {
 		w.expect(fmt.Sprintf("%v has applied %d entries", n, entries), logLimit, func() bool {
-			return n.isGone || n.applied >= entries
+			return !n.isCorrect() || n.applied >= entries
 		})
 	}
 	w.Until("all members have caught up", 365*Day, isDone)
@@ -172,7 +172,7 @@ func (w *World) expectConsequences(event module.Event) {
 		}
 	case membership.Departed:
 		if n := w.byID[event.Card.NodeID()]; n.IsHonest() {
-			w.expect(fmt.Sprintf("%v is released (M7)", n), logLimit, n.IsGone)
+			w.expectRelease(n)
 		}
 	case keys.KeyCreated:
 		w.expect(fmt.Sprintf("the key %q is usable", event.Key.Name), logLimit, l.wasUsable(event.Key.Name))
@@ -185,6 +185,15 @@ func (w *World) expectConsequences(event module.Event) {
 	}
 }
 
+// expectRelease sets the deadline by which a departed member learns that it may switch off.
+func (w *World) expectRelease(n *Node) {
+	if n.isAsleep {
+		n.atStart = append(n.atStart, func() { w.expectRelease(n) })
+		return
+	}
+	w.expect(fmt.Sprintf("%v is released (M7)", n), logLimit, n.IsGone)
+}
+
 // wasUsable returns a function that reports whether a key of this name has become usable since.
 func (l *ledger) wasUsable(name string) func() bool {
 	known := len(l.everUsable)
@@ -193,7 +202,11 @@ func (l *ledger) wasUsable(name string) func() bool {
 
 // checkFairness checks that the command of an honest member enters the log within 2n entries (L1).
 func (w *World) checkFairness(e entry) {
-	isTimely := w.Now()-w.goals.calmSince >= recoveryTime || w.goals.calmSince == 0
+	recovery := 2*Second + w.cfg.Detection.Max
+	if w.cfg.Line {
+		recovery = recoveryTime
+	}
+	isTimely := w.Now()-w.goals.calmSince >= recovery
 	members := w.Members()
 	for i, n := range members {
 		p := n.process
@@ -201,7 +214,8 @@ func (w *World) checkFairness(e entry) {
 			continue
 		}
 		p.waited++
-		if !isTimely || e.hasCommandOf(i) || !n.waitsFor(replica.WaitCommand) {
+		isBehind := n.applied+2 < uint64(w.Entries()) // It cannot know its next sequence number.
+		if !isTimely || isBehind || e.hasCommandOf(i) || !n.waitsFor(replica.WaitCommand) {
 			p.waited = 0
 		}
 		if p.waited >= 2*len(members) {
@@ -227,7 +241,8 @@ func (n *Node) checkWaits() {
 	_, isChanging := c.Membership.Reconfiguration()
 	isUnproven := func(key keys.Key) bool { return !key.Usable }
 	need(len(n.world.ledger.open) > 0 && len(c.Replica.Requests()) > 0, "an open request", replica.WaitVotes)
-	need(isChanging, "the reconfiguration", membership.WaitReconfiguration, membership.WaitFounders, replica.WaitClosing)
+	need(isChanging, "the reconfiguration",
+		membership.WaitReconfiguration, membership.WaitFounders, replica.WaitClosing)
 	need(len(c.Membership.Applicants()) > 0 && !isChanging, "an applicant", membership.WaitInLine, membership.WaitGate)
 	need(len(c.Keys.Queued()) > 0, "a queued key", keys.WaitQueued, keys.WaitGeneration)
 	need(slices.ContainsFunc(c.Keys.Keys(), isUnproven), "a key that is not usable", keys.WaitKeyProof)

@@ -70,6 +70,10 @@ func (cmd *command) size() int {
 // relayedPayload returns what follows the guest's ID and signature in a relayed statement.
 func relayedPayload(relay []byte) []byte { return relay[1+int(relay[0])+64:] }
 
+func guestPreimage(committee module.Hash, guest module.MemberID, payload []byte) []byte {
+	return slices.Concat([]byte("frostfed/v1/replica/guest statement"), committee[:], named(string(guest)), payload)
+}
+
 // named returns data behind the name of a module.
 func named(name string, data ...[]byte) []byte {
 	return slices.Concat([]byte{byte(len(name))}, []byte(name), slices.Concat(data...))
@@ -270,3 +274,6 @@ func vouchPreimage(signer module.MemberID, digest, ref, partials []byte) []byte 
 	hash := memberkey.Hash(tag, named(string(signer)), digest, ref, partials)
 	return append([]byte(tag), hash[:]...)
 }
+
+// isLinkState reports whether a frame of package overlay tells with whom its source is connected.
+func isLinkState(frame []byte) bool { return frame[1] == 2 }

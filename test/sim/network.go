@@ -7,8 +7,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A network holds the links between nodes. Two running nodes are connected if the topology allows it, their link is
-// not cut, and one of them has the other in its roster.
+// A network holds the links between nodes. Two running nodes are connected if both were admitted, the topology
+// allows it, their link is not cut, and one of them has the other in its roster.
 type network struct {
 	world *World
 	links map[[2]*Node]*link // under both orders of the two nodes
@@ -20,6 +20,9 @@ type link struct {
 
 	// cuts is the number of failures and partitions that affect the link at present.
 	cuts int
+
+	// stalledUntil is when the link stops holding up frames.
+	stalledUntil Time
 
 	// connection is nil if there is none, and none is being dialled.
 	connection *connection
@@ -48,6 +51,17 @@ func (net *network) link(a, b *Node) *link {
 func (w *World) Cut(a, b *Node, d Time) {
 	w.logf("the link between %v and %v fails for %v", a, b, duration(d))
 	w.network.cut([]*link{w.network.link(a, b)}, d)
+}
+
+// Stall holds up the frames from one node to another for some time. Neither node is told, and no frame is lost.
+func (w *World) Stall(from, to *Node, d Time) {
+	w.logf("frames from %v to %v are held up for %v", from, to, duration(d))
+	l := w.network.link(from, to)
+	end := slices.Index(l.ends[:], to)
+	l.lastArrival[end] = max(l.lastArrival[end], w.Now()+d)
+	l.stalledUntil = max(l.stalledUntil, w.Now()+d)
+	w.network.rewire()
+	w.After(d, w.network.rewire)
 }
 
 // Partition separates some nodes from all other present nodes for some time.
@@ -83,7 +97,7 @@ func (net *network) rewire() {
 		for j := i + 1; j < len(nodes); j++ {
 			b := nodes[j]
 			l := net.link(a, b)
-			if l.cuts > 0 {
+			if l.cuts > 0 || l.stalledUntil > net.world.Now() {
 				cutOff = append(cutOff, a, b)
 			}
 			isWanted := l.isUsable() && net.mayLink(a, b, nodes[i+1:j])
@@ -100,14 +114,15 @@ func (net *network) rewire() {
 
 func (l *link) isUsable() bool {
 	a, b := l.ends[0], l.ends[1]
-	return l.cuts == 0 && a.process != nil && b.process != nil &&
+	return l.cuts == 0 && a.process != nil && b.process != nil && a.isAdmitted && b.isAdmitted &&
 		(slices.Contains(a.process.roster, b.ID) || slices.Contains(b.process.roster, a.ID))
 }
 
 // mayLink reports whether the topology allows a link. A line closes the gap that a node leaves for ever. It consists of
 // honest nodes, because the fault model requires that they are connected among themselves.
 func (net *network) mayLink(a, b *Node, between []*Node) bool {
-	return !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() || !slices.ContainsFunc(between, (*Node).isCorrect)
+	isInLine := func(n *Node) bool { return n.isCorrect() && n.isAdmitted }
+	return !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() || !slices.ContainsFunc(between, isInLine)
 }
 
 // connect dials, which takes a round trip.

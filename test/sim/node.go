@@ -47,8 +47,17 @@ type Node struct {
 	// atStart holds the calls that wait for the next process.
 	atStart []func()
 
+	// isAdmitted is true for a founder, and for any other node once the log has admitted it.
+	isAdmitted bool
+
 	// isReplaced is true once the operators have asked to admit another node in its place.
 	isReplaced bool
+
+	// isAsleep is true while the node is off for so long that the federation must go on without it.
+	isAsleep bool
+
+	// release is the newest version of the board that its next process can run.
+	release uint32
 
 	// isGone is true once the node is off for ever.
 	isGone bool
@@ -97,7 +106,8 @@ type machine interface {
 
 // addNode creates a node that is off.
 func (w *World) addNode() *Node {
-	n := &Node{world: w, keys: must(memberkey.Derive(w.randomBytes(32), 0)), disk: drive.Disk{}, tickAt: protocols.Never}
+	n := &Node{world: w, disk: drive.Disk{}, tickAt: protocols.Never, release: w.release}
+	n.keys = must(memberkey.Derive(w.randomBytes(32), 0))
 	aux := func() [32]byte { return [32]byte(w.randomBytes(32)) }
 	n.Card = must(membership.NewCard(n.keys, fmt.Sprint("n", len(w.Nodes)), 0, nil, aux))
 	n.ID = n.Card.NodeID()
@@ -118,16 +128,16 @@ func (n *Node) IsHonest() bool { return n.agent == nil }
 func (n *Node) IsGone() bool { return n.isGone }
 
 // isCorrect reports whether the federation can count on the node.
-func (n *Node) isCorrect() bool { return n.IsHonest() && !n.isGone }
+func (n *Node) isCorrect() bool { return n.IsHonest() && !n.isGone && !n.isAsleep }
 
 // Start starts a process from the node's disk, unless one is running or the node is gone.
 func (n *Node) Start() {
 	w := n.world
-	if n.process != nil || n.isGone {
+	if n.process != nil || n.isGone || n.isAsleep || w.isStopped {
 		return
 	}
 	w.logf("%v starts", n)
-	notices := newBoard()
+	notices := &board{release: n.release}
 	c, effects, err := core.New(0, core.Config{
 		Charter:      w.Charter,
 		Keys:         n.keys,
@@ -185,6 +195,21 @@ func (n *Node) SwitchOff() {
 	n.world.network.rewire()
 }
 
+// Sleep crashes the node and keeps it off for some time. Unlike other outages this suspends no deadline, so the node
+// counts among the f faulty members meanwhile.
+func (n *Node) Sleep(d Time) {
+	w := n.world
+	w.logf("%v sleeps for %v", n, duration(d))
+	n.isAsleep = true
+	w.goals.faults++
+	n.Crash()
+	w.After(d, func() {
+		n.isAsleep = false
+		w.network.rewire() // Its return is a disturbance, which gives it time to catch up.
+		n.Start()
+	})
+}
+
 // Backup returns a copy of the disk.
 func (n *Node) Backup() drive.Disk { return maps.Clone(n.disk) }
 
@@ -229,6 +254,14 @@ func (n *Node) after(delay Time, f func()) {
 	})
 }
 
+// slowness draws how long some work takes. The adversary needs no time, so its dealings and nonces come first.
+func (n *Node) slowness(r Range) Time {
+	if !n.IsHonest() {
+		return 0
+	}
+	return n.world.draw(r)
+}
+
 func (n *Node) tick() {
 	p, now := n.process, n.world.Now()
 	if p.lastTick != now {
@@ -256,6 +289,7 @@ func (n *Node) carryOut(batch core.Effects) {
 		n.flush(len(n.deferred))
 	}
 	for _, frame := range batch.Send {
+		n.checkNonces(frame)
 		w.network.send(n, frame)
 	}
 	if dies {
@@ -264,7 +298,7 @@ func (n *Node) carryOut(batch core.Effects) {
 		return
 	}
 	for _, job := range batch.Work {
-		n.after(w.draw(w.cfg.Jobs), func() { n.carryOut(p.machine.Done(n.Now(), job.ID, job.Run())) })
+		n.after(n.slowness(w.cfg.Jobs), func() { n.carryOut(p.machine.Done(n.Now(), job.ID, job.Run())) })
 	}
 	n.tickAt = protocols.Never
 	if deadline := p.machine.Deadline(); deadline < protocols.Never-p.started {

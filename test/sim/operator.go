@@ -26,6 +26,9 @@ type Request struct {
 	Outcome replica.Outcome
 	Err     error
 
+	// isDisputed is true if an honest member has objected, because the module refuses it now or it has expired.
+	isDisputed bool
+
 	author *Node
 	key    string // its idempotency key
 }
@@ -33,13 +36,26 @@ type Request struct {
 // IsDone reports whether nothing more will happen to the request.
 func (r *Request) IsDone() bool { return r.Outcome != "" || r.Err != nil }
 
+// withdraw is what the author does once an honest member has objected. The votes may be split then, and a faulty member
+// could keep the request open until it expires.
+func (r *Request) withdraw() {
+	n := r.author
+	n.insist(func() bool { return !r.IsDone() }, func() (replica.Ticket, error) {
+		return n.Core.Replica.Withdraw(n.Now(), r.ID)
+	})
+}
+
+// isLost reports whether the author has gone before the log opened the request.
+func (r *Request) isLost() bool {
+	return r.ID == 0 && (r.author.isGone || r.author.world.ledger.hasLeft(r.author))
+}
+
 // Request lets a member's operator open a request. The other honest members approve it: by their policies if it is a
 // notice, and otherwise by their operators.
 func (w *World) Request(author *Node, name string, body []byte) *Request {
 	r := &Request{author: author, key: fmt.Sprint(len(w.requests))}
 	w.requests = append(w.requests, r)
-	isLost := func() bool { return r.ID == 0 && (author.isGone || w.ledger.hasLeft(author)) }
-	author.insist(func() bool { return r.ID == 0 && r.Err == nil && !isLost() }, func() (replica.Ticket, error) {
+	author.insist(func() bool { return r.ID == 0 && r.Err == nil && !r.isLost() }, func() (replica.Ticket, error) {
 		log := author.Core.Replica
 		ticket, err := log.Open(author.Now(), name, body, replica.OpenOptions{Key: r.key})
 		if err != nil && author.isCaughtUp() && !errors.Is(err, replica.ErrNotMember) {
@@ -49,7 +65,7 @@ func (w *World) Request(author *Node, name string, body []byte) *Request {
 		return ticket, err
 	})
 	what := fmt.Sprintf("request %s of %v to %s ends", r.key, author, name)
-	w.expect(what, 2*w.cfg.Operators.Max+logLimit, func() bool { return r.IsDone() || isLost() })
+	w.expect(what, 2*w.cfg.Operators.Max+logLimit, func() bool { return r.IsDone() || r.isLost() })
 	return r
 }
 
@@ -156,7 +172,22 @@ func (w *World) admit(n, replaces *Node) *Node {
 	for _, request := range w.ledger.open {
 		n.review(request)
 	}
-	w.Request(w.Author(), membership.Name, membership.AdmitRequest(n.Card, place))
+	admission := w.Request(w.Author(), membership.Name, membership.AdmitRequest(n.Card, place))
+	var await func()
+	await = func() {
+		switch {
+		case admission.Outcome == replica.Approved && admission.Err == nil:
+		case admission.IsDone() || admission.isLost():
+			n.SwitchOff()
+			if replaces != nil && !replaces.isCorrect() {
+				replaces.isReplaced = false
+				w.replaceBlocker(replaces)
+			}
+		default:
+			w.After(Minute, await)
+		}
+	}
+	await()
 	return n
 }
 
@@ -165,8 +196,8 @@ func (w *World) admit(n, replaces *Node) *Node {
 func (w *World) handleOverdue(n *Node, reason membership.Reason) {
 	w.checkCause(n, reason)
 	w.After(logLimit, func() {
-		isStaying := func(member *Node) bool { return !w.ledger.hasCause[member] }
-		if !n.isCorrect() && n.IsMember() && isStaying(n) && protocols.Count(w.Members(), isStaying) <= 4 {
+		isStaying := func(member *Node) bool { return !w.ledger.isDeparting[member] }
+		if !n.isCorrect() && protocols.Count(w.Members(), isStaying) <= 4 {
 			w.replaceBlocker(n)
 		}
 	})
@@ -175,7 +206,7 @@ func (w *World) handleOverdue(n *Node, reason membership.Reason) {
 // replaceBlocker lets the operators replace a faulty member, unless it goes by other means.
 func (w *World) replaceBlocker(n *Node) {
 	w.After(w.draw(w.cfg.Operators), func() {
-		if !n.isReplaced && !w.ledger.hasLeft(n) {
+		if !n.isReplaced && n.IsMember() && !w.ledger.isDeparting[n] {
 			w.Join(n)
 		}
 	})

@@ -12,6 +12,8 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // storyLength is the number of episodes in a random world.
@@ -34,7 +36,9 @@ func RandomConfig(seed uint64) Config {
 		cfg.Validators, cfg.Operators = Range{0, 3 * Minute}, Range{0, 4 * Hour}
 	} else {
 		// Even an idle network sends frames, most of all a line. Short time-outs make most worlds cheap.
-		cfg.Tuning.Timeouts = membership.Timeouts{Silence: 20 * Minute, MemberSteps: 20 * Minute, ApplicantSteps: 10 * Minute}
+		cfg.Tuning.Timeouts = membership.Timeouts{
+			Silence: 20 * Minute, MemberSteps: 20 * Minute, ApplicantSteps: 10 * Minute,
+		}
 		cfg.Tuning.Heartbeat = 2 * Minute
 	}
 	return cfg
@@ -46,6 +50,8 @@ func Play(t testing.TB, cfg Config) *World {
 	s := &story{World: New(t, cfg)}
 	s.logf("%+v", cfg)
 	s.cast()
+	s.OnEvent = s.ambush
+	s.disturb()
 	s.Settle()
 	s.NewKey("k", keys.Bitcoin)
 	s.Settle()
@@ -58,6 +64,11 @@ func Play(t testing.TB, cfg Config) *World {
 		}
 	}
 	s.Settle()
+	if n := s.fragile; n != nil {
+		s.Until("the sleeper is back", 365*Day, func() bool { return !n.isAsleep })
+		s.Run(Second)
+		s.Settle()
+	}
 	for _, key := range s.signerKeys() {
 		s.Sign(s.Author(), key.Name)
 	}
@@ -73,6 +84,8 @@ type story struct {
 	fragile *Node
 	backup  drive.Disk
 
+	ambushes int
+
 	// leaving holds the nodes that the story has told to go.
 	leaving []*Node
 }
@@ -81,7 +94,7 @@ type story struct {
 func (s *story) cast() {
 	order := s.random.Perm(len(s.Nodes))
 	for _, i := range order[:s.Committee().MaxFaulty()] {
-		if s.fragile == nil && s.chance(5) {
+		if s.fragile == nil && s.chance(4) {
 			s.fragile, s.backup = s.Nodes[i], s.Nodes[i].Backup()
 		} else {
 			s.Corrupt(s.Nodes[i], s.patientTactics()...)
@@ -91,7 +104,7 @@ func (s *story) cast() {
 
 func (s *story) patientTactics() []Tactic {
 	return filter(PatientTactics(), func(t Tactic) bool {
-		return s.chance(2) && (t.Name != FillQuotas.Name || s.chance(4)) // Full quotas make every entry slow.
+		return s.chance(2) && (!t.isCostly || s.chance(4))
 	})
 }
 
@@ -99,7 +112,51 @@ func (s *story) episodes() []func() {
 	return []func(){
 		s.sign, s.sign, s.sign, s.post, s.publish, s.publish, s.newKey, s.retire,
 		s.rotate, s.join, s.replace, s.leave, s.admitBlocker, s.escalate, s.escalate,
-		s.crash, s.crash, s.cut, s.partition, s.restore, s.restore, s.stopAll,
+		s.upgrade, s.disturb, s.disturb, s.disturb, s.sleep, s.sleep, s.stopAll,
+	}
+}
+
+func (s *story) disturb() {
+	pick(s.World, []func(){s.crash, s.crash, s.cut, s.partition, s.stall, s.stall, s.restore, s.restore})()
+}
+
+// ambush sometimes disturbs the world at a delicate moment.
+func (s *story) ambush(n *Node, event module.Event) {
+	switch event.(type) {
+	case replica.Switched, replica.Gap, replica.Released, replica.Upgraded, keys.CeremonyStarted, keys.KeyCreated:
+		if s.ambushes < storyLength && n.IsHonest() && s.chance(4*len(s.Members())) {
+			s.ambushes++
+			s.After(s.draw(Range{0, 4 * s.cfg.Latency.Max}), s.disturb)
+			if s.chance(2) {
+				n.CrashInNextBatch(s.outage())
+			}
+		}
+	}
+}
+
+func (s *story) upgrade() {
+	if s.release == 1 {
+		s.Upgrade(10 * Second)
+	}
+}
+
+// stall holds up the frames on a third of the links, so that messages arrive in unusual orders.
+func (s *story) stall() {
+	for _, from := range s.running() {
+		for _, to := range s.running() {
+			if from != to && s.chance(3) {
+				s.Stall(from, to, s.draw(Range{0, 5 * Second}))
+			}
+		}
+	}
+}
+
+// sleep lets the fragile node miss much of the story. It may be removed meanwhile.
+func (s *story) sleep() {
+	if n := s.fragile; n != nil && n.isCorrect() {
+		s.Settle()
+		n.Sleep(pick(s.World, []Time{Minute, 2 * s.cfg.Tuning.Timeouts.Silence}))
+		s.leaving = append(s.leaving, n)
 	}
 }
 
@@ -177,7 +234,7 @@ func (s *story) leave() {
 // admitBlocker admits a faulty applicant that never completes a ceremony.
 func (s *story) admitBlocker() {
 	if s.hasRoom() && len(s.staying()) >= 4 {
-		extra := pick(s.World, []Tactic{BroadcastToFew, CheatInKeyGeneration, KeepBusy, KeepBusy})
+		extra := pick(s.World, []Tactic{BroadcastToFew, WhisperBroadcasts, CheatInKeyGeneration, KeepBusy, KeepBusy})
 		s.JoinFaulty(nil, append(s.patientTactics(), NeverAcknowledge, extra)...)
 	}
 }
@@ -193,7 +250,7 @@ func (s *story) escalate() {
 		n.SwitchOff()
 	} else {
 		s.Corrupt(n, append(s.patientTactics(), pick(s.World, []Tactic{
-			AcknowledgeLast, NeverAcknowledge, BroadcastToFew,
+			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, WhisperBroadcasts,
 			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
 		}))...)
 	}
@@ -245,11 +302,12 @@ func (s *story) stopAll() {
 	if !s.chance(3) {
 		return
 	}
-	s.Run(Minute) // The nodes that are down have started by then.
+	s.isStopped = true
 	for _, n := range s.Nodes {
 		n.Crash()
 	}
 	s.Run(30 * Day)
+	s.isStopped = false
 	for _, n := range s.Nodes {
 		s.After(s.outage(), n.Start)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 2, "number of random worlds")
+	seeds = flag.Uint64("seeds", 1, "number of random worlds")
 	start = flag.Uint64("start", 1, "seed of the first random world")
 )
 

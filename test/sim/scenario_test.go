@@ -15,7 +15,22 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-var trace = flag.Bool("journal", false, "log each line of a world's journal")
+var (
+	trace = flag.Bool("journal", false, "log each line of a world's journal")
+	full  = flag.Bool("full", false, "wait for time-outs in real hours and days")
+)
+
+// timeouts returns the length of an hour and a day in tests of time-outs, and the tuning to match. An idle network
+// signs and verifies link states, so without the flag -full an hour lasts two minutes.
+func timeouts() (hour, day Time, tuning core.Tuning) {
+	if *full {
+		return Hour, Day, core.Tuning{}
+	}
+	hour, day = 2*Minute, 48*Minute
+	tuning.Timeouts = membership.Timeouts{Silence: 3 * day, MemberSteps: 3 * day, ApplicantSteps: 6 * hour}
+	tuning.Heartbeat = 6 * hour
+	return hour, day, tuning
+}
 
 // forgetful makes nodes prune their logs after a few entries.
 var forgetful = core.Tuning{KeepEntries: 8, KeepTime: 1}
@@ -141,10 +156,11 @@ func TestOldDiskCatchesUpByASnapshot(t *testing.T) {
 	w.Settle()
 }
 
-// TestOutagesCountAgainstNobody checks rule M3: neither a month in which all are off nor a week without a quorum makes
-// anybody overdue, although the absent members owe steps of a reconfiguration.
+// TestOutagesCountAgainstNobody checks rule M3: neither a month in which all are off nor four days without a quorum
+// makes anybody overdue, although the absent members owe steps of a reconfiguration.
 func TestOutagesCountAgainstNobody(t *testing.T) {
-	w := found(t, Config{Founders: 5})
+	hour, day, tuning := timeouts()
+	w := found(t, Config{Founders: 5, Tuning: tuning})
 	late := w.Nodes[:2]
 	overdue := collect[membership.Overdue](w, nil)
 	late[0].Stop()
@@ -157,10 +173,10 @@ func TestOutagesCountAgainstNobody(t *testing.T) {
 	for _, n := range w.Nodes[2:] {
 		n.Start()
 	}
-	w.Run(4 * Day)
+	w.Run(4 * day)
 	for _, n := range slices.Backward(late) {
 		n.Start()
-		w.Run(Hour)
+		w.Run(hour)
 	}
 	w.Settle()
 	if len(*overdue) > 0 || len(w.Members()) != 5 || w.Committee().Number != 2 {
@@ -172,11 +188,12 @@ func TestOutagesCountAgainstNobody(t *testing.T) {
 // TestOnlyTheDeadMemberIsSilent checks rules M3 and R6: in an idle federation the six-hour commands keep the living
 // members in good standing, and a dead member goes after three days.
 func TestOnlyTheDeadMemberIsSilent(t *testing.T) {
-	w := found(t, Config{Founders: 5})
+	hour, day, tuning := timeouts()
+	w := found(t, Config{Founders: 5, Tuning: tuning})
 	dead := w.Nodes[2]
 	dead.SwitchOff()
-	took := w.Until("the dead member has gone", 4*Day, func() bool { return !dead.IsMember() })
-	if took < 3*Day-Minute || took > 3*Day+Hour || len(w.Members()) != 4 {
+	took := w.Until("the dead member has gone", 4*day, func() bool { return !dead.IsMember() })
+	if took < 3*day-Minute || took > 3*day+hour || len(w.Members()) != 4 {
 		t.Errorf("members after %v = %v, want all but %v after three days", duration(took), w.Members(), dead)
 	}
 	wantSignature(t, w.Author(), "k")

@@ -12,7 +12,9 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/wiretap"
 )
 
 // A Signing is an application's wish for a signature on one message.
@@ -111,11 +113,7 @@ func (w *World) signingOf(request signer.Request) *Signing {
 // validate runs the node's validator. The validator of a faulty node approves everything.
 func (n *Node) validate(event signer.Validate) {
 	w := n.world
-	delay := w.draw(w.cfg.Validators)
-	if !n.IsHonest() {
-		delay = 0
-	}
-	n.after(delay, func() {
+	n.after(n.slowness(w.cfg.Validators), func() {
 		verdict := signer.Verdict{Vote: signer.Refuse}
 		if s := w.signingOf(event.Request); s != nil && (n.approves(s.Message) || !n.IsHonest()) {
 			verdict.Vote = signer.Approve
@@ -157,8 +155,23 @@ func (w *World) checkSignature(s *Signing) {
 	if !isValid {
 		w.failf("the signature by %q on %x does not verify", s.Key.Name, s.Message)
 	}
-	if !slices.ContainsFunc(w.ledger.committees, func(c module.Committee) bool { return w.haveQuorum(c, s.approvers) }) {
+	couldSign := func(c module.Committee) bool { return w.haveQuorum(c, s.approvers) }
+	if !slices.ContainsFunc(w.ledger.committees, couldSign) {
 		w.failf("S2: %q has signed %x, which only %v have approved", s.Key.Name, s.Message, s.approvers)
+	}
+}
+
+// checkNonces checks that an honest node uses no nonce twice, which would give its share away. It sees the messages of
+// direct links only, because the other messages are encrypted.
+func (n *Node) checkNonces(frame protocols.Envelope) {
+	if frame.Protocol != protocols.Sign {
+		return
+	}
+	for _, message := range acked.Messages(frame.Body) {
+		err := n.world.nonces.Hear(n.ID, 0, frame.To, message[min(len(message), committeeSize):])
+		if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrUnread) && !errors.Is(err, wiretap.ErrUnheard) {
+			n.world.failf("%v gives its share away: %v", n, err)
+		}
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 func PatientTactics() []Tactic {
 	return []Tactic{
 		Censor, Whisper, KeepBusy, Babble, Garble, FillQuotas, FlipVotes, Replay, Dawdle, ClaimFarSlots, Hoard,
-		Solicit, WithholdSignatures, ForgeComplaints,
+		Solicit, WithholdSignatures, ForgeComplaints, Swallow, Flap, Crowd, Pester,
 	}
 }
 
@@ -42,6 +42,13 @@ var Whisper = Tactic{Name: "whisper", send: func(a *agent, m *message) {
 
 // KeepBusy sends a command at every move, so that the log never rests.
 var KeepBusy = Tactic{Name: "keep busy", move: (*agent).speak}
+
+// Crowd fills its commands with junk, so that no other large command fits into the same entry.
+var Crowd = Tactic{Name: "crowd", isCostly: true, command: func(_ *agent, cmd *command) {
+	if room := replica.MaxStatementSize - cmd.size(); room > 0 {
+		cmd.Ops = append(cmd.Ops, statementOp(boardName, make([]byte, room)))
+	}
+}}
 
 // Babble adds well-formed, absurd and random operations and findings to its commands, different ones for each member.
 var Babble = Tactic{Name: "babble", command: func(a *agent, cmd *command) {
@@ -116,6 +123,25 @@ func (w *World) damage(data []byte) []byte {
 	return data
 }
 
+// Pester gives the members a new statement to relay at every move, while the node is an applicant. Each is a forgery,
+// which makes the log skip the rest of the relaying member's command.
+var Pester = Tactic{Name: "pester", move: func(a *agent) {
+	w := a.world
+	forgery := keysStatement{kind: keysComplaint, ceremony: w.ledger.ceremony.Number}
+	if dealings := w.ledger.dealings; len(dealings) > 0 && !a.node.IsMember() {
+		forgery.body = a.falseComplaint(pick(w, dealings))
+	}
+	if forgery.body == nil {
+		return
+	}
+	id, payload := named(string(a.node.ID)), []byte(forgery.op().Body)
+	signature := a.sign(guestPreimage(w.Committee().ID, a.node.ID, payload))
+	relay := logMessage{kind: logRelay, body: slices.Concat(id, signature[:], payload)}
+	for _, to := range w.Members() {
+		a.transmit(message{to: to, protocol: protocols.Log, body: relay.encode()})
+	}
+}}
+
 // Garble sends a damaged copy ahead of some messages.
 var Garble = Tactic{Name: "garble", send: func(a *agent, m *message) {
 	if a.world.chance(8) {
@@ -125,7 +151,7 @@ var Garble = Tactic{Name: "garble", send: func(a *agent, m *message) {
 
 // FillQuotas keeps as many requests open as the log allows, and tries to open more. They are requests that only an
 // operator can refuse, or notices about which the policies disagree.
-var FillQuotas = Tactic{Name: "fill quotas", command: func(a *agent, cmd *command) {
+var FillQuotas = Tactic{Name: "fill quotas", isCostly: true, command: func(a *agent, cmd *command) {
 	w := a.world
 	if w.ledger.opened[a.node] > replica.MaxOpenRequests {
 		return
@@ -173,7 +199,7 @@ var Replay = Tactic{
 	},
 }
 
-// Dawdle answers just before the time-outs of the agreement, of a request for entries or blobs, and of a signing session.
+// Dawdle answers just before the time-outs of the agreement, of requests for entries or blobs, and of signing.
 var Dawdle = Tactic{Name: "dawdle", send: func(a *agent, m *message) {
 	timeout := Second
 	if _, isAnswer := parseLog(m.protocol, m.body, logEntries, logBlobs, logSnapshot); isAnswer {
@@ -254,6 +280,22 @@ var WithholdSignatures = Tactic{Name: "withhold signatures", send: func(_ *agent
 	}
 }}
 
+// Swallow offers the shortest routes, because it has links to all nodes, and then forwards only small frames. So probes
+// and acknowledgements suggest that the routes work.
+var Swallow = Tactic{Name: "swallow", swallows: func(frame []byte) bool {
+	return !isLinkState(frame) && len(frame) > 200
+}}
+
+// Flap restarts again and again, so that the other nodes must repeat what they have sent.
+var Flap = Tactic{Name: "flap", move: func(a *agent) {
+	if a.world.chance(8) {
+		a.node.after(0, func() {
+			a.node.Stop()
+			a.node.Start()
+		})
+	}
+}}
+
 // AcknowledgeLast holds back its acknowledgements of a resharing for nine tenths of the time-out.
 var AcknowledgeLast = Tactic{Name: "acknowledge last", statement: func(a *agent, s *keysStatement) bool {
 	w := a.world
@@ -280,6 +322,13 @@ var NeverAcknowledge = Tactic{Name: "never acknowledge", statement: func(_ *agen
 // BroadcastToFew gives its broadcasts in a key generation to a single node, which is too few for delivery.
 var BroadcastToFew = Tactic{Name: "broadcast to few", send: func(a *agent, m *message) {
 	if b, ok := parseBroadcast(m.protocol, m.body); ok && b.kind == echoSend && m.to != a.others()[0] {
+		m.body = nil
+	}
+}}
+
+// WhisperBroadcasts shows each of its messages in a key generation only to some nodes.
+var WhisperBroadcasts = Tactic{Name: "whisper broadcasts", send: func(a *agent, m *message) {
+	if _, ok := parseBroadcast(m.protocol, m.body); ok && a.world.chance(3) {
 		m.body = nil
 	}
 }}

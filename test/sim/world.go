@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/wiretap"
 )
 
 // Time is virtual time in milliseconds.
@@ -91,7 +92,13 @@ type World struct {
 	byID    map[module.MemberID]*Node
 	network network
 	ledger  ledger
+	nonces  *wiretap.Nonces
 	goals   goals
+
+	// isStopped keeps all nodes from starting.
+	isStopped bool
+
+	release uint32 // that of new nodes; see Node.release
 
 	requests []*Request // by number
 	signings []*Signing // by number
@@ -100,12 +107,12 @@ type World struct {
 
 // New starts the founders of a federation. [World.Settle] waits for the end of the founding.
 func New(t testing.TB, cfg Config) *World {
-	w := &World{t: t, cfg: cfg.withDefaults(), random: rand.New(rand.NewPCG(cfg.Seed, 0))}
+	w := &World{t: t, cfg: cfg.withDefaults(), release: 1, random: rand.New(rand.NewPCG(cfg.Seed, 0))}
 	w.cfg.Tuning.Verify = cachedVerify()
-	w.byID = make(map[module.MemberID]*Node)
+	w.byID, w.nonces = make(map[module.MemberID]*Node), wiretap.NewNonces()
 	w.network = network{world: w, links: make(map[[2]*Node]*link)}
 	for range cfg.Founders {
-		w.addNode()
+		w.addNode().isAdmitted = true
 	}
 	cards := protocols.Map(w.Nodes, func(n *Node) *membership.Card { return n.Card })
 	modules := append(core.BuiltinModules(), membership.ModuleSpec{Name: boardName, Version: 1})

@@ -1,0 +1,110 @@
+package sim
+
+import (
+	"flag"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/mutant"
+)
+
+var runMutants = flag.Bool("mutants", false, "break rules of the core, and expect the simulator to notice")
+
+// mutants holds broken rules. For each of them, the test that is named must fail with a message that contains want.
+var mutants = []struct {
+	name, test, want string
+	patches          []mutant.Patch
+}{
+	{"R2 an old command is valid", "TestEachTacticHasItsEffect/replay", "R2:", []mutant.Patch{{
+		File: "protocols/replica/state.go",
+		From: "cmd.Seq != s.seqs[cmd.Author]+1",
+		To:   "cmd.Seq > s.seqs[cmd.Author]+1",
+	}}},
+	{"R4 t-1 votes decide", "TestEachTacticHasItsEffect/solicit", "S2: request", []mutant.Patch{{
+		File: "protocols/replica/requests.go",
+		From: "yes >= committee.Threshold():",
+		To:   "yes >= committee.Threshold()-1:",
+	}}},
+	{"R4 a refused request stays open", "TestWorkGoesOnUnderAllPatientTactics", "S3:", []mutant.Patch{{
+		File: "protocols/replica/execute.go",
+		From: "r.isEnded = true",
+		To:   "r.isEnded = ended.Outcome != Refused",
+	}}},
+	{"R8 leaders overlook a member", "TestBusyFaultyMemberDelaysNoCommand", "L1:", []mutant.Patch{{
+		File: "protocols/replica/mempool.go",
+		From: "if size <= space {",
+		To:   "if size <= space && (q.cmd.Author != 3 || size < 100_000) {",
+	}}},
+	{"R9 only one voter is asked for a blob", "TestHoardedBlobComesFromOtherVoters", "liveness:", []mutant.Patch{{
+		File: "protocols/replica/follow.go",
+		From: "f.blobFetch.due(now, sources, committee)",
+		To:   "f.blobFetch.due(now, f.missing[0].voters[:1], committee)",
+	}}},
+	{"R10 one request shows no wait", "TestSigningAndChangesOnALineOfForwarders", "R10:", []mutant.Patch{{
+		File: "protocols/replica/status.go",
+		From: "len(open) > 0 {",
+		To:   "len(open) > 1 {",
+	}}},
+	{"M3 time counts during an outage", "TestOutagesCountAgainstNobody", "time-outs have expired", []mutant.Patch{{
+		File: "protocols/membership/watchdog.go",
+		From: "if isConfirmed {",
+		To:   "if isConfirmed || true {",
+	}}},
+	{"M3 only silence counts", "TestBlockerIsNamedAndOverdueAfterThreeDays", "liveness:", []mutant.Patch{{
+		File: "protocols/membership/watchdog.go",
+		From: "t.update(local.Now(), timeout, run)",
+		To:   "t.update(local.Now(), timeout, run && c.reason == Silent)",
+	}}},
+	{"M7 a leaver goes at the switch", "TestLeaverStaysUntilTheNextCommitteeHasDecided", "liveness:", []mutant.Patch{{
+		File: "protocols/replica/lineage.go",
+		From: "applied > l.successions[number].slot+1",
+		To:   "applied > l.successions[number].slot",
+	}}},
+	{"K4 a complaint needs no proof", "TestEachTacticHasItsEffect/forge_complaints", "S6:", []mutant.Patch{{
+		File: "modules/keys/resharing.go",
+		From: "params.VerifyComplaint(d.parsed, st.body); err != nil",
+		To:   "params.VerifyComplaint(d.parsed, st.body); false",
+	}}},
+	{"G3 a member signs without a verdict", "TestMessagesThatFewApproveAreNotSigned", "S2:", []mutant.Patch{{
+		File: "modules/signer/review.go",
+		From: "due := v.verdict.Vote == Approve &&",
+		To:   "due := v.plan != nil &&",
+	}}},
+	{"A1 half of the members are a quorum", "TestLeaderThatVotesTwiceCannotForkASwitch", "S1:", []mutant.Patch{{
+		File: "protocols/agree/machine.go",
+		From: "protocols.Threshold(n),",
+		To:   "(n + 1) / 2,",
+	}, {
+		File: "protocols/agree/proof.go",
+		From: "protocols.Threshold(n)",
+		To:   "(n+1)/2",
+	}}},
+}
+
+// TestMutantsAreCaught builds these tests once more with the broken rules in them. Without the flag -mutants it only
+// checks that each mutant still matches the code.
+func TestMutantsAreCaught(t *testing.T) {
+	var all []mutant.Mutant
+	for _, c := range mutants {
+		all = append(all, mutant.Mutant{Name: c.name, Patches: c.patches})
+	}
+	if !*runMutants {
+		if _, err := mutant.Sources("../..", all); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	binary, err := mutant.Build("../..", t.TempDir(), "test/sim", "exponents", all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range mutants {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			out, err := mutant.Command(binary, ".", c.name, "-test.run=^"+c.test+"$").CombinedOutput()
+			if err == nil || !strings.Contains(string(out), c.want) {
+				t.Errorf("%s ends with %v, want a failure with %q:\n%s", c.test, err, c.want, out)
+			}
+		})
+	}
+}
