@@ -74,7 +74,7 @@ linters:
         linters: [forbidigo]
       # The old core is frozen and will be deleted, so its style stays as it is.
       - path: ^internal/legacy/
-        linters: [lll, errorlint, unconvert]
+        linters: [lll, errorlint, unconvert, unused, nolintlint]
       # A struct tag cannot be wrapped.
       - source: '`[a-z]+:".*"`$'
         linters: [lll]

@@ -263,7 +263,8 @@ const drainTimeout = 2 * time.Second
 
 // Close stops the node: it refuses new frames, gives queued ones drainTimeout to
 // leave, stops its own goroutines, then the DHT, then libp2p. Frames of members
-// arriving meanwhile are dropped. It leaves Config.Host and its connections open. A second call returns the result of the first.
+// arriving meanwhile are dropped. It leaves Config.Host and its connections open. A second call returns the result of
+// the first.
 func (h *Host) Close() error {
 	h.closeOnce.Do(func() {
 		h.closing.Store(true)

@@ -181,8 +181,10 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 		set(id, all, own)
 	}
 	for _, p := range []protocols.Protocol{InfoProtocol, JoinProtocol, FoundProtocol, HistoryProtocol} {
-		set(wireID(p), rcmgr.BaseLimit{StreamsInbound: maxQuestions, StreamsOutbound: maxQuestions, Streams: 2 * maxQuestions, Memory: questionsMemory},
-			rcmgr.BaseLimit{StreamsInbound: questionsPerIP, StreamsOutbound: questionsPerIP, Streams: 2 * questionsPerIP, Memory: questionsMemory})
+		questions := func(n int) rcmgr.BaseLimit {
+			return rcmgr.BaseLimit{StreamsInbound: n, StreamsOutbound: n, Streams: 2 * n, Memory: questionsMemory}
+		}
+		set(wireID(p), questions(maxQuestions), questions(questionsPerIP))
 	}
 	return scaling.Scale(memoryLimit, 8*n+192)
 }

@@ -58,7 +58,8 @@ var layers = map[string]layer{
 	"internal/node":     {imports: pureCore + shell + "internal/core internal/daemon p2p/..."},
 	"internal/api": {imports: pureCore + shell + "internal/archive " +
 		"internal/core internal/daemon internal/node api/..."},
-	".":            {imports: pureCore + shell + "internal/api internal/core internal/daemon internal/node api/... p2p"},
+	".": {imports: pureCore + shell +
+		"internal/api internal/core internal/daemon internal/node api/... p2p"},
 	"frostfedtest": {imports: ". protocols/module " + shell},
 	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
 

@@ -285,7 +285,9 @@ func (s *Session) share(id int, b []byte) (*frost.SignatureShare, bool) {
 	if err != nil || z.IsZero() {
 		return nil, false
 	}
-	return &frost.SignatureShare{Group: s.key.suite.group().Group, SignerIdentifier: identifier(id), SignatureShare: z}, true
+	return &frost.SignatureShare{
+		Group: s.key.suite.group().Group, SignerIdentifier: identifier(id), SignatureShare: z,
+	}, true
 }
 
 // Verify reports whether b is participant id's signature share of this session.
@@ -350,5 +352,6 @@ func verifyGroup(suite Suite, public, message, sig []byte) bool {
 	}
 	library.Lock()
 	defer library.Unlock()
-	return frost.VerifySignature(suites[suite], message, &frost.Signature{R: r, Z: z, Group: suite.group().Group}, key) == nil
+	signature := &frost.Signature{R: r, Z: z, Group: suite.group().Group}
+	return frost.VerifySignature(suites[suite], message, signature, key) == nil
 }

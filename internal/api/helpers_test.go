@@ -28,7 +28,7 @@ type federation struct{ *frostfedtest.Cluster }
 
 func newFederation(t *testing.T) federation {
 	// The path of t.TempDir can be too long for a socket.
-	root, err := os.MkdirTemp("/tmp", "api") //nolint:usetesting
+	root, err := os.MkdirTemp("/tmp", "api")
 	must(t, "make the data folders", err)
 	t.Cleanup(func() { must(t, "remove the data folders", os.RemoveAll(root)) })
 

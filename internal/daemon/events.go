@@ -83,8 +83,11 @@ func (d *Daemon) log(event module.Event) {
 	case replica.Failed:
 		log.Error("cannot submit to the log", "err", e.Err)
 	case agree.Older:
-		log.Error("a peer holds a vote that this member has no record of, so the member abstains",
-			"slot", e.Slot, "second_process", e.Copied)
+		if e.Copied {
+			log.Error("a second process has voted with this member's identity, so the member abstains", "slot", e.Slot)
+		} else {
+			log.Warn("the database is older than a vote that a peer holds, so the member abstains", "slot", e.Slot)
+		}
 	case agree.Forked:
 		log.Error("the log has forked, so more than f members are faulty")
 	case membership.Admitted:

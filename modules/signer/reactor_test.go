@@ -561,7 +561,7 @@ func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 			t.Errorf("retry with another %s: error %v, want %v", name, err, ErrIdempotency)
 		}
 	}
-	if n.propose(hashProposal("a")) == n.propose(hashProposal("a")) {
+	if first, second := n.propose(hashProposal("a")), n.propose(hashProposal("a")); first == second {
 		t.Error("two proposals without an idempotency key became one request")
 	}
 }

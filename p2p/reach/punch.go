@@ -21,7 +21,8 @@ func (w *Ways) startPunching() (err error) {
 	if reg := w.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)), tracer(w.traced))
 	}
-	w.holes, err = holepunch.NewService(w.cfg.Own, w.cfg.Own.IDService(), w.cfg.Seen, trace, holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
+	w.holes, err = holepunch.NewService(w.cfg.Own, w.cfg.Own.IDService(), w.cfg.Seen, trace,
+		holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
 	return err
 }
 

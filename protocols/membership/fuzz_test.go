@@ -100,7 +100,7 @@ func FuzzOperation(f *testing.F) {
 			t.Fatal(err)
 		}
 		NewReactor(b.m, ReactorConfig{}).Describe(raw)
-		_, _ = ParseRequest(raw) // any result is allowed
+		_, _ = ParseRequest(raw)                                      // any result is allowed
 		_ = b.try(func() error { return b.m.Apply(b, idOf(3), raw) }) // any result is allowed
 		b.tryProposal(module.Proposal{Kind: module.Request, Body: raw})
 		b.tryProposal(module.Proposal{Kind: module.Finding, Body: raw})

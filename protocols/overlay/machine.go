@@ -158,7 +158,8 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	var e Effects
 	n := len(cfg.Members)
 	if cfg.Sign == nil || n < 2 || n > protocols.MaxRoster || cfg.Faulty < 0 {
-		return nil, e, fmt.Errorf("overlay: %w: a signer and 2 to %d members are required", ErrConfig, protocols.MaxRoster)
+		return nil, e, fmt.Errorf("overlay: %w: a signer and 2 to %d members are required",
+			ErrConfig, protocols.MaxRoster)
 	}
 	cfg.Faulty = cmp.Or(cfg.Faulty, protocols.MaxFaulty(n))
 	m := &Machine{cfg: cfg, members: slices.Clone(cfg.Members), index: make(map[protocols.NodeID]uint16, n),

@@ -133,7 +133,8 @@ type Machine struct {
 func New(cfg Config) (*Machine, Effects, error) {
 	var e Effects
 	if cfg.Rand == nil || cfg.Secret == nil || len(cfg.Members) > protocols.MaxRoster {
-		return nil, e, fmt.Errorf("sealed: %w: randomness, secret and at most %d members are required", ErrConfig, protocols.MaxRoster)
+		return nil, e, fmt.Errorf("sealed: %w: randomness, secret and at most %d members are required",
+			ErrConfig, protocols.MaxRoster)
 	}
 	m := &Machine{cfg: cfg, peers: make(map[protocols.NodeID]*peer, len(cfg.Members))}
 	secret := cfg.Secret()

@@ -60,7 +60,8 @@ func HTTPTable() string {
 	const fair = "what others leave free"
 	row("connections", fair, fmt.Sprintf("2 × %d", httpd.MaxAnonymous),
 		"internal/httpd: TestOneAddressOnlyDisplacesItsOwnConnections")
-	row("memory for connections and requests", fair, mib(HTTPMemory), "internal/legacy/api: TestMemoryOfAnonymousClients")
+	row("memory for connections and requests", fair, mib(HTTPMemory),
+		"internal/legacy/api: TestMemoryOfAnonymousClients")
 	row("memory for unread responses, in each queue", fair, mib(httpd.MaxUnread),
 		"internal/httpd: TestUnreadResponsesAreBounded")
 	row("time for TLS handshakes and HTTP/2 frames", one, "2 × "+all, "internal/legacy/api: TestWorkOfAnonymousClients")

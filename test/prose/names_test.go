@@ -50,7 +50,8 @@ func TestNamedFiles(t *testing.T) {
 	walk(t, func(path, source string) {
 		dir, name := filepath.Split(path)
 		if name != "doc.go" {
-			if dir == "internal/legacy/federation/" && !strings.HasSuffix(name, "_test.go") && find(string(doc), name) == nil {
+			isSource := !strings.HasSuffix(name, "_test.go")
+			if dir == "internal/legacy/federation/" && isSource && find(string(doc), name) == nil {
 				t.Errorf("internal/legacy/federation/doc.go does not say what %s is for", name)
 			}
 			return

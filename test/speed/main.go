@@ -2,7 +2,8 @@
 //
 //	go run ./test/speed [-rounds 5]
 //
-// It runs the benchmarks of internal/legacy/demo, five daemons in one process, and test/e2e, five processes with a Bitcoin node. What the cryptography alone costs on this machine
+// It runs the benchmarks of internal/legacy/demo, five daemons in one process, and test/e2e, five processes with a
+// Bitcoin node. What the cryptography alone costs on this machine
 // (the floor) is measured in between, so ratios hold on a busy machine, where times do not. A round takes about a
 // minute. Figures are medians over the rounds.
 package main

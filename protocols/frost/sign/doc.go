@@ -28,7 +28,7 @@
 //	  |<-- DONE (signatures) ----|-------------------------->|   to all that sent READY
 //	  Signed                     Signed                      Signed
 //
-//	READY  signer to coordinator: I approve this request or expect to, with fresh public nonces for one session or none
+//	READY  signer to coordinator: I approve this request or expect to, with fresh nonces for one session or none
 //	NEED   coordinator to signer: send fresh nonces
 //	SIGN   coordinator to signer: the set T of signers, and the nonces of the session
 //	PSIG   signer to coordinator: partial signatures

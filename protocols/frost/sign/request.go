@@ -93,7 +93,9 @@ func (m *Machine) Prepare(now protocols.Time, id, keyID [32]byte, items []Item, 
 	return m.begin(now, id, keyID, items, preference{last: without}, false)
 }
 
-func (m *Machine) begin(now protocols.Time, id, keyID [32]byte, items []Item, prefer preference, approved bool) effects {
+func (m *Machine) begin(
+	now protocols.Time, id, keyID [32]byte, items []Item, prefer preference, approved bool,
+) effects {
 	return m.input(now, func(fx *effects) {
 		if r := m.requests[id]; r != nil && (r.approved || r.asks(m.keys[keyID], items)) {
 			if approved && !r.approved {
