@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/api/v2/client"
 	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
 	"github.com/frostfed/frostfed/internal/api"
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -24,7 +25,7 @@ type Member struct {
 func Open(ctx context.Context, cfg Config) (*Member, error) {
 	n, err := node.Open(ctx, cfg.node())
 	if err != nil {
-		return nil, err
+		return nil, hint.Inline(err)
 	}
 	m := &Member{node: n, api: api.New(n, node.Dir(cfg.Dir))}
 	if cfg.ServeAPI {

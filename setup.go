@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -30,7 +31,7 @@ func Init(cfg Config, name string) (Card, error) {
 	n := cfg.node()
 	card, err := n.Dir.Init(name, n.Network, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))
 	if err != nil {
-		return "", err
+		return "", hint.Inline(err)
 	}
 	return Card(card.String()), nil
 }
@@ -39,7 +40,7 @@ func Init(cfg Config, name string) (Card, error) {
 func ReadCard(cfg Config) (Card, error) {
 	card, err := node.Dir(cfg.Dir).Card()
 	if err != nil {
-		return "", err
+		return "", hint.Inline(err)
 	}
 	return Card(card.String()), nil
 }
@@ -49,7 +50,7 @@ func ReadCard(cfg Config) (Card, error) {
 func Identity(cfg Config) (crypto.PrivKey, error) {
 	keys, err := node.Dir(cfg.Dir).Keys(cfg.Passphrase)
 	if err != nil {
-		return nil, err
+		return nil, hint.Inline(err)
 	}
 	return crypto.UnmarshalEd25519PrivateKey(keys.Identity)
 }
@@ -63,7 +64,7 @@ func Found(ctx context.Context, cfg Config, how Founding) error {
 	if how == nil {
 		return errors.New("no way of founding was given")
 	}
-	return how.found(ctx, cfg.node())
+	return hint.Inline(how.found(ctx, cfg.node()))
 }
 
 // A Founding is a way for founders to agree on their federation. Programs that can exchange cards securely all use
@@ -156,5 +157,5 @@ func Join(cfg Config, invitation Invitation) error {
 	if err != nil {
 		return err
 	}
-	return cfg.node().Join(parsed)
+	return hint.Inline(cfg.node().Join(parsed))
 }

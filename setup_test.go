@@ -212,3 +212,10 @@ func TestOpenRefusesALostDatabaseUnlessRestoredIsSet(t *testing.T) {
 	must(t, "Close", open(t, restored).Close())
 	must(t, "Close", open(t, cfg).Close())
 }
+
+func TestSetupErrorsSayWhatToDo(t *testing.T) {
+	_, err := frostfed.Init(frostfed.Config{Dir: t.TempDir() + "/fed", Passphrase: []byte("short")}, "alice")
+	if want := "use at least 8"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Init with a short passphrase: %v, want an error with %q", err, want)
+	}
+}

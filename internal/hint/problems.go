@@ -1,6 +1,9 @@
 package hint
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // problems is a list of independent errors, each of which may have its own hint.
 type problems []error
@@ -50,4 +53,15 @@ func Wrap(err error, wrap func(error) error) error {
 		all = append(all, wrap(problem))
 	}
 	return Join(all...)
+}
+
+// Inline returns err with the hint of each problem in its text. It is for callers outside this module, which cannot ask
+// for hints. Inline returns nil if err is nil.
+func Inline(err error) error {
+	return Wrap(err, func(problem error) error {
+		if advice := Of(problem); advice != "" {
+			return fmt.Errorf("%w (%s)", problem, advice)
+		}
+		return problem
+	})
 }
