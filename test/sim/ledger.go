@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -108,7 +109,13 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 			n.applied, hasApplied = event.Slot+1, true
 		case *evidence.Evidence:
 			l.checkEvidence(n, event)
-		case replica.Diverged, replica.Halted, agree.Forked:
+		case replica.Halted:
+			// An upgrade does not wait for nodes outside the committee. They stop until their new release starts (U3).
+			var lacking *replica.VersionError
+			if !errors.As(event.Err, &lacking) || lacking.Newest >= n.release {
+				w.failf("S1: %v has halted in slot %d: %v", n, event.Slot, event.Err)
+			}
+		case replica.Diverged, agree.Forked:
 			w.failf("S1: %v reports %T%+v", n, event, event)
 		case replica.Objected:
 			if r := w.wanted(event.Request); r != nil && n.IsHonest() && !r.isDisputed {

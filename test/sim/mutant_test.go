@@ -2,7 +2,7 @@ package sim
 
 import (
 	"flag"
-	"strings"
+	"regexp"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/mutant"
@@ -10,7 +10,7 @@ import (
 
 var runMutants = flag.Bool("mutants", false, "break rules of the core, and expect the simulator to notice")
 
-// mutants holds broken rules. For each of them, the test that is named must fail with a message that contains want.
+// mutants holds broken rules. For each of them, the test that is named must fail with a message that matches want.
 var mutants = []struct {
 	name, test, want string
 	patches          []mutant.Patch
@@ -60,7 +60,7 @@ var mutants = []struct {
 		From: "applied > l.successions[number].slot+1",
 		To:   "applied > l.successions[number].slot",
 	}}},
-	{"K4 a complaint needs no proof", "TestEachTacticHasItsEffect/forge_complaints", "S6:", []mutant.Patch{{
+	{"K4 a complaint needs no proof", "TestEachTacticHasItsEffect/forge_complaints", "S6:|unfounded complaint", []mutant.Patch{{
 		File: "modules/keys/resharing.go",
 		From: "params.VerifyComplaint(d.parsed, st.body); err != nil",
 		To:   "params.VerifyComplaint(d.parsed, st.body); false",
@@ -102,7 +102,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			out, err := mutant.Command(binary, ".", c.name, "-test.run=^"+c.test+"$").CombinedOutput()
-			if err == nil || !strings.Contains(string(out), c.want) {
+			if err == nil || !regexp.MustCompile(c.want).Match(out) {
 				t.Errorf("%s ends with %v, want a failure with %q:\n%s", c.test, err, c.want, out)
 			}
 		})

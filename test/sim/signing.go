@@ -123,7 +123,7 @@ func (n *Node) validate(event signer.Validate) {
 		}
 		if err := n.callSigner(func(local module.Local) (module.Effects, error) {
 			return n.Core.Signer.Verdict(local, event.Ticket, verdict), nil
-		}); err != nil {
+		}); err != nil && !errors.Is(err, core.ErrStopped) {
 			w.failf("%v takes no verdict: %v", n, err)
 		}
 	})
