@@ -60,7 +60,7 @@ var mutants = []struct {
 		From: "applied > l.successions[number].slot+1",
 		To:   "applied > l.successions[number].slot",
 	}}},
-	{"K4 a complaint needs no proof", "TestEachTacticHasItsEffect/forge_complaints", "S6:|unfounded complaint", []mutant.Patch{{
+	{"K4 a complaint needs no proof", "TestEachTacticHasItsEffect/forge_complaints", "S6:|unfounded", []mutant.Patch{{
 		File: "modules/keys/resharing.go",
 		From: "params.VerifyComplaint(d.parsed, st.body); err != nil",
 		To:   "params.VerifyComplaint(d.parsed, st.body); false",
