@@ -80,6 +80,10 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 
 	// This is the limit that the documentation states: resharing cannot take away old shares.
 	t.Run("colluding founders have the keys of their time, and no later key", func(t *testing.T) {
+		// The copies fork the log. If a newcomer reached them, they would notice the fork and stop.
+		for _, n := range members {
+			check(t, "close "+n.name, n.Close())
+		}
 		for _, n := range copies {
 			n.open(ctx, t, copies)
 		}
