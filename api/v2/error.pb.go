@@ -131,7 +131,7 @@ type ErrorInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cause, for programs.
 	Reason ErrorInfo_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=frostfed.v2.ErrorInfo_Reason" json:"reason,omitempty"`
-	// What to do next, for people. The error's message ends with it too.
+	// The next step, for people. The error's message ends with it too.
 	Hint string `protobuf:"bytes,2,opt,name=hint,proto3" json:"hint,omitempty"`
 	// With REASON_OUTCOME_UNKNOWN from a Create call: the request_id with which to repeat the call.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`

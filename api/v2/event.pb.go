@@ -22,7 +22,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What has happened.
+// The types of events.
 type Event_Type int32
 
 const (
@@ -146,7 +146,7 @@ func (Event_Type) EnumDescriptor() ([]byte, []int) {
 // Something that has happened at this member. An event names a resource; get the resource for its present state.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What has happened.
+	// The type of this event.
 	Type Event_Type `protobuf:"varint,1,opt,name=type,proto3,enum=frostfed.v2.Event_Type" json:"type,omitempty"`
 	// The name of the member, proposal, key, signing request or evidence that the event is about, if any.
 	Resource string `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`

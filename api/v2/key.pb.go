@@ -86,7 +86,7 @@ func (Suite) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v2_key_proto_rawDescGZIP(), []int{0}
 }
 
-// What a key may sign.
+// The kind of a key limits the messages that the key signs.
 type Key_Kind int32
 
 const (
@@ -201,7 +201,7 @@ type Key struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "keys/{key ID}". The ID may contain slashes, and becomes free when the key is retired.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// What the key may sign.
+	// The kind limits the messages that the key signs.
 	Kind Key_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=frostfed.v2.Key_Kind" json:"kind,omitempty"`
 	// The signature scheme.
 	Suite Suite `protobuf:"varint,3,opt,name=suite,proto3,enum=frostfed.v2.Suite" json:"suite,omitempty"`

@@ -169,7 +169,7 @@ type Proposal struct {
 	YesVoters []*MemberRef `protobuf:"bytes,6,rep,name=yes_voters,json=yesVoters,proto3" json:"yes_voters,omitempty"`
 	// The members that vote no.
 	NoVoters []*MemberRef `protobuf:"bytes,7,rep,name=no_voters,json=noVoters,proto3" json:"no_voters,omitempty"`
-	// What an open proposal is waiting for.
+	// The reason why an open proposal is waiting.
 	Wait *Wait `protobuf:"bytes,8,opt,name=wait,proto3" json:"wait,omitempty"`
 	// In STATE_FAILED: the module's error.
 	Failure string `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`

@@ -167,7 +167,7 @@ type SigningRequest struct {
 	Proposer *MemberRef `protobuf:"bytes,5,opt,name=proposer,proto3" json:"proposer,omitempty"`
 	// The latest verdict of each validator. For the request of another member, it holds only this member's verdict.
 	Verdicts []*Verdict `protobuf:"bytes,6,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
-	// What an open request is waiting for.
+	// The reason why an open request is waiting.
 	Wait *Wait `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
 	// In STATE_SIGNED: the result, in the form that the payload describes.
 	Result []byte `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`
@@ -390,7 +390,7 @@ func (*SigningRequest_Psbt_) isSigningRequest_Payload() {}
 
 func (*SigningRequest_Rfc9591_) isSigningRequest_Payload() {}
 
-// What one member's validator says about a signing request.
+// The verdict of one member's validator on a signing request.
 type Verdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whose validator it is.
