@@ -1,10 +1,9 @@
 # One entry point for people; .ci/run is the same for machines. All it needs is Go.
-SEEDS ?= 2000
+SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
-FOR   ?= 80m
 
-.PHONY: help check test race sim campaign exhaust model lab timing fuzz e2e demo bench cover gen release ci
+.PHONY: help check test race sim exhaust model lab timing fuzz e2e demo bench cover gen release ci
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
@@ -17,14 +16,11 @@ test: ## all tests, with the counts of vectors and the reasons of skips
 	go run ./test/report
 
 race: ## the race detector, on what has goroutines
-	go run ./test/report -race -short ./internal/... ./bitcoin/chain/... ./cmd/...
+	go run ./test/report -race -short . ./internal/... ./bitcoin/chain/... ./cmd/...
 	go run ./test/report -race -short -cpu=1 ./p2p/... # with more, the detector itself crashes in virtual time
 
-sim: ## simulated federations: make sim SEEDS=100000 START=1
-	go test -tags legacy ./internal/legacy/sim -run '^TestSeeds$$' -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
-
-campaign: ## small federations of all kinds over a group without security: make campaign FOR=80m START=1
-	nice -n 19 go test -tags legacy,exponents ./internal/legacy/sim -run '^TestCampaign$$' -for=$(FOR) -start=$(START) -count=1 -timeout=0 -v
+sim: ## simulated federations: make sim SEEDS=500 START=1
+	go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
 
 exhaust: ## the cryptography over a group of 13 elements: every share, nonce and lie
 	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
@@ -55,7 +51,7 @@ bench: ## benchmarks of the cryptography and the machines
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
 cover: ## coverage of the core, by function
-	go test -coverprofile=coverage.out ./protocols/... ./internal/legacy/federation/... ./internal/policy/... ./bitcoin ./crypto/... && go tool cover -func=coverage.out
+	go test -coverprofile=coverage.out ./protocols/... ./modules/... ./internal/core ./internal/policy/... ./bitcoin ./crypto/... && go tool cover -func=coverage.out
 
 gen: ## generated code of the API
 	go generate ./api
