@@ -51,7 +51,7 @@ var layers = map[string]layer{
 	"internal":          {imports: shell + "protocols crypto/..."},
 	"internal/codec":    {pure: true},
 	"internal/policy":   {pure: true, imports: "bitcoin crypto/..."},
-	"internal/poolnode": {imports: shell + "bitcoin pool"},
+	"internal/poolnode": {imports: shell + "bitcoin internal/legacy/pool"},
 	"internal/core":     {pure: true, imports: pureCore},
 	"internal/archive":  {pure: true, imports: pureCore},
 	"internal/daemon":   {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},

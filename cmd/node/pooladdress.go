@@ -17,8 +17,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/legacy/api"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/internal/redact"
-	"github.com/frostfed/frostfed/pool"
 )
 
 func (a *app) poolAddressCmd() *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/browser"
 	"github.com/frostfed/frostfed/test/kit"

@@ -20,8 +20,8 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/internal/legacy/web"
-	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 )
 

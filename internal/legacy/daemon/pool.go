@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/internal/legacy/federation/ledger"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/protocols"
 )
 

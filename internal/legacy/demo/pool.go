@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/legacy/daemon"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 // The demo of a mining pool: its coinbase has room for the largest miners only, and the federation pays

@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 // The first block that ever pays the pool comes after a transition, and pays the old address as it should. Miners and pool nodes that

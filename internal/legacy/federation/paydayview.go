@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 // Paydays lists all transactions that pay miners what they own of the pool's coins: first the one that no block holds yet,

@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 func workers(n int) pool.Weights {

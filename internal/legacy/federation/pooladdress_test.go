@@ -12,7 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/legacy/dkg"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/protocols"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
 )

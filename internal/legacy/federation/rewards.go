@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/legacy/federation/ledger"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/protocols"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/legacy/federation/ledger"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 // sight is the view against which this member checks an entry of the log: its own chain up to a block, and the payloads

@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 // Unpayable says which part of a block's miners gave the pool an address that nobody can pay, as this member's pool node

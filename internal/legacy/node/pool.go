@@ -10,9 +10,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/legacy/daemon"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 	"github.com/frostfed/frostfed/internal/poolnode"
 	"github.com/frostfed/frostfed/internal/repeat"
-	"github.com/frostfed/frostfed/pool"
 )
 
 // poolNode asks the source of the configuration, and turns addresses into scripts.

@@ -126,11 +126,11 @@ var mutants = []struct {
 		{"internal/legacy/federation/treasury/pool.go", "return id == o.Owners }) >= s.rules.Threshold", "return id == o.Owners }) >= 1"},
 	}},
 	{name: "miners that were paid own a part of the change again", by: "P2 P3", knobs: "Pool=4", quick: true, patches: []mutant.Patch{
-		{"pool/payday.go", "p.Left.Sum() >= hubDust {\n", "p.Left.Sum() >= hubDust {\n\t\t\tp.Left = balance.Scale(p.Left.Sum())\n"},
+		{"internal/legacy/pool/payday.go", "p.Left.Sum() >= hubDust {\n", "p.Left.Sum() >= hubDust {\n\t\t\tp.Left = balance.Scale(p.Left.Sum())\n"},
 	}},
 	{name: "miners pay up to half of their balance in fees", by: "P2", knobs: "Pool=4,Price=40", patches: []mutant.Patch{
-		{"pool/payday.go", "return Cap\n", "return 5000\n"},
-		{"pool/payday.go", "a.Amount*Cap/10_000", "a.Amount*5000/10_000"},
+		{"internal/legacy/pool/payday.go", "return Cap\n", "return 5000\n"},
+		{"internal/legacy/pool/payday.go", "a.Amount*Cap/10_000", "a.Amount*5000/10_000"},
 	}},
 	{name: "what a payday spent is still owed", by: "I3 P3", knobs: "Pool=4", quick: true, patches: []mutant.Patch{
 		{"internal/legacy/federation/statement.go", "ok && !o.Spent()", "ok && (!o.Spent() || o.Amount > 0)"},

@@ -16,7 +16,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 // reward mines a block whose coinbase pays the pool's address, and returns the coin.

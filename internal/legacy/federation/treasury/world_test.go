@@ -15,7 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/legacy/pool"
 )
 
 var testLog = [32]byte{7}

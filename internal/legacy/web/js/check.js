@@ -35,7 +35,7 @@ export function script(address) {
   throw new Error('This is no Bitcoin address.');
 }
 
-/** Is this balance one of those that add up to the sum? A Merkle-sum tree: see pool/tree.go. */
+/** Is this balance one of those that add up to the sum? A Merkle-sum tree: see internal/legacy/pool/tree.go. */
 export function owed(script, sat, proof, sum, root) {
   try {
     let x = { sum: sat, hash: tagged('frostfed/v1/balance leaf', be(sat), Uint8Array.of(script.length), script) };
@@ -51,13 +51,13 @@ export function owed(script, sat, proof, sum, root) {
 
 const verify = (signature, hash, key) => { try { return secp.schnorr.verify(bytes(signature), hash, bytes(key)); } catch { return false; } };
 
-/** Did the members sign this sum, these coins and, if it is given, this root? That takes as many of them as a payment does. See pool/statement.go. */
+/** Did the members sign this sum, these coins and, if it is given, this root? That takes as many of them as a payment does. See internal/legacy/pool/statement.go. */
 export function signed({ text, signer, signature }, sum, root, coins) {
   return verify(signature, tagged('frostfed/v1/pool/balances', utf8(text)), signer) && text.includes(`\nowed ${sum} ${root ? root + '\n' : ''}`)
     && coins.every(c => text.includes(`\ncoin ${c.outpoint} ${c.amount} ${c.script}\n`));
 }
 
-/** Do certificates lead from one key of the pool to another? See pool/certificate.go. */
+/** Do certificates lead from one key of the pool to another? See internal/legacy/pool/certificate.go. */
 export function leads(from, to, certificates) {
   for (let i = 0; i < certificates.length && from !== to; i++) {
     from = certificates.find(c => c.signer === from && c.key !== from && verify(c.signature, tagged('frostfed/v1/pool/address', bytes(c.key), le(c.from, 4).reverse(), le(c.until, 4).reverse()), from))?.key;
