@@ -9,7 +9,8 @@
 //
 // An application needs only the methods of Module and Reactor. All other interfaces are optional:
 //
-//   - A module may be a [Switcher], a [Host], a [BlobOwner] or [Versioned]. Package membership is the [Governor].
+//   - A module may be a [Switcher], a [Host], a [BlobOwner], a [BlobCache] or [Versioned]. Package membership is
+//     the [Governor].
 //   - A reactor may be a [Timer], a [Service], a [Signer], a [Describer] or a [Waiter].
 //
 // The driver is the code that calls these methods, in practice package internal/core. It calls all of them from one

@@ -142,6 +142,19 @@ type BlobOwner interface {
 	Blobs() []Hash
 }
 
+// A BlobCache is a BlobOwner that keeps the decoded content of its blobs in memory, for example with package blobmap.
+// Other modules can then read and change its state through its methods, although their [Env] does not reach its blobs.
+type BlobCache interface {
+	BlobOwner
+
+	// Load decodes the blobs after Restore. It is called for lower modules first, once all modules have been restored.
+	Load(view View) error
+
+	// Store puts the blobs that have changed. It is the last call of each entry, after the EndEntry of all modules, and
+	// must not change any other state.
+	Store(env Env)
+}
+
 // A Versioned is a Module whose rules can change while the federation runs. Any other module has version 1.
 type Versioned interface {
 	// Versions returns the range of versions that this release can run, with 1 <= oldest <= newest (U2).

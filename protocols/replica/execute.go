@@ -57,6 +57,11 @@ func (x *execution) run(entry *Entry, blobs blobSet) error {
 		return err
 	}
 	x.endRequests() // Modules may have withdrawn drafts since the first count.
+	for _, m := range s.modules() {
+		if cache, ok := m.(module.BlobCache); ok {
+			cache.Store(x.env(m))
+		}
+	}
 
 	s.slot++
 	s.seal()

@@ -166,6 +166,13 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 				return fmt.Errorf("restore module %q: %w", m.Name, err)
 			}
 		}
+		for _, m := range s.modules() {
+			if cache, ok := m.(module.BlobCache); ok {
+				if err := cache.Load(view{s, m.Name()}); err != nil {
+					return fmt.Errorf("load the blobs of module %q: %w", m.Name(), err)
+				}
+			}
+		}
 		s.seal()
 		if s.hash != hash {
 			return errBadSnapshot
