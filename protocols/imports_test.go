@@ -20,7 +20,7 @@ const anywhere = "internal/codec internal/hint internal/redact"
 const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
-	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/signing "
+	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/repeat internal/store "
 	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool protocols/..."
@@ -41,6 +41,7 @@ var layers = map[string]layer{
 	"protocols/replica":    {pure: true, imports: application + "protocols/agree"},
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
+	"modules/blobmap": {pure: true, imports: application},
 	"modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},

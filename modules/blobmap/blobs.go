@@ -1,0 +1,83 @@
+package blobmap
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Store puts the blobs of the items that have changed since the last call. env must belong to the module that lists
+// the map's blobs.
+func (m *Map[V]) Store(env module.Env) {
+	if !m.changed {
+		return
+	}
+	m.changed = false
+	m.merge()
+	for _, l := range m.leaves {
+		if l.hash == (module.Hash{}) {
+			l.store(env)
+		}
+	}
+}
+
+// merge joins small neighbours, so that the number of blobs shrinks with the number of items.
+func (m *Map[V]) merge() {
+	var merged []*leaf[V]
+	for _, l := range m.leaves {
+		if last := len(merged) - 1; last >= 0 && merged[last].size+l.size < mergeSize {
+			merged[last] = newLeaf(slices.Concat(merged[last].items, l.items))
+		} else {
+			merged = append(merged, l)
+		}
+	}
+	m.leaves = merged
+}
+
+// Blobs returns the hashes of the map's blobs, in order. They determine its content. A blob that has changed since the
+// last Store has the zero hash.
+func (m *Map[V]) Blobs() []module.Hash {
+	hashes := make([]module.Hash, len(m.leaves))
+	for i, l := range m.leaves {
+		hashes[i] = l.hash
+	}
+	return hashes
+}
+
+// Restore replaces the map by the map for which Blobs has returned these hashes. Until Load has succeeded, only Blobs
+// may be called.
+func (m *Map[V]) Restore(blobs []module.Hash) {
+	m.leaves, m.length, m.changed = nil, 0, false
+	for _, hash := range blobs {
+		m.leaves = append(m.leaves, &leaf[V]{hash: hash})
+	}
+}
+
+// Load decodes the blobs that Restore has named. It returns an error if a blob is missing or does not decode. The map
+// must then be restored again.
+func (m *Map[V]) Load(view module.View) error {
+	m.length = 0
+	previous := ""
+	for _, l := range m.leaves {
+		l.items, l.size = nil, 0
+		if !codec.Read(view.Blob(l.hash), l.form) || len(l.items) == 0 {
+			return fmt.Errorf("blobmap: blob %v is missing or malformed", l.hash)
+		}
+		for i := range l.items {
+			it := &l.items[i]
+			if m.length > 0 && it.key <= previous {
+				return fmt.Errorf("blobmap: the keys in blob %v are out of order", l.hash)
+			}
+			var err error
+			if it.value, err = m.decode(it.encoded); err != nil {
+				return fmt.Errorf("blobmap: value of key %q: %w", it.key, err)
+			}
+			previous = it.key
+			l.size += it.size()
+			m.length++
+		}
+	}
+	return nil
+}
