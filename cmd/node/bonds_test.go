@@ -20,10 +20,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/legacy/archive"
 	"github.com/frostfed/frostfed/internal/legacy/archive/archivetest"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/p2p"
 )

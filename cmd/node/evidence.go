@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/evidence"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 )

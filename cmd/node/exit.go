@@ -17,9 +17,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/legacy/archive"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 )
 
 // exitResult is the JSON of an exit.

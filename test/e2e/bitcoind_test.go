@@ -16,7 +16,7 @@ import (
 
 	v1 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/node"
 	"github.com/frostfed/frostfed/test/kit"
 )

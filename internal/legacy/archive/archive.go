@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 	"github.com/frostfed/frostfed/protocols"
 )

@@ -2,7 +2,7 @@ package archive
 
 import (
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 )
 
 // Departure is how a member ceased to be one.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/legacy/archive"
 	"github.com/frostfed/frostfed/internal/legacy/dkg"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 	"github.com/frostfed/frostfed/internal/legacy/node"

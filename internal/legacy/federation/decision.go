@@ -5,7 +5,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/evidence"
 	"github.com/frostfed/frostfed/internal/legacy/federation/ledger"
 	"github.com/frostfed/frostfed/internal/legacy/membership"

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/evidence"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 	"github.com/frostfed/frostfed/protocols"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 )
 

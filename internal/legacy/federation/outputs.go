@@ -10,8 +10,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/dkg"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/federation/ledger"
 	"github.com/frostfed/frostfed/internal/legacy/federation/treasury"
 	"github.com/frostfed/frostfed/internal/legacy/membership"

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/legacy/dkg"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/evidence"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 	"github.com/frostfed/frostfed/protocols"

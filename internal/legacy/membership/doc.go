@@ -14,7 +14,7 @@
 //
 // # Model of the machine
 //
-// The n members of an epoch (package bitcoin/epoch), f = (n-1)/3 of them malicious, keep one log
+// The n members of an epoch (package internal/legacy/epoch), f = (n-1)/3 of them malicious, keep one log
 // (package agree): all honest members get the same words in the same order. t members can sign. Each
 // has its own view of the chain, which lags and reorganises. Time is counted in blocks.
 //

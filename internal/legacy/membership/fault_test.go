@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/protocols"
 	_ "github.com/frostfed/frostfed/test/fixed"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/alloc"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/protocols"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/protocols"
 )
 

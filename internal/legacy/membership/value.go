@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 )
 
 // Kinds of decisions. The numbers are part of the encoding.

@@ -19,11 +19,11 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/legacy/api"
 	"github.com/frostfed/frostfed/internal/legacy/archive"
 	"github.com/frostfed/frostfed/internal/legacy/daemon"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/internal/legacy/membership"
 	"github.com/frostfed/frostfed/internal/logging"

@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/archive"
 	"github.com/frostfed/frostfed/internal/legacy/archive/archivetest"
 	"github.com/frostfed/frostfed/internal/legacy/daemon"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/protocols"

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/epoch"
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/legacy/epoch"
 	"github.com/frostfed/frostfed/internal/legacy/federation"
 	"github.com/frostfed/frostfed/protocols"
 )
