@@ -1,2 +1,24 @@
-// Package pool holds the arithmetic and the file formats of a mining pool's accounts.
+// Package pool holds the arithmetic and the file formats of a mining pool's accounts. The members of a federation, the
+// miners and the keepers of last wills all use it, so they compute the same results.
+//
+// A pool's coinbase pays its small miners in one output to the federation. Each UTXO of the pool has a [Table] of
+// owners that adds up to its value, and can be spent only once. So no balance is paid twice, and the pool's debts
+// always equal its UTXOs.
+//
+// # For members
+//
+//   - [Reward.Credit] turns the pool's weights into a table, and checks them against the coinbase.
+//   - [PlanPayday] chooses who is paid. [Payday.FanOut], [PayPage] and [Renew] each return a [Payment], which builds
+//     its transaction for any fee within its budget and says who pays that fee.
+//   - [NewWill] and [NewPageWill] return the transactions that pay the owners of a UTXO if the federation disappears.
+//   - [TableFiles], [Will.Files], [KeyChain.File] and [Statement.Files] return the static files that members publish.
+//
+// # For miners and keepers
+//
+//   - [Check] verifies what the files say about one account. It needs only the federation's ID.
+//   - [Keeper] decides which wills to keep and which transactions to send. It has no key. Package pool/keeper runs it.
+//
+// The package is deterministic, and has no clock, disk or network of its own. Functions never modify their arguments,
+// and results may share memory with arguments, so treat tables and transactions as read-only. The formats are
+// specified in docs/spec/pool-files.md.
 package pool

@@ -1,0 +1,258 @@
+package pool
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// A Node is the reader's own Bitcoin node, which it trusts.
+type Node interface {
+	// Output returns an output that the best chain has created and not spent, or nil. It ignores the mempool.
+	Output(outpoint wire.OutPoint) (*Unspent, error)
+}
+
+// An Unspent is an output of the best chain.
+type Unspent struct {
+	Value         bitcoin.Sat
+	Script        []byte
+	Confirmations uint32 // 1 in the newest block
+}
+
+// A Query says what [Check] checks.
+type Query struct {
+	// Federation is the federation's ID. It must come from another source than the mirror.
+	Federation Hash
+
+	// Miner is the miner's address, or whatever name it gives the pool.
+	Miner string
+
+	// KnownKey is the signer of a statement that an earlier check verified, or zero. It protects against former
+	// members; see [KeyChain.Contains].
+	KnownKey [32]byte
+
+	// Node is optional. Without it nothing shows that the UTXOs exist.
+	Node Node
+}
+
+// A Verdict is the result of one check.
+type Verdict uint8
+
+// The verdicts. The zero value claims nothing.
+const (
+	NotChecked Verdict = iota // a file or the node was not available
+	Passed
+	Failed
+	Absent // there is nothing to check: no table, no will that pays the miner, or no confirmed UTXO yet
+)
+
+func (v Verdict) String() string {
+	if v > Absent {
+		return fmt.Sprintf("verdict %d", uint8(v))
+	}
+	return [...]string{"not checked", "passed", "failed", "absent"}[v]
+}
+
+// A Report is what [Check] has verified about one account.
+//
+// It does not prove that the pool counted the miner's shares correctly, that the members will not steal, that anybody
+// will send a will, or that the statement is the newest. Show the statement's height and time with it.
+type Report struct {
+	// Verified holds the statement. The federation signed this list of UTXOs at that block.
+	Verified
+
+	Account AccountID
+
+	// UTXOs has one result for each entry of the statement.
+	UTXOs []UTXOReport
+
+	// Provisional, Credited and InFlight add up the account's verified amounts in rewards, carries and pages. They
+	// leave out expected UTXOs, and UTXOs that the node contradicts.
+	Provisional, Credited, InFlight bitcoin.Sat
+
+	// Uncovered is the part of those three sums for which no will was verified.
+	Uncovered bitcoin.Sat
+
+	// Unknown is the whole value of the UTXOs whose table is undecided or was not verified. The account may own a part.
+	Unknown bitcoin.Sat
+}
+
+// A UTXOReport is what [Check] has verified about one UTXO.
+type UTXOReport struct {
+	Entry Entry
+
+	// Table is Passed if the shards add up to the UTXO's value and the account owns Amount, which may be 0.
+	Table  Verdict
+	Amount bitcoin.Sat
+
+	// Will is Passed if valid signatures pay the account from the outpoint, value and script in the statement. Rungs
+	// then holds what each rung pays the account, starting with the lowest fee.
+	Will  Verdict
+	Rungs []bitcoin.Sat
+
+	// Unspent is Passed if the node has the UTXO with this value and script. It is Failed if the node has not: the
+	// statement is false or out of date, or the node is behind.
+	Unspent Verdict
+
+	// Err says why a check has failed, or could not be made although it was asked for.
+	Err error
+}
+
+// Check verifies what a mirror's newest statement says about one miner. For each UTXO it fetches the index, one shard,
+// and the parts of the will that lead to the miner's page.
+//
+// It returns an error only if the statement itself cannot be verified. Other problems are in [UTXOReport.Err], and
+// [Report.Err] collects them.
+func Check(m Mirror, q Query) (*Report, error) {
+	id, err := FetchLatest(m)
+	if err != nil {
+		return nil, err
+	}
+	v, err := FetchStatement(m, q.Federation, id)
+	if err != nil {
+		return nil, err
+	}
+	if q.KnownKey != [32]byte{} && !v.Keys.Contains(q.KnownKey) {
+		return nil, invalidf("the statement's key does not descend from the known key: it is old or forged")
+	}
+	r := &Report{Verified: *v, Account: ParseAccount(v.Network, q.Miner)}
+	for _, e := range v.Statement.Entries {
+		u := UTXOReport{Entry: e}
+		if err := errors.Join(u.checkFiles(m, r.Account), u.checkNode(q.Node)); err != nil {
+			u.Err = fmt.Errorf("UTXO %v: %w", e.OutPoint, err)
+		}
+		r.add(u)
+	}
+	return r, nil
+}
+
+// Err joins the errors of all UTXOs.
+func (r *Report) Err() error {
+	var all []error
+	for _, u := range r.UTXOs {
+		all = append(all, u.Err)
+	}
+	return errors.Join(all...)
+}
+
+func (r *Report) add(u UTXOReport) {
+	r.UTXOs = append(r.UTXOs, u)
+	if u.Entry.Height == 0 || u.Unspent == Failed {
+		return
+	}
+	if u.Table != Passed {
+		r.Unknown += u.Entry.Value
+		return
+	}
+	switch u.Entry.State {
+	case Provisional:
+		r.Provisional += u.Amount
+	case Carry:
+		r.Credited += u.Amount
+	case Page:
+		r.InFlight += u.Amount
+	case Undecided: // It has no table that could pass.
+	}
+	if u.Will != Passed {
+		r.Uncovered += u.Amount
+	}
+}
+
+func verdictOf(err error) Verdict {
+	switch {
+	case err == nil:
+		return Passed
+	case errors.Is(err, ErrInvalid):
+		return Failed
+	}
+	return NotChecked
+}
+
+func (u *UTXOReport) checkFiles(m Mirror, id AccountID) error {
+	if u.Entry.State == Undecided {
+		u.Table, u.Will = Absent, Absent
+		return nil
+	}
+	r, err := findRow(m, u.Entry, id)
+	if u.Table = verdictOf(err); err != nil {
+		return err
+	}
+	u.Amount = r.Amount
+	if r.route == noRoute || u.Entry.Will == (Hash{}) {
+		u.Will = Absent
+		return nil
+	}
+	u.Rungs, err = findRungs(m, u.Entry, r)
+	u.Will = verdictOf(err)
+	return err
+}
+
+// findRow returns an account's row, or a row without amount and route if the table proves that there is none.
+func findRow(m Mirror, e Entry, id AccountID) (row, error) {
+	x, _, err := fetchIndex(m, e)
+	if err != nil {
+		return row{}, err
+	}
+	s, _, err := x.fetchShard(m, e.Index, x.shardOf(id))
+	if err != nil {
+		return row{}, err
+	}
+	if i := slices.IndexFunc(s, func(r row) bool { return r.ID == id }); i >= 0 {
+		return s[i], nil
+	}
+	return row{route: noRoute}, nil
+}
+
+// findRungs follows a row's route through the will, and returns what each rung of the page pays the account.
+func findRungs(m Mirror, e Entry, r row) ([]bitcoin.Sat, error) {
+	ref := e.rootRef()
+	p, _, err := ref.fetch(m)
+	for step := 0; err == nil && p.level > 0; step++ {
+		output := int(r.route[step])
+		if output >= len(p.children) {
+			return nil, invalidf("the will lacks the page that the table names")
+		}
+		ref = ref.child(p, output)
+		p, _, err = ref.fetch(m)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var rungs []bitcoin.Sat
+	script := r.ID.Script()
+	for _, tx := range p.txs {
+		i := slices.IndexFunc(tx.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, script) })
+		if i < 0 || script == nil {
+			return nil, invalidf("%s does not pay the account, although the table names that page", ref.name)
+		}
+		rungs = append(rungs, bitcoin.Sat(tx.TxOut[i].Value))
+	}
+	return rungs, nil
+}
+
+func (u *UTXOReport) checkNode(node Node) error {
+	if node == nil {
+		return nil
+	}
+	out, err := node.Output(u.Entry.OutPoint)
+	switch {
+	case err != nil:
+		return err
+	case out == nil && u.Entry.Height == 0:
+		u.Unspent = Absent
+	case out == nil:
+		u.Unspent = Failed
+		return errors.New("the node does not have it: it was spent or never existed, or the node is behind")
+	case out.Value != u.Entry.Value || !bytes.Equal(out.Script, u.Entry.Script):
+		u.Unspent = Failed
+		return errors.New("the node shows another value or script than the statement")
+	default:
+		u.Unspent = Passed
+	}
+	return nil
+}

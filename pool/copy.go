@@ -1,0 +1,99 @@
+package pool
+
+import (
+	"errors"
+	"fmt"
+)
+
+// A Store holds a keeper's copy of the files, and the keeper's own state.
+type Store interface {
+	Mirror
+
+	// Has reports whether a file exists. It returns an error if it cannot tell.
+	Has(name string) (bool, error)
+
+	// Put writes a file, or replaces it. A reader sees the whole file or none of it, also after a crash.
+	Put(file File) error
+
+	// Remove deletes a file, or a folder with all its files. A name that does not exist is no error.
+	Remove(name string) error
+}
+
+// maxCopyErrors is the number of failures that [Copy] describes. It counts the others.
+const maxCopyErrors = 3
+
+// Copy fetches the wills and then the tables of entries that the store lacks. It stores only what it has verified
+// against the entries, so a hostile mirror can neither change a file nor add one. After a failure it goes on with the
+// next will or table, and a later call resumes where this call stopped.
+//
+// Calls for different mirrors may run at the same time, if the store allows that.
+func Copy(from Mirror, to Store, entries []Entry) error {
+	var failures []error
+	count := 0
+	note := func(err error) {
+		if err != nil {
+			if count++; count <= maxCopyErrors {
+				failures = append(failures, err)
+			}
+		}
+	}
+	for _, e := range entries {
+		if e.Will != (Hash{}) {
+			note(copyPart(from, to, e.rootRef()))
+		}
+	}
+	for _, e := range entries {
+		if e.Index != (Hash{}) {
+			note(copyTable(from, to, e))
+		}
+	}
+	if count > maxCopyErrors {
+		failures = append(failures, fmt.Errorf("%d more wills or tables are missing", count-maxCopyErrors))
+	}
+	return errors.Join(failures...)
+}
+
+// copyPart stores a part after all parts below it. So if the store has a part, it has that whole subtree.
+func copyPart(from Mirror, to Store, ref partRef) error {
+	if has, err := to.Has(ref.name); has || err != nil {
+		return err
+	}
+	p, file, err := ref.fetch(from)
+	if err != nil {
+		return err
+	}
+	for i := range p.children {
+		if err := copyPart(from, to, ref.child(p, i)); err != nil {
+			return err
+		}
+	}
+	return to.Put(file)
+}
+
+// copyTable stores an index after all its shards.
+func copyTable(from Mirror, to Store, e Entry) error {
+	if has, err := to.Has(indexName(e.Index)); has || err != nil {
+		return err
+	}
+	x, indexFile, err := fetchIndex(from, e)
+	if err != nil {
+		return err
+	}
+	for n := range x {
+		has, err := to.Has(shardName(e.Index, n))
+		if err != nil {
+			return err
+		}
+		if has || x[n].size == 0 {
+			continue
+		}
+		_, file, err := x.fetchShard(from, e.Index, n)
+		if err != nil {
+			return err
+		}
+		if err := to.Put(file); err != nil {
+			return err
+		}
+	}
+	return to.Put(indexFile)
+}

@@ -1,0 +1,237 @@
+package pool
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// Shares is what a pool node says about one block. Miners are named as [ParseAccount] reads them.
+type Shares struct {
+	// Weights holds the work of each miner in the block's window. Only ratios count. The sum must be below 2^63.
+	Weights map[string]uint64
+
+	// Fees holds what the coinbase pays to the pool itself, by address. The miners are due the rest of the reward.
+	Fees map[string]bitcoin.Sat
+
+	// Credits takes the place of Weights and Fees for a pool that computes the amounts by its own rules. It holds
+	// satoshis that add up to what the coinbase pays to the federation. Nothing else about them can be checked.
+	Credits map[string]uint64
+}
+
+// A Reward is one output of a coinbase that pays the federation.
+type Reward struct {
+	Network bitcoin.Network
+	Height  bitcoin.Height
+
+	// Outputs holds all outputs of the coinbase, and Index says which of them needs a table.
+	Outputs []*wire.TxOut
+	Index   uint32
+
+	// Hub lists the federation's other pool scripts, if the coinbase may pay them too.
+	Hub [][]byte
+
+	// Cut is the federation's own fee. The zero value takes nothing.
+	Cut Cut
+}
+
+// A Cut is the part of each reward that the federation takes for its costs. It is credited like a miner's part.
+type Cut struct {
+	BasisPoints uint16 // hundredths of a per cent, at most 10,000
+	Script      []byte
+}
+
+// ErrShares is wrapped by the errors of [Reward.Credit] that are no [MismatchError].
+var ErrShares = errors.New("unusable shares")
+
+// A MismatchError says that the weights do not explain the coinbase. The usual causes are a pool fee that the pool node
+// did not name, and weights of the wrong window.
+type MismatchError struct {
+	// Total is the sum of the differences between what the coinbase pays each script and what the weights give it.
+	// It exceeds Limit, which is 0.1 % of the block's reward.
+	Total, Limit bitcoin.Sat
+
+	// Account is the printable address with the largest difference. The coinbase pays it Paid instead of Due.
+	Account   string
+	Paid, Due bitcoin.Sat
+
+	// Table is what the weights would credit. Operators may still choose it after they have looked into the cause.
+	Table Table
+}
+
+func (e *MismatchError) Error() string {
+	return fmt.Sprintf("the weights differ from the coinbase by %d sat, and at most %d are allowed: "+
+		"%s was paid %d sat and is due %d", e.Total, e.Limit, e.Account, e.Paid, e.Due)
+}
+
+// Credit returns the table of the reward.
+//
+// Each miner is due its share by weight of the whole coinbase, less the pool's fees. What the coinbase pays a miner
+// directly is subtracted; if less than the dust limit is missing then, nothing is. The federation's output, less its
+// cut, is divided in proportion to what is missing.
+//
+// The error is a [*MismatchError] if the direct payments contradict the weights, and otherwise wraps [ErrShares]. The
+// check proves nothing about the split among the miners that the coinbase does not pay directly.
+func (r Reward) Credit(shares Shares) (Table, error) {
+	if int(r.Index) >= len(r.Outputs) || !bitcoin.Sat(r.Outputs[r.Index].Value).Valid() {
+		return nil, fmt.Errorf("%w: output %d of the coinbase is missing or has no value", ErrShares, r.Index)
+	}
+	if r.Cut.BasisPoints > 10_000 || r.Cut.BasisPoints > 0 && !ScriptAccount(r.Cut.Script).Valid() {
+		return nil, fmt.Errorf("%w: the federation's cut is above 100 %% or has no address", ErrShares)
+	}
+	if shares.Credits != nil {
+		return r.creditAsTold(shares.Credits)
+	}
+	ids, weights, err := parseWeights(r.Network, shares.Weights)
+	if err != nil {
+		return nil, err
+	}
+	coinbase := r.readCoinbase()
+	if err := r.subtractFees(&coinbase, shares.Fees); err != nil {
+		return nil, err
+	}
+	due := apportion(coinbase.total-coinbase.fees, weights)
+	missing := make([]uint64, len(ids))
+	for i, id := range ids {
+		paid := coinbase.direct[id]
+		if rest := due[i] - paid; rest > 0 && (paid == 0 || rest >= id.dustLimit()) {
+			missing[i] = uint64(rest)
+		}
+	}
+	if slices.Max(missing) == 0 {
+		missing = weights
+	}
+	table := r.divide(ids, missing)
+	if mismatch := coinbase.compare(r.Network, ids, due); mismatch.Total > mismatch.Limit {
+		mismatch.Table = table
+		return nil, mismatch
+	}
+	return table, nil
+}
+
+func (r Reward) creditAsTold(credits map[string]uint64) (Table, error) {
+	ids, amounts, err := parseWeights(r.Network, credits)
+	if err != nil {
+		return nil, err
+	}
+	var sum uint64
+	for _, amount := range amounts {
+		sum += amount
+	}
+	if hub := r.readCoinbase().hub; sum != uint64(hub) {
+		return nil, fmt.Errorf("%w: the credits add up to %d sat, but the coinbase pays the federation %d",
+			ErrShares, sum, hub)
+	}
+	return r.divide(ids, amounts), nil
+}
+
+// divide returns the table that gives the federation its cut, and the accounts the rest by weight.
+func (r Reward) divide(ids []AccountID, weights []uint64) Table {
+	value := bitcoin.Sat(r.Outputs[r.Index].Value)
+	points := bitcoin.Sat(r.Cut.BasisPoints)
+	cut := value/10_000*points + value%10_000*points/10_000 // The plain product could overflow.
+	table := make(Table, 0, len(ids))
+	for i, amount := range apportion(value-cut, weights) {
+		table = table.add(Account{ids[i], amount, r.Height})
+	}
+	return Join(table, Table{{ScriptAccount(r.Cut.Script), cut, r.Height}})
+}
+
+// parseWeights returns the distinct accounts in order, each with the sum of its workers' weights.
+func parseWeights(network bitcoin.Network, byName map[string]uint64) ([]AccountID, []uint64, error) {
+	// A table serves to sort and add up, with weights in the place of amounts.
+	rows := make([]Account, 0, len(byName))
+	var total uint64
+	for name, weight := range byName {
+		if weight > math.MaxInt64-total {
+			return nil, nil, fmt.Errorf("%w: the weights add up to 2^63 or more", ErrShares)
+		}
+		total += weight
+		rows = append(rows, Account{ID: ParseAccount(network, name), Amount: bitcoin.Sat(weight)})
+	}
+	if total == 0 {
+		return nil, nil, fmt.Errorf("%w: no miner has any weight", ErrShares)
+	}
+	table := NewTable(rows)
+	ids, weights := make([]AccountID, len(table)), make([]uint64, len(table))
+	for i, a := range table {
+		ids[i], weights[i] = a.ID, uint64(a.Amount)
+	}
+	return ids, weights, nil
+}
+
+// A coinbase says where a block's reward went.
+type coinbase struct {
+	total, hub, fees bitcoin.Sat
+
+	// direct holds what each other script was paid, apart from fees. Its scripts need not be standard.
+	direct map[AccountID]bitcoin.Sat
+}
+
+func (r Reward) readCoinbase() coinbase {
+	c := coinbase{direct: make(map[AccountID]bitcoin.Sat)}
+	for _, out := range r.Outputs {
+		c.total += bitcoin.Sat(out.Value)
+		if r.isHub(out.PkScript) {
+			c.hub += bitcoin.Sat(out.Value)
+		} else {
+			c.direct[ScriptAccount(out.PkScript)] += bitcoin.Sat(out.Value)
+		}
+	}
+	return c
+}
+
+func (r Reward) isHub(script []byte) bool {
+	equal := func(other []byte) bool { return bytes.Equal(script, other) }
+	return equal(r.Outputs[r.Index].PkScript) || slices.ContainsFunc(r.Hub, equal)
+}
+
+func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
+	for _, address := range slices.Sorted(maps.Keys(fees)) {
+		script, err := bitcoin.ParseAddress(r.Network, address)
+		if err != nil {
+			return fmt.Errorf("%w: a fee of the pool: %w", ErrShares, err)
+		}
+		if r.isHub(script) {
+			continue // Pool software that knows no hub is made to pay it as a fee.
+		}
+		id, fee := ScriptAccount(script), fees[address]
+		if fee < 0 || fee > c.direct[id] {
+			return fmt.Errorf("%w: the pool names a fee of %d sat to %s, but the coinbase pays %d",
+				ErrShares, fee, address, c.direct[id])
+		}
+		c.direct[id] -= fee
+		c.fees += fee
+	}
+	return nil
+}
+
+// compare measures how far the direct payments are from what the accounts are due.
+func (c coinbase) compare(network bitcoin.Network, ids []AccountID, due []bitcoin.Sat) *MismatchError {
+	result := &MismatchError{Limit: c.total / 1000}
+	var largest bitcoin.Sat
+	var worst AccountID
+	for _, id := range slices.Sorted(maps.Keys(c.direct)) {
+		paid, owed := c.direct[id], bitcoin.Sat(0)
+		if paid == 0 {
+			continue
+		}
+		if i, ok := slices.BinarySearch(ids, id); ok {
+			owed = due[i]
+		}
+		difference := max(paid-owed, owed-paid)
+		result.Total += difference
+		if difference > largest {
+			largest, worst, result.Paid, result.Due = difference, id, paid, owed
+		}
+	}
+	result.Account = worst.Text(network)
+	return result
+}

@@ -1,0 +1,330 @@
+package pool
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const (
+	// keeperStateName is the name under which a keeper stores its state. It is no public file.
+	keeperStateName = "keeper-state"
+
+	// finalDepth is the depth from which a block is not reorganised any more.
+	finalDepth = 100
+)
+
+// A Keeper keeps the wills of one federation, and chooses the transactions to send. It has no key and trusts no mirror.
+// One honest keeper is enough for all miners.
+//
+// Its driver polls each mirror with [FetchLatest] and [FetchStatement], passes the result to [Keeper.Adopt], and calls
+// [Copy] with [Keeper.Entries]. After each block it sends what [Keeper.Due] returns, and calls [Keeper.Prune].
+//
+// A Keeper is not safe for concurrent use. No method calls a mirror, so a slow mirror delays nothing else.
+type Keeper struct {
+	store Store
+	state keeperState // always equal to the stored state
+}
+
+type keeperState struct {
+	federation Hash
+
+	// latest is the ID of the adopted statement, or zero. The file of the previous statement stays too, for readers
+	// that have just read the old pointer.
+	latest, previous Hash
+
+	// signer, number and height are those of the adopted statement.
+	signer [32]byte
+	number uint64
+	height bitcoin.Height
+
+	// kept holds the entries of the adopted statement, and then the older entries that may still matter.
+	kept []keptEntry
+}
+
+type keptEntry struct {
+	Entry
+
+	// listedAt is the height of the first statement with this entry.
+	listedAt bitcoin.Height
+
+	// droppedAt is the height of the first later statement without this entry, or 0 while it is listed.
+	droppedAt bitcoin.Height
+
+	// superseded says that a later statement gave the same UTXO another table or will, after a correction.
+	superseded bool
+
+	// goneAt is the height since which the node has shown no output that the will can spend, or 0. Only Prune sets it,
+	// and only for an entry that was dropped.
+	goneAt bitcoin.Height
+}
+
+func (s *keeperState) form(c *codec.Codec) {
+	c.Const(1)
+	c.Fixed(s.federation[:], s.latest[:], s.previous[:], s.signer[:])
+	codec.Int(c, 8, &s.number)
+	codec.Int(c, 4, &s.height)
+	codec.List(c, 4, &s.kept, func(e *keptEntry) {
+		e.Entry.form(c)
+		codec.Int(c, 4, &e.listedAt, &e.droppedAt, &e.goneAt)
+		c.Bool(&e.superseded)
+	})
+}
+
+// NewKeeper returns the keeper of a federation, and continues with the state in the store if there is one.
+func NewKeeper(federation Hash, store Store) (*Keeper, error) {
+	k := &Keeper{store: store, state: keeperState{federation: federation}}
+	has, err := store.Has(keeperStateName)
+	if err != nil {
+		return nil, err
+	}
+	if !has {
+		return k, nil
+	}
+	data, err := store.Fetch(keeperStateName, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	if err := codec.Parse(data, k.state.form); err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w", keeperStateName, err)
+	}
+	if k.state.federation != federation {
+		return nil, fmt.Errorf("the store belongs to federation %v", k.state.federation)
+	}
+	return k, nil
+}
+
+func (k *Keeper) save(next keeperState) error {
+	if err := k.store.Put(File{keeperStateName, codec.Write(next.form)}); err != nil {
+		return err
+	}
+	k.state = next
+	return nil
+}
+
+// Latest returns the ID and the height of the adopted statement. Both are zero before the first statement.
+func (k *Keeper) Latest() (Hash, bitcoin.Height) { return k.state.latest, k.state.height }
+
+// Entries returns the entries whose files the keeper wants: those of the adopted statement, and then older entries
+// whose wills may still confirm.
+func (k *Keeper) Entries() []Entry {
+	entries := make([]Entry, len(k.state.kept))
+	for i, e := range k.state.kept {
+		entries[i] = e.Entry
+	}
+	return entries
+}
+
+// Adopt makes a statement the keeper's latest, if it is newer. It stores the statement, its key chain and the pointer.
+//
+// A statement is newer if its key descends from the adopted statement's key, or if it has the same key and a higher
+// number or height. So neither a stale mirror nor former members can take the keeper back.
+func (k *Keeper) Adopt(v *Verified) (adopted bool, _ error) {
+	s, old := v.Statement, k.state
+	switch {
+	case s.Federation != old.federation:
+		return false, invalidf("the statement is of federation %v", s.Federation)
+	case old.latest == Hash{}:
+	case !v.Keys.Contains(old.signer):
+		return false, nil
+	case s.Signer == old.signer && cmp.Or(cmp.Compare(s.Number, old.number), cmp.Compare(s.Height, old.height)) <= 0:
+		return false, nil
+	}
+	files := s.Files()
+	statement, pointer := files[0], files[1]
+	for _, file := range []File{v.Keys.File(), statement} {
+		if err := k.putOnce(file); err != nil {
+			return false, err
+		}
+	}
+	// The pointer goes first: after a crash in between, the statement is simply adopted again.
+	if err := k.store.Put(pointer); err != nil {
+		return false, err
+	}
+	next := keeperState{old.federation, s.ID(), old.latest, s.Signer, s.Number, s.Height, merge(old.kept, s)}
+	if err := k.save(next); err != nil {
+		return false, err
+	}
+	if old.previous == (Hash{}) {
+		return true, nil
+	}
+	return true, k.store.Remove(StatementName(old.previous))
+}
+
+func (k *Keeper) putOnce(file File) error {
+	if has, err := k.store.Has(file.Name); has || err != nil {
+		return err
+	}
+	return k.store.Put(file)
+}
+
+// merge returns the entries of a statement that have files, followed by the old entries that it does not repeat.
+func merge(old []keptEntry, s *Statement) []keptEntry {
+	var listed, dropped []keptEntry
+	position := make(map[wire.OutPoint]int) // in listed, or -1 for an undecided UTXO
+	for _, e := range s.Entries {
+		position[e.OutPoint] = -1
+		if e.State != Undecided {
+			position[e.OutPoint] = len(listed)
+			listed = append(listed, keptEntry{Entry: e, listedAt: s.Height})
+		}
+	}
+	for _, e := range old {
+		if i, ok := position[e.OutPoint]; ok && i >= 0 && listed[i].continues(e.Entry) {
+			listed[i].Will = cmp.Or(listed[i].Will, e.Will)
+			listed[i].listedAt = min(e.listedAt, s.Height)
+			continue
+		} else if ok {
+			e.superseded = true
+		}
+		e.droppedAt = cmp.Or(e.droppedAt, s.Height, 1)
+		dropped = append(dropped, e)
+	}
+	return append(listed, dropped...)
+}
+
+// continues reports whether e has the table of an earlier entry of its UTXO, and no other will. A will that a
+// statement merely omits is still valid.
+func (e Entry) continues(earlier Entry) bool {
+	return e.Index == earlier.Index && (e.Will == earlier.Will || e.Will == Hash{} || earlier.Will == Hash{})
+}
+
+// Due returns the signed transactions to send when the node's best chain has this height and the node estimates this
+// fee rate. They are every open trunk and branch, and one rung for each page: the cheapest open rung that meets the
+// rate, or else the open rung with the highest fee. With a rate of 0 that is always the cheapest rung.
+//
+// A will that a correction has superseded is not begun, but it is completed if somebody else has sent its trunk. An
+// error with one will does not hold up the others, so send the transactions even if there is an error.
+func (k *Keeper) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
+	var due []*wire.MsgTx
+	var failures []error
+	for _, e := range k.state.kept {
+		failures = append(failures, k.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
+			if e.superseded && ref.spends == e.OutPoint {
+				return
+			}
+			if tx := chooseOpen(ref, p, out.Confirmations, rate); tx != nil {
+				due = append(due, tx)
+			}
+		}))
+	}
+	return due, errors.Join(failures...)
+}
+
+// chooseOpen returns the transaction of a part to send, or nil if BIP 68 allows none in the next block.
+func chooseOpen(ref partRef, p *part, confirmations uint32, rate bitcoin.SatPerKWU) (chosen *wire.MsgTx) {
+	for _, tx := range p.txs { // by rising fee
+		if tx.TxIn[0].Sequence > confirmations {
+			continue
+		}
+		if chosen = tx; ref.fee(tx) >= rate.Fee(bitcoin.SignedWeight(tx)) {
+			break
+		}
+	}
+	return chosen
+}
+
+// eachUnspent calls visit for each part of an entry's will whose input the node shows as unspent.
+func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit func(partRef, *part, *Unspent)) error {
+	if e.Will == (Hash{}) {
+		return nil
+	}
+	root := e.rootRef()
+	if has, err := k.store.Has(root.name); !has {
+		return err // Copy reports a will that is missing.
+	}
+	// Nearly every UTXO is spent by a payday long before its trunk opens. Then the pages need no look-up.
+	earliest := int64(cmp.Or(e.Height, e.listedAt)) - finalDepth
+	var walk func(ref partRef) error
+	walk = func(ref partRef) error {
+		out, err := node.Output(ref.spends)
+		if err != nil || out == nil && ref.maxLevel == 0 {
+			return err
+		}
+		p, _, err := fetch(k.store, ref.name, maxPartSize, ref.decode)
+		if err != nil {
+			return err
+		}
+		if out != nil {
+			visit(ref, p, out)
+			return nil
+		}
+		if int64(tip) < earliest+int64(p.txs[0].TxIn[0].Sequence) {
+			return nil
+		}
+		for i := range p.children {
+			if err := walk(ref.child(p, i)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return walk(root)
+}
+
+// Prune deletes the wills and tables that cannot matter any more. A statement must have dropped the entry, and for
+// 100 blocks after that statement the node must have shown neither the UTXO nor any page of its will. So a false
+// statement and a node that is behind are each harmless.
+func (k *Keeper) Prune(node Node, tip bitcoin.Height) error {
+	next := k.state
+	next.kept = nil
+	var expired []Entry
+	changed := false
+	for _, e := range k.state.kept {
+		if e.droppedAt > 0 {
+			out, err := node.Output(e.OutPoint)
+			if err != nil {
+				return err
+			}
+			live := out != nil
+			if err := k.eachUnspent(node, tip, e, func(partRef, *part, *Unspent) { live = true }); err != nil {
+				return err
+			}
+			before := e.goneAt
+			if live || tip < e.droppedAt {
+				e.goneAt = 0
+			} else if e.goneAt == 0 {
+				e.goneAt = tip
+			}
+			changed = changed || e.goneAt != before
+		}
+		if e.goneAt > 0 && uint64(tip) >= uint64(e.goneAt)+finalDepth {
+			expired = append(expired, e.Entry)
+		} else {
+			next.kept = append(next.kept, e)
+		}
+	}
+	if !changed && len(expired) == 0 {
+		return nil
+	}
+	// The state goes first. A crash may then leave files behind, but never a kept will with parts missing.
+	if err := k.save(next); err != nil {
+		return err
+	}
+	return k.removeFiles(expired)
+}
+
+// removeFiles deletes the folders of entries, except those that a kept entry shares.
+func (k *Keeper) removeFiles(entries []Entry) error {
+	folders := func(e Entry) []string { return []string{TableFolder(e.Index), WillFolder(e.Will)} }
+	needed := make(map[string]bool)
+	for _, e := range k.state.kept {
+		for _, folder := range folders(e.Entry) {
+			needed[folder] = true
+		}
+	}
+	var failures []error
+	for _, e := range entries {
+		for _, folder := range slices.DeleteFunc(folders(e), func(folder string) bool { return needed[folder] }) {
+			failures = append(failures, k.store.Remove(folder))
+		}
+	}
+	return errors.Join(failures...)
+}

@@ -1,0 +1,168 @@
+package pool
+
+import (
+	"crypto/ed25519"
+	"encoding/binary"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const (
+	tagPoolKey = "frostfed/v1/pool/key"
+
+	// tagCharter makes the federation's ID from its charter. Package membership defines that format.
+	tagCharter = "frostfed/v1/charter/5"
+
+	// maxKeyChainSize leaves room for the largest charter and for more than 5,000 keys.
+	maxKeyChainSize = 1 << 20
+)
+
+// A KeyChain leads from a federation's ID to the key that signs its statements.
+//
+// Its keys are the x-only Taproot output keys of the pool's addresses, one for each treasury key. So the chain also
+// tells a pool node which address to pay. Two thirds of the founders endorse the first key, and each key certifies the
+// next key.
+//
+// Former members that still hold enough shares of an old key can certify a false successor. A reader who has seen a
+// later key is safe from that; see [KeyChain.Contains].
+type KeyChain struct {
+	// Charter is the binary form of the federation's charter, whose hash is the federation's ID.
+	Charter []byte
+
+	// First is the key of generation 0.
+	First [32]byte
+
+	// Endorsements holds signatures of at least two thirds of the founders, in any order.
+	Endorsements []Endorsement
+
+	// Certificates holds the keys of the generations 1, 2 and so on.
+	Certificates []Certificate
+}
+
+// An Endorsement is a founder's Ed25519 signature of the [KeyMessage] of generation 0, made with its identity key.
+type Endorsement struct {
+	Identity  [32]byte
+	Signature [64]byte
+}
+
+// A Certificate is a key with the BIP 340 signature of its [KeyMessage] by the key before it.
+type Certificate struct {
+	Key       [32]byte
+	Signature [64]byte
+}
+
+// KeyMessage returns the message that says: this is the federation's pool key of that generation.
+func KeyMessage(federation Hash, generation uint32, key [32]byte) [32]byte {
+	return memberkey.Hash(tagPoolKey, federation[:], binary.BigEndian.AppendUint32(nil, generation), key[:])
+}
+
+// Valid reports whether the signature endorses a federation's first key. It does not check that the signer is a
+// founder.
+func (e Endorsement) Valid(federation Hash, first [32]byte) bool {
+	message := KeyMessage(federation, 0, first)
+	return ed25519.Verify(e.Identity[:], message[:], e.Signature[:])
+}
+
+// Valid reports whether the previous key certifies c.Key as a federation's key of that generation.
+func (c Certificate) Valid(federation Hash, generation uint32, previous [32]byte) bool {
+	return verifySchnorr(previous, KeyMessage(federation, generation, c.Key), c.Signature)
+}
+
+// Key returns the newest key.
+func (k *KeyChain) Key() [32]byte {
+	if len(k.Certificates) == 0 {
+		return k.First
+	}
+	return k.Certificates[len(k.Certificates)-1].Key
+}
+
+// Contains reports whether a key is in the chain. A reader should remember the newest key that it has verified, and
+// refuse a later chain without that key: such a chain is older, or a forgery by former members.
+func (k *KeyChain) Contains(key [32]byte) bool {
+	return key == k.First || slices.ContainsFunc(k.Certificates, func(c Certificate) bool { return c.Key == key })
+}
+
+// Verify checks that the chain belongs to a federation and that all its signatures are valid. It returns the network
+// that the charter names. An error wraps [ErrInvalid].
+func (k *KeyChain) Verify(federation Hash) (bitcoin.Network, error) {
+	if memberkey.Hash(tagCharter, k.Charter) != federation {
+		return 0, invalidf("its charter is not that of federation %v", federation)
+	}
+	network, founders, err := readCharter(k.Charter)
+	if err != nil {
+		return 0, err
+	}
+	needed := (2*len(founders) + 2) / 3
+	for _, e := range k.Endorsements {
+		i := slices.Index(founders, e.Identity)
+		if i < 0 || !e.Valid(federation, k.First) {
+			return 0, invalidf("an endorsement is repeated, wrong, or not a founder's")
+		}
+		founders = slices.Delete(founders, i, i+1)
+	}
+	if len(k.Endorsements) < needed {
+		return 0, invalidf("%d founders endorse the first key, and %d are needed", len(k.Endorsements), needed)
+	}
+	previous := k.First
+	for i, c := range k.Certificates {
+		if !c.Valid(federation, uint32(i+1), previous) {
+			return 0, invalidf("the certificate of key %d has a wrong signature", i+1)
+		}
+		previous = c.Key
+	}
+	return network, nil
+}
+
+// readCharter returns the network and the founders' identity keys. It skips everything else: the federation's ID
+// already vouches for these bytes.
+func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
+	var networkName string
+	var founders [][32]byte
+	err := codec.Parse(charter, func(c *codec.Codec) {
+		var skipped []byte
+		c.Const(5)
+		c.Large(1, &skipped) // name
+		codec.Bytes(c, 1, &networkName)
+		codec.List(c, 1, &founders, func(identity *[32]byte) {
+			c.Next(1, &skipped)  // the card's version
+			c.Large(1, &skipped) // name
+			c.Fixed(identity[:])
+			c.Next(33+32+32+8, &skipped) // three other keys, date
+			codec.List(c, 1, new([][]byte), func(address *[]byte) { c.Large(1, address) })
+			c.Next(3*64, &skipped) // signatures
+		})
+		c.Rest(&skipped) // modules
+		c.Check(len(founders) > 0)
+	})
+	if err != nil {
+		return 0, nil, invalidf("its charter: %w", err)
+	}
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return 0, nil, invalidf("its charter: %w", err)
+	}
+	return network, founders, nil
+}
+
+// File returns the chain's file, which is named after its newest key.
+func (k *KeyChain) File() File { return File{keyChainName(k.Key()), codec.Write(k.form)} }
+
+// DecodeKeyChain reads the file of a chain. It verifies nothing; see [KeyChain.Verify]. An error wraps [ErrInvalid].
+func DecodeKeyChain(data []byte) (*KeyChain, error) {
+	k := new(KeyChain)
+	if err := codec.Parse(data, k.form); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	return k, nil
+}
+
+func (k *KeyChain) form(c *codec.Codec) {
+	c.Const(1)
+	codec.Bytes(c, 4, &k.Charter)
+	c.Fixed(k.First[:])
+	codec.List(c, 1, &k.Endorsements, func(e *Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
+	codec.List(c, 2, &k.Certificates, func(next *Certificate) { c.Fixed(next.Key[:], next.Signature[:]) })
+}

@@ -1,0 +1,154 @@
+package pool
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// A Payday divides the owners of some UTXOs into payees, who get their whole balance, and accounts that wait. It is
+// paid in two steps: [Payday.FanOut] creates the pages and the carry, and [PayPage] pays each page on its own.
+type Payday struct {
+	Inputs []UTXO
+
+	// Pages holds the payees with their balances before any fee. The first page has the largest balances.
+	Pages []Table
+
+	// Carry holds the balances that wait. It is empty, or large enough for an output.
+	Carry Table
+}
+
+// The reasons for which [PlanPayday] makes no plan. Both end when balances grow or the fee rate falls.
+var (
+	ErrNoPayees = errors.New("no balance is worth its fee")
+	ErrOverhead = errors.New("the transactions' overhead would exceed 1 % of what is paid")
+)
+
+// PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs. Apply [Table.Assign] to the tables
+// first.
+//
+// An account is paid if it is payable and its own output costs at most 1 % of its balance at the fee rate, or 10 % if
+// it has had no credit for terms.IdleAfter blocks at this height. If more than [MaxPaydayPayees] accounts qualify, the
+// largest are paid. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
+func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
+	p, err := newPayday(inputs, func(a Account) bool {
+		limit := percent(1, a.Amount)
+		if uint64(height) >= uint64(a.Credited)+uint64(terms.IdleAfter) {
+			limit = percent(10, a.Amount)
+		}
+		return rate.Fee(bitcoin.Weight(4*a.ID.outputSize())) <= limit
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Pages) == 0 {
+		return nil, ErrNoPayees
+	}
+	fanOut := rate.Fee(weightOf(len(inputs), len(p.Pages)+min(1, len(p.Carry))))
+	overhead := fanOut + bitcoin.Sat(len(p.Pages))*rate.Fee(weightOf(1, 0))
+	if paid := p.paid(); overhead > percent(1, paid) {
+		return nil, fmt.Errorf("%w: %d sat for paying %d", ErrOverhead, overhead, paid)
+	}
+	return p, nil
+}
+
+// RebuildPayday returns the payday of these inputs for payees that were chosen earlier; only their IDs count. With the
+// inputs and the [Payday.Payees] of a plan it returns that plan again.
+//
+// After a will has taken an input, pass the inputs that are left. A payee whose remaining balance is not payable waits,
+// and nobody new is paid, so the result may have no pages. An error wraps [ErrTable].
+func RebuildPayday(inputs []UTXO, payees Table) (*Payday, error) {
+	return newPayday(inputs, func(a Account) bool { return payees.Find(a.ID).Amount > 0 })
+}
+
+func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
+	if len(inputs) == 0 || len(inputs) > MaxPaydayInputs {
+		return nil, fmt.Errorf("%w: a payday has 1 to %d inputs, not %d", ErrTable, MaxPaydayInputs, len(inputs))
+	}
+	tables := make([]Table, len(inputs))
+	for i, in := range inputs {
+		if err := in.checkTable(); err != nil {
+			return nil, err
+		}
+		tables[i] = in.Table
+	}
+	balances := Join(tables...)
+	payees := largestFirst(balances, func(a Account) bool { return a.Payable() && chosen(a) })
+	payees = payees[:min(len(payees), MaxPaydayPayees)]
+	if rest := balances.Sum() - Table(payees).Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
+		payees = payees[:len(payees)-1] // Any payable balance lifts the carry above the dust limit.
+	}
+	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: without(balances, payees)}, nil
+}
+
+// largestFirst returns the accounts that match, by falling amount and then by ID.
+func largestFirst(t Table, match func(Account) bool) []Account {
+	var accounts []Account
+	for _, a := range t {
+		if match(a) {
+			accounts = append(accounts, a)
+		}
+	}
+	slices.SortFunc(accounts, func(a, b Account) int {
+		if a.Amount != b.Amount {
+			return cmp.Compare(b.Amount, a.Amount)
+		}
+		return byID(a, b)
+	})
+	return accounts
+}
+
+// paginate cuts payees evenly into as few pages as possible.
+func paginate(payees []Account) []Table {
+	var pages []Table
+	for _, run := range cutEvenly(payees, PageSize) {
+		pages = append(pages, NewTable(run))
+	}
+	return pages
+}
+
+// without returns the table without some of its own accounts.
+func without(t Table, accounts []Account) Table {
+	var rest Table
+	removed := NewTable(accounts)
+	for _, a := range t {
+		if len(removed) > 0 && removed[0].ID == a.ID {
+			removed = removed[1:]
+		} else {
+			rest = append(rest, a)
+		}
+	}
+	return rest
+}
+
+// Payees returns all payees with their balances before any fee.
+func (p *Payday) Payees() Table { return Join(p.Pages...) }
+
+func (p *Payday) paid() (sum bitcoin.Sat) {
+	for _, page := range p.Pages {
+		sum += page.Sum()
+	}
+	return sum
+}
+
+// FanOut returns the payment that spends the inputs in their order, and sends the pages and then the carry to a script
+// of the pool. The payees share the fee by amount, and the carry pays nothing. The budget is 5 % of the payees' sum.
+//
+// A rebuilt payday without pages has nobody to pay that fee, so its fan-out is a renewal of all its inputs.
+func (p *Payday) FanOut(script []byte) *Payment {
+	payment := &Payment{inputs: p.Inputs, script: script, budget: percent(fanOutBudget, p.paid())}
+	if len(p.Pages) == 0 {
+		payment.budget, payment.outputs = renewalLimit(p.Carry.Sum()), []Output{{OutputRenewed, p.Carry}}
+		return payment
+	}
+	for _, page := range p.Pages {
+		payment.outputs = append(payment.outputs, Output{OutputPage, page})
+	}
+	if len(p.Carry) > 0 {
+		payment.outputs = append(payment.outputs, Output{OutputCarry, p.Carry})
+	}
+	return payment
+}

@@ -1,0 +1,190 @@
+package pool
+
+import (
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const (
+	tagAccount = "frostfed/v1/pool/account"
+	tagShard   = "frostfed/v1/pool/shard"
+	tagIndex   = "frostfed/v1/pool/index"
+
+	maxShards    = 256
+	maxIndexSize = 1 + 2 + maxShards*(32+8+4)
+
+	// maxShardSize leaves room for 2,000,000 accounts whose names were all chosen to fall into one shard.
+	maxShardSize = 1 << 29
+)
+
+// A route leads from the root of a will to an account's page: it holds the output of the trunk, and then the output of
+// the branch. A step that the will does not have is 0.
+type route [2]uint8
+
+// noRoute is the route of an account that no will pays.
+var noRoute = route{0xff, 0xff}
+
+// A row is an account in a shard.
+type row struct {
+	Account
+	route route
+}
+
+type shard []row
+
+func (s *shard) form(c *codec.Codec) {
+	codec.Items(c, (*[]row)(s), func(r *row) {
+		r.Account.form(c)
+		c.Fixed(r.route[:])
+	})
+}
+
+// An index describes the 1 or 256 shards of a table.
+type index []shardInfo
+
+type shardInfo struct {
+	hash Hash
+	sum  bitcoin.Sat
+	size uint32 // in bytes; an empty shard has no file
+}
+
+func (x *index) form(c *codec.Codec) {
+	c.Const(1)
+	codec.List(c, 2, (*[]shardInfo)(x), func(s *shardInfo) {
+		c.Fixed(s.hash[:])
+		codec.Int(c, 8, &s.sum)
+		codec.Int(c, 4, &s.size)
+		c.Check(s.sum >= 0 && s.sum <= bitcoin.MaxMoney && s.size <= maxShardSize && (s.size == 0) == (s.sum == 0))
+	})
+	c.Check(len(*x) == 1 || len(*x) == maxShards)
+}
+
+// shardOf returns the number of the only shard in which an account may be.
+func (x index) shardOf(id AccountID) int {
+	if len(x) == 1 {
+		return 0
+	}
+	return int(memberkey.Hash(tagAccount, []byte(id))[0])
+}
+
+func indexName(index Hash) string { return TableFolder(index) + "/index" }
+
+func shardName(index Hash, number int) string {
+	return fmt.Sprintf("%s/%02x", TableFolder(index), number)
+}
+
+// TableFiles returns the files that publish a table, and the hash of their index for [Entry.Index]. They all lie in
+// the [TableFolder] of that hash.
+//
+// The accounts are spread over 256 shards by their hash, so that a miner needs only the index and one shard. A table of
+// at most [PageSize] accounts has a single shard. Each row names its page in the will, which is nil if the UTXO is too
+// small to have one. The will need not be signed yet.
+func TableFiles(table Table, will *Will) (Hash, []File) {
+	x := make(index, 1)
+	if len(table) > PageSize {
+		x = make(index, maxShards)
+	}
+	routes := make(map[AccountID]route, len(table))
+	if will != nil {
+		will.root.addRoutes(routes, route{}, 0)
+	}
+	shards := make([]shard, len(x))
+	for _, a := range table {
+		r, covered := routes[a.ID]
+		if !covered {
+			r = noRoute
+		}
+		n := x.shardOf(a.ID)
+		shards[n] = append(shards[n], row{a, r})
+		x[n].sum += a.Amount
+	}
+	contents := make([][]byte, len(x))
+	for n := range shards {
+		contents[n] = codec.Write(shards[n].form)
+		x[n].hash, x[n].size = memberkey.Hash(tagShard, contents[n]), uint32(len(contents[n]))
+	}
+	data := codec.Write(x.form)
+	hash := Hash(memberkey.Hash(tagIndex, data))
+	var files []File
+	for n, content := range contents {
+		if len(content) > 0 {
+			files = append(files, File{shardName(hash, n), content})
+		}
+	}
+	return hash, append(files, File{indexName(hash), data})
+}
+
+// addRoutes records the route of each payee below a node, which is reached by the first depth steps of r.
+func (n *willNode) addRoutes(routes map[AccountID]route, r route, depth int) {
+	if n.level == 0 {
+		for _, a := range n.payment.inputs[0].Table {
+			routes[a.ID] = r
+		}
+	}
+	for i, child := range n.children {
+		r[depth] = uint8(i)
+		child.addRoutes(routes, r, depth+1)
+	}
+}
+
+// fetchIndex returns the index of an entry, after verifying that its shards add up to the UTXO's value.
+func fetchIndex(m Mirror, e Entry) (index, File, error) {
+	return fetch(m, indexName(e.Index), maxIndexSize, func(data []byte) (index, error) {
+		if memberkey.Hash(tagIndex, data) != e.Index {
+			return nil, invalidf("it is not the index that the statement names")
+		}
+		return decodeIndex(data, e.Value)
+	})
+}
+
+func decodeIndex(data []byte, value bitcoin.Sat) (index, error) {
+	var x index
+	if err := codec.Parse(data, x.form); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	var sum bitcoin.Sat
+	for _, s := range x {
+		sum += s.sum
+	}
+	if sum != value {
+		return nil, invalidf("its shards add up to %d sat, but the UTXO has %d", sum, value)
+	}
+	return x, nil
+}
+
+// fetchShard returns shard n of the index with this hash. An empty shard is not fetched.
+func (x index) fetchShard(m Mirror, hash Hash, n int) (shard, File, error) {
+	if x[n].size == 0 {
+		return nil, File{}, nil
+	}
+	return fetch(m, shardName(hash, n), int(x[n].size), func(data []byte) (shard, error) {
+		if memberkey.Hash(tagShard, data) != x[n].hash {
+			return nil, invalidf("it is not the shard that the index names")
+		}
+		return x.decodeShard(data, n)
+	})
+}
+
+func (x index) decodeShard(data []byte, n int) (shard, error) {
+	var s shard
+	if err := codec.Parse(data, s.form); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	table := make(Table, len(s))
+	for i, r := range s {
+		if x.shardOf(r.ID) != n {
+			return nil, invalidf("row %d belongs into another shard", i+1)
+		}
+		table[i] = r.Account
+	}
+	if err := table.Validate(); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	if sum := table.Sum(); sum != x[n].sum {
+		return nil, invalidf("its rows add up to %d sat, but the index says %d", sum, x[n].sum)
+	}
+	return s, nil
+}

@@ -1,0 +1,214 @@
+package pool
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const (
+	tagStatement = "frostfed/v1/pool/statement of UTXOs"
+
+	// MaxEntries is the largest number of entries in a statement that readers accept.
+	MaxEntries = 200_000
+
+	maxStatementSize = 256 + MaxEntries*(36+8+35+4+1+32+32)
+	maxPointerSize   = 128
+)
+
+// A Statement is the federation's signed list of all UTXOs of the pool, undecided UTXOs included.
+//
+// It also lists the outputs of transactions that are not in a block yet, with a Height of 0. Keepers find wills only
+// through statements, so members must publish a statement with a transaction's outputs and their wills before they
+// sign that transaction.
+type Statement struct {
+	Federation Hash
+
+	// Signer is the newest key of the federation's [KeyChain].
+	Signer [32]byte
+
+	// Number rises whenever the entries change. Of two statements with the same signer, the newer has the higher
+	// Number or else the higher Height.
+	Number uint64
+
+	// Height, Block and Time name the block at which the entries hold. Time is that block's, in Unix seconds.
+	Height bitcoin.Height
+	Block  chainhash.Hash
+	Time   int64
+
+	// Entries is sorted by [bitcoin.CompareOutPoints], and has each outpoint once.
+	Entries []Entry
+
+	// Signature is the signer's BIP 340 signature of [Statement.ID].
+	Signature [64]byte
+}
+
+// A State says how firmly a UTXO belongs to the accounts in its table.
+type State uint8
+
+// The states of a UTXO. Their numbers are part of the file format.
+const (
+	Undecided   State = iota + 1 // it has no table yet
+	Provisional                  // a reward whose table operators can still correct
+	Carry                        // credited balances that wait for a payday
+	Page                         // credited balances that are being paid
+)
+
+func (s State) String() string {
+	if s < Undecided || s > Page {
+		return fmt.Sprintf("state %d", uint8(s))
+	}
+	return [...]string{"undecided", "provisional", "carry", "page"}[s-Undecided]
+}
+
+// An Entry describes one UTXO in a statement.
+type Entry struct {
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Script   []byte // a Taproot output
+
+	// Height is the height of the block that holds the UTXO. It is 0 for an expected UTXO, whose transaction is in no
+	// block. The money of an expected UTXO is still in other entries, so it must not be counted twice.
+	Height bitcoin.Height
+
+	State State
+
+	// Index is the hash that [TableFiles] returns. It is zero exactly if the UTXO is undecided.
+	Index Hash
+
+	// Will is the [Will.ID]. It is zero if the UTXO has no will: it is undecided or too small, or the will is not
+	// signed yet.
+	Will Hash
+}
+
+// ID returns the hash that the federation signs. It covers all fields but the signature.
+func (s *Statement) ID() Hash { return memberkey.Hash(tagStatement, codec.Write(s.signedForm)) }
+
+// Validate returns an error that wraps [ErrInvalid] if readers would refuse the entries. It ignores the signature.
+func (s *Statement) Validate() error {
+	if len(s.Entries) > MaxEntries {
+		return invalidf("a statement has at most %d entries, not %d", MaxEntries, len(s.Entries))
+	}
+	var sum bitcoin.Sat
+	for i, e := range s.Entries {
+		switch {
+		case i > 0 && bitcoin.CompareOutPoints(s.Entries[i-1].OutPoint, e.OutPoint) >= 0:
+			return invalidf("%v is repeated or out of order", e.OutPoint)
+		case !e.Value.Valid() || e.Height > 0 && e.Value > bitcoin.MaxMoney-sum:
+			return invalidf("%v has an impossible value", e.OutPoint)
+		case !txscript.IsPayToTaproot(e.Script):
+			return invalidf("%v is no Taproot output", e.OutPoint)
+		case e.State < Undecided || e.State > Page:
+			return invalidf("%v has the unknown %v", e.OutPoint, e.State)
+		case (e.State == Undecided) != (e.Index == Hash{}), e.State == Undecided && e.Will != Hash{}:
+			return invalidf("the table or will of %v contradicts its state, which is %v", e.OutPoint, e.State)
+		case e.Height > 0:
+			sum += e.Value
+		}
+	}
+	return nil
+}
+
+// Files returns the file of the signed statement, and then the file [LatestName] that points to it.
+func (s *Statement) Files() []File {
+	id := s.ID()
+	return []File{{StatementName(id), codec.Write(s.form)}, {LatestName, []byte(id.String() + "\n")}}
+}
+
+// DecodeStatement reads and validates the file of a statement. It does not verify the signature; see
+// [FetchStatement]. An error wraps [ErrInvalid].
+func DecodeStatement(data []byte) (*Statement, error) {
+	s := new(Statement)
+	if err := codec.Parse(data, s.form); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Statement) form(c *codec.Codec) {
+	s.signedForm(c)
+	c.Fixed(s.Signature[:])
+}
+
+func (s *Statement) signedForm(c *codec.Codec) {
+	c.Const(1)
+	c.Fixed(s.Federation[:], s.Signer[:])
+	codec.Int(c, 8, &s.Number)
+	codec.Int(c, 4, &s.Height)
+	c.Fixed(s.Block[:])
+	codec.Int(c, 8, &s.Time)
+	codec.List(c, 4, &s.Entries, func(e *Entry) { e.form(c) })
+}
+
+func (e *Entry) form(c *codec.Codec) {
+	bitcoin.FormOutPoint(c, &e.OutPoint)
+	codec.Int(c, 8, &e.Value)
+	codec.Bytes(c, 1, &e.Script)
+	codec.Int(c, 4, &e.Height)
+	codec.Int(c, 1, &e.State)
+	c.Fixed(e.Index[:], e.Will[:])
+}
+
+// A Verified is a statement whose signature leads back to the federation's ID. Only [FetchStatement] makes one.
+type Verified struct {
+	Statement *Statement
+	Keys      *KeyChain
+	Network   bitcoin.Network
+}
+
+// FetchLatest returns the ID of what a mirror claims to be the newest statement.
+func FetchLatest(m Mirror) (Hash, error) {
+	id, _, err := fetch(m, LatestName, maxPointerSize, func(data []byte) (Hash, error) {
+		id, err := hex.DecodeString(strings.TrimSpace(string(data)))
+		if err != nil || len(id) != len(Hash{}) {
+			return Hash{}, invalidf("it holds no hash")
+		}
+		return Hash(id), nil
+	})
+	return id, err
+}
+
+// FetchStatement gets the statement with an ID and its key chain, and verifies both against the federation's ID.
+func FetchStatement(m Mirror, federation, id Hash) (*Verified, error) {
+	s, _, err := fetch(m, StatementName(id), maxStatementSize, func(data []byte) (*Statement, error) {
+		s, err := DecodeStatement(data)
+		switch {
+		case err != nil:
+			return nil, err
+		case s.Federation != federation:
+			return nil, invalidf("it is a statement of federation %v", s.Federation)
+		case s.ID() != id || !verifySchnorr(s.Signer, id, s.Signature):
+			return nil, invalidf("its hash or its signature is wrong")
+		}
+		return s, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	v, _, err := fetch(m, keyChainName(s.Signer), maxKeyChainSize, func(data []byte) (*Verified, error) {
+		keys, err := DecodeKeyChain(data)
+		if err != nil {
+			return nil, err
+		}
+		if keys.Key() != s.Signer {
+			return nil, invalidf("it does not end with the statement's signer")
+		}
+		network, err := keys.Verify(federation)
+		if err != nil {
+			return nil, err
+		}
+		return &Verified{s, keys, network}, nil
+	})
+	return v, err
+}

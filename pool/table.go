@@ -1,0 +1,193 @@
+package pool
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// A Hash identifies a federation, a table, a will or a statement.
+type Hash [32]byte
+
+// String returns the hash in hexadecimal.
+func (h Hash) String() string { return hex.EncodeToString(h[:]) }
+
+// A Table says who owns a UTXO. Its accounts are sorted by ID and distinct, each has at least one satoshi, and their
+// sum is the UTXO's value. Functions that take a table rely on this; [Table.Validate] checks it.
+type Table []Account
+
+// ErrTable is wrapped by errors about a table that is malformed, or that does not add up to its UTXO.
+var ErrTable = errors.New("invalid table")
+
+const (
+	// MaxChunkSize is the size in bytes of the largest chunk that [Table.Chunks] returns.
+	MaxChunkSize = 256 << 10
+
+	tagTable = "frostfed/v1/pool/table"
+)
+
+// NewTable returns the table of accounts in any order. It adds up accounts with the same ID, and leaves out accounts
+// without an amount. It does not validate the result.
+func NewTable(accounts []Account) Table {
+	sorted := slices.Clone(accounts)
+	slices.SortFunc(sorted, byID)
+	table := Table(sorted[:0])
+	for _, a := range sorted {
+		table = table.add(a)
+	}
+	return table
+}
+
+// add appends an account whose ID is not below the table's last ID.
+func (t Table) add(a Account) Table {
+	switch last := len(t) - 1; {
+	case a.Amount == 0:
+	case last >= 0 && t[last].ID == a.ID:
+		t[last].Amount += a.Amount
+		t[last].Credited = max(t[last].Credited, a.Credited)
+	default:
+		return append(t, a)
+	}
+	return t
+}
+
+func byID(a, b Account) int { return cmp.Compare(a.ID, b.ID) }
+
+// Join adds up the accounts of several tables.
+func Join(tables ...Table) Table {
+	switch len(tables) {
+	case 0:
+		return nil
+	case 1:
+		return tables[0]
+	}
+	a, b := Join(tables[:len(tables)/2]...), Join(tables[len(tables)/2:]...)
+	joined := make(Table, 0, max(len(a), len(b)))
+	for len(a)+len(b) > 0 {
+		if len(a) == 0 || len(b) > 0 && b[0].ID < a[0].ID {
+			a, b = b, a
+		}
+		joined, a = joined.add(a[0]), a[1:]
+	}
+	return joined
+}
+
+// Sum returns the sum of all amounts.
+func (t Table) Sum() (sum bitcoin.Sat) {
+	for _, a := range t {
+		sum += a.Amount
+	}
+	return sum
+}
+
+// WithoutAddress returns the sum of the accounts that have a name instead of an address.
+func (t Table) WithoutAddress() (sum bitcoin.Sat) {
+	for _, a := range t {
+		if _, named := a.ID.Name(); named {
+			sum += a.Amount
+		}
+	}
+	return sum
+}
+
+// Find returns the account with an ID. Its amount is 0 if the table has no such account.
+func (t Table) Find(id AccountID) Account {
+	if i, ok := slices.BinarySearchFunc(t, Account{ID: id}, byID); ok {
+		return t[i]
+	}
+	return Account{ID: id}
+}
+
+// Assign returns the table in which names are replaced by addresses. The function address is called for each account
+// that has a name, and returns its output script or nil. Accounts that already have an address never change.
+func (t Table) Assign(address func(name AccountID) []byte) Table {
+	// All names sort after all scripts.
+	first, _ := slices.BinarySearchFunc(t, Account{ID: namePrefix}, byID)
+	named := slices.Clone(t[first:])
+	for i, a := range named {
+		if script := address(a.ID); script != nil {
+			named[i].ID = ScriptAccount(script)
+		}
+	}
+	return Join(t[:first], NewTable(named))
+}
+
+// Validate returns an error that wraps [ErrTable] unless the table is sorted, its accounts are valid and distinct, and
+// its amounts are positive and add up to a possible amount. The empty table is valid.
+func (t Table) Validate() error {
+	var sum bitcoin.Sat
+	for i, a := range t {
+		switch {
+		case !a.ID.Valid():
+			return fmt.Errorf("%w: row %d has neither a standard script nor a name", ErrTable, i+1)
+		case i > 0 && a.ID <= t[i-1].ID:
+			return fmt.Errorf("%w: row %d is repeated or out of order", ErrTable, i+1)
+		case a.Amount <= 0 || a.Amount > bitcoin.MaxMoney-sum:
+			return fmt.Errorf("%w: row %d has the amount %d", ErrTable, i+1, a.Amount)
+		}
+		sum += a.Amount
+	}
+	return nil
+}
+
+// Encode returns the table's binary form, which is its rows one after the other.
+func (t Table) Encode() []byte {
+	size := 0
+	for _, a := range t {
+		size += a.encodedSize()
+	}
+	return codec.Append(make([]byte, 0, size), t.form)
+}
+
+// Chunks returns the binary form cut between rows into pieces of at most [MaxChunkSize] bytes. A chunk holds at least
+// 1,846 accounts, and 5,461 if they all have addresses. The empty table has no chunks.
+func (t Table) Chunks() [][]byte {
+	var chunks [][]byte
+	for len(t) > 0 {
+		rows, size := 0, 0
+		for rows < len(t) && size+t[rows].encodedSize() <= MaxChunkSize {
+			size += t[rows].encodedSize()
+			rows++
+		}
+		chunks, t = append(chunks, t[:rows].Encode()), t[rows:]
+	}
+	return chunks
+}
+
+// DecodeTable reads the result of [Table.Encode], or the results of [Table.Chunks] in order, and validates the table.
+// A single chunk is a table too. An error wraps [ErrTable].
+func DecodeTable(chunks ...[]byte) (Table, error) {
+	var table Table
+	for i, chunk := range chunks {
+		var rows Table
+		if err := codec.Parse(chunk, rows.form); err != nil {
+			return nil, fmt.Errorf("%w: chunk %d: %w", ErrTable, i+1, err)
+		}
+		table = append(table, rows...)
+	}
+	if err := table.Validate(); err != nil {
+		return nil, err
+	}
+	return table, nil
+}
+
+// ID returns the tagged hash of the binary form. Two tables are equal if their IDs are.
+func (t Table) ID() Hash { return memberkey.Hash(tagTable, t.Encode()) }
+
+func (t *Table) form(c *codec.Codec) {
+	codec.Items(c, (*[]Account)(t), func(a *Account) { a.form(c) })
+}
+
+func (a *Account) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &a.ID)
+	codec.Int(c, 8, &a.Amount)
+	codec.Int(c, 4, &a.Credited)
+}
+
+func (a Account) encodedSize() int { return 1 + len(a.ID) + 8 + 4 }

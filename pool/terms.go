@@ -1,0 +1,40 @@
+package pool
+
+import "errors"
+
+// Limits that all members, miners and keepers share.
+const (
+	// PageSize is the largest number of payees in one transaction. With it a page stays below 9,000 vB, and so within
+	// the limit of TRUC transactions (BIP 431).
+	PageSize = 200
+
+	// MaxPaydayInputs and MaxPaydayPayees bound one payday, and keep its fan-out below 9,000 vB.
+	MaxPaydayInputs = 70
+	MaxPaydayPayees = 20_000
+)
+
+// Terms holds the periods of a pool, in blocks. Test networks shorten them.
+type Terms struct {
+	// WillDelay is the relative lock time of a will's first transaction (BIP 68).
+	WillDelay uint16
+
+	// RungDelay is how much later each rung of a ladder opens than the rung before it.
+	RungDelay uint16
+
+	// IdleAfter is how long after its last credit an account is paid even if that costs 10 % of its balance.
+	IdleAfter uint32
+}
+
+// DefaultTerms returns the terms for mainnet: four weeks, one week and half a year.
+func DefaultTerms() Terms { return Terms{WillDelay: 4032, RungDelay: 1008, IdleAfter: 26_280} }
+
+// Validate returns an error if a period is 0, or if BIP 68 cannot express the lock time of the last rung.
+func (t Terms) Validate() error {
+	switch {
+	case t.WillDelay == 0 || t.RungDelay == 0 || t.IdleAfter == 0:
+		return errors.New("each period of a pool's terms must be at least one block")
+	case int(t.WillDelay)+(len(rungRates)-1)*int(t.RungDelay) > 0xffff:
+		return errors.New("the last rung of a will must open within 65,535 blocks")
+	}
+	return nil
+}

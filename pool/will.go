@@ -1,0 +1,254 @@
+package pool
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+const (
+	// AnchorValue is the value of the pay-to-anchor output that ends each transaction of a will. It is that script's
+	// dust limit.
+	AnchorValue bitcoin.Sat = 240
+
+	anchorScript = "\x51\x02\x4e\x73"
+	willVersion  = 3 // TRUC (BIP 431)
+
+	// trunkRate is the fee rate of a trunk or branch in sat/vB, unless that is more than 1 % of what it passes on.
+	trunkRate = 100
+)
+
+// rungRates lists the fee rates of a ladder in sat/vB.
+var rungRates = [...]int64{1, 4, 16, 64, 256}
+
+// ErrNoWill means that a UTXO has no payable account, or too little money to pay 1 sat/vB within its budget.
+var ErrNoWill = errors.New("the UTXO is too small for a will")
+
+// A Will is the last will of one UTXO: transactions that members sign in advance, and that pay the owners if the
+// federation disappears. It is a function of the UTXO, its table and the terms.
+//
+// The trunk spends the UTXO after terms.WillDelay blocks, and creates one output for each page of payable accounts.
+// With more than [PageSize] pages it creates branches instead, which create the pages at once. The other accounts share
+// one carry output. Each page is spent by one rung of its ladder: the same payment at 1, 4, 16, 64 and 256 sat/vB, as
+// far as its budget allows. Each rung opens terms.RungDelay blocks after the rung before it.
+//
+// All outputs that stay in the pool have the UTXO's own script, so the UTXO's key signs all transactions.
+type Will struct {
+	// Txs lists all transactions, each after the transaction that it spends.
+	Txs []WillTx
+
+	root *willNode
+}
+
+// A WillTx is the summary of one transaction of a will. [Will.Transaction] returns the transaction itself.
+type WillTx struct {
+	ID      chainhash.Hash
+	Spends  wire.OutPoint
+	Sighash [32]byte // the message to sign for its only input
+	Lock    uint16   // its relative lock time in blocks
+	Fee     bitcoin.Sat
+
+	node *willNode
+}
+
+// A willNode is one output that a will spends, with the alternative transactions that spend it.
+type willNode struct {
+	payment *Payment
+
+	// forfeited holds the accounts of a trunk that are not payable, if their sum is dust and goes to the fee.
+	forfeited Table
+
+	// first and count locate the node's transactions in Will.Txs.
+	first, count int
+
+	// children holds the nodes that spend the first outputs of a trunk or branch, in order. A ladder has none.
+	children []*willNode
+
+	// level is 0 for a ladder, and otherwise one more than the children's level.
+	level uint8
+
+	id Hash
+}
+
+// NewWill returns the will of a reward or a carry. It takes about a second for 100,000 accounts. An error wraps
+// [ErrNoWill] or [ErrTable], or is that of [Terms.Validate].
+func NewWill(u UTXO, terms Terms) (*Will, error) {
+	if err := errors.Join(terms.Validate(), u.checkTable()); err != nil {
+		return nil, err
+	}
+	payees := largestFirst(u.Table, Account.Payable)
+	if len(payees) == 0 {
+		return nil, ErrNoWill
+	}
+	if len(payees) > PageSize*PageSize*PageSize {
+		return nil, fmt.Errorf("%w: a will pays at most %d accounts", ErrTable, PageSize*PageSize*PageSize)
+	}
+	w := new(Will)
+	var err error
+	if w.root, err = w.addTrunk(u, paginate(payees), without(u.Table, payees), terms.WillDelay, terms); err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+// NewPageWill returns the will of an [OutputPage]. It needs no trunk: it is one ladder, whose first rung opens after
+// terms.WillDelay blocks. The errors are those of [NewWill].
+func NewPageWill(page UTXO, terms Terms) (*Will, error) {
+	if err := terms.Validate(); err != nil {
+		return nil, err
+	}
+	w := new(Will)
+	var err error
+	if w.root, err = w.addLadder(page, terms.WillDelay, terms); err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+// addTrunk adds the trunk or branch that splits a UTXO into pages, and all transactions below it.
+func (w *Will) addTrunk(u UTXO, pages []Table, rest Table, lock uint16, terms Terms) (*willNode, error) {
+	p := &Payment{inputs: []UTXO{u}, script: u.Script}
+	node := &willNode{payment: p, first: len(w.Txs), level: 1}
+	var branches [][]Table
+	if len(pages) > PageSize {
+		node.level, branches = 2, cutEvenly(pages, PageSize)
+		for _, branch := range branches {
+			p.outputs = append(p.outputs, Output{OutputBranch, Join(branch...)})
+		}
+	} else {
+		for _, page := range pages {
+			p.outputs = append(p.outputs, Output{OutputPage, page})
+		}
+	}
+	children := len(p.outputs)
+	if rest.Sum() >= poolDust {
+		p.outputs = append(p.outputs, Output{OutputCarry, rest})
+	} else {
+		node.forfeited = rest
+	}
+	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
+
+	// With this limit the fee is at most 1 % of what is passed on after the fee and the anchor.
+	weight := p.Weight()
+	fee := min(bitcoin.PerVByte(trunkRate).Fee(weight), (u.Value-rest.Sum()-AnchorValue)/101)
+	if fee < bitcoin.MinFeeRate.Fee(weight) {
+		return nil, ErrNoWill
+	}
+	trunk, err := w.add(node, lock, fee+node.forfeited.Sum())
+	if err != nil {
+		return nil, err
+	}
+	txid := w.Txs[node.first].ID
+	for i := range children {
+		var child *willNode
+		out := trunk.utxo(wire.OutPoint{Hash: txid, Index: uint32(i)})
+		if branches == nil {
+			child, err = w.addLadder(out, 0, terms)
+		} else {
+			child, err = w.addTrunk(out, afterFee(branches[i], out.Table), nil, 0, terms)
+		}
+		if err != nil {
+			return nil, err
+		}
+		node.children = append(node.children, child)
+	}
+	node.id = w.partOf(node).id()
+	return node, nil
+}
+
+// afterFee returns the pages with the amounts that their accounts have in a table.
+func afterFee(pages []Table, t Table) []Table {
+	result := make([]Table, len(pages))
+	for i, page := range pages {
+		result[i] = make(Table, len(page))
+		for j, a := range page {
+			result[i][j] = t.Find(a.ID)
+		}
+	}
+	return result
+}
+
+// addLadder adds the rungs of a page. The first rung has this lock time.
+func (w *Will) addLadder(page UTXO, lock uint16, terms Terms) (*willNode, error) {
+	p, err := PayPage(page)
+	if err != nil {
+		return nil, err
+	}
+	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
+	node := &willNode{payment: p, first: len(w.Txs)}
+	weight := p.Weight()
+	for i, rate := range rungRates {
+		fee := bitcoin.PerVByte(rate).Fee(weight)
+		if fee+AnchorValue > p.budget {
+			break
+		}
+		if _, err := w.add(node, lock+uint16(i)*terms.RungDelay, fee); err != nil {
+			return nil, err
+		}
+	}
+	if node.count == 0 {
+		return nil, ErrNoWill
+	}
+	node.id = w.partOf(node).id()
+	return node, nil
+}
+
+// add appends one transaction of a node to w.Txs.
+func (w *Will) add(node *willNode, lock uint16, fee bitcoin.Sat) (*Transaction, error) {
+	t := node.build(lock, fee)
+	hashes, err := t.Sighashes()
+	if err != nil {
+		return nil, err
+	}
+	w.Txs = append(w.Txs, WillTx{t.Tx.TxHash(), t.Tx.TxIn[0].PreviousOutPoint, hashes[0], lock, fee, node})
+	node.count++
+	return t, nil
+}
+
+func (n *willNode) build(lock uint16, fee bitcoin.Sat) *Transaction {
+	t := n.payment.build(n.payment.outline(willVersion, uint32(lock)), fee-n.forfeited.Sum())
+	if len(n.forfeited) > 0 {
+		t.Fee, t.Charges = fee, Join(t.Charges, n.forfeited)
+	}
+	return t
+}
+
+// ID returns the hash by which a statement names the will. It covers all txids but no signature, so it is the same for
+// members that hold different signatures.
+func (w *Will) ID() Hash { return w.root.id }
+
+// Transaction returns transaction i of w.Txs, with the owners of each output and the charges.
+func (w *Will) Transaction(i int) *Transaction {
+	tx := w.Txs[i]
+	return tx.node.build(tx.Lock, tx.Fee)
+}
+
+// Find returns the index in w.Txs of the transaction with a txid.
+func (w *Will) Find(txid chainhash.Hash) (int, bool) {
+	i := slices.IndexFunc(w.Txs, func(tx WillTx) bool { return tx.ID == txid })
+	return i, i >= 0
+}
+
+// Sighashes returns the message to sign for each transaction of w.Txs.
+func (w *Will) Sighashes() [][32]byte {
+	hashes := make([][32]byte, len(w.Txs))
+	for i, tx := range w.Txs {
+		hashes[i] = tx.Sighash
+	}
+	return hashes
+}
+
+// Covered returns the sum of the balances that the will pays, before fees.
+func (w *Will) Covered() (sum bitcoin.Sat) {
+	for _, out := range w.root.payment.outputs {
+		if out.Kind != OutputCarry {
+			sum += out.Owners.Sum()
+		}
+	}
+	return sum
+}

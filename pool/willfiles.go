@@ -1,0 +1,217 @@
+package pool
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const (
+	tagWillPart = "frostfed/v1/pool/will part"
+
+	// maxPartSize bounds the file of a part. Five rungs of 200 Taproot outputs take 44 kB.
+	maxPartSize = 64 << 10
+)
+
+// A part is the file of one output that a will spends: the trunk, a branch, or the ladder of a page. The parts form a
+// hash tree, so a miner needs only the parts on the way to its page, and a mirror cannot leave out a rung.
+type part struct {
+	level    uint8 // 0 for a ladder; otherwise one more than the children's level
+	txs      []*wire.MsgTx
+	txids    []chainhash.Hash
+	children []Hash // the IDs of the parts that spend the first outputs of txs[0]
+}
+
+func (p *part) id() Hash {
+	return memberkey.Hash(tagWillPart, codec.Write(func(c *codec.Codec) {
+		codec.Int(c, 1, &p.level)
+		codec.List(c, 1, &p.txids, func(id *chainhash.Hash) { c.Fixed(id[:]) })
+		codec.List(c, 1, &p.children, func(id *Hash) { c.Fixed(id[:]) })
+	}))
+}
+
+func (p *part) form(c *codec.Codec) {
+	c.Const(1)
+	codec.Int(c, 1, &p.level)
+	codec.List(c, 1, &p.txs, func(tx **wire.MsgTx) { willTxForm(c, codec.New(c, tx)) })
+	codec.List(c, 1, &p.children, func(id *Hash) { c.Fixed(id[:]) })
+}
+
+// willTxForm is Bitcoin's serialisation of the only shape that a will has: version 3, one key-path input, fewer than
+// 253 outputs and no lock time. The general decoder would let a few hostile bytes allocate megabytes.
+func willTxForm(c *codec.Codec, tx *wire.MsgTx) {
+	if c.Reading() {
+		*tx = wire.MsgTx{Version: willVersion, TxIn: []*wire.TxIn{{Witness: wire.TxWitness{make([]byte, 64)}}}}
+	}
+	constants := func(values ...byte) {
+		for _, b := range values {
+			c.Const(b)
+		}
+	}
+	in := tx.TxIn[0]
+	constants(willVersion, 0, 0, 0, 0, 1, 1) // version, marker and flag of BIP 144, one input
+	c.Fixed(in.PreviousOutPoint.Hash[:])
+	littleEndian(c, 4, &in.PreviousOutPoint.Index)
+	constants(0) // no input script
+	littleEndian(c, 4, &in.Sequence)
+	codec.List(c, 1, &tx.TxOut, func(item **wire.TxOut) {
+		out := codec.New(c, item)
+		littleEndian(c, 8, &out.Value)
+		codec.Bytes(c, 1, &out.PkScript)
+		c.Check(bitcoin.Sat(out.Value).Valid() && len(out.PkScript) <= 34)
+	})
+	constants(1, 64) // a witness of one signature
+	c.Fixed(in.Witness[0])
+	constants(0, 0, 0, 0) // no lock time
+	c.Check(len(tx.TxOut) > 0 && len(tx.TxOut) <= PageSize+2 && in.Sequence <= 0xffff)
+}
+
+func littleEndian[T uint32 | int64](c *codec.Codec, size int, v *T) {
+	var buffer [8]byte
+	binary.LittleEndian.PutUint64(buffer[:], uint64(*v))
+	c.Fixed(buffer[:size])
+	if c.Reading() {
+		*v = T(binary.LittleEndian.Uint64(buffer[:]))
+	}
+}
+
+func decodePart(data []byte) (*part, error) {
+	p := new(part)
+	if err := codec.Parse(data, p.form); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	ladder := p.level == 0 && len(p.txs) > 0 && len(p.txs) <= len(rungRates) && len(p.children) == 0
+	trunk := (p.level == 1 || p.level == 2) && len(p.txs) == 1 &&
+		len(p.children) > 0 && len(p.children) <= len(p.txs[0].TxOut)
+	if !ladder && !trunk {
+		return nil, invalidf("it is neither a trunk nor a ladder")
+	}
+	for _, tx := range p.txs {
+		p.txids = append(p.txids, tx.TxHash())
+	}
+	return p, nil
+}
+
+// partOf returns the part of a node, without the transactions themselves.
+func (w *Will) partOf(node *willNode) *part {
+	p := &part{level: node.level}
+	for _, tx := range w.Txs[node.first:][:node.count] {
+		p.txids = append(p.txids, tx.ID)
+	}
+	for _, child := range node.children {
+		p.children = append(p.children, child.id)
+	}
+	return p
+}
+
+// Files returns the files of the signed will, given one BIP 340 signature for each transaction of w.Txs. They all lie
+// in the [WillFolder] of w.ID. The signatures are not verified.
+func (w *Will) Files(signatures [][64]byte) ([]File, error) {
+	if len(signatures) != len(w.Txs) {
+		return nil, fmt.Errorf("the will needs %d signatures, not %d", len(w.Txs), len(signatures))
+	}
+	return w.appendFiles(nil, w.root, rootName(w.ID()), signatures), nil
+}
+
+func (w *Will) appendFiles(files []File, node *willNode, name string, signatures [][64]byte) []File {
+	for i, child := range node.children {
+		files = w.appendFiles(files, child, childName(name, i), signatures)
+	}
+	p := w.partOf(node)
+	for i := node.first; i < node.first+node.count; i++ {
+		tx := w.Transaction(i).Tx
+		tx.TxIn[0].Witness = wire.TxWitness{signatures[i][:]}
+		p.txs = append(p.txs, tx)
+	}
+	return append(files, File{name, codec.Write(p.form)})
+}
+
+func rootName(will Hash) string { return WillFolder(will) + "/root" }
+
+func childName(parent string, output int) string { return parent + "-" + strconv.Itoa(output) }
+
+// A partRef says where a part is, and what it must be. It follows from the statement and the parts above.
+type partRef struct {
+	name     string
+	id       Hash
+	spends   wire.OutPoint
+	prevout  *wire.TxOut
+	maxLevel uint8
+}
+
+func (e Entry) rootRef() partRef {
+	return partRef{rootName(e.Will), e.Will, e.OutPoint, wire.NewTxOut(int64(e.Value), e.Script), 2}
+}
+
+// child returns the reference to the part that spends output i of p, which is the part of r.
+func (r partRef) child(p *part, i int) partRef {
+	spends := wire.OutPoint{Hash: p.txids[0], Index: uint32(i)}
+	return partRef{childName(r.name, i), p.children[i], spends, p.txs[0].TxOut[i], p.level - 1}
+}
+
+// fetch returns the part after verifying that each of its transactions validly spends the expected output.
+func (r partRef) fetch(m Mirror) (*part, File, error) {
+	return fetch(m, r.name, maxPartSize, func(data []byte) (*part, error) {
+		p, err := r.decode(data)
+		if err != nil {
+			return nil, err
+		}
+		for _, tx := range p.txs {
+			if err := r.verify(tx); err != nil {
+				return nil, err
+			}
+		}
+		return p, nil
+	})
+}
+
+// decode returns the part if it has the expected ID. It does not verify signatures.
+func (r partRef) decode(data []byte) (*part, error) {
+	p, err := decodePart(data)
+	if err != nil {
+		return nil, err
+	}
+	if p.id() != r.id || p.level > r.maxLevel {
+		return nil, invalidf("it does not belong to the will that the statement names")
+	}
+	return p, nil
+}
+
+func (r partRef) verify(tx *wire.MsgTx) error {
+	in := tx.TxIn[0]
+	if in.PreviousOutPoint != r.spends {
+		return invalidf("it spends %v instead of %v", in.PreviousOutPoint, r.spends)
+	}
+	if r.fee(tx) < 0 {
+		return invalidf("it pays more than its input holds")
+	}
+	hashes, err := sighashes(tx, []*wire.TxOut{r.prevout})
+	if err != nil {
+		return invalidf("%w", err)
+	}
+	if !verifySchnorr([32]byte(r.prevout.PkScript[2:]), hashes[0], [64]byte(in.Witness[0])) {
+		return invalidf("its signature is wrong")
+	}
+	return nil
+}
+
+func (r partRef) fee(tx *wire.MsgTx) bitcoin.Sat {
+	fee := r.prevout.Value
+	for _, out := range tx.TxOut {
+		fee -= out.Value
+	}
+	return bitcoin.Sat(fee)
+}
+
+// verifySchnorr checks a BIP 340 signature.
+func verifySchnorr(key, message [32]byte, signature [64]byte) bool {
+	return memberkey.Verify(slices.Concat([]byte{2}, key[:]), message[:], signature[:])
+}
