@@ -1,0 +1,119 @@
+package moduletest
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+)
+
+// An Op is an operation for [Cluster.Fuzz].
+type Op struct {
+	Kind OpKind
+	From int // index into the committee; it wraps around
+	Body []byte
+}
+
+// An OpKind tells how an [Op] reaches its module.
+type OpKind uint8
+
+// The kinds of operations.
+const (
+	Statement OpKind = iota // a member's statement
+	Opening                 // a request that is opened, and left to the members' policies
+	Finding                 // a finding that has reached the threshold
+	Decision                // a request that is opened with the votes of all members
+	opKinds
+)
+
+// opHeaderSize is the size of an encoded operation without its body: one byte for kind and sender, two for the length.
+const opHeaderSize = 3
+
+// EncodeOps returns the input for [Cluster.Fuzz] that stands for these operations. It serves to make seeds. A body must
+// be shorter than 64 KiB.
+func EncodeOps(ops ...Op) (data []byte) {
+	for _, o := range ops {
+		data = append(data, byte(o.From)*byte(opKinds)+byte(o.Kind))
+		data = append(binary.BigEndian.AppendUint16(data, uint16(len(o.Body))), o.Body...)
+	}
+	return data
+}
+
+// Fuzz reads arbitrary bytes as a sequence of operations for a module, and applies each in an entry of its own. The
+// test fails if a module or a reactor panics, or if one of the cluster's checks fails. In particular, an operation that
+// returns an error must change nothing.
+func (c *Cluster[T]) Fuzz(name string, data []byte) {
+	c.t.Helper()
+	const maxOps = 32
+	for count := 0; len(data) >= opHeaderSize && count < maxOps; count++ {
+		kind, from := OpKind(data[0])%opKinds, int(data[0]/byte(opKinds))
+		end := min(len(data), opHeaderSize+int(binary.BigEndian.Uint16(data[1:])))
+		c.apply(name, Op{Kind: kind, From: from, Body: bytes.Clone(data[opHeaderSize:end])})
+		data = data[end:]
+	}
+}
+
+func (c *Cluster[T]) apply(name string, o Op) {
+	c.t.Helper()
+	members := c.Committee().Members
+	c.do(op{kind: opKind(o.Kind), from: members[o.From%len(members)], module: name, body: o.Body})
+}
+
+// History returns the operations that a module has accepted so far. They make good seeds for [Cluster.Fuzz].
+func (c *Cluster[T]) History(name string) (ops []Op) {
+	for _, o := range c.history {
+		if o.module == name {
+			ops = append(ops, Op{OpKind(o.kind), max(0, slices.Index(c.Committee().Members, o.from)), o.body})
+		}
+	}
+	return ops
+}
+
+// Mutate is [Cluster.Fuzz] with count operations that are made from the module's [Cluster.History]: replayed, sent by
+// other members or as another kind, and with changed, extreme, missing or spliced bytes. Most of them are nearly well
+// formed, so they reach deeper than random bytes do. The seed determines all of them.
+func (c *Cluster[T]) Mutate(name string, seed uint64, count int) {
+	c.t.Helper()
+	history, random := c.History(name), rand.New(rand.NewPCG(seed, 0))
+	if len(history) == 0 {
+		c.t.Fatalf("module %q has accepted no operation that could be mutated", name)
+	}
+	for range count {
+		o := history[random.IntN(len(history))]
+		o.From = random.IntN(len(c.Committee().Members))
+		o.Body = Mutation(random, o.Body, history[random.IntN(len(history))].Body)
+		if o.Kind == Opening && random.IntN(2) == 0 {
+			o.Kind = Decision
+		}
+		if random.IntN(8) == 0 {
+			o.Kind = OpKind(random.IntN(int(opKinds)))
+		}
+		c.apply(name, o)
+	}
+}
+
+// Mutation returns a copy of body with at most one random change. It may splice in a part of other.
+func Mutation(random *rand.Rand, body, other []byte) []byte {
+	body = bytes.Clone(body)
+	if len(body) == 0 {
+		return body
+	}
+	at := random.IntN(len(body))
+	field := body[at:min(len(body), at+1<<random.IntN(4))]
+	switch random.IntN(8) {
+	case 0, 1:
+		body[at] ^= 1 << random.IntN(8)
+	case 2:
+		body[at] += byte(random.IntN(5) - 2)
+	case 3:
+		clear(field)
+	case 4:
+		copy(field, bytes.Repeat([]byte{0xff}, len(field)))
+		field[0] >>= random.IntN(2)
+	case 5:
+		return body[:at]
+	case 6:
+		return append(body[:at], other[min(at, len(other)):]...)
+	}
+	return body
+}

@@ -1,0 +1,366 @@
+package moduletest
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// An opKind is the kind of an operation in an entry.
+type opKind uint8
+
+const (
+	opStatement = opKind(Statement)
+	opOpen      = opKind(Opening)
+	opFinding   = opKind(Finding)
+	opDecide    = opKind(Decision)
+)
+
+const (
+	opYes = opKind(opKinds) + iota
+	opNo
+	opWithdraw
+)
+
+// An op is one operation of an entry.
+type op struct {
+	kind    opKind
+	from    module.MemberID
+	module  string
+	body    []byte
+	request module.RequestID // for votes and withdrawals
+}
+
+// An entry without operations is a closing entry if next is set.
+type entry struct {
+	ops  []op // the findings are applied last
+	next []module.MemberID
+}
+
+// An outcome is all that the application of an entry has produced besides the state.
+type outcome struct {
+	events []module.Event
+	opened []module.RequestID // for each operation: the request that it has opened, or 0
+	errs   []error            // for each operation: why it was refused, or nil
+
+	// refused holds the requests that were approved, and which their module then refused.
+	refused map[module.RequestID]error
+}
+
+// A request is an open request.
+type request struct {
+	module.Proposal
+	module      string
+	votes       map[module.MemberID]bool
+	isWithdrawn bool
+	hasEnded    bool
+}
+
+// A logState is the part of the replicated state that belongs to no module.
+type logState struct {
+	committee   module.Committee
+	requests    []*request // oldest first
+	lastRequest module.RequestID
+}
+
+func (s logState) clone() logState {
+	s.requests = slices.Clone(s.requests)
+	for i, r := range s.requests {
+		clone := *r
+		clone.votes, s.requests[i] = maps.Clone(r.votes), &clone
+	}
+	return s
+}
+
+// find returns an open request, or nil.
+func (s *logState) find(id module.RequestID) *request {
+	byID := func(r *request, id module.RequestID) int { return cmp.Compare(r.ID, id) }
+	i, ok := slices.BinarySearchFunc(s.requests, id, byID)
+	if !ok || s.requests[i].isWithdrawn || s.requests[i].hasEnded {
+		return nil
+	}
+	return s.requests[i]
+}
+
+func (s *logState) export(r *request) replica.Request {
+	exported := replica.Request{ID: r.ID, Module: r.module, Author: r.Author, Body: r.Body}
+	for _, id := range s.committee.Members {
+		switch isYes, hasVoted := r.votes[id]; {
+		case isYes:
+			exported.Yes = append(exported.Yes, id)
+		case hasVoted:
+			exported.No = append(exported.No, id)
+		}
+	}
+	return exported
+}
+
+// A snapshot is the whole replicated state between two entries, except for the content of blobs.
+type snapshot struct {
+	logState
+	modules [][]byte
+}
+
+// A state is one copy of the replicated state.
+type state struct {
+	logState
+	instances []module.Instance
+	blobs     map[module.Hash][]byte // shared by all copies
+}
+
+func (s *state) instance(name string) (module.Instance, bool) {
+	for _, instance := range s.instances {
+		if instance.Module.Name() == name {
+			return instance, true
+		}
+	}
+	return module.Instance{}, false
+}
+
+func (s *state) snapshots() (modules [][]byte) {
+	for _, instance := range s.instances {
+		modules = append(modules, instance.Module.Snapshot())
+	}
+	return modules
+}
+
+func (s *state) restore(from snapshot) error {
+	s.logState = from.clone()
+	for i, instance := range s.instances {
+		if err := instance.Module.Restore(bytes.Clone(from.modules[i])); err != nil {
+			return fmt.Errorf("restore module %q: %w", instance.Module.Name(), err)
+		}
+	}
+	for _, instance := range s.instances {
+		if cache, ok := instance.Module.(module.BlobCache); ok {
+			if err := cache.Load(view{s, instance.Module}); err != nil {
+				return fmt.Errorf("load module %q: %w", instance.Module.Name(), err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *state) isGuest(name string, id module.MemberID) bool {
+	instance, _ := s.instance(name)
+	host, ok := instance.Module.(module.Host)
+	return ok && host.IsGuest(id)
+}
+
+func (s *state) check(name string, p module.Proposal) error {
+	instance, ok := s.instance(name)
+	if !ok {
+		return replica.ErrUnknownModule
+	}
+	return instance.Module.Check(view{s, instance.Module}, p)
+}
+
+// An execution applies one entry to one state, in the order of package replica.
+type execution struct {
+	*state
+	outcome
+
+	// known is the members' outcome if this is the witness, which leaves out all that they have refused.
+	known *outcome
+
+	// disagree is called if Check and Decide disagree. If it is nil, Check is not called before Decide.
+	disagree func(name string, checked, decided error)
+}
+
+func (x *execution) run(e entry) {
+	x.opened, x.errs = make([]module.RequestID, len(e.ops)), make([]error, len(e.ops))
+	x.refused = make(map[module.RequestID]error)
+	for _, isFinding := range []bool{false, true} {
+		for i, o := range e.ops {
+			if (o.kind == opFinding) == isFinding && (x.known == nil || x.known.errs[i] == nil) {
+				x.opened[i], x.errs[i] = x.apply(o)
+			}
+		}
+	}
+	if e.next != nil {
+		x.switchTo(e.next)
+	}
+	x.endRequests()
+	for _, instance := range x.instances {
+		instance.Module.EndEntry(x.env(instance.Module))
+	}
+	x.endRequests()
+	for _, instance := range x.instances {
+		if cache, ok := instance.Module.(module.BlobCache); ok {
+			cache.Store(x.env(instance.Module))
+		}
+	}
+}
+
+func (x *execution) apply(o op) (module.RequestID, error) {
+	if o.kind >= opYes {
+		return 0, x.answer(o)
+	}
+	instance, ok := x.instance(o.module)
+	switch {
+	case !ok:
+		return 0, replica.ErrUnknownModule
+	case o.kind == opFinding:
+		return 0, x.decide(instance.Module, module.Proposal{Kind: module.Finding, Body: o.body})
+	case o.kind != opStatement:
+		return x.open(o)
+	}
+	if !x.committee.Has(o.from) && !x.isGuest(o.module, o.from) {
+		return 0, replica.ErrNotGuest
+	}
+	return 0, instance.Module.Apply(x.env(instance.Module), o.from, o.body)
+}
+
+func (x *execution) open(o op) (module.RequestID, error) {
+	if !x.committee.Has(o.from) {
+		return 0, replica.ErrNotMember
+	}
+	for _, r := range x.requests {
+		if r.Author == o.from && r.module == o.module && bytes.Equal(r.Body, o.body) && !r.isWithdrawn {
+			return 0, replica.ErrAlreadyOpen
+		}
+	}
+	p := module.Proposal{Kind: module.Request, Body: o.body, Author: o.from}
+	if x.known == nil {
+		if err := x.check(o.module, p); err != nil {
+			return 0, err
+		}
+	}
+	r := x.add(o.module, p)
+	if o.kind == opDecide {
+		for _, id := range x.committee.Members {
+			r.votes[id] = true
+		}
+	}
+	return r.ID, nil
+}
+
+func (x *execution) add(name string, p module.Proposal) *request {
+	x.lastRequest++
+	p.ID = x.lastRequest
+	r := &request{Proposal: p, module: name, votes: make(map[module.MemberID]bool)}
+	x.requests = append(x.requests, r)
+	x.events = append(x.events, replica.Opened{Request: x.export(r)})
+	return r
+}
+
+func (x *execution) answer(o op) error {
+	switch r := x.find(o.request); {
+	case r == nil:
+		return replica.ErrNotOpen
+	case !x.committee.Has(o.from):
+		return replica.ErrNotMember
+	case o.kind != opWithdraw:
+		r.votes[o.from] = o.kind == opYes
+	case o.from != r.Author:
+		return replica.ErrNotAuthor
+	default:
+		r.isWithdrawn = true
+	}
+	return nil
+}
+
+func (x *execution) decide(m module.Module, p module.Proposal) error {
+	if x.disagree == nil {
+		return m.Decide(x.env(m), p)
+	}
+	checked := m.Check(view{x.state, m}, p)
+	decided := m.Decide(x.env(m), p)
+	if (checked == nil) != (decided == nil) {
+		x.disagree(m.Name(), checked, decided)
+	}
+	return decided
+}
+
+// endRequests ends the requests that have an outcome, oldest first. A request is still open during its Decide.
+func (x *execution) endRequests() {
+	n, t := len(x.committee.Members), x.committee.Threshold()
+	for _, r := range x.requests {
+		ended := replica.Ended{Request: x.export(r)}
+		switch {
+		case r.isWithdrawn:
+			ended.Outcome = replica.Withdrawn
+		case r.Author != "" && !x.committee.Has(r.Author):
+			ended.Outcome = replica.Orphaned
+		case len(ended.Yes) >= t:
+			ended.Outcome, ended.Err = replica.Approved, x.decideRequest(r)
+		case len(ended.No) > n-t:
+			ended.Outcome = replica.Refused
+		default:
+			continue
+		}
+		r.hasEnded, x.events = true, append(x.events, ended)
+	}
+	x.requests = slices.DeleteFunc(x.requests, func(r *request) bool { return r.hasEnded })
+}
+
+func (x *execution) decideRequest(r *request) error {
+	if x.known != nil && x.known.refused[r.ID] != nil {
+		return x.known.refused[r.ID]
+	}
+	instance, _ := x.instance(r.module)
+	x.refused[r.ID] = x.decide(instance.Module, r.Proposal)
+	return x.refused[r.ID]
+}
+
+func (x *execution) switchTo(members []module.MemberID) {
+	x.committee = module.NewCommittee(x.committee.Federation, x.committee.Number+1, members)
+	x.events = append(x.events, replica.Switched{Committee: x.committee})
+	for _, instance := range x.instances {
+		if switcher, ok := instance.Module.(module.Switcher); ok {
+			switcher.Switch(x.env(instance.Module))
+		}
+	}
+}
+
+func (x *execution) env(m module.Module) module.Env { return env{view{x.state, m}, x} }
+
+// A view implements module.View for one module.
+type view struct {
+	state *state
+	owner module.Module
+}
+
+func (v view) Committee() module.Committee     { return v.state.committee }
+func (v view) Version() uint32                 { return 1 }
+func (v view) IsOpen(id module.RequestID) bool { return v.state.find(id) != nil }
+
+func (v view) Blob(hash module.Hash) []byte {
+	if owner, ok := v.owner.(module.BlobOwner); ok && slices.Contains(owner.Blobs(), hash) {
+		return v.state.blobs[hash]
+	}
+	return nil
+}
+
+// An env implements module.Env for one module.
+type env struct {
+	view
+	x *execution
+}
+
+func (e env) Emit(event module.Event) { e.x.events = append(e.x.events, event) }
+
+func (e env) PutBlob(content []byte) module.Hash {
+	if len(content) > module.MaxBlobSize {
+		panic(fmt.Sprintf("module %q puts a blob of %d bytes", e.owner.Name(), len(content)))
+	}
+	hash := sha256.Sum256(content)
+	e.state.blobs[hash] = content
+	return hash
+}
+
+func (e env) Draft(body []byte) module.RequestID {
+	return e.x.add(e.owner.Name(), module.Proposal{Kind: module.Request, Body: bytes.Clone(body)}).ID
+}
+
+func (e env) Withdraw(id module.RequestID) {
+	if r := e.state.find(id); r != nil && r.Author == "" && r.module == e.owner.Name() {
+		r.isWithdrawn = true
+	}
+}

@@ -1,0 +1,271 @@
+package moduletest
+
+import (
+	"bytes"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Member is a node of a cluster: a member, an applicant, a former member or an outsider.
+type Member[T any] struct {
+	// Base and App belong to the newest process. App is what the build function has returned.
+	Base
+	App T
+
+	// Events holds the events of the entries that this node has applied and of its reactors, and a replica.Objected
+	// for each request that its policy has refused. Faults holds what its reactors have blamed peers for. A test may
+	// clear both.
+	Events []module.Event
+	Faults []protocols.Fault
+
+	// A test may set the following fields at any time, and then call Settle.
+
+	// Muted keeps the node from sending commands and messages, and from signing. It still applies the log.
+	Muted bool
+
+	// RefusesToSign keeps the node from contributing to signatures.
+	RefusesToSign bool
+
+	// HoldsJobs keeps the node's jobs from running until the field is cleared.
+	HoldsJobs bool
+
+	cluster *Cluster[T]
+	disk    map[string]map[string][]byte // records by module and key
+	process *process                     // nil while the node is off
+
+	// findings is what the log has last applied of this node's findings, most important first.
+	findings []finding
+}
+
+// A finding names its module. It is comparable.
+type finding struct{ module, body string }
+
+// A process is all that a node loses when it stops.
+type process struct {
+	*state
+	started     protocols.Time
+	lastCommand protocols.Time // on the process's clock
+
+	inbox      []delivery
+	jobs       []pendingJob
+	unreported []module.Event // not yet shown to OnEvent
+
+	// isDirty tells that the reactors must be asked what they desire.
+	isDirty bool
+
+	// timerAt and serviceAt are the earliest deadlines of the timers and the services, on the process's clock.
+	timerAt, serviceAt protocols.Time
+
+	// retryAt holds when each statement that the log has refused may be sent again.
+	retryAt map[finding]protocols.Time
+
+	// tasks holds the signing tasks that were listed last.
+	tasks map[module.Hash]*listedTask
+}
+
+type delivery struct {
+	module string
+	input  module.Input
+}
+
+type pendingJob struct {
+	module string
+	protocols.Job
+}
+
+// String returns the name on the node's card.
+func (m *Member[T]) String() string { return m.Card.Name }
+
+// IsRunning reports whether the node is on.
+func (m *Member[T]) IsRunning() bool { return m.process != nil }
+
+// Start starts a new process, if the node is off. The process has the node's records, and takes the newest state from
+// a snapshot. It never sees the events of the entries that it has missed.
+func (m *Member[T]) Start() {
+	c := m.cluster
+	c.t.Helper()
+	if m.process != nil {
+		return
+	}
+	p := &process{started: c.now, lastCommand: protocols.Never, retryAt: make(map[finding]protocols.Time)}
+	m.App, p.state = c.newState(&m.Base)
+	if c.saved.modules == nil {
+		c.saved.modules = p.snapshots()
+	}
+	if c.Entries > 0 {
+		if err := p.restore(c.saved); err != nil {
+			c.t.Fatalf("%v does not start: %v", m, err)
+		}
+	}
+	for name, service := range reactors[module.Service](p.state) {
+		if err := service.Start(m.Records(name)); err != nil {
+			c.t.Fatalf("%v does not start: reactor %q: %v", m, name, err)
+		}
+	}
+	for _, peer := range c.Running() {
+		peer.process.broadcast(module.PeerUp{Peer: m.ID})
+		p.broadcast(module.PeerUp{Peer: peer.ID})
+	}
+	m.process = p
+	c.Settle()
+}
+
+// Stop ends the node's process. Its records stay, and the log keeps its votes.
+func (m *Member[T]) Stop() {
+	m.cluster.t.Helper()
+	m.process = nil
+	for _, peer := range m.cluster.Running() {
+		peer.process.broadcast(module.PeerDown{Peer: m.ID})
+	}
+	m.cluster.Settle()
+}
+
+// Restart is Stop and Start, with nothing in between.
+func (m *Member[T]) Restart() {
+	m.cluster.t.Helper()
+	m.cluster.Together(func() {
+		m.Stop()
+		m.Start()
+	})
+}
+
+// LoseDisk restarts the node without its records.
+func (m *Member[T]) LoseDisk() {
+	m.cluster.t.Helper()
+	clear(m.disk)
+	m.Restart()
+}
+
+// Records returns what a module's reactor has persisted, sorted by key.
+func (m *Member[T]) Records(name string) (records []protocols.Record) {
+	for _, key := range slices.Sorted(maps.Keys(m.disk[name])) {
+		records = append(records, protocols.Record{Key: key, Value: bytes.Clone(m.disk[name][key])})
+	}
+	return records
+}
+
+// Local returns what the reactor of a module gets as its argument, for calling the reactor's read methods. It stays
+// valid until the node stops.
+func (m *Member[T]) Local(name string) module.Local {
+	m.cluster.t.Helper()
+	if m.process == nil {
+		m.cluster.t.Fatalf("%v is off", m)
+	}
+	instance, ok := m.process.instance(name)
+	if !ok {
+		m.cluster.t.Fatalf("there is no module %q", name)
+	}
+	return local[T]{view{m.process.state, instance.Module}, m}
+}
+
+// Check returns what a module's Check says of a proposal at present.
+func (m *Member[T]) Check(name string, kind module.Kind, body []byte) error {
+	p := module.Proposal{Kind: kind, Body: body}
+	if kind == module.Request {
+		p.Author = m.ID
+	}
+	return m.process.check(name, p)
+}
+
+// Waits returns what all of the node's reactors are waiting for.
+func (m *Member[T]) Waits() (waits []module.Wait) {
+	for name, waiter := range reactors[module.Waiter](m.process.state) {
+		waits = append(waits, waiter.Waits(m.Local(name))...)
+	}
+	return waits
+}
+
+// Call gives an input of the driver to the reactor of a module, such as a verdict, and routes the effects. It returns
+// the error of call.
+func (m *Member[T]) Call(name string, call func(module.Local) (module.Effects, error)) error {
+	m.cluster.t.Helper()
+	effects, err := call(m.Local(name))
+	m.route(name, effects)
+	m.cluster.Settle()
+	return err
+}
+
+// Send delivers a message from this node to the reactor of a module at another node.
+func (m *Member[T]) Send(to *Member[T], name string, body []byte) {
+	m.cluster.t.Helper()
+	m.route(name, module.Effects{Send: []protocols.Envelope{{To: to.ID, Body: body}}})
+	m.cluster.Settle()
+}
+
+// route carries out the effects of a reactor. It reports whether they lead to a further input or event.
+func (m *Member[T]) route(name string, effects module.Effects) bool {
+	for _, record := range effects.Persist {
+		if m.disk[name] == nil {
+			m.disk[name] = make(map[string][]byte)
+		}
+		m.disk[name][record.Key] = bytes.Clone(record.Value)
+		if record.Value == nil {
+			delete(m.disk[name], record.Key)
+		}
+	}
+	for _, message := range effects.Send {
+		if to := m.cluster.Member(message.To); to != nil && to.process != nil && !m.Muted {
+			input := module.Message{From: m.ID, Body: bytes.Clone(message.Body)}
+			to.process.inbox = append(to.process.inbox, delivery{name, input})
+		}
+	}
+	for _, job := range effects.Work {
+		m.process.jobs = append(m.process.jobs, pendingJob{name, job})
+	}
+	m.Faults = append(m.Faults, effects.Faults...)
+	m.emit(effects.Out...)
+	return len(effects.Send)+len(effects.Work)+len(effects.Out) > 0
+}
+
+func (m *Member[T]) emit(events ...module.Event) {
+	m.Events = append(m.Events, events...)
+	if m.cluster.OnEvent != nil {
+		m.process.unreported = append(m.process.unreported, events...)
+	}
+}
+
+// clock returns the time on the process's clock.
+func (m *Member[T]) clock() protocols.Time { return m.cluster.now - m.process.started }
+
+// broadcast queues an input for all services of the process.
+func (p *process) broadcast(input module.Input) {
+	for name := range reactors[module.Service](p.state) {
+		p.inbox = append(p.inbox, delivery{name, input})
+	}
+}
+
+// reactors yields the reactors that implement an interface, with the names of their modules, lower modules first.
+func reactors[R any](s *state) iter.Seq2[string, R] {
+	return func(yield func(string, R) bool) {
+		for _, instance := range s.instances {
+			if reactor, ok := instance.Reactor.(R); ok && !yield(instance.Module.Name(), reactor) {
+				return
+			}
+		}
+	}
+}
+
+// A local implements module.Local for one module.
+type local[T any] struct {
+	view
+	member *Member[T]
+}
+
+func (l local[T]) Self() module.MemberID       { return l.member.ID }
+func (l local[T]) Now() protocols.Time         { return l.member.clock() }
+func (l local[T]) Date() int64                 { return l.member.cluster.Date() }
+func (l local[T]) LastCommand() protocols.Time { return l.member.process.lastCommand }
+
+func (l local[T]) Requests() (requests []module.OpenRequest) {
+	for _, r := range l.state.requests {
+		if r.module == l.owner.Name() {
+			votes := l.state.export(r)
+			requests = append(requests, module.OpenRequest{Proposal: r.Proposal, Yes: votes.Yes, No: votes.No})
+		}
+	}
+	return requests
+}

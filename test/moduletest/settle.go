@@ -1,0 +1,321 @@
+package moduletest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	// maxSteps is the number of steps after which a cluster that does not settle fails the test.
+	maxSteps = 20_000
+
+	// These are the values of package replica. Its delay after a refused statement begins shorter.
+	heartbeat       = 6 * Hour
+	requestLifetime = 7 * Day
+	retryDelay      = 10 * Minute
+)
+
+// A command is what one node wants from the next entry.
+type command struct {
+	ops      []op
+	findings []finding
+}
+
+// Settle asks all reactors again, and runs until nothing more would happen without the passing of time.
+func (c *Cluster[T]) Settle() {
+	c.t.Helper()
+	if c.isBusy {
+		return
+	}
+	c.isBusy = true
+	defer func() { c.isBusy = false }()
+	for _, m := range c.Running() {
+		m.process.isDirty = true
+	}
+	c.settle()
+}
+
+// Run lets time pass, and settles at each deadline of a reactor.
+func (c *Cluster[T]) Run(duration protocols.Time) {
+	c.t.Helper()
+	c.Settle()
+	c.isBusy = true
+	defer func() { c.isBusy = false }()
+	for end := c.now + duration; c.now < end; {
+		next := end
+		for _, m := range c.Running() {
+			if deadline := m.deadline(); deadline != protocols.Never {
+				next = min(next, max(c.now+1, m.process.started+deadline))
+			}
+		}
+		c.now = next
+		c.settle()
+	}
+}
+
+// deadline returns when the node must act next, on the clock of its process.
+func (m *Member[T]) deadline() protocols.Time {
+	p := m.process
+	deadline := min(p.timerAt, p.serviceAt)
+	if p.lastCommand != protocols.Never && p.lastCommand+heartbeat > m.clock() {
+		deadline = min(deadline, p.lastCommand+heartbeat)
+	}
+	return deadline
+}
+
+func (c *Cluster[T]) settle() {
+	c.t.Helper()
+	for steps := 0; ; steps++ {
+		if steps == maxSteps {
+			c.t.Fatalf("the cluster does not settle; after %d steps it still has work:\n%s", steps, c.describeWork())
+		}
+		isActive := false
+		for _, m := range c.Running() {
+			isActive = m.process != nil && m.advance() || isActive
+		}
+		isActive = c.sign() || isActive
+		if !c.nextEntry() && !isActive {
+			break
+		}
+	}
+	if !c.Unchecked && c.hasQuorum() {
+		for _, m := range c.Voters() {
+			if cmd, ok := m.consult(); ok {
+				c.t.Fatalf("%v wants %v, but no reactor has reported a change or named a deadline", m, cmd)
+			}
+		}
+	}
+}
+
+// advance gives the node's services their inputs and lets them do what is due. It reports whether anything happened.
+func (m *Member[T]) advance() bool {
+	p := m.process
+	for _, watchdog := range reactors[*membership.Reactor](p.state) {
+		for _, peer := range m.cluster.Running() {
+			if !peer.Muted {
+				watchdog.Heard(m.clock(), peer.ID)
+			}
+		}
+	}
+	if !m.HoldsJobs {
+		for _, job := range p.jobs {
+			p.inbox = append(p.inbox, delivery{job.module, module.JobDone{ID: job.ID, Result: job.Run()}})
+		}
+		p.jobs = nil
+	}
+	inbox, unreported := p.inbox, p.unreported
+	p.inbox, p.unreported = nil, nil
+	isActive := len(inbox)+len(unreported) > 0
+	for _, d := range inbox {
+		instance, _ := p.instance(d.module)
+		if service, ok := instance.Reactor.(module.Service); ok {
+			m.route(d.module, service.Handle(m.Local(d.module), d.input))
+		}
+	}
+	p.serviceAt = protocols.Never
+	for name, service := range reactors[module.Service](p.state) {
+		effects, changed, deadline := service.Advance(m.Local(name))
+		isActive = m.route(name, effects) || deadline <= m.clock() || isActive
+		p.isDirty, p.serviceAt = p.isDirty || changed, min(p.serviceAt, deadline)
+	}
+	for _, event := range unreported {
+		if m.cluster.OnEvent != nil {
+			m.cluster.OnEvent(m, event)
+		}
+	}
+	return isActive
+}
+
+func (c *Cluster[T]) hasQuorum() bool { return len(c.Voters()) >= c.Committee().Threshold() }
+
+// consult asks the node's reactors what they want. It returns false if the log has all of that.
+func (m *Member[T]) consult() (cmd command, isNeeded bool) {
+	p, isMember := m.process, m.cluster.Committee().Has(m.ID)
+	p.isDirty, p.timerAt = false, protocols.Never
+	for name, reactor := range reactors[module.Reactor](p.state) {
+		local := m.Local(name)
+		if timer, ok := reactor.(module.Timer); ok {
+			p.timerAt = min(p.timerAt, timer.Tick(local))
+		}
+		statements, findings := reactor.Desired(local)
+		for _, statement := range statements {
+			m.checkSize(name, statement, module.MaxStatementSize)
+			if retryAt := p.retryAt[finding{name, string(statement)}]; retryAt > m.clock() {
+				p.timerAt = min(p.timerAt, retryAt)
+				continue
+			}
+			cmd.ops = append(cmd.ops, op{kind: opStatement, from: m.ID, module: name, body: statement})
+		}
+		for _, body := range findings {
+			m.checkSize(name, body, module.MaxBlobSize)
+			isValid := isMember && p.check(name, module.Proposal{Kind: module.Finding, Body: body}) == nil
+			if f := (finding{name, string(body)}); isValid && !slices.Contains(cmd.findings, f) {
+				cmd.findings = append(cmd.findings, f)
+			}
+		}
+	}
+	if !isMember {
+		cmd.ops = slices.DeleteFunc(cmd.ops, func(o op) bool { return !p.isGuest(o.module, m.ID) })
+		return cmd, len(cmd.ops) > 0
+	}
+	cmd.findings = cmd.findings[:min(len(cmd.findings), replica.MaxFindings)]
+	cmd.ops = append(cmd.ops, m.review()...)
+	return cmd, len(cmd.ops) > 0 || !slices.Equal(cmd.findings, m.findings)
+}
+
+func (m *Member[T]) checkSize(name string, body []byte, limit int) {
+	if len(body) > limit {
+		m.cluster.t.Fatalf("reactor %q of %v desires %d bytes, and the limit is %d", name, m, len(body), limit)
+	}
+}
+
+// review returns the votes of the node's policy.
+func (m *Member[T]) review() (votes []op) {
+	c := m.cluster
+	for _, r := range m.process.requests {
+		isYes, hasVoted := r.votes[m.ID]
+		isAct := func(a *act) bool { return a.from == m.ID && a.request == r.ID }
+		var objection error
+		expiresIn := c.requests[r.ID].openedAt + requestLifetime - c.now
+		if expiresIn > 0 {
+			m.process.timerAt = min(m.process.timerAt, m.clock()+expiresIn)
+		}
+		switch {
+		case expiresIn <= 0 && (isYes || !hasVoted):
+			objection = replica.ErrExpired
+		case hasVoted || slices.ContainsFunc(c.acts, isAct):
+			continue
+		default:
+			objection = m.objection(r)
+		}
+		if objection == nil {
+			votes = append(votes, op{kind: opYes, from: m.ID, request: r.ID})
+		} else if !errors.Is(objection, module.ErrUndecided) {
+			votes = append(votes, op{kind: opNo, from: m.ID, request: r.ID})
+			c.requests[r.ID].Objections[m.ID] = objection
+			m.emit(replica.Objected{Request: r.ID, Err: objection})
+		}
+	}
+	return votes
+}
+
+func (m *Member[T]) objection(r *request) error {
+	if err := m.process.check(r.module, r.Proposal); err != nil {
+		return err
+	}
+	if instance, _ := m.process.instance(r.module); instance.Reactor != nil {
+		return instance.Reactor.Review(m.Local(r.module), r.Proposal)
+	}
+	return module.ErrUndecided
+}
+
+// nextEntry applies one entry if anybody wants one, and reports whether it did.
+func (c *Cluster[T]) nextEntry() bool {
+	c.t.Helper()
+	if !c.hasQuorum() {
+		for _, m := range c.Running() {
+			m.process.timerAt = protocols.Never // Whatever restores the quorum also settles.
+		}
+		return false
+	}
+	if next := c.anyRunning().Membership.NextMembers(); next != nil {
+		for _, m := range c.Members {
+			m.findings = nil
+		}
+		c.commit(entry{next: slices.Clone(next)})
+		return true
+	}
+	e := entry{ops: protocols.Map(c.acts, func(a *act) op { return a.op })}
+	isNeeded := len(e.ops) > 0
+	for _, m := range c.Running() {
+		if cmd, ok := m.nextCommand(); ok {
+			e.ops, m.findings, isNeeded = append(e.ops, cmd.ops...), cmd.findings, true
+			m.process.lastCommand = m.clock()
+		}
+	}
+	if isNeeded {
+		e.ops = append(e.ops, c.decideFindings()...)
+		c.commit(e)
+	}
+	return isNeeded
+}
+
+// nextCommand returns the node's command for the next entry, if it has one.
+func (m *Member[T]) nextCommand() (command, bool) {
+	p := m.process
+	isHeartbeat := p.lastCommand == protocols.Never || m.clock() >= p.lastCommand+heartbeat
+	isHeartbeat = isHeartbeat && m.cluster.Committee().Has(m.ID)
+	if m.Muted {
+		p.timerAt = protocols.Never
+	}
+	if m.Muted || !p.isDirty && !isHeartbeat && m.clock() < p.timerAt {
+		return command{}, false
+	}
+	cmd, isNeeded := m.consult()
+	return cmd, isNeeded || isHeartbeat
+}
+
+// decideFindings takes the findings that a threshold of members list, in the order of their median places (R5).
+func (c *Cluster[T]) decideFindings() []op {
+	var listed []finding
+	places := make(map[finding][]int)
+	for _, m := range c.Members {
+		for place, f := range m.findings {
+			if places[f] = append(places[f], place); len(places[f]) == c.Committee().Threshold() {
+				listed = append(listed, f)
+			}
+		}
+	}
+	median := func(f finding) int { return slices.Sorted(slices.Values(places[f]))[len(places[f])/2] }
+	slices.SortStableFunc(listed, func(a, b finding) int { return cmp.Compare(median(a), median(b)) })
+	for _, m := range c.Members {
+		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return slices.Contains(listed, f) })
+	}
+	return protocols.Map(listed, func(f finding) op {
+		return op{kind: opFinding, module: f.module, body: []byte(f.body)}
+	})
+}
+
+// describeWork says what keeps a cluster from settling.
+func (c *Cluster[T]) describeWork() string {
+	var lines []string
+	for _, m := range c.Running() {
+		cmd, _ := m.consult()
+		lines = append(lines, fmt.Sprintf("%v wants %v", m, cmd))
+		for name, service := range reactors[module.Service](m.process.state) {
+			effects, _, deadline := service.Advance(m.Local(name))
+			if len(effects.Work)+len(effects.Send)+len(effects.Out) > 0 || deadline <= m.clock() {
+				lines = append(lines, fmt.Sprintf("  reactor %q returns %.200v with deadline %d", name, effects, deadline))
+			}
+		}
+		for _, job := range m.process.jobs {
+			lines = append(lines, fmt.Sprintf("  reactor %q runs job %q", job.module, job.ID))
+		}
+	}
+	if len(c.Refusals) > 0 {
+		last := c.Refusals[len(c.Refusals)-1]
+		lines = append(lines, fmt.Sprintf("the last refusal was by module %q: %v", last.Module, last.Err))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (cmd command) String() string {
+	parts := protocols.Map(cmd.ops, func(o op) string {
+		if o.kind == opStatement {
+			return fmt.Sprintf("statement %.16x of %q", o.body, o.module)
+		}
+		return fmt.Sprint("a vote on request ", o.request)
+	})
+	for _, f := range cmd.findings {
+		parts = append(parts, fmt.Sprintf("finding %.16x of %q", f.body, f.module))
+	}
+	return "[" + strings.Join(parts, ", ") + "]"
+}

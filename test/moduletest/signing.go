@@ -1,0 +1,111 @@
+package moduletest
+
+import (
+	"bytes"
+	"reflect"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A listedTask is a signing task that a reactor lists.
+type listedTask struct {
+	module.SigningTask
+	module   string
+	isSigned bool // whether the reactor has received the signatures since it began to list the task
+}
+
+// Signing returns the tasks that the node's reactors list at present.
+func (m *Member[T]) Signing() (tasks []module.SigningTask) {
+	for name, signer := range reactors[module.Signer](m.process.state) {
+		tasks = append(tasks, signer.Signing(m.Local(name))...)
+	}
+	return tasks
+}
+
+// sign delivers the signatures of each task that a threshold of members list, or that another member has finished. It
+// reports whether it has delivered any.
+func (c *Cluster[T]) sign() (hasSigned bool) {
+	c.t.Helper()
+	voters := c.Voters()
+	var tasks []*listedTask
+	for _, m := range voters {
+		tasks = append(tasks, m.listTasks()...)
+	}
+	for _, task := range tasks {
+		if task.isSigned || !c.canSign(task.SigningTask, voters) {
+			continue
+		}
+		if c.Signatures[task.ID] == nil {
+			c.Signatures[task.ID] = c.signTask(task.SigningTask)
+		}
+		for _, m := range voters {
+			if t := m.process.tasks[task.ID]; t != nil && !t.isSigned {
+				instance, _ := m.process.instance(t.module)
+				signatures := protocols.Map(c.Signatures[task.ID], bytes.Clone)
+				m.route(t.module, instance.Reactor.(module.Signer).Signed(m.Local(t.module), task.ID, signatures))
+				t.isSigned, m.process.isDirty, hasSigned = true, true, true
+			}
+		}
+	}
+	return hasSigned
+}
+
+// listTasks updates the node's tasks, and returns them in the order of its reactors.
+func (m *Member[T]) listTasks() (tasks []*listedTask) {
+	p := m.process
+	previous := p.tasks
+	p.tasks = make(map[module.Hash]*listedTask)
+	for name, signer := range reactors[module.Signer](p.state) {
+		for _, task := range signer.Signing(m.Local(name)) {
+			t := previous[task.ID]
+			if t == nil {
+				t = &listedTask{SigningTask: task, module: name}
+			}
+			m.cluster.checkSameTask(t.SigningTask, task)
+			p.tasks[task.ID], tasks = t, append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+func (c *Cluster[T]) checkSameTask(a, b module.SigningTask) {
+	if !c.Unchecked && (!bytes.Equal(a.Key, b.Key) || !reflect.DeepEqual(a.Items, b.Items)) {
+		c.t.Fatalf("signing task %v is listed with different keys or items", a.ID)
+	}
+}
+
+func (c *Cluster[T]) canSign(task module.SigningTask, voters []*Member[T]) bool {
+	count := 0
+	for _, m := range voters {
+		if m.RefusesToSign {
+			continue
+		}
+		if t := m.process.tasks[task.ID]; t != nil && !t.isSigned {
+			c.checkSameTask(t.SigningTask, task)
+			count++
+		}
+		for _, signer := range reactors[module.Signer](m.process.state) {
+			if c.Signatures[task.ID] != nil && signer.Signatures(task.ID) != nil {
+				return true
+			}
+		}
+	}
+	return count >= c.Committee().Threshold()
+}
+
+func (c *Cluster[T]) signTask(task module.SigningTask) [][]byte {
+	c.t.Helper()
+	var key keys.Key
+	for _, live := range c.anyRunning().Keys.Keys() {
+		if bytes.Equal(live.Public, task.Key) {
+			key = live
+		}
+	}
+	if key.Public == nil || len(task.Items) == 0 {
+		c.t.Fatalf("signing task %v has no items, or its key %x is not live", task.ID, task.Key)
+	}
+	secret := TreasurySecret(key.Committee)
+	return protocols.Map(task.Items, func(item module.SigningItem) []byte { return Sign(secret, item) })
+}
