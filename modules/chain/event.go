@@ -1,0 +1,40 @@
+package chain
+
+import (
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Extended reports the new tip after one or more blocks were connected.
+type Extended struct {
+	Height bitcoin.Height
+	Hash   chainhash.Hash
+}
+
+// Rewound reports that a reorganisation has disconnected the blocks above Height, up to and including From (C5).
+type Rewound struct {
+	From, Height bitcoin.Height
+	Hash         chainhash.Hash
+}
+
+// OutputsIgnored reports payments in one block that were too small to be tracked during a flood (C8). Operators can
+// import them.
+type OutputsIgnored struct {
+	Height bitcoin.Height
+	Count  int
+	Total  bitcoin.Sat
+}
+
+// ImportEnded reports the members' answer to the import of one output (C9).
+type ImportEnded struct {
+	OutPoint wire.OutPoint
+
+	// Request is the operator's request, or 0 if a module has asked.
+	Request module.RequestID
+
+	// Found is true if the output is unspent and has the expected script. The state then tracks it.
+	Found bool
+}

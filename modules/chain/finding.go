@@ -1,0 +1,130 @@
+package chain
+
+import (
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// maxBatch is the largest number of blocks in a finding.
+	maxBatch = 64
+
+	// maxPayload is the number of bytes that a finding has for filtered blocks. The rest is room for its other fields.
+	maxPayload = module.MaxBlobSize - 1<<10
+
+	// maxParts bounds the parts of one block. A block has at most 111,111 outputs, of 9 bytes each, and at most 32,258
+	// outputs that pay an address. In a filtered block an output takes less than 400 bytes, even with its own watch.
+	maxParts = 32
+)
+
+type findingKind uint8
+
+const (
+	kindBlocks findingKind = iota + 1 // the next blocks (C2)
+	kindPart                          // a part of a next block that is larger than maxPayload (C4)
+	kindRewind                        // the blocks above fork are not in the best chain (C5)
+	kindFound                         // the answer to an import (C9)
+)
+
+// A finding is what a member has read from its node. Its kind tells which fields it has.
+type finding struct {
+	kind findingKind
+
+	// tip and filter name the state that the finding applies to. An answer to an import does not depend on the filter.
+	tip    chainhash.Hash
+	filter uint64
+
+	// blocks holds encoded filtered blocks, one after the other. For kindPart it holds a piece of one block.
+	blocks []byte
+
+	// block, part and isLast tell which piece of which block that is.
+	block  chainhash.Hash
+	part   int
+	isLast bool
+
+	fork bitcoin.Height
+
+	// number is the number of an import. utxo has no script and no spender, and is nil if the node has no such output.
+	number uint64
+	utxo   *UTXO
+}
+
+func (f *finding) form(c *codec.Codec) {
+	codec.Int(c, 1, &f.kind)
+	c.Fixed(f.tip[:])
+	switch f.kind {
+	case kindBlocks:
+		codec.Int(c, 8, &f.filter)
+		c.Rest(&f.blocks)
+	case kindPart:
+		codec.Int(c, 8, &f.filter)
+		c.Fixed(f.block[:])
+		codec.Int(c, 1, &f.part)
+		c.Bool(&f.isLast)
+		c.Rest(&f.blocks)
+		c.Check(f.part < maxParts && len(f.blocks) > 0)
+	case kindRewind:
+		codec.Int(c, 8, &f.filter)
+		codec.Int(c, 4, &f.fork)
+	case kindFound:
+		codec.Int(c, 8, &f.number)
+		if c.More(f.utxo != nil) {
+			utxo := codec.New(c, &f.utxo)
+			formValue(c, &utxo.Value)
+			codec.Int(c, 4, &utxo.Height)
+			c.Bool(&utxo.Coinbase)
+		}
+	default:
+		c.Check(false)
+	}
+	c.Check(len(f.blocks) <= maxPayload)
+}
+
+func (f finding) encode() []byte { return codec.Write(f.form) }
+
+// A filteredBlock is what is left of a block after the filter. All members that have the same block and the same
+// version of the filter compute the same bytes.
+type filteredBlock struct {
+	hash chainhash.Hash
+	time int64
+
+	// watches holds each watch that the block pays, once. So the module derives no address, and an output takes only a
+	// few bytes.
+	watches []Watch
+
+	txs []filteredTx
+}
+
+type filteredTx struct {
+	id       chainhash.Hash
+	position uint32          // in the block; 0 is the coinbase
+	spends   []wire.OutPoint // ordered by outpoint
+	creates  []filteredOutput
+}
+
+type filteredOutput struct {
+	index uint32
+	value bitcoin.Sat
+	watch uint32 // an index into the block's watches
+}
+
+func (b *filteredBlock) form(c *codec.Codec) {
+	c.Fixed(b.hash[:])
+	codec.Int(c, 4, &b.time)
+	codec.List(c, 3, &b.watches, func(w *Watch) { w.form(c) })
+	codec.List(c, 3, &b.txs, func(tx *filteredTx) {
+		c.Fixed(tx.id[:])
+		codec.Number(c, &tx.position)
+		codec.List(c, 3, &tx.spends, func(op *wire.OutPoint) { bitcoin.FormOutPoint(c, op) })
+		codec.List(c, 3, &tx.creates, func(o *filteredOutput) {
+			codec.Number(c, &o.index)
+			formValue(c, &o.value)
+			codec.Number(c, &o.watch)
+			c.Check(int(o.watch) < len(b.watches))
+		})
+	})
+}

@@ -1,0 +1,160 @@
+package chain
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// MaxImports is the number of outputs that operators can be importing at a time.
+const MaxImports = 100
+
+// An Import names an output that the state has missed, and the address that it pays.
+type Import struct {
+	OutPoint wire.OutPoint
+
+	// Key is a treasury key, and Path leads from it to a key-path-only address on a watched branch. The index may lie
+	// beyond the watched range.
+	Key  [33]byte
+	Path bitcoin.Path
+}
+
+func formImports(c *codec.Codec, imports *[]Import) {
+	codec.Items(c, imports, func(i *Import) {
+		bitcoin.FormOutPoint(c, &i.OutPoint)
+		c.Fixed(i.Key[:])
+		formPath(c, &i.Path)
+		c.Check(i.Path.Index < 1<<31)
+	})
+	c.Check(len(*imports) > 0)
+}
+
+// ImportRequest encodes this module's only request: to track 1 to MaxImports outputs of earlier blocks (C9).
+func ImportRequest(imports []Import) []byte {
+	return codec.Write(func(c *codec.Codec) { formImports(c, &imports) })
+}
+
+// ParseRequest decodes a request, or returns ErrMalformed.
+func ParseRequest(body []byte) ([]Import, error) {
+	var imports []Import
+	if !codec.Read(body, func(c *codec.Codec) { formImports(c, &imports) }) {
+		return nil, ErrMalformed
+	}
+	return imports, nil
+}
+
+// A pendingImport waits for the members' answer.
+type pendingImport struct {
+	number   uint64
+	request  module.RequestID // 0 if a module has asked
+	outPoint wire.OutPoint
+	watch    Watch
+}
+
+func (p *pendingImport) form(c *codec.Codec) {
+	codec.Int(c, 8, &p.number)
+	codec.Int(c, 8, &p.request)
+	bitcoin.FormOutPoint(c, &p.outPoint)
+	p.watch.form(c)
+}
+
+// RequestImport asks the members whether an output is unspent and has the script of w. If so, the state tracks it and
+// calls [Observer.Imported]. Whatever they answer, the script is watched from then on, so an output that confirms later
+// is tracked too (C9).
+//
+// It does nothing if the same import is pending, or if the script is longer than MaxScriptSize. The caller must bound
+// the number of its pending imports.
+func (m *Module) RequestImport(w Watch, op wire.OutPoint) {
+	isPending := slices.ContainsFunc(m.imports, func(p pendingImport) bool {
+		return p.outPoint == op && bytes.Equal(p.watch.Script, w.Script)
+	})
+	if !isPending && len(w.Script) <= MaxScriptSize {
+		w.Script = bytes.Clone(w.Script)
+		m.beginImport(pendingImport{outPoint: op, watch: w})
+	}
+}
+
+// IsImporting reports whether an import of an output waits for the members' answer.
+func (m *Module) IsImporting(op wire.OutPoint) bool {
+	return slices.ContainsFunc(m.imports, func(p pendingImport) bool { return p.outPoint == op })
+}
+
+func (m *Module) beginImport(p pendingImport) {
+	m.lastImport++
+	p.number = m.lastImport
+	m.imports = append(m.imports, p)
+}
+
+func (m *Module) endImport(env module.Env, p pendingImport, found bool) {
+	m.imports = slices.DeleteFunc(m.imports, func(other pendingImport) bool { return other.number == p.number })
+	env.Emit(ImportEnded{OutPoint: p.outPoint, Request: p.request, Found: found})
+}
+
+// prepareImport checks an operator's request.
+func (m *Module) prepareImport(p module.Proposal) (action, error) {
+	imports, err := ParseRequest(p.Body)
+	if err != nil {
+		return nil, err
+	}
+	count := len(imports)
+	for _, pending := range m.imports {
+		if pending.request != 0 {
+			count++
+		}
+	}
+	if count > MaxImports {
+		return nil, fmt.Errorf("%w: at most %d outputs can be imported at a time", ErrLimit, MaxImports)
+	}
+	for _, i := range imports {
+		if m.watchedKey(i.Key) == nil || findBranch(m.branches, i.Path.Branch).owner == "" {
+			return nil, fmt.Errorf("%w: %x%v", ErrUnknown, i.Key, i.Path)
+		}
+	}
+	return func(module.Env) {
+		for _, i := range imports {
+			owner := findBranch(m.branches, i.Path.Branch).owner
+			w := Watch{Script: m.scriptAt(i.Key, i.Path), Owner: owner, Key: i.Key, Path: i.Path}
+			m.beginImport(pendingImport{request: p.ID, outPoint: i.OutPoint, watch: w})
+		}
+	}, nil
+}
+
+// prepareFound checks the answer to an import. The answer holds at the state's tip, so no spend can be missed.
+func (m *Module) prepareFound(f finding) (action, error) {
+	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == f.number })
+	switch {
+	case i < 0:
+		return nil, ErrStale
+	case f.utxo != nil && f.utxo.Height > m.tip().height:
+		return nil, ErrMalformed
+	}
+	p := m.imports[i]
+	return func(env module.Env) {
+		m.endImport(env, p, f.utxo != nil)
+		m.WatchScript(p.watch)
+		if f.utxo == nil {
+			return
+		}
+		output := Output{
+			OutPoint: p.outPoint,
+			Value:    f.utxo.Value,
+			Watch:    p.watch,
+			Height:   f.utxo.Height,
+			Coinbase: f.utxo.Coinbase,
+		}
+		if !m.track(record{Output: output}) {
+			return
+		}
+		m.revision++
+		m.changeFilter()
+		for _, observer := range m.observers {
+			observer.Imported(env, output)
+		}
+	}, nil
+}

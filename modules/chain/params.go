@@ -1,0 +1,61 @@
+package chain
+
+import (
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// Name identifies the module in the log.
+const Name = "chain"
+
+// Depths of a block. The tip is 1 deep.
+const (
+	// SafeDepth is the depth from which the federation relies on a transaction of somebody else.
+	SafeDepth = 6
+
+	// FinalDepth is the depth from which the state never disconnects a block (C5).
+	FinalDepth = 100
+)
+
+const (
+	// DefaultMargin is the margin of a charter that names none.
+	DefaultMargin = 1000
+
+	// MaxMargin is the largest margin. Each member derives every watched address once after each start.
+	MaxMargin = 100_000
+)
+
+// Params are the settings that all members share. The charter holds them.
+type Params struct {
+	// Birthday and BirthdayHash name the state's first block. Only later blocks are read. The state cannot disconnect
+	// this block, so it should be deep.
+	Birthday     bitcoin.Height
+	BirthdayHash chainhash.Hash
+
+	// Margin is the number of unused addresses that modules watch beyond the last address that they have given out.
+	// Zero means DefaultMargin.
+	Margin uint32
+}
+
+func (p *Params) form(c *codec.Codec) {
+	codec.Int(c, 4, &p.Birthday)
+	c.Fixed(p.BirthdayHash[:])
+	codec.Int(c, 4, &p.Margin)
+	c.Check(p.Birthday <= bitcoin.MaxLockHeight && p.Margin <= MaxMargin)
+}
+
+// Encode returns the 40 bytes that the charter holds.
+func (p Params) Encode() []byte { return codec.Write(p.form) }
+
+// DecodeParams reads what Encode wrote. It refuses an impossible height, and a margin above MaxMargin.
+func DecodeParams(raw []byte) (Params, error) {
+	var p Params
+	if err := codec.Parse(raw, p.form); err != nil {
+		return Params{}, fmt.Errorf("chain: parameters: %w", err)
+	}
+	return p, nil
+}

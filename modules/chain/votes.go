@@ -1,0 +1,105 @@
+package chain
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Desired returns this member's report about fees if the state lacks it, and the findings that its node supports.
+func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+	if !local.Committee().Has(local.Self()) {
+		return nil, nil
+	}
+	if report, isDue := r.report(local.Self()); isDue {
+		statements = [][]byte{codec.Write(report.form)}
+	}
+	if !r.isNodeUsable() {
+		return statements, nil
+	}
+	r.align()
+	for _, f := range slices.Concat(r.rewinds(), r.nextBlocks(), r.currentAnswers()) {
+		findings = append(findings, f.encode())
+	}
+	return statements, findings
+}
+
+// report returns what this member says about fees, and whether the state should learn it.
+func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
+	if errors.Is(r.node.err, errNotPolled) {
+		return report{}, false
+	}
+	var last report
+	if i, ok := r.state.findReport(self); ok {
+		last = r.state.reports[i].report
+	}
+	next = last // what a node has said stands while that node is down
+	next.feeMax = r.cfg.FeeMax
+	if r.isNodeUsable() {
+		next.relaysTRUC = r.node.RelaysTRUC
+		rate := r.node.FeeRate
+		if rate != 0 {
+			rate = clampRate(rate)
+		}
+		// A mempool's floor drifts all the time. A small change waits for a block, when the member sends a command anyway.
+		if isLarge := max(rate-last.rate, last.rate-rate) > last.rate/8; isLarge || r.node.Height > r.state.tip().height {
+			next.rate = rate
+		}
+	}
+	return next, next != last
+}
+
+// rewinds returns the votes to disconnect blocks that the node has replaced (C5). The second vote removes only the tip.
+// It unites members whose nodes have left the state's chain at different blocks.
+func (r *Reactor) rewinds() []finding {
+	fork, tip := r.fork(), r.state.tip()
+	if fork == nil || fork.height == r.state.headers[0].height {
+		return nil
+	}
+	rewind := finding{kind: kindRewind, tip: tip.hash, filter: r.state.filter, fork: fork.height - 1}
+	findings := []finding{rewind}
+	if fork.height < tip.height {
+		rewind.fork = tip.height - 1
+		findings = append(findings, rewind)
+	}
+	return findings
+}
+
+// nextBlocks returns the votes for the blocks above the tip (C2, C4). A batch comes first, and the first decision voids
+// the other vote. The single block unites members whose nodes have different tips.
+func (r *Reactor) nextBlocks() []finding {
+	if r.ahead == nil || len(r.ahead.blocks) == 0 {
+		return nil
+	}
+	next := r.ahead.blocks[0]
+	single := finding{kind: kindBlocks, tip: r.ahead.base.hash, filter: r.ahead.version, blocks: next.encoded}
+	if len(next.encoded) > maxPayload {
+		single.kind, single.block, single.part = kindPart, next.hash, len(r.state.partial.partsOf(next.hash))
+		rest := next.encoded[min(single.part*maxPayload, len(next.encoded)):]
+		single.blocks, single.isLast = rest[:min(len(rest), maxPayload)], len(rest) <= maxPayload
+		return []finding{single}
+	}
+	blocks, _ := r.ahead.batch()
+	if len(blocks) == 1 || r.needsBlocks() {
+		return []finding{single}
+	}
+	batch := single
+	batch.blocks = nil
+	for _, b := range blocks {
+		batch.blocks = append(batch.blocks, b.encoded...)
+	}
+	return []finding{batch, single}
+}
+
+// currentAnswers returns the answers to imports that the state still waits for (C9).
+func (r *Reactor) currentAnswers() []finding {
+	var current []finding
+	for _, answer := range r.answers {
+		if _, err := r.state.prepareFound(answer); err == nil && answer.tip == r.state.tip().hash {
+			current = append(current, answer)
+		}
+	}
+	return current
+}

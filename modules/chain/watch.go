@@ -1,0 +1,141 @@
+package chain
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// MaxScriptSize is the size in bytes of the longest script that can be watched. Every address has a shorter script.
+const MaxScriptSize = 64
+
+// A Watch names a script whose outputs the state tracks, and says whose they are.
+type Watch struct {
+	// Script is the scriptPubKey.
+	Script []byte
+
+	// Owner is the name of the module that the outputs belong to.
+	Owner string
+
+	// Key is the treasury key that can spend the outputs, and Path leads from it to the script's internal key. Both are
+	// zero for a script of somebody else.
+	Key  [33]byte
+	Path bitcoin.Path
+}
+
+func (w *Watch) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &w.Script)
+	codec.Bytes(c, 1, &w.Owner)
+	c.Fixed(w.Key[:])
+	formPath(c, &w.Path)
+}
+
+func formPath(c *codec.Codec, p *bitcoin.Path) {
+	codec.Number(c, &p.Branch)
+	codec.Number(c, &p.Index)
+}
+
+func (w *Watch) isForeign() bool { return w.Key == [33]byte{} }
+
+// A branch is a range of addresses of a key: those with the indexes 0 to count-1 on one branch of its derivation.
+type branch struct {
+	number bitcoin.Branch
+	owner  string
+	count  uint32
+}
+
+func (b *branch) form(c *codec.Codec) {
+	codec.Int(c, 1, &b.number)
+	codec.Bytes(c, 1, &b.owner)
+	codec.Int(c, 4, &b.count)
+}
+
+// findBranch returns the branch with a number, or the zero branch.
+func findBranch(branches []branch, number bitcoin.Branch) branch {
+	for _, b := range branches {
+		if b.number == number {
+			return b
+		}
+	}
+	return branch{}
+}
+
+// Margin returns the number of unused addresses that a module should watch beyond the last address that it has given
+// out. The charter sets it.
+func (m *Module) Margin() uint32 { return m.params.Margin }
+
+// WatchBranch watches the key-path-only addresses with the indexes 0 to count-1 on a branch of the current treasury key
+// and of each future key. Older keys keep their ranges, and a range never shrinks. A branch belongs to the owner that
+// names it first (C3).
+//
+// A wider range voids the votes for the next block. So call this method only in a constructor, in an [Observer] or
+// after a decision, and never because of one member's statement. The same holds for WatchScript and UnwatchScript.
+func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) {
+	i := slices.IndexFunc(m.branches, func(b branch) bool { return b.number == number })
+	switch {
+	case i < 0:
+		m.branches = append(m.branches, branch{number: number, owner: owner, count: count})
+	case count > m.branches[i].count:
+		m.branches[i].count = count
+	default:
+		return
+	}
+	if len(m.treasury) > 0 {
+		m.treasury[len(m.treasury)-1].branches = slices.Clone(m.branches)
+		m.changeFilter()
+	}
+}
+
+// Watched returns the number of addresses that are watched on a branch of the current key and of future keys.
+func (m *Module) Watched(number bitcoin.Branch) uint32 { return findBranch(m.branches, number).count }
+
+// WatchScript tracks the outputs that pay a script, from the next block on. It does nothing if the script is watched
+// already, or is longer than MaxScriptSize. If the script is also an address on a watched branch, its outputs belong
+// to the owner of that branch (C3).
+func (m *Module) WatchScript(w Watch) {
+	if len(w.Script) > MaxScriptSize {
+		return
+	}
+	if _, isWatched := m.scripts.Get(string(w.Script)); isWatched || m.isOnBranch(w) {
+		return
+	}
+	w.Script = bytes.Clone(w.Script)
+	m.scripts.Set(string(w.Script), w)
+	m.changeFilter()
+}
+
+// UnwatchScript undoes WatchScript. Outputs that are tracked already stay tracked, and so do their spends.
+func (m *Module) UnwatchScript(script []byte) {
+	if _, isWatched := m.scripts.Get(string(script)); isWatched {
+		m.scripts.Delete(string(script))
+		m.changeFilter()
+	}
+}
+
+// isOnBranch reports whether a watched range contains the script of w at the path of w.
+func (m *Module) isOnBranch(w Watch) bool {
+	key := m.watchedKey(w.Key)
+	return key != nil && w.Path.Index < findBranch(key.branches, w.Path.Branch).count &&
+		bytes.Equal(m.scriptAt(w.Key, w.Path), w.Script)
+}
+
+// scriptAt returns the script of a treasury key's address, or nil if there is no such address.
+func (m *Module) scriptAt(public [33]byte, path bitcoin.Path) []byte {
+	key, ok := m.Key(public)
+	if !ok {
+		return nil
+	}
+	derived, err := key.Derive(path)
+	if err != nil {
+		return nil
+	}
+	return derived.Script
+}
+
+// changeFilter voids all blocks that members have filtered and that are not connected yet.
+func (s *state) changeFilter() {
+	s.filter++
+	s.partial = partialBlock{}
+}
