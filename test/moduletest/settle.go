@@ -293,7 +293,7 @@ func (c *Cluster[T]) describeWork() string {
 		for name, service := range reactors[module.Service](m.process.state) {
 			effects, _, deadline := service.Advance(m.Local(name))
 			if len(effects.Work)+len(effects.Send)+len(effects.Out) > 0 || deadline <= m.clock() {
-				lines = append(lines, fmt.Sprintf("  reactor %q returns %.200v with deadline %d", name, effects, deadline))
+				lines = append(lines, fmt.Sprintf("  reactor %q: %.200v, deadline %d", name, effects, deadline))
 			}
 		}
 		for _, job := range m.process.jobs {
