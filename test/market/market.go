@@ -1,0 +1,360 @@
+package market
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/blockchain"
+	"github.com/btcsuite/btcd/btcutil/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+const (
+	// Subsidy is what a coinbase pays to a stranger, unless the test chooses its outputs.
+	Subsidy bitcoin.Sat = 50 * 100_000_000
+
+	// FirstTime is the timestamp of block 1 in Unix seconds, unless the market has a clock.
+	FirstTime = 1_800_000_000
+
+	blockInterval = 600 // seconds
+
+	// maxBlockWeight leaves room for the header and the coinbase.
+	maxBlockWeight = blockchain.MaxBlockWeight - 8000
+)
+
+// Config describes a market. The zero value is valid.
+type Config struct {
+	// VerifyScripts runs the scripts of every transaction that is not a stranger's. That costs about 0.3 ms of
+	// processor time for each input. Without it, a transaction needs no witnesses.
+	VerifyScripts bool
+
+	// Clock returns the timestamp of a new block in Unix seconds. Without it, blocks are ten minutes apart.
+	Clock func() int64
+}
+
+// A Market is a chain with a mempool. Create it with [New].
+type Market struct {
+	// OnTip, if set, is called after each new block, and once after a reorganisation.
+	OnTip func()
+
+	cfg  Config
+	fees Fees
+
+	chain  []*block                  // the best chain; the index is the height
+	blocks map[chainhash.Hash]*block // all blocks, including those that have left the best chain
+
+	// coins holds every output of the best chain, spent or not, and the outputs that strangers own from the beginning.
+	coins map[wire.OutPoint]Coin
+
+	// confirmed holds the height of each transaction of the best chain.
+	confirmed map[chainhash.Hash]bitcoin.Height
+
+	// trusted holds the transactions whose scripts need not run: those of strangers by their ID, and those that have
+	// been verified by their witness ID.
+	trusted map[chainhash.Hash]bool
+
+	// prioritised holds the strangers' payments. Miners take them at any fee, so that tests need not price them.
+	prioritised map[chainhash.Hash]bool
+
+	pool mempool
+
+	// serial counts the blocks and outputs that were made up. It makes each of them unique, and forks share it.
+	serial *int64
+}
+
+// A block never changes.
+type block struct {
+	*wire.MsgBlock
+	hash chainhash.Hash
+	ids  []chainhash.Hash // of the transactions
+}
+
+// A Coin is an output in the best chain.
+type Coin struct {
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Script   []byte
+	Height   bitcoin.Height
+	Coinbase bool
+
+	// SpentBy and SpentAt name the transaction that spends the output and the height of its block. Both are zero for an
+	// unspent output.
+	SpentBy chainhash.Hash
+	SpentAt bitcoin.Height
+}
+
+// New returns a market that has only the genesis block of regtest. Its fee rate is 2 sat/vB.
+func New(cfg Config) *Market {
+	params := bitcoin.Regtest.Params()
+	genesis := &block{MsgBlock: params.GenesisBlock, hash: *params.GenesisHash}
+	return &Market{
+		cfg:         cfg,
+		fees:        FeesAt(bitcoin.PerVByte(2)),
+		chain:       []*block{genesis},
+		blocks:      map[chainhash.Hash]*block{genesis.hash: genesis},
+		coins:       make(map[wire.OutPoint]Coin),
+		confirmed:   make(map[chainhash.Hash]bitcoin.Height),
+		trusted:     make(map[chainhash.Hash]bool),
+		prioritised: make(map[chainhash.Hash]bool),
+		pool:        newMempool(),
+		serial:      new(int64),
+	}
+}
+
+// Fork returns an independent copy of the market, without OnTip. A [Node] that follows the copy is cut off from the
+// network, or shows blocks that nobody else has.
+func (m *Market) Fork() *Market {
+	fork := *m
+	fork.OnTip, fork.pool = nil, m.pool.clone()
+	fork.chain, fork.blocks, fork.coins = slices.Clone(m.chain), maps.Clone(m.blocks), maps.Clone(m.coins)
+	fork.confirmed = maps.Clone(m.confirmed)
+	return &fork
+}
+
+// Height returns the height of the tip.
+func (m *Market) Height() bitcoin.Height { return bitcoin.Height(len(m.chain) - 1) }
+
+// Tip returns the height and the hash of the newest block.
+func (m *Market) Tip() (bitcoin.Height, chainhash.Hash) { return m.Height(), m.chain[m.Height()].hash }
+
+// BlockAt returns a block of the best chain, which the caller must not modify. It panics above the tip.
+func (m *Market) BlockAt(height bitcoin.Height) *wire.MsgBlock { return m.chain[height].MsgBlock }
+
+// Depth returns the number of confirmations of a transaction, which is 0 unless it is in the best chain.
+func (m *Market) Depth(txid chainhash.Hash) int {
+	if height, ok := m.confirmed[txid]; ok {
+		return int(m.Height()-height) + 1
+	}
+	return 0
+}
+
+// Coin returns an output of the best chain, which may be spent.
+func (m *Market) Coin(outpoint wire.OutPoint) (Coin, bool) {
+	coin, ok := m.coins[outpoint]
+	return coin, ok
+}
+
+// Received returns the outputs of the best chain that pay a script, spent or not, oldest first.
+func (m *Market) Received(script []byte) []Coin {
+	var coins []Coin
+	for _, b := range m.chain[1:] {
+		for i, tx := range b.Transactions {
+			for index, out := range tx.TxOut {
+				if slices.Equal(out.PkScript, script) {
+					coins = append(coins, m.coins[wire.OutPoint{Hash: b.ids[i], Index: uint32(index)}])
+				}
+			}
+		}
+	}
+	return coins
+}
+
+// Balance returns the sum of the unspent outputs of the best chain that pay a script.
+func (m *Market) Balance(script []byte) (sum bitcoin.Sat) {
+	for _, coin := range m.Received(script) {
+		if coin.SpentAt == 0 {
+			sum += coin.Value
+		}
+	}
+	return sum
+}
+
+// A Template describes a block. The zero value is an ordinary block.
+type Template struct {
+	// Coinbase holds the outputs of the coinbase. Without any, it pays the Subsidy to a stranger.
+	Coinbase []*wire.TxOut
+
+	// Txs come first in the block. They must be valid, but need not be standard or pay a fee.
+	Txs []*wire.MsgTx
+
+	// IgnoreMempool leaves out all other transactions.
+	IgnoreMempool bool
+}
+
+// Mine adds n blocks. Each takes the transactions of the mempool that pay [Fees.Clearing], alone or with a child.
+func (m *Market) Mine(n int) {
+	for range n {
+		m.mustMine(Template{})
+	}
+}
+
+// MineEmpty adds n blocks that take nothing from the mempool.
+func (m *Market) MineEmpty(n int) {
+	for range n {
+		m.mustMine(Template{IgnoreMempool: true})
+	}
+}
+
+// MineReward adds an ordinary block whose coinbase has these outputs, and returns the coinbase.
+func (m *Market) MineReward(outputs ...*wire.TxOut) *wire.MsgTx {
+	return m.mustMine(Template{Coinbase: outputs}).Transactions[0]
+}
+
+func (m *Market) mustMine(t Template) *wire.MsgBlock {
+	b, err := m.MineBlock(t)
+	if err != nil {
+		panic(fmt.Sprintf("market: the mempool holds an invalid transaction: %v", err))
+	}
+	return b
+}
+
+// MineBlock adds a block. If one of the template's transactions is invalid, it returns why and changes nothing.
+func (m *Market) MineBlock(t Template) (*wire.MsgBlock, error) {
+	b, err := m.extend(t)
+	if err != nil {
+		return nil, err
+	}
+	m.announce()
+	return b.MsgBlock, nil
+}
+
+// Reorg replaces the newest depth blocks by depth+1 blocks. The first of them holds txs, and the others are empty. The
+// transactions of the old blocks return to the mempool if they are still valid. If one of txs is invalid at its new
+// height, Reorg returns why and changes nothing.
+func (m *Market) Reorg(depth int, txs ...*wire.MsgTx) error {
+	if depth < 0 || depth > int(m.Height()) {
+		return errors.New("market: the reorganisation is deeper than the chain")
+	}
+	next := m.Fork()
+	next.pool = newMempool()
+	for range depth {
+		next.disconnect(next.chain[next.Height()])
+		next.chain = next.chain[:next.Height()]
+	}
+	for range depth + 1 {
+		if _, err := next.extend(Template{Txs: txs, IgnoreMempool: true}); err != nil {
+			return err
+		}
+		txs = nil
+	}
+	for _, b := range m.chain[len(m.chain)-depth:] {
+		for _, tx := range b.Transactions[1:] {
+			next.resurrect(tx)
+		}
+	}
+	for _, e := range m.pool.inOrder() {
+		next.resurrect(e.tx)
+	}
+	next.OnTip = m.OnTip
+	*m = *next
+	m.announce()
+	return nil
+}
+
+func (m *Market) announce() {
+	if m.OnTip != nil {
+		m.OnTip()
+	}
+}
+
+// extend adds a block without announcing it.
+func (m *Market) extend(t Template) (*block, error) {
+	b := &block{MsgBlock: new(wire.MsgBlock)}
+	coinbase := m.coinbase(t.Coinbase)
+	m.connect(b, coinbase, coinbase.TxHash())
+	room := int64(maxBlockWeight)
+	for _, tx := range t.Txs {
+		e, err := m.validate(tx, false)
+		if err == nil {
+			err = m.verify(e)
+		}
+		if err != nil {
+			m.disconnect(b)
+			return nil, err
+		}
+		m.connect(b, e.tx, e.id)
+		room -= 4 * e.size
+	}
+	m.pool.confirm(b.Transactions[1:], b.ids[1:])
+	if !t.IgnoreMempool {
+		m.fill(b, room)
+	}
+	m.seal(b)
+	m.chain, m.blocks[b.hash] = append(m.chain, b), b
+	return b, nil
+}
+
+// coinbase returns the coinbase of the next block.
+func (m *Market) coinbase(outputs []*wire.TxOut) *wire.MsgTx {
+	if len(outputs) == 0 {
+		outputs = []*wire.TxOut{Output(Script("miner"), Subsidy)}
+	}
+	*m.serial++
+	script, _ := txscript.NewScriptBuilder().AddInt64(int64(m.Height()) + 1).AddInt64(*m.serial).Script()
+	input := wire.NewTxIn(&wire.OutPoint{Index: wire.MaxPrevOutIndex}, script, nil)
+	return &wire.MsgTx{Version: 2, TxIn: []*wire.TxIn{input}, TxOut: outputs}
+}
+
+// connect appends a valid transaction to the block that will follow the tip, and updates the outputs.
+func (m *Market) connect(b *block, tx *wire.MsgTx, id chainhash.Hash) {
+	height, isCoinbase := m.Height()+1, len(b.Transactions) == 0
+	b.Transactions, b.ids = append(b.Transactions, tx), append(b.ids, id)
+	m.confirmed[id] = height
+	if !isCoinbase {
+		m.markSpent(tx, id, height)
+	}
+	for i, out := range tx.TxOut {
+		outpoint := wire.OutPoint{Hash: id, Index: uint32(i)}
+		m.coins[outpoint] = Coin{
+			OutPoint: outpoint, Value: bitcoin.Sat(out.Value), Script: out.PkScript,
+			Height: height, Coinbase: isCoinbase,
+		}
+	}
+}
+
+// disconnect undoes connect for all transactions of a block.
+func (m *Market) disconnect(b *block) {
+	for i, tx := range slices.Backward(b.Transactions) {
+		delete(m.confirmed, b.ids[i])
+		for index := range tx.TxOut {
+			delete(m.coins, wire.OutPoint{Hash: b.ids[i], Index: uint32(index)})
+		}
+		if i > 0 {
+			m.markSpent(tx, chainhash.Hash{}, 0)
+		}
+	}
+}
+
+func (m *Market) markSpent(tx *wire.MsgTx, by chainhash.Hash, at bitcoin.Height) {
+	for _, in := range tx.TxIn {
+		coin := m.coins[in.PreviousOutPoint]
+		coin.SpentBy, coin.SpentAt = by, at
+		m.coins[in.PreviousOutPoint] = coin
+	}
+}
+
+// seal gives a block its header, with the proof of work that regtest asks for.
+func (m *Market) seal(b *block) {
+	timestamp := FirstTime + int64(m.Height())*blockInterval
+	if m.cfg.Clock != nil {
+		timestamp = m.cfg.Clock()
+	}
+	b.Header = wire.BlockHeader{
+		Version:    4,
+		PrevBlock:  m.chain[m.Height()].hash,
+		MerkleRoot: blockchain.CalcMerkleRoot(btcutil.NewBlock(b.MsgBlock).Transactions(), false),
+		Timestamp:  time.Unix(max(timestamp, m.medianTime(m.Height())+1), 0),
+		Bits:       bitcoin.Regtest.Params().PowLimitBits,
+	}
+	target := blockchain.CompactToBig(b.Header.Bits)
+	for b.hash = b.BlockHash(); blockchain.HashToBig(&b.hash).Cmp(target) > 0; b.hash = b.BlockHash() {
+		b.Header.Nonce++
+	}
+}
+
+// medianTime returns the median timestamp of the eleven blocks up to a height (BIP 113).
+func (m *Market) medianTime(height bitcoin.Height) int64 {
+	var times []int64
+	for _, b := range m.chain[max(0, int(height)-10) : height+1] {
+		times = append(times, b.Header.Timestamp.Unix())
+	}
+	slices.Sort(times)
+	return times[len(times)/2]
+}

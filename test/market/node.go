@@ -1,0 +1,142 @@
+package market
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+// Errors of a [Node] itself.
+var (
+	ErrDown    = errors.New("connection refused")
+	ErrNoBlock = errors.New("block not found")
+)
+
+// A Node is one member's view of a market. It is honest and up to date unless a test sets its fields, which it may do
+// at any time.
+type Node struct {
+	// Market is what the node follows. To cut the node off or to let it invent blocks, set this to a [Market.Fork].
+	Market *Market
+
+	// Lag is the number of newest blocks that the node lacks without knowing it. It still shares the mempool.
+	Lag int
+
+	// Down makes every call fail with ErrDown. Syncing makes the node report that it is behind.
+	Down, Syncing bool
+
+	// NoEstimate makes the node report no fee rate. Otherwise it reports Estimate, unless that is 0.
+	NoEstimate bool
+	Estimate   bitcoin.SatPerKWU
+
+	// NoTRUC makes the node refuse transactions of version 3, as btcd does.
+	NoTRUC bool
+
+	// Swallows makes the node accept every transaction and relay none.
+	Swallows bool
+
+	// Tamper, if set, may change a copy of each block before the node returns it.
+	Tamper func(*wire.MsgBlock)
+
+	// OnSubmit, if set, sees each transaction that reaches the node, with the node's answer.
+	OnSubmit func(tx *wire.MsgTx, err error)
+
+	// Calls counts all calls, and Downloads those of Block.
+	Calls, Downloads int
+}
+
+var _ chain.Node = (*Node)(nil)
+
+// NewNode returns an honest node that follows the market.
+func (m *Market) NewNode() *Node { return &Node{Market: m} }
+
+func (n *Node) call() error {
+	n.Calls++
+	if n.Down {
+		return ErrDown
+	}
+	return nil
+}
+
+func (n *Node) height() bitcoin.Height { return bitcoin.Height(max(0, int(n.Market.Height())-n.Lag)) }
+
+// Status implements [chain.Node].
+func (n *Node) Status() (chain.NodeStatus, error) {
+	if err := n.call(); err != nil {
+		return chain.NodeStatus{}, err
+	}
+	status := chain.NodeStatus{
+		Height: n.height(), Hash: n.Market.chain[n.height()].hash, Synced: !n.Syncing, RelaysTRUC: !n.NoTRUC,
+	}
+	if fees := n.Market.fees; !n.NoEstimate {
+		status.FeeRate = cmp.Or(n.Estimate, max(fees.Estimate, fees.Floor))
+	}
+	return status, nil
+}
+
+// BlockHash implements [chain.Node].
+func (n *Node) BlockHash(height bitcoin.Height) (chainhash.Hash, error) {
+	if err := n.call(); err != nil {
+		return chainhash.Hash{}, err
+	}
+	if height > n.height() {
+		return chainhash.Hash{}, fmt.Errorf("%w: height %d is out of range", ErrNoBlock, height)
+	}
+	return n.Market.chain[height].hash, nil
+}
+
+// Block implements [chain.Node]. It also returns blocks that have left the best chain.
+func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
+	if err := n.call(); err != nil {
+		return nil, err
+	}
+	n.Downloads++
+	b := n.Market.blocks[hash]
+	switch {
+	case b == nil:
+		return nil, ErrNoBlock
+	case n.Tamper == nil:
+		return b.MsgBlock, nil
+	}
+	tampered := b.Copy()
+	n.Tamper(tampered)
+	return tampered, nil
+}
+
+// Unspent implements [chain.Node].
+func (n *Node) Unspent(outpoint wire.OutPoint) (chain.UTXO, bool, error) {
+	if err := n.call(); err != nil {
+		return chain.UTXO{}, false, err
+	}
+	coin, ok := n.Market.coins[outpoint]
+	if !ok || coin.Height > n.height() || coin.SpentAt != 0 && coin.SpentAt <= n.height() {
+		return chain.UTXO{}, false, nil
+	}
+	utxo := chain.UTXO{Value: coin.Value, Script: coin.Script, Height: coin.Height, Coinbase: coin.Coinbase}
+	if spender := n.Market.pool.spenders[outpoint]; spender != nil {
+		utxo.Spender = spender.id
+	}
+	return utxo, true, nil
+}
+
+// Submit implements [chain.Node]. See [Market.Submit].
+func (n *Node) Submit(tx *wire.MsgTx) error {
+	err := n.call()
+	switch {
+	case err != nil:
+		return err
+	case n.NoTRUC && tx.Version == trucVersion:
+		err = ErrVersion
+	case !n.Swallows:
+		err = n.Market.Submit(tx)
+	}
+	if n.OnSubmit != nil {
+		n.OnSubmit(tx, err)
+	}
+	return err
+}

@@ -1,0 +1,175 @@
+package market
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// The limits of Bitcoin Core's mempool. Sizes are in vB.
+const (
+	trucVersion      = 3
+	maxTRUCSize      = 10_000
+	maxTRUCChildSize = 1_000
+
+	minStrippedSize = 65
+	maxStandardSize = 100_000
+	maxClusterSize  = 101_000
+	maxClusterCount = 64
+)
+
+// anchorScript is the pay-to-anchor script, which anybody can spend (BIP 433).
+const anchorScript = "\x51\x02\x4e\x73"
+
+// Reasons why the mempool refuses a valid transaction. The texts are those of Bitcoin Core.
+var (
+	ErrVersion     = errors.New("version")
+	ErrSize        = errors.New("tx-size")
+	ErrOutput      = errors.New("scriptpubkey")
+	ErrDust        = errors.New("dust")
+	ErrBelowFloor  = errors.New("mempool min fee not met")
+	ErrReplacement = errors.New("insufficient fee")
+	ErrTRUC        = errors.New("TRUC-violation")
+	ErrCluster     = errors.New("too-large-cluster")
+)
+
+// Submit offers a transaction to the mempool, which keeps a copy. It returns nil if the transaction is accepted, or is
+// in the mempool or the best chain already. Any other result wraps one of this package's errors.
+func (m *Market) Submit(tx *wire.MsgTx) error { return m.accept(tx, m.fees.Floor) }
+
+// SubmitPackage offers a parent together with a child that pays for it (CPFP). The parent may be below the floor.
+func (m *Market) SubmitPackage(parent, child *wire.MsgTx) error {
+	before := m.pool.clone()
+	err := m.accept(parent, 0)
+	if err == nil {
+		err = m.Submit(child)
+	}
+	if e := m.pool.entries[child.TxHash()]; err == nil && e != nil && !m.pool.withAncestors(e).pays(m.fees.Floor) {
+		err = ErrBelowFloor
+	}
+	if err != nil {
+		m.pool = before
+	}
+	return err
+}
+
+// accept adds a transaction that pays at least a fee rate, and removes what it replaces.
+func (m *Market) accept(tx *wire.MsgTx, floor bitcoin.SatPerKWU) error {
+	if id := tx.TxHash(); m.InMempool(id) || m.Depth(id) > 0 {
+		return nil
+	}
+	if err := CheckStandard(tx); err != nil {
+		return err
+	}
+	e, err := m.validate(tx, true)
+	if err != nil {
+		return err
+	}
+	if !(family{e}).pays(floor) {
+		return fmt.Errorf("%w, %d < %d", ErrBelowFloor, e.fee, feeFor(floor, e.size))
+	}
+	siblings, err := m.checkTRUC(e)
+	if err != nil {
+		return err
+	}
+	rivals := m.pool.conflicts(tx).with(siblings...)
+	replaced := m.pool.withDescendants(rivals...)
+	if err := errors.Join(m.checkReplacement(e, rivals, replaced), m.checkCluster(e, replaced)); err != nil {
+		return err
+	}
+	if err := m.verify(e); err != nil {
+		return err
+	}
+	m.pool.remove(replaced...)
+	m.pool.add(e)
+	return nil
+}
+
+// CheckStandard returns an error if nodes refuse a transaction for its version, its size or one of its outputs.
+func CheckStandard(tx *wire.MsgTx) error {
+	switch size := Size(tx); {
+	case tx.Version < 1 || tx.Version > trucVersion:
+		return ErrVersion
+	case size > maxStandardSize || tx.SerializeSizeStripped() < minStrippedSize:
+		return fmt.Errorf("%w: %d vB", ErrSize, size)
+	case tx.Version == trucVersion && size > maxTRUCSize:
+		return fmt.Errorf("%w: %d vB is too large", ErrTRUC, size)
+	}
+	for i, out := range tx.TxOut {
+		dust, ok := dustLimit(out.PkScript)
+		switch {
+		case !ok:
+			return fmt.Errorf("%w: output %d", ErrOutput, i)
+		case out.Value < dust:
+			return fmt.Errorf("%w: output %d has %d sat, and needs %d", ErrDust, i, out.Value, dust)
+		}
+	}
+	return nil
+}
+
+// dustLimit returns the smallest standard amount for a script, or false if the script is not standard. It does not use
+// bitcoin.DustLimit, which is among the things that the market tests.
+func dustLimit(script []byte) (int64, bool) {
+	const dustRate, witnessInput, legacyInput = 3, 67, 148
+	size := int64(8 + 1 + len(script))
+	switch {
+	case len(script) > 0 && script[0] == txscript.OP_RETURN:
+		return 0, true
+	case txscript.IsWitnessProgram(script):
+		return dustRate * (size + witnessInput), script[0] != txscript.OP_0 || len(script) == 22 || len(script) == 34
+	}
+	return dustRate * (size + legacyInput), txscript.GetScriptClass(script) != txscript.NonStandardTy
+}
+
+// checkTRUC checks the topology of BIP 431. It returns the sibling that the entry would have to evict, if there is one.
+func (m *Market) checkTRUC(e *entry) (family, error) {
+	isTRUC, parents := e.tx.Version == trucVersion, m.pool.parents(e)
+	switch {
+	case slices.ContainsFunc(parents, func(p *entry) bool { return (p.tx.Version == trucVersion) != isTRUC }):
+		return nil, fmt.Errorf("%w: only one of parent and child has version 3", ErrTRUC)
+	case !isTRUC || len(parents) == 0:
+		return nil, nil
+	case len(m.pool.withAncestors(e)) > 2:
+		return nil, fmt.Errorf("%w: too many ancestors", ErrTRUC)
+	case e.size > maxTRUCChildSize:
+		return nil, fmt.Errorf("%w: a child of %d vB is too large", ErrTRUC, e.size)
+	}
+	return m.pool.children(parents[0]), nil
+}
+
+// checkReplacement checks that an entry pays a higher rate than its rivals, and pays for its own relay on top of all
+// that it replaces (BIP 125).
+func (m *Market) checkReplacement(e *entry, rivals, replaced family) error {
+	if len(rivals) == 0 {
+		return nil
+	}
+	if slices.ContainsFunc(m.pool.withAncestors(e), func(a *entry) bool { return slices.Contains(replaced, a) }) {
+		return fmt.Errorf("%w-spends-conflicting-tx", ErrInvalid)
+	}
+	for _, rival := range rivals {
+		if int64(e.fee)*rival.size <= int64(rival.fee)*e.size {
+			return fmt.Errorf("%w, rejecting replacement: no higher rate than %v", ErrReplacement, rival.id)
+		}
+	}
+	if needed := replaced.fee() + feeFor(m.fees.increment(), e.size); e.fee < needed {
+		return fmt.Errorf("%w, rejecting replacement: %d < %d", ErrReplacement, e.fee, needed)
+	}
+	return nil
+}
+
+// checkCluster limits the connected transactions that remain with an entry.
+func (m *Market) checkCluster(e *entry, replaced family) error {
+	cluster := family{e}.closure(func(member *entry) family {
+		neighbours := m.pool.parents(member).with(m.pool.children(member)...)
+		return slices.DeleteFunc(neighbours, func(n *entry) bool { return slices.Contains(replaced, n) })
+	})
+	if len(cluster) > maxClusterCount || cluster.size() > maxClusterSize {
+		return ErrCluster
+	}
+	return nil
+}
