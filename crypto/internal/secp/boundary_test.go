@@ -220,6 +220,8 @@ func TestNoSecretKeyIsGivenToBtcec(t *testing.T) {
 			return err
 		case d.IsDir() && path != "." && (strings.HasPrefix(d.Name(), ".") || isTestHelper(d.Name())):
 			return fs.SkipDir
+		case path == "examples": // Their keys belong to the users of an application, not to a member.
+			return fs.SkipDir
 		case d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil
 		}
