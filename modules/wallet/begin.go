@@ -1,0 +1,150 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// MaxUnconfirmed is the number of unconfirmed payments of one owner at which Begin refuses another.
+	MaxUnconfirmed = 256
+
+	// MaxAttempts is the largest number of attempts of a payment. Fee bumps stop at half of that, which leaves room to
+	// cancel or rebuild the payment.
+	MaxAttempts = 256
+)
+
+// Errors of Begin and AddAttempt, apart from the errors for a bad attempt.
+var (
+	ErrUnknownOwner    = errors.New("wallet: unknown owner")
+	ErrUnknownPayment  = errors.New("wallet: unknown payment")
+	ErrTooManyPayments = errors.New("wallet: too many unconfirmed payments")
+	ErrTooManyAttempts = errors.New("wallet: too many attempts")
+	ErrState           = errors.New("wallet: the payment is not in a state that allows this")
+)
+
+// NewAttempt returns an unsigned transaction that signals replaceability and has the version in force for its weight.
+// The caller adds Change and Note, and may still change the amounts, since they do not affect the weight.
+func (m *Module) NewAttempt(inputs []Input, outputs []*wire.TxOut) Attempt {
+	tx := &wire.MsgTx{TxOut: outputs}
+	for _, in := range inputs {
+		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: in.OutPoint, Sequence: Sequence})
+	}
+	tx.Version = m.Version(bitcoin.SignedWeight(tx))
+	return Attempt{Tx: tx, Inputs: inputs}
+}
+
+// Version returns the transaction version for an attempt of this weight. It is 3 (TRUC), unless too few members can
+// relay that version or the weight exceeds MaxTRUCWeight. Then it is 2.
+func (m *Module) Version(weight bitcoin.Weight) int32 {
+	if m.chain.RelaysTRUC() && weight <= MaxTRUCWeight {
+		return 3
+	}
+	return 2
+}
+
+// CanBegin returns why Begin would refuse every payment on these terms, or nil. The error wraps ErrUnknownOwner,
+// ErrNoFeeRate, ErrUnknownSpend or ErrTooManyPayments.
+func (m *Module) CanBegin(terms Terms) error {
+	if m.owners[terms.Owner] == nil {
+		return fmt.Errorf("%w %q", ErrUnknownOwner, terms.Owner)
+	}
+	if _, err := m.Quote(); err != nil {
+		return err
+	}
+	if err := m.checkUnknownSpends(); err != nil && !terms.Exempt {
+		return err
+	}
+	if m.unconfirmedOf[terms.Owner] >= MaxUnconfirmed {
+		return fmt.Errorf("%w: %s has %d, so one must confirm first", ErrTooManyPayments, terms.Owner, MaxUnconfirmed)
+	}
+	return nil
+}
+
+// CheckBegin returns the error that Begin would return.
+func (m *Module) CheckBegin(terms Terms, first Attempt) error {
+	_, err := m.checkBegin(terms, first)
+	return err
+}
+
+// Begin opens a payment and reserves the inputs of its first attempt. From now on the attempt counts as signed and
+// broadcast, so the owner must call Begin only because of a decision. An error changes nothing.
+func (m *Module) Begin(env module.Env, terms Terms, first Attempt) (PaymentID, error) {
+	p, err := m.checkBegin(terms, first)
+	if err != nil {
+		return 0, err
+	}
+	m.lastID++
+	p.ID = m.lastID
+	m.add(env, p, first)
+	return p.ID, nil
+}
+
+// checkBegin returns the new payment, without its number and its attempt.
+func (m *Module) checkBegin(terms Terms, first Attempt) (Payment, error) {
+	if err := m.CanBegin(terms); err != nil {
+		return Payment{}, err
+	}
+	if terms.Conflict == (wire.OutPoint{}) {
+		terms.Conflict = m.deepest(first.Inputs)
+	}
+	p := Payment{Terms: terms}
+	return p, m.checkAttempt(p, first)
+}
+
+// deepest returns the first of the federation's inputs that has the lowest height. It is the least likely to be
+// removed by a reorganisation.
+func (m *Module) deepest(inputs []Input) (deepest wire.OutPoint) {
+	lowest := ^bitcoin.Height(0)
+	for _, in := range inputs {
+		if output, ok := m.chain.Output(in.OutPoint); ok && !in.IsForeign() && output.Height < lowest {
+			deepest, lowest = in.OutPoint, output.Height
+		}
+	}
+	return deepest
+}
+
+// CheckAddAttempt returns the error that AddAttempt would return.
+func (m *Module) CheckAddAttempt(owner string, id PaymentID, next Attempt) error {
+	p, ok := m.Payment(id)
+	switch {
+	case !ok || p.Owner != owner:
+		return fmt.Errorf("%w %d", ErrUnknownPayment, id)
+	case p.State != Pending && p.State != Broken:
+		return fmt.Errorf("%w: payment %d is %v", ErrState, id, p.State)
+	}
+	return m.checkAttempt(p, next)
+}
+
+// AddAttempt adds an attempt to a pending or broken payment of this owner, for example to cancel the payment. The
+// attempt must spend the conflict input, and it may have other payees. Any earlier attempt can still confirm in its
+// place. An error changes nothing.
+func (m *Module) AddAttempt(env module.Env, owner string, id PaymentID, next Attempt) error {
+	if err := m.CheckAddAttempt(owner, id, next); err != nil {
+		return err
+	}
+	p, _ := m.Payment(id)
+	m.add(env, p, next)
+	return nil
+}
+
+// add appends an attempt that has passed checkAttempt, and returns the changed payment.
+func (m *Module) add(env module.Env, p Payment, a Attempt) Payment {
+	a.TxID, a.Since = a.Tx.TxHash(), m.chain.MaxHeight()
+	a = a.clone()
+	for _, watch := range a.Change {
+		m.chain.WatchScript(watch)
+	}
+	m.attempts.Set(attemptKey(p.ID, len(p.Attempts)), a)
+	m.reserve(p.ID, a)
+	p.Attempts, p.State = append(slices.Clip(p.Attempts), a), Pending
+	m.put(p)
+	env.Emit(AttemptAdded{Payment: p})
+	return p
+}

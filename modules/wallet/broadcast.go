@@ -1,0 +1,72 @@
+package wallet
+
+import (
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxSubmissions is the number of transactions that one job sends to the node.
+const maxSubmissions = 32
+
+// A Broadcast is what this member's own node has answered about a payment. It never enters the log.
+type Broadcast struct {
+	// Sent is the txid that the node has last answered about, or zero. Refusal is the node's error, or nil.
+	Sent    chainhash.Hash
+	Refusal error
+
+	// Accepted is the txid that the node has last accepted, or zero. The node may have evicted it since.
+	Accepted chainhash.Hash
+}
+
+// A submission is one transaction for the node, and later the node's answer.
+type submission struct {
+	payment PaymentID
+	txid    chainhash.Hash
+	tx      *wire.MsgTx
+	refusal error
+}
+
+// resend has the signed attempt sent to the node without waiting for a block.
+func (g *progress) resend() { g.sentAt = chainhash.Hash{} }
+
+// startBroadcast sends the newest signed attempt of each pending payment to the node, once for each tip.
+func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
+	_, tip := r.module.chain.Tip()
+	isReady := len(unconfirmed) > 0 && r.cfg.Chain.Ready() == nil
+	var batch []submission
+	for _, p := range unconfirmed {
+		switch g := r.progressOf(p); {
+		case !isReady: // A node that comes back may have lost its mempool.
+			g.resend()
+		case !r.isBroadcasting && len(batch) < maxSubmissions && p.State == Pending && g.signed >= 0 && g.sentAt != tip:
+			g.sentAt = tip
+			batch = append(batch, submission{payment: p.ID, txid: p.Attempts[g.signed].TxID, tx: r.assemble(p, g.signed)})
+		}
+	}
+	if len(batch) == 0 {
+		return
+	}
+	r.isBroadcasting = true
+	node := r.cfg.Node
+	fx.Work = append(fx.Work, protocols.Job{ID: "broadcast", Run: func() any {
+		for i := range batch {
+			batch[i].refusal = node.Submit(batch[i].tx)
+		}
+		return batch
+	}})
+}
+
+func (r *Reactor) handleAnswers(batch []submission) {
+	r.isBroadcasting = false
+	for _, s := range batch {
+		if g := r.progress[s.payment]; g != nil {
+			g.Sent, g.Refusal = s.txid, s.refusal
+			if s.refusal == nil {
+				g.Accepted = s.txid
+			}
+		}
+	}
+}

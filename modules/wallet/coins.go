@@ -1,0 +1,119 @@
+package wallet
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/keys"
+)
+
+const (
+	// DepositDepth is the depth in blocks from which a coin of a stranger's transaction is spent.
+	DepositDepth = 6
+
+	// FinalDepth is the depth in blocks that no reorganisation reaches. A coinbase is spent from this depth, too.
+	FinalDepth = chain.FinalDepth
+
+	// SweepFactor tells which coins are worth sweeping: those that are worth this many times the fee of their input.
+	SweepFactor = 10
+)
+
+// Spendable returns the coins of an owner that a new attempt may spend and that are worth the fee of their input.
+// Coins at older keys come first, then larger coins. Its time grows with the number of the owner's coins, so call it
+// only when there is something to pay and the Revision has changed.
+func (m *Module) Spendable(owner string) []chain.Output {
+	rate, _ := m.chain.FeeRate()
+	rank := make(map[[33]byte]int)
+	for i, key := range m.chain.TreasuryKeys() {
+		rank[key] = i
+	}
+	var coins []chain.Output
+	for coin := range m.chain.Unspent(owner) {
+		if _, isLive := rank[coin.Key]; isLive && coin.Value > bitcoin.InputFee(rate) && m.IsFree(coin) {
+			coins = append(coins, coin)
+		}
+	}
+	slices.SortFunc(coins, func(a, b chain.Output) int {
+		return cmp.Or(cmp.Compare(rank[a.Key], rank[b.Key]), cmp.Compare(b.Value, a.Value),
+			bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint))
+	})
+	return coins
+}
+
+// IsFree reports whether a coin is unspent, unreserved and mature.
+func (m *Module) IsFree(coin chain.Output) bool {
+	return coin.SpentAt == 0 && m.reserved[coin.OutPoint] == 0 && m.IsMature(coin)
+}
+
+// IsMature reports whether a coin is deep enough to be spent. A coinbase needs FinalDepth. An output of an attempt
+// needs one block, unless a stranger has an input in that attempt and so could replace it. The rest needs DepositDepth.
+func (m *Module) IsMature(coin chain.Output) bool {
+	depth := m.chain.Depth(coin.Height)
+	if coin.Coinbase {
+		return depth >= FinalDepth
+	}
+	if depth >= DepositDepth {
+		return true
+	}
+	p, ok := m.Payment(m.mined[coin.OutPoint.Hash])
+	return ok && !slices.ContainsFunc(p.Mined().Inputs, Input.IsForeign)
+}
+
+// ReservedBy returns the open payment that has a coin as an input of any of its attempts.
+func (m *Module) ReservedBy(outpoint wire.OutPoint) (Payment, bool) {
+	return m.Payment(m.reserved[outpoint])
+}
+
+// Input returns the input that spends a coin whose script follows from its key and path alone (BIP 86). The owner of a
+// coin with a script path fills in the tweaks itself. The error wraps ErrInput.
+func (m *Module) Input(coin chain.Output) (Input, error) {
+	key, ok := m.chain.Key(coin.Key)
+	if !ok {
+		return Input{}, fmt.Errorf("%w: %v is not at a live key", ErrInput, coin.OutPoint)
+	}
+	derived, err := key.Derive(coin.Path)
+	if err != nil || !slices.Equal(derived.Script, coin.Script) {
+		return Input{}, fmt.Errorf("%w: the script of %v does not follow from its path", ErrInput, coin.OutPoint)
+	}
+	return Input{coin.OutPoint, coin.Value, coin.Script, coin.Key, derived.Tweaks, derived.XOnly}, nil
+}
+
+// Remaining returns the inputs of an attempt that are unspent coins of the federation at present.
+func (m *Module) Remaining(a Attempt) []Input {
+	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool { return !m.isUnspent(in.OutPoint) })
+}
+
+func (m *Module) isUnspent(outpoint wire.OutPoint) bool {
+	output, ok := m.chain.Output(outpoint)
+	return ok && output.SpentAt == 0
+}
+
+// InUse implements keys.User. A key is in use while an open payment spends from it or has change at it. It is also
+// in use while a reorganisation can take back a spend that paid it, since the ledger could not undo a write-off then.
+func (m *Module) InUse(key keys.Key) error {
+	if key.Kind != keys.Treasury {
+		return nil
+	}
+	public := [33]byte(key.Public)
+	for p := range m.Payments() {
+		for _, a := range p.Attempts {
+			if slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.Key == public }) ||
+				slices.ContainsFunc(a.Change, func(w chain.Watch) bool { return w.Key == public }) {
+				return fmt.Errorf("payment %d has not ended", p.ID)
+			}
+		}
+	}
+	for _, owner := range m.accounts() {
+		for coin := range m.chain.Unspent(owner) {
+			if coin.Key == public && m.countStored(coin) > 0 {
+				return fmt.Errorf("the spend that created %v is not yet %d blocks deep", coin.OutPoint, FinalDepth)
+			}
+		}
+	}
+	return nil
+}

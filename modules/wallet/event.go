@@ -1,0 +1,28 @@
+package wallet
+
+import "github.com/frostfed/frostfed/protocols/module"
+
+// AttemptAdded is emitted when a payment begins, and for each further attempt. The attempt is Payment.Newest().
+type AttemptAdded struct{ Payment Payment }
+
+// StateChanged is emitted when a block, a reorganisation or an operator changes the state of a payment.
+type StateChanged struct{ Payment Payment }
+
+// Booked is emitted for each entry of the ledger, when the block with its transaction is connected.
+type Booked struct{ Entry Entry }
+
+// Unbooked is emitted when a reorganisation takes back an entry. The same ID can be booked again later.
+type Unbooked struct{ Entry Entry }
+
+// PauseChanged is emitted when a member pauses, changes its reason, or ends its pause.
+type PauseChanged struct {
+	Member module.MemberID
+	Paused bool
+	Reason string
+}
+
+// UnknownSpendSeen is emitted when a transaction that the state does not know has spent coins. All members pause.
+type UnknownSpendSeen struct{ Spend UnknownSpend }
+
+// Resumed is emitted when operators have ended the pause after an unknown spend.
+type Resumed struct{}

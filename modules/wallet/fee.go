@@ -1,0 +1,95 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// BumpAge is the age in blocks at which an unconfirmed attempt is due for a fee bump.
+const BumpAge = 2
+
+// maxPinWeight is the weight of the largest child that a payee can attach to a TRUC transaction (BIP 431).
+const maxPinWeight bitcoin.Weight = 4 * 1000
+
+// Errors of quotes.
+var (
+	ErrNoFeeRate = errors.New("wallet: too few members have reported a fee rate")
+	ErrAtLimit   = errors.New("wallet: the fee is at its limit")
+)
+
+// A Quote tells an owner what fee an attempt pays. The fee depends on the weight and may change which inputs the owner
+// needs, so the owner calls Fee while it builds the attempt.
+type Quote struct {
+	// Rate is the state's fee rate, and Max is its fee_max.
+	Rate, Max bitcoin.SatPerKWU
+
+	// replacedFee and replacedWeight describe the attempt to replace. They are 0 if there is none.
+	replacedFee    bitcoin.Sat
+	replacedWeight bitcoin.Weight
+
+	isBump bool
+}
+
+// Quote returns the quote for a first attempt: the state's fee rate, within the budget. The error is ErrNoFeeRate.
+func (m *Module) Quote() (Quote, error) {
+	rate, ok := m.chain.FeeRate()
+	if !ok {
+		return Quote{}, ErrNoFeeRate
+	}
+	return Quote{Rate: rate, Max: m.chain.FeeMax()}, nil
+}
+
+// QuoteReplacement returns the quote for an attempt that is given to AddAttempt. It pays the state's fee rate, and
+// enough to replace the newest attempt in a mempool as far as the budget allows. The error is ErrNoFeeRate.
+func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
+	quote, err := m.Quote()
+	quote.replacedFee, quote.replacedWeight = p.Newest().Fee(), p.Newest().Weight()
+	return quote, err
+}
+
+// Fee returns the fee of an attempt with this weight. budget is the most that the owner will pay, such as all that the
+// inputs can spare. Pass bitcoin.MaxMoney to learn the fee that the market asks; fee_max applies in any case.
+//
+// The error wraps ErrAtLimit and names the limit if nodes would not relay the attempt at any fee within the limits.
+//
+// If the change would then be dust, the owner may leave out that output and add its value to the fee.
+func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, error) {
+	fee := max(q.Rate.Fee(weight), q.replacementFee(weight))
+	limit, name := budget, "the budget"
+	if most := q.Max.Fee(weight); most < limit {
+		limit, name = most, "fee_max"
+	}
+	if q.isBump {
+		fee = max(fee, q.replacedFee+q.replacedFee/2)
+		if ceiling := q.Rate.Fee(2*weight + maxPinWeight); ceiling < limit {
+			limit, name = ceiling, "the ceiling"
+		}
+	}
+	if least := q.leastFee(weight); limit < least {
+		return 0, fmt.Errorf("%w: %s allows %v, and nodes ask for %v", ErrAtLimit, name, max(limit, 0), least)
+	}
+	return min(max(fee, q.leastFee(weight)), limit), nil
+}
+
+// leastFee returns the fee below which an attempt is useless.
+func (q Quote) leastFee(weight bitcoin.Weight) bitcoin.Sat {
+	if q.isBump {
+		return max(q.replacementFee(weight), bitcoin.LowestFeeRate.Fee(weight))
+	}
+	return bitcoin.LowestFeeRate.Fee(weight)
+}
+
+// replacementFee returns the lowest fee at which nodes accept a replacement. It pays for its own relay on top of the
+// replaced fee, and it has a higher fee rate, which matters if it has added inputs (BIP 125).
+func (q Quote) replacementFee(weight bitcoin.Weight) bitcoin.Sat {
+	if q.replacedWeight == 0 {
+		return 0
+	}
+	size := bitcoin.Sat(q.replacedWeight.VBytes())
+	increment := bitcoin.SatPerKWU(q.replacedFee * 250 / size).Increment()
+	// The fee of a foreign transaction can be anything. The bound keeps the product from overflowing.
+	sameRate := min(q.replacedFee, bitcoin.MaxFeeRate.Fee(q.replacedWeight)) * bitcoin.Sat(weight.VBytes()) / size
+	return max(q.replacedFee+increment.Fee(weight), sameRate+1)
+}

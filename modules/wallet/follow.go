@@ -1,0 +1,243 @@
+package wallet
+
+import (
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxAncestry bounds the ancestry of a payment. Without a link the wallet may fail to see that an orphaned payment is
+// dead, and operators must abandon the payment. That is never unsafe.
+const maxAncestry = 2048
+
+// A link says that a missing coin can return only if a certain transaction spends a certain output.
+type link struct {
+	outpoint wire.OutPoint
+	spender  chainhash.Hash
+}
+
+// An observer is the wallet as a chain.Observer. It keeps these methods out of the wallet's API.
+type observer struct{ *Module }
+
+// Connected books a block, and changes the payments that it concerns. Its time depends on the block and on the
+// unconfirmed payments alone.
+func (m observer) Connected(env module.Env, b *chain.Block) {
+	for _, tx := range b.Txs {
+		m.connect(env, b, tx)
+	}
+	if b.Height >= FinalDepth {
+		m.finalize(env, b.Height+1-FinalDepth)
+	}
+	m.outflow = slices.DeleteFunc(m.outflow, func(block blockOutflow) bool {
+		return block.height+OutflowBlocks <= m.chain.MaxHeight()
+	})
+	m.review(env)
+}
+
+// connect finds out why a transaction spends from each account, and books it.
+func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
+	var spends []spend
+	isUnknown := false
+	for _, coin := range tx.Spends {
+		owner := m.owners[coin.Owner]
+		if owner == nil || slices.ContainsFunc(spends, func(s spend) bool { return s.account == coin.Owner }) {
+			continue
+		}
+		if p, ok := m.findAttempt(coin.Owner, tx); ok {
+			spends = append(spends, m.confirm(env, p, b.Height))
+			continue
+		}
+		explanation, ok := owner.Spent(env, b, tx)
+		if !ok {
+			explanation, isUnknown = Explanation{Memo: Memo{Kind: KindUnknown}}, true
+		}
+		spends = append(spends, spend{
+			account: coin.Owner, memos: []Memo{explanation.Memo}, fee: explanation.Fee,
+			isChange: func([]byte) bool { return true },
+		})
+	}
+	m.book(env, b, tx, spends)
+	if isUnknown {
+		m.noteUnknownSpend(env, UnknownSpend{tx.ID, b.Height})
+	}
+}
+
+// findAttempt returns the payment of an owner that has a transaction as an attempt, with MinedIndex set.
+func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
+	for _, coin := range tx.Spends {
+		if p, ok := m.ReservedBy(coin.OutPoint); ok && p.Conflict == coin.OutPoint && p.Owner == owner {
+			for i, a := range slices.Backward(p.Attempts) {
+				if a.TxID == tx.ID {
+					p.MinedIndex = i
+					return p, true
+				}
+			}
+		}
+	}
+	return Payment{}, false
+}
+
+// confirm records that p.Mined() is in the newest block.
+func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend {
+	p.State, p.Height, p.ancestry = Confirmed, height, nil
+	m.put(p)
+	env.Emit(StateChanged{Payment: p})
+	mined, owner := p.Mined(), m.owners[p.Owner]
+	if !p.Exempt {
+		m.addOutflow(height, mined.Cost())
+	}
+	memos := owner.Describe(p)
+	if len(memos) == 0 {
+		memos = []Memo{{Kind: KindPayment}}
+	}
+	owner.Confirmed(env, p)
+	return spend{account: p.Owner, payment: p.ID, memos: memos, fee: mined.Fee(), isChange: mined.IsChange}
+}
+
+// finalize ends the payments of the block that has become FinalDepth deep.
+func (m *Module) finalize(env module.Env, height bitcoin.Height) {
+	for _, id := range slices.Clone(m.inBlock[height]) {
+		if p, _ := m.Payment(id); p.State == Confirmed {
+			m.end(env, p, Settled)
+		} else {
+			m.end(env, p, Dead)
+		}
+	}
+	for key := range m.booked.Prefix(heightKey(height)) {
+		m.booked.Delete(key)
+	}
+}
+
+// end forgets a payment, releases its inputs and tells its owner.
+func (m *Module) end(env module.Env, p Payment, result State) {
+	m.unlist(p)
+	m.payments.Delete(p.ID.key())
+	for i, a := range p.Attempts {
+		m.attempts.Delete(attemptKey(p.ID, i))
+		for _, in := range a.Inputs {
+			if m.reserved[in.OutPoint] == p.ID {
+				delete(m.reserved, in.OutPoint)
+			}
+		}
+	}
+	m.revision++
+	p.State, p.ancestry = result, nil
+	env.Emit(StateChanged{Payment: p})
+	m.owners[p.Owner].Ended(env, p)
+}
+
+// Disconnected undoes Connected, except that an unknown spend is not forgotten: its signatures still exist.
+func (m observer) Disconnected(env module.Env, b *chain.Block) {
+	for _, id := range slices.Backward(slices.Clone(m.inBlock[b.Height])) {
+		was, _ := m.Payment(id)
+		p := was
+		p.State, p.Height = m.assess(p)
+		p.MinedIndex = 0
+		m.put(p)
+		env.Emit(StateChanged{Payment: p})
+		if was.State == Confirmed {
+			m.owners[p.Owner].Unconfirmed(env, was)
+		}
+	}
+	for _, tx := range slices.Backward(b.Txs) {
+		m.unbook(env, b, tx)
+	}
+	m.outflow = slices.DeleteFunc(m.outflow, func(block blockOutflow) bool { return block.height >= b.Height })
+	for _, p := range m.Unconfirmed("") {
+		if _, exists := m.chain.Output(p.Conflict); !exists {
+			m.traceAncestry(p, b)
+		}
+	}
+	m.review(env)
+}
+
+// traceAncestry adds the inputs of each transaction of a disconnected block from which the conflict input descends.
+func (m *Module) traceAncestry(p Payment, b *chain.Block) {
+	ancestors := map[chainhash.Hash]bool{p.Conflict.Hash: true}
+	traced := make(map[chainhash.Hash]bool)
+	for _, l := range p.ancestry {
+		ancestors[l.outpoint.Hash], traced[l.spender] = true, true
+	}
+	ancestry := slices.Clip(p.ancestry)
+	for _, tx := range slices.Backward(b.Txs) {
+		if ancestors[tx.ID] && !traced[tx.ID] {
+			for _, coin := range tx.Spends {
+				ancestry, ancestors[coin.OutPoint.Hash] = append(ancestry, link{coin.OutPoint, tx.ID}), true
+			}
+		}
+	}
+	if len(ancestry) > len(p.ancestry) {
+		p.ancestry = ancestry[:min(len(ancestry), maxAncestry)]
+		m.put(p)
+	}
+}
+
+// Imported books an output of an earlier block as a deposit.
+func (m observer) Imported(env module.Env, coin chain.Output) {
+	if m.owners[coin.Owner] != nil {
+		entry := deposit(coin, 0)
+		if n := m.countStored(coin); n > 0 {
+			m.booked.Set(entryKey(coin.Height, entry.TxID, n), entry)
+		}
+		env.Emit(Booked{Entry: entry})
+	}
+	m.review(env)
+}
+
+// Forgotten writes off the coins at a retired key.
+func (m observer) Forgotten(env module.Env, coins []chain.Output) {
+	height, _ := m.chain.Tip()
+	for _, coin := range coins {
+		if m.owners[coin.Owner] != nil {
+			env.Emit(Booked{Entry: Entry{
+				ID: coin.OutPoint.String() + "/" + KindWriteOff, TxID: coin.OutPoint.Hash, Height: height,
+				Account: coin.Owner, Kind: KindWriteOff, Out: coin.Value, Script: coin.Script,
+			}})
+		}
+	}
+	m.revision++
+}
+
+// review brings the state of each unconfirmed payment up to date.
+func (m *Module) review(env module.Env) {
+	m.revision++
+	for _, p := range m.Unconfirmed("") {
+		state, height := m.assess(p)
+		if state == p.State {
+			continue
+		}
+		if state == Pending || state == Broken {
+			p.ancestry = nil
+		}
+		p.State, p.Height = state, height
+		m.put(p)
+		env.Emit(StateChanged{Payment: p})
+	}
+}
+
+// assess returns the state and the height of a payment that has no attempt in a block.
+func (m *Module) assess(p Payment) (State, bitcoin.Height) {
+	conflict, exists := m.chain.Output(p.Conflict)
+	if exists && conflict.SpentAt != 0 {
+		return Conflicted, conflict.SpentAt
+	}
+	if !exists {
+		for _, l := range p.ancestry {
+			if coin, ok := m.chain.Output(l.outpoint); ok && coin.SpentAt != 0 && coin.SpentBy != l.spender {
+				return Conflicted, coin.SpentAt
+			}
+		}
+		return Orphaned, 0
+	}
+	for _, in := range p.Newest().Inputs {
+		if !in.IsForeign() && !m.isUnspent(in.OutPoint) {
+			return Broken, 0
+		}
+	}
+	return Pending, 0
+}

@@ -1,0 +1,216 @@
+package wallet
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The kinds of entries that the wallet books itself. Owners name their own kinds in memos.
+const (
+	KindDeposit  = "deposit"         // an output that is not change, including an imported output
+	KindMining   = "mining_reward"   // an output of a coinbase
+	KindPayment  = "payment"         // an attempt that its owner does not describe
+	KindUnknown  = "unknown_spend"   // a spend that nobody expected
+	KindWriteOff = "write_off"       // a coin that was not worth sweeping when its key was retired
+	KindOpening  = "opening_balance" // see Module.OpeningEntries
+)
+
+// OutflowBlocks is the number of blocks for which a confirmed payment is part of the Outflow: about a day.
+const OutflowBlocks = 144
+
+// maxText is the size in bytes at which the texts of a memo are cut.
+const maxText = 255
+
+// An Entry is one movement of money in one account. Change is neither income nor spending, so a sweep has only a fee.
+// For each account, the sum of In - Out - Fee over all booked entries is the sum of its unspent outputs.
+type Entry struct {
+	// ID is unique among the booked entries. It is the outpoint of a deposit, and "txid/account/n" for a spend.
+	ID string
+
+	TxID   chainhash.Hash
+	Height bitcoin.Height
+
+	// Time is the timestamp of the block in Unix seconds. It is 0 for an import, a write-off and an opening balance.
+	Time int64
+
+	// Account is the name of the owner.
+	Account string
+	Kind    string
+
+	// In, Out and Fee are never negative. The first entry of a transaction has its whole fee.
+	In, Out, Fee bitcoin.Sat
+
+	// Script is the scriptPubKey that a deposit paid.
+	Script []byte
+
+	// Payment is 0 unless the transaction is an attempt. The other fields are from the owner's Memo.
+	Payment   PaymentID
+	Reference string
+	Request   module.RequestID
+	Approvers []module.MemberID
+}
+
+// Net returns by how much the entry changes the balance of its account.
+func (e Entry) Net() bitcoin.Sat { return e.In - e.Out - e.Fee }
+
+// Balance returns the sum of an owner's unspent outputs, whether they are reserved and mature or not.
+func (m *Module) Balance(owner string) (balance bitcoin.Sat) {
+	for coin := range m.chain.Unspent(owner) {
+		balance += coin.Value
+	}
+	return balance
+}
+
+// OpeningEntries returns one entry with the present balance of each account. A member that starts from a snapshot has
+// missed the earlier events, and begins its ledger with these entries. A reorganisation can still unbook an entry that
+// such a member never saw booked; its Net must then be subtracted all the same.
+func (m *Module) OpeningEntries() []Entry {
+	height, _ := m.chain.Tip()
+	return protocols.Map(m.accounts(), func(account string) Entry {
+		id := fmt.Sprintf("opening/%s/%d", account, height)
+		return Entry{ID: id, Height: height, Account: account, Kind: KindOpening, In: m.Balance(account)}
+	})
+}
+
+// deposit returns the entry for an output that is not change.
+func deposit(coin chain.Output, time int64) Entry {
+	kind := KindDeposit
+	if coin.Coinbase {
+		kind = KindMining
+	}
+	return Entry{
+		ID: coin.OutPoint.String(), TxID: coin.OutPoint.Hash, Height: coin.Height, Time: time,
+		Account: coin.Owner, Kind: kind, In: coin.Value, Script: coin.Script,
+	}
+}
+
+// A spend is what one transaction takes out of one account.
+type spend struct {
+	account string
+	payment PaymentID
+	memos   []Memo
+	fee     bitcoin.Sat
+
+	// isChange tells which outputs to the same account are set off against the inputs.
+	isChange func(script []byte) bool
+}
+
+// book emits the entries of a transaction, given what it takes out of each account that it spends from.
+func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spend) {
+	net := make(map[string]bitcoin.Sat, len(spends))
+	for _, coin := range tx.Spends {
+		net[coin.Owner] += coin.Value
+	}
+	var deposits, entries []Entry
+	for _, coin := range tx.Creates {
+		if slices.ContainsFunc(spends, func(s spend) bool { return s.account == coin.Owner && s.isChange(coin.Script) }) {
+			net[coin.Owner] -= coin.Value
+		} else if m.owners[coin.Owner] != nil {
+			deposits = append(deposits, deposit(coin, b.Time))
+		}
+	}
+	for _, s := range spends {
+		entries = append(entries, s.entries(b, tx.ID, net[s.account])...)
+	}
+	for i, entry := range append(entries, deposits...) {
+		if len(spends) > 0 {
+			m.booked.Set(entryKey(b.Height, tx.ID, i), entry)
+		}
+		env.Emit(Booked{Entry: entry})
+	}
+}
+
+// entries divides what leaves an account among the memos. The entries add up to net, whatever the memos say.
+func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []Entry {
+	entries := make([]Entry, len(s.memos))
+	for i, memo := range s.memos {
+		e := Entry{
+			ID: fmt.Sprintf("%v/%s/%d", txid, s.account, i), TxID: txid, Height: b.Height, Time: b.Time,
+			Account: s.account, Kind: cut(memo.Kind), Payment: s.payment, Reference: cut(memo.Reference),
+			Request: memo.Request, Approvers: slices.Clone(memo.Approvers[:min(len(memo.Approvers), protocols.MaxMembers)]),
+		}
+		if i == 0 {
+			e.Fee = max(0, min(s.fee, net))
+		}
+		e.Out = max(0, min(memo.Amount, net-e.Fee))
+		if i == len(s.memos)-1 {
+			e.Out, e.In = max(0, net-e.Fee), max(0, e.Fee-net)
+		}
+		entries[i], net = e, net+e.Net()
+	}
+	return entries
+}
+
+func cut(text string) string { return text[:min(len(text), maxText)] }
+
+// unbook takes back the entries of a transaction. The entries of a transaction that spends nothing follow from its
+// outputs, so they are not stored, and a flood of deposits costs the wallet no space.
+func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
+	var entries []Entry
+	for key, entry := range m.booked.Prefix(heightKey(b.Height) + string(tx.ID[:])) {
+		entries = append(entries, entry)
+		m.booked.Delete(key)
+	}
+	if len(entries) == 0 {
+		for _, coin := range tx.Creates {
+			if m.owners[coin.Owner] != nil {
+				entries = append(entries, deposit(coin, b.Time))
+			}
+		}
+	}
+	for _, entry := range slices.Backward(entries) {
+		env.Emit(Unbooked{Entry: entry})
+	}
+}
+
+// countStored returns the number of entries that are stored for the transaction that created a coin.
+func (m *Module) countStored(coin chain.Output) (n int) {
+	for range m.booked.Prefix(heightKey(coin.Height) + string(coin.OutPoint.Hash[:])) {
+		n++
+	}
+	return n
+}
+
+func heightKey(height bitcoin.Height) string {
+	return string(binary.BigEndian.AppendUint32(nil, uint32(height)))
+}
+
+func entryKey(height bitcoin.Height, txid chainhash.Hash, n int) string {
+	return heightKey(height) + string(binary.BigEndian.AppendUint32(txid[:], uint32(n)))
+}
+
+// A blockOutflow is the cost of the payments in one block that are not exempt.
+type blockOutflow struct {
+	height bitcoin.Height
+	cost   bitcoin.Sat
+}
+
+// Outflow returns what leaves the federation by payments that are not exempt, including their fees: the payments in the
+// last OutflowBlocks blocks, and each unconfirmed payment with its most expensive attempt.
+func (m *Module) Outflow() (total bitcoin.Sat) {
+	for _, block := range m.outflow {
+		total += block.cost
+	}
+	for _, p := range m.Unconfirmed("") {
+		if !p.Exempt {
+			total += slices.Max(protocols.Map(p.Attempts, Attempt.Cost))
+		}
+	}
+	return total
+}
+
+// addOutflow counts a payment in the newest block.
+func (m *Module) addOutflow(height bitcoin.Height, cost bitcoin.Sat) {
+	if n := len(m.outflow); n == 0 || m.outflow[n-1].height != height {
+		m.outflow = append(m.outflow, blockOutflow{height: height})
+	}
+	m.outflow[len(m.outflow)-1].cost += cost
+}

@@ -1,0 +1,178 @@
+package wallet
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+// A PaymentID is the number of a payment. Numbers start at 1 and are never reused.
+type PaymentID uint64
+
+// key returns a key of a blobmap.Map that sorts as the numbers do.
+func (id PaymentID) key() string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
+
+// A State tells how a payment stands in the chain.
+type State uint8
+
+// The states. In the first three, a payment is called unconfirmed.
+const (
+	Pending    State = iota + 1 // the newest attempt can be mined
+	Broken                      // the newest attempt has lost an input, but the conflict input is unspent
+	Orphaned                    // a reorganisation has removed the conflict input, which may return
+	Confirmed                   // an attempt is in a block
+	Conflicted                  // a transaction in a block rules out every attempt
+	Settled                     // ended: an attempt is FinalDepth deep
+	Dead                        // ended: the conflict is FinalDepth deep, or operators have abandoned the payment
+)
+
+// String returns the name of the state in lower case.
+func (s State) String() string {
+	return [...]string{"unknown", "pending", "broken", "orphaned", "confirmed", "conflicted", "settled", "dead"}[s]
+}
+
+// IsUnconfirmed reports whether the state is Pending, Broken or Orphaned.
+func (s State) IsUnconfirmed() bool { return s == Pending || s == Broken || s == Orphaned }
+
+// Terms are what an owner fixes when it begins a payment.
+type Terms struct {
+	// Owner is the name that was given to AddOwner.
+	Owner string
+
+	// Conflict is the input that every attempt spends. If it is zero, Begin chooses the owner's deepest input.
+	Conflict wire.OutPoint
+
+	// Exempt marks a payment that follows a fixed rule and protects the coins, such as a renewal. No pause and no
+	// unknown spend holds it back, and it is not part of the Outflow.
+	Exempt bool
+}
+
+// A Payment is a set of conflicting transactions, of which one is to confirm. It shares memory with the state, so the
+// caller must not modify its attempts.
+type Payment struct {
+	ID PaymentID
+	Terms
+
+	// Attempts holds 1 to MaxAttempts attempts, oldest first. None is ever removed.
+	Attempts []Attempt
+
+	State State
+
+	// Height is the block that holds the attempt or the conflict. It is 0 while the payment is unconfirmed, and after
+	// it was abandoned.
+	Height bitcoin.Height
+
+	// MinedIndex is the index of the attempt in the block. It is valid in the states Confirmed and Settled.
+	MinedIndex int
+
+	// ancestry holds the inputs of the disconnected transactions from which a missing conflict input descends. It is
+	// empty while the conflict input exists.
+	ancestry []link
+}
+
+// Newest returns the attempt that members sign.
+func (p Payment) Newest() Attempt { return p.Attempts[len(p.Attempts)-1] }
+
+// Mined returns the attempt that is in a block. It is valid in the states Confirmed and Settled.
+func (p Payment) Mined() Attempt { return p.Attempts[p.MinedIndex] }
+
+// An Attempt is one transaction of a payment. The owner sets the first five fields, usually with [Module.NewAttempt],
+// and must not modify them once it has given the attempt to the wallet.
+type Attempt struct {
+	// Tx has no signature scripts, so its txid is final. An input without a Key has its final witness, and the other
+	// inputs have none.
+	Tx *wire.MsgTx
+
+	// Inputs has one element for each input of Tx.
+	Inputs []Input
+
+	// Change lists the scripts of the outputs that stay with the owner. The wallet watches these scripts from now on,
+	// unless they are watched already. Every other output is a payee's, even if the federation watches its script.
+	Change []chain.Watch
+
+	// Fixed marks a transaction that somebody else has built, such as a PSBT. It keeps its own version and sequence
+	// numbers, may have inputs of strangers, and is never bumped or rebuilt.
+	Fixed bool
+
+	// Note is the owner's own record of the attempt, with at most MaxNoteSize bytes.
+	Note []byte
+
+	// TxID is set by the wallet.
+	TxID chainhash.Hash
+
+	// Since is set by the wallet. It is the chain's MaxHeight when the attempt was added.
+	Since bitcoin.Height
+}
+
+// An Input is an output that an attempt spends, with all that it takes to sign for it.
+type Input struct {
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Script   []byte
+
+	// Key is the treasury key that signs, by the key path and with SIGHASH_DEFAULT. It is zero for a stranger's input.
+	Key [33]byte
+
+	// Tweaks and XOnly turn Key into the output key of Script, as in module.SigningItem.
+	Tweaks [][32]byte
+	XOnly  []bool
+}
+
+// IsForeign reports whether the input is a stranger's.
+func (in Input) IsForeign() bool { return in.Key == [33]byte{} }
+
+// Fee returns the inputs minus the outputs.
+func (a Attempt) Fee() (fee bitcoin.Sat) {
+	for _, in := range a.Inputs {
+		fee += in.Value
+	}
+	for _, out := range a.Tx.TxOut {
+		fee -= bitcoin.Sat(out.Value)
+	}
+	return fee
+}
+
+// Cost returns what leaves the owner's account, including the fee: its inputs minus its change, and at least 0.
+func (a Attempt) Cost() (cost bitcoin.Sat) {
+	for _, in := range a.Inputs {
+		if !in.IsForeign() {
+			cost += in.Value
+		}
+	}
+	for _, out := range a.Tx.TxOut {
+		if a.IsChange(out.PkScript) {
+			cost -= bitcoin.Sat(out.Value)
+		}
+	}
+	return max(cost, 0)
+}
+
+// Weight returns the exact weight of the signed transaction. It does not depend on the amounts.
+func (a Attempt) Weight() bitcoin.Weight {
+	weight := bitcoin.SignedWeight(a.Tx)
+	for _, in := range a.Tx.TxIn {
+		if len(in.Witness) > 0 {
+			weight += bitcoin.Weight(in.Witness.SerializeSize() - keyPathWitnessSize)
+		}
+	}
+	return weight
+}
+
+// keyPathWitnessSize is the size in bytes of a witness that holds one signature of 64 bytes.
+const keyPathWitnessSize = 1 + 1 + 64
+
+// IsChange reports whether Change lists a script.
+func (a Attempt) IsChange(script []byte) bool {
+	return slices.ContainsFunc(a.Change, func(w chain.Watch) bool { return bytes.Equal(w.Script, script) })
+}
+
+// Spends reports whether the attempt has an input.
+func (a Attempt) Spends(outpoint wire.OutPoint) bool {
+	return slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.OutPoint == outpoint })
+}

@@ -1,0 +1,146 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors for statements and proposals that the module refuses.
+var (
+	ErrMalformed = errors.New("wallet: malformed statement or proposal")
+	ErrStale     = errors.New("wallet: it is about an earlier state")
+)
+
+// An Action is what a request asks for. Only operators vote for these requests.
+type Action uint8
+
+const (
+	// Abandon declares an orphaned payment dead, so that its owner pays afresh. If the conflict input ever returns,
+	// both payments can confirm.
+	Abandon Action = iota + 1
+
+	// Resume ends the pause that unknown spends have caused.
+	Resume
+)
+
+// A Request is the content of a request to this module.
+type Request struct {
+	Action Action
+
+	// Payment is the payment to abandon.
+	Payment PaymentID
+
+	// TxID is the newest unknown spend that the operators have seen. Resume is refused if another has followed.
+	TxID chainhash.Hash
+}
+
+func (r *Request) form(c *codec.Codec) {
+	codec.Int(c, 1, &r.Action)
+	switch r.Action {
+	case Abandon:
+		codec.Int(c, 8, &r.Payment)
+	case Resume:
+		c.Fixed(r.TxID[:])
+	default:
+		c.Check(false)
+	}
+}
+
+// AbandonRequest encodes the request to abandon a payment.
+func AbandonRequest(id PaymentID) []byte {
+	return codec.Write((&Request{Action: Abandon, Payment: id}).form)
+}
+
+// ResumeRequest encodes the request to resume, given the last element of [Module.UnknownSpends].
+func ResumeRequest(txid chainhash.Hash) []byte {
+	return codec.Write((&Request{Action: Resume, TxID: txid}).form)
+}
+
+// ParseRequest decodes a request, or returns ErrMalformed.
+func ParseRequest(body []byte) (Request, error) {
+	var r Request
+	if !codec.Read(body, r.form) {
+		return Request{}, ErrMalformed
+	}
+	return r, nil
+}
+
+// A bumpFinding says that a payment is due for a fee bump. It does not name the fee, so it stays the same while blocks
+// change the fee rate.
+type bumpFinding struct {
+	payment PaymentID
+
+	// attempts is the number of attempts before the bump.
+	attempts int
+}
+
+func (f *bumpFinding) form(c *codec.Codec) {
+	codec.Int(c, 8, &f.payment)
+	codec.Int(c, 2, &f.attempts)
+}
+
+// Check returns an error if a proposal cannot take effect now.
+func (m *Module) Check(_ module.View, p module.Proposal) error {
+	_, err := m.prepare(p)
+	return err
+}
+
+// Decide bumps a fee, abandons a payment or resumes.
+func (m *Module) Decide(env module.Env, p module.Proposal) error {
+	execute, err := m.prepare(p)
+	if err == nil {
+		execute(env)
+	}
+	return err
+}
+
+// prepare checks a proposal, and returns the function that executes it.
+func (m *Module) prepare(p module.Proposal) (func(module.Env), error) {
+	var f bumpFinding
+	var r Request
+	switch {
+	case p.Kind == module.Finding && codec.Read(p.Body, f.form):
+		return m.prepareBump(f)
+	case p.Kind != module.Request || !codec.Read(p.Body, r.form):
+		return nil, ErrMalformed
+	case r.Action == Abandon:
+		return m.prepareAbandon(r.Payment)
+	}
+	return m.prepareResume(r.TxID)
+}
+
+func (m *Module) prepareBump(f bumpFinding) (func(module.Env), error) {
+	p, ok := m.Payment(f.payment)
+	if !ok || len(p.Attempts) != f.attempts {
+		return nil, ErrStale
+	}
+	next, err := m.bump(p)
+	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, err
+}
+
+func (m *Module) prepareAbandon(id PaymentID) (func(module.Env), error) {
+	p, ok := m.Payment(id)
+	if !ok {
+		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, id)
+	}
+	if p.State != Orphaned {
+		return nil, fmt.Errorf("%w: payment %d is %v, not orphaned", ErrState, id, p.State)
+	}
+	return func(env module.Env) { m.end(env, p, Dead) }, nil
+}
+
+func (m *Module) prepareResume(txid chainhash.Hash) (func(module.Env), error) {
+	if len(m.unknown) == 0 || m.unknown[len(m.unknown)-1].TxID != txid {
+		return nil, fmt.Errorf("%w: %v is not the newest unknown spend", ErrStale, txid)
+	}
+	return func(env module.Env) {
+		m.unknown = nil
+		m.revision++
+		env.Emit(Resumed{})
+	}, nil
+}

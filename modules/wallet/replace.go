@@ -1,0 +1,94 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// Errors that tell why a payment gets no further attempt.
+var (
+	ErrFixed  = errors.New("wallet: the transaction was built elsewhere, so the wallet cannot change it")
+	ErrNotDue = errors.New("wallet: no fee bump is due")
+	ErrPayees = errors.New("wallet: a fee bump must keep the payees")
+)
+
+// nextBump returns the height from which the newest attempt is due for a fee bump.
+func (p Payment) nextBump() bitcoin.Height { return p.Newest().Since + BumpAge }
+
+// bump returns the attempt that a fee bump would add now.
+func (m *Module) bump(p Payment) (Attempt, error) {
+	newest := p.Newest()
+	switch {
+	case p.State != Pending || m.chain.MaxHeight() < p.nextBump():
+		return Attempt{}, ErrNotDue
+	case newest.Fixed:
+		return Attempt{}, ErrFixed
+	case len(p.Attempts) >= MaxAttempts/2:
+		return Attempt{}, fmt.Errorf("%w: fee bumps stop after %d", ErrTooManyAttempts, MaxAttempts/2)
+	}
+	quote, err := m.QuoteReplacement(p)
+	if err != nil {
+		return Attempt{}, err
+	}
+	quote.isBump = true
+	if _, err := quote.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {
+		return Attempt{}, err
+	}
+	next, err := m.owners[p.Owner].Bump(p, quote)
+	if err != nil {
+		return Attempt{}, err
+	}
+	if err := m.checkAttempt(p, next); err != nil {
+		return Attempt{}, err
+	}
+	return next, checkBump(newest, next, quote)
+}
+
+// checkBump checks that an owner has used a fee bump for nothing else. No policy sees a bump.
+func checkBump(previous, next Attempt, quote Quote) error {
+	if next.Fixed || !slices.Equal(previous.payees(), next.payees()) {
+		return ErrPayees
+	}
+	most, err := quote.Fee(next.Weight(), bitcoin.MaxMoney)
+	if withChange, errWithChange := quote.Fee(next.Weight()+changeWeight, bitcoin.MaxMoney); errWithChange == nil {
+		most, err = withChange, nil
+	}
+	if err != nil {
+		return err
+	}
+	if fee, least := next.Fee(), quote.leastFee(next.Weight()); fee < least || fee > withoutChange(most) {
+		return fmt.Errorf("%w: the bump pays %v, and must pay %v to %v", ErrFee, fee, least, most)
+	}
+	return nil
+}
+
+// payees returns the scripts of the outputs that are not change, sorted.
+func (a Attempt) payees() []string {
+	var scripts []string
+	for _, out := range a.Tx.TxOut {
+		if !a.IsChange(out.PkScript) {
+			scripts = append(scripts, string(out.PkScript))
+		}
+	}
+	slices.Sort(scripts)
+	return scripts
+}
+
+// rebuild returns the next attempt of a broken payment. Nodes have dropped the newest attempt, so the fee starts anew.
+func (m *Module) rebuild(p Payment) (Attempt, error) {
+	if p.Newest().Fixed {
+		return Attempt{}, ErrFixed
+	}
+	quote, err := m.Quote()
+	if err != nil {
+		return Attempt{}, err
+	}
+	next, err := m.owners[p.Owner].Rebuild(p, quote)
+	if err != nil {
+		return Attempt{}, err
+	}
+	return next, m.checkAttempt(p, next)
+}

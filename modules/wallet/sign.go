@@ -1,0 +1,149 @@
+package wallet
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagTask = "frostfed/v1/wallet/attempt"
+
+// taskID names the signatures that one key gives to one attempt.
+func (p Payment) taskID(attempt int, key [33]byte) module.Hash {
+	return module.Sum(tagTask, slices.Concat([]byte(attemptKey(p.ID, attempt)), p.Attempts[attempt].TxID[:], key[:]))
+}
+
+// keys returns the keys that sign an attempt, in the order of their first inputs.
+func (a Attempt) keys() (keys [][33]byte) {
+	for _, in := range a.Inputs {
+		if !in.IsForeign() && !slices.Contains(keys, in.Key) {
+			keys = append(keys, in.Key)
+		}
+	}
+	return keys
+}
+
+// tasks returns one task for each key of the newest attempt. Each has an item for each input at that key, in order.
+func (p Payment) tasks() []module.SigningTask {
+	a := p.Newest()
+	spent := txscript.NewMultiPrevOutFetcher(nil)
+	for _, in := range a.Inputs {
+		spent.AddPrevOut(in.OutPoint, wire.NewTxOut(int64(in.Value), in.Script))
+	}
+	shared := txscript.NewTxSigHashes(a.Tx, spent)
+	return protocols.Map(a.keys(), func(key [33]byte) module.SigningTask {
+		task := module.SigningTask{ID: p.taskID(len(p.Attempts)-1, key), Key: key[:]}
+		for i, in := range a.Inputs {
+			if in.Key == key {
+				// The only errors are an unknown sighash type and an index beyond the inputs.
+				sighash, _ := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, a.Tx, i, spent)
+				task.Items = append(task.Items, module.SigningItem{Message: sighash, Tweaks: in.Tweaks, XOnly: in.XOnly})
+			}
+		}
+		return task
+	})
+}
+
+// hashed is the result of the job that computes the tasks of a payment with that number of attempts.
+type hashed struct {
+	payment  PaymentID
+	attempts int
+	tasks    []module.SigningTask
+}
+
+func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
+	for _, p := range unconfirmed {
+		if g := r.progressOf(p); p.State == Pending && !g.isSigned() && g.tasks == nil && !g.isHashing {
+			g.isHashing = true
+			fx.Work = append(fx.Work, protocols.Job{
+				ID:  fmt.Sprintf("hash/%d/%d", p.ID, len(p.Attempts)),
+				Run: func() any { return hashed{p.ID, len(p.Attempts), p.tasks()} },
+			})
+		}
+	}
+}
+
+// Signing returns the tasks for the newest attempt of each pending payment, as far as this member lacks signatures.
+// How this member voted plays no part.
+func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
+	for _, p := range r.module.Unconfirmed("") {
+		g := r.progressOf(p)
+		if p.State != Pending || g.isSigned() || r.maySign(local, p) != nil || r.held(local, p) != nil {
+			continue
+		}
+		for _, task := range g.tasks {
+			if r.Signatures(task.ID) == nil {
+				tasks = append(tasks, task)
+			}
+		}
+	}
+	return tasks
+}
+
+// held returns why the owner's reactor holds back the signature, or nil.
+func (r *Reactor) held(local module.Local, p Payment) error {
+	if hold := r.holds[p.Owner]; hold != nil {
+		return hold(local, p)
+	}
+	return nil
+}
+
+// Signed stores the signatures of a task.
+func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
+	for _, p := range r.module.Unconfirmed("") {
+		g := r.progressOf(p)
+		if slices.ContainsFunc(g.tasks, func(t module.SigningTask) bool { return t.ID == task }) {
+			tip, _ := r.module.chain.Tip()
+			fx.Persist = r.signatures.add(signatureRecord{p.ID, task, signatures}, tip)
+			g.signed = r.newestSigned(p)
+			if g.isSigned() {
+				g.tasks = nil
+				g.resend()
+			}
+		}
+	}
+	return fx
+}
+
+// Signatures returns the signatures of a task. The reactor has them until their payment ends.
+func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signatures.byTask[task] }
+
+// newestSigned returns the index of the newest attempt whose signatures this member has, or -1.
+func (r *Reactor) newestSigned(p Payment) int {
+	for i, a := range slices.Backward(p.Attempts) {
+		if !slices.ContainsFunc(a.keys(), func(key [33]byte) bool { return r.Signatures(p.taskID(i, key)) == nil }) {
+			return i
+		}
+	}
+	return -1
+}
+
+// Transaction returns the newest attempt of a payment whose signatures this member has, ready to be broadcast.
+func (r *Reactor) Transaction(id PaymentID) (*wire.MsgTx, bool) {
+	if p, ok := r.module.Payment(id); ok {
+		if i := r.newestSigned(p); i >= 0 {
+			return r.assemble(p, i), true
+		}
+	}
+	return nil, false
+}
+
+// assemble returns a copy of a signed attempt with all its witnesses.
+func (r *Reactor) assemble(p Payment, attempt int) *wire.MsgTx {
+	a := p.Attempts[attempt]
+	tx := a.Tx.Copy()
+	for _, key := range a.keys() {
+		signatures := r.Signatures(p.taskID(attempt, key))
+		for i, in := range a.Inputs {
+			if in.Key == key && len(signatures) > 0 {
+				tx.TxIn[i].Witness, signatures = wire.TxWitness{slices.Clone(signatures[0])}, signatures[1:]
+			}
+		}
+	}
+	return tx
+}

@@ -1,0 +1,153 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Reasons why a payment waits.
+const (
+	WaitSignature    = "signature"         // the newest attempt, or a fee bump, waits for members that may sign
+	WaitUnconfirmed  = "unconfirmed"       // the attempt is signed, and no block has taken it
+	WaitAtLimit      = "at_limit"          // a fee bump is due, but a limit forbids it
+	WaitReorganised  = "reorganised"       // an input is gone
+	WaitChainBehind  = "chain_behind"      // the state or this member's node has not reached the tip
+	WaitUnknownSpend = "unknown_spend"     // all members pause after an unknown spend
+	WaitPaymentLimit = "too_many_payments" // an owner has MaxUnconfirmed payments, and can begin no more
+)
+
+// A Status is a payment as one member sees it.
+type Status struct {
+	Payment
+
+	// Signed tells whether this member has the signatures of the newest attempt.
+	Signed bool
+
+	// Broadcast is zero unless the payment is unconfirmed.
+	Broadcast
+
+	// Wait is zero while the payment is confirmed.
+	Wait module.Wait
+}
+
+// Status returns the status of a payment that has not ended. Any module's reactor may pass its Local.
+func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
+	p, ok := r.module.Payment(id)
+	if !ok {
+		return Status{}, false
+	}
+	status := Status{Payment: p, Signed: r.newestSigned(p) == len(p.Attempts)-1, Wait: r.wait(local, p)}
+	if p.State.IsUnconfirmed() {
+		status.Broadcast = r.progressOf(p).Broadcast
+	}
+	return status, true
+}
+
+// Waits returns one wait for each reason that holds for unconfirmed payments, with the details of the oldest payment.
+func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	count := make(map[string]int)
+	if err := r.module.checkUnknownSpends(); err != nil {
+		waits = append(waits, r.refusalWait(err))
+	}
+	for _, p := range r.module.Unconfirmed("") {
+		wait := r.wait(local, p)
+		count[wait.Reason]++
+		if count[wait.Reason] == 1 && wait.Reason != WaitUnknownSpend {
+			wait.Until = fmt.Sprintf("for payment %d of %s: %s", p.ID, p.Owner, wait.Until)
+			waits = append(waits, wait)
+		}
+	}
+	for i, wait := range waits {
+		if count[wait.Reason] > 1 {
+			waits[i].Until += fmt.Sprintf("; payments that wait for this reason: %d", count[wait.Reason])
+		}
+	}
+	for _, owner := range r.module.accounts() {
+		if n := r.module.unconfirmedOf[owner]; n >= MaxUnconfirmed {
+			until := fmt.Sprintf("one of the %d unconfirmed payments of %s confirms", n, owner)
+			waits = append(waits, module.Wait{Reason: WaitPaymentLimit, Until: until})
+		}
+	}
+	return waits
+}
+
+func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
+	var until string
+	switch p.State {
+	case Pending:
+		return r.pendingWait(local, p)
+	case Broken:
+		until = "the lost input returns, or the payment is rebuilt without it"
+		if _, err := r.module.rebuild(p); err != nil {
+			until += ": " + err.Error()
+		}
+	case Orphaned:
+		until = fmt.Sprintf("the coin %v returns, a conflict rules that out, or operators abandon the payment", p.Conflict)
+	case Conflicted:
+		until = fmt.Sprintf("block %d makes the conflict in block %d final", p.Height+FinalDepth-1, p.Height)
+	case Confirmed, Settled, Dead:
+		return module.Wait{}
+	}
+	return module.Wait{Reason: WaitReorganised, Until: until}
+}
+
+func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
+	g, refusal := r.progressOf(p), r.maySign(local, p)
+	if !g.isSigned() {
+		if refusal != nil {
+			return r.refusalWait(refusal)
+		}
+		if err := r.held(local, p); err != nil {
+			return module.Wait{Reason: WaitSignature, Until: "its owner lets this member sign: " + err.Error()}
+		}
+		return r.membersWait(WaitSignature, fmt.Sprintf("%d members sign", local.Committee().Threshold()), p.Exempt)
+	}
+	until := "a block takes it"
+	if g.Refusal != nil {
+		until += fmt.Sprintf(" (this member's node refuses %v: %v)", g.Sent, g.Refusal)
+	}
+	switch err := r.checkBump(p); {
+	case p.Newest().Fixed:
+		until += ", or its owner replaces it; the fee of a transaction that was built elsewhere cannot be bumped"
+	case errors.Is(err, ErrNotDue):
+		until += fmt.Sprintf(", or its fee is bumped after block %d", p.nextBump())
+	case err != nil:
+		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this limit moves: " + err.Error()}
+	case refusal != nil:
+		return r.refusalWait(refusal)
+	case !r.cfg.Chain.AtTip():
+		return r.refusalWait(ErrChainBehind)
+	default:
+		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
+		return r.membersWait(WaitUnconfirmed, until, p.Exempt)
+	}
+	return module.Wait{Reason: WaitUnconfirmed, Until: until}
+}
+
+// refusalWait explains an error of MaySpend.
+func (r *Reactor) refusalWait(err error) module.Wait {
+	switch {
+	case errors.Is(err, ErrUnknownSpend):
+		return module.Wait{Reason: WaitUnknownSpend, Until: "operators decide to resume: " + err.Error()}
+	case errors.Is(err, ErrPaused):
+		return r.membersWait(WaitSignature, "this member ends its pause, or enough others sign", false)
+	}
+	return module.Wait{Reason: WaitChainBehind, Until: "the state has read the blocks: " + err.Error()}
+}
+
+// membersWait returns a wait that names the paused members and their reasons, unless pauses do not apply.
+func (r *Reactor) membersWait(reason, until string, isExempt bool) module.Wait {
+	wait := module.Wait{Reason: reason, Until: until}
+	if isExempt || len(r.module.pauses) == 0 {
+		return wait
+	}
+	var reasons []string
+	for _, pause := range r.module.pauses {
+		wait.Members, reasons = append(wait.Members, pause.Member), append(reasons, fmt.Sprintf("%q", pause.Reason))
+	}
+	wait.Until += "; members have paused with the reasons " + strings.Join(reasons, ", ")
+	return wait
+}
