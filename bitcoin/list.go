@@ -28,6 +28,7 @@ var (
 	ErrTooManyPayees  = errors.New("too many payees")
 	ErrNoPayees       = errors.New("no payees")
 	ErrFormat         = errors.New("bad format")
+	ErrRest           = errors.New(`bad use of the amount "rest"`)
 )
 
 // Payee is one output to be made.
@@ -45,6 +46,10 @@ type PayoutList struct {
 	// a list is paid once, so a repeated payment needs a reference of its own.
 	Reference string
 	Payees    []Payee
+
+	// Rest is the scriptPubKey that gets all that is left after Payees and fees, or nil. It is not among Payees, which
+	// may then be empty.
+	Rest []byte
 }
 
 // PayoutID identifies a payout list.
@@ -55,7 +60,12 @@ func (id PayoutID) String() string { return hex.EncodeToString(id[:]) }
 // NewPayoutList checks and sorts payees. Errors are ErrAddress, ErrAmount,
 // ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees and ErrFormat.
 func NewPayoutList(network Network, reference string, payees []Payee) (PayoutList, error) {
-	l := PayoutList{network, reference, slices.Clone(payees)}
+	return NewPayoutListWithRest(network, reference, payees, nil)
+}
+
+// NewPayoutListWithRest is NewPayoutList for a list that pays all that is left to the scriptPubKey rest.
+func NewPayoutListWithRest(network Network, reference string, payees []Payee, rest []byte) (PayoutList, error) {
+	l := PayoutList{Network: network, Reference: reference, Payees: slices.Clone(payees), Rest: slices.Clone(rest)}
 	slices.SortFunc(l.Payees, func(a, b Payee) int { return bytes.Compare(a.Script, b.Script) })
 	return l, l.check()
 }
@@ -65,27 +75,33 @@ func (l PayoutList) check() error {
 	switch {
 	case !l.Network.Valid():
 		return fmt.Errorf("%w: %v", ErrFormat, l.Network)
-	case len(l.Payees) == 0:
+	case len(l.Payees) == 0 && l.Rest == nil:
 		return ErrNoPayees
 	case len(l.Payees) > MaxPayees:
 		return fmt.Errorf("%w: %d, at most %d fit into a transaction", ErrTooManyPayees, len(l.Payees), MaxPayees)
 	}
-	if err := checkReference(l.Reference); err != nil {
+	if err := CheckReference(l.Reference); err != nil {
 		return err
 	}
 	for i, p := range l.Payees {
 		if err := checkPayee(p.Script, p.Amount); err != nil {
 			return err
 		}
-		if i > 0 && bytes.Compare(l.Payees[i-1].Script, p.Script) >= 0 {
+		if i > 0 && bytes.Compare(l.Payees[i-1].Script, p.Script) >= 0 || bytes.Equal(p.Script, l.Rest) {
 			return ErrDuplicatePayee
+		}
+	}
+	if l.Rest != nil {
+		if _, err := DustLimit(l.Rest); err != nil {
+			return err
 		}
 	}
 	_, err := sum(l.Payees, func(p Payee) Sat { return p.Amount })
 	return err
 }
 
-func checkReference(s string) error {
+// CheckReference returns ErrFormat unless s has at most MaxReference printable ASCII characters.
+func CheckReference(s string) error {
 	for _, r := range []byte(s) {
 		if r < ' ' || r > '~' {
 			return fmt.Errorf("%w: the reference may hold only printable ASCII", ErrFormat)
@@ -111,7 +127,7 @@ func checkPayee(script []byte, amount Sat) error {
 	return nil
 }
 
-// Total is the sum of all amounts.
+// Total is the sum of all amounts. It does not include the rest.
 func (l PayoutList) Total() Sat {
 	var total Sat
 	for _, p := range l.Payees {
@@ -122,7 +138,8 @@ func (l PayoutList) Total() Sat {
 
 // Encode is the canonical form: version 1, network, reference (1-byte length),
 // 2-byte count, then per payee in order of script its amount (8 bytes) and script
-// (1-byte length). Labels are left out: members may annotate their own files.
+// (1-byte length), then the script of the rest (1-byte length) if there is a rest.
+// Labels are left out: members may annotate their own files.
 func (l PayoutList) Encode() []byte { return codec.Write(l.form) } // lengths were checked when the list was made
 
 // DecodePayoutList reads what Encode writes and accepts nothing else.
@@ -142,6 +159,10 @@ func (l *PayoutList) form(c *codec.Codec) {
 		codec.Int(c, 8, &p.Amount)
 		codec.Bytes(c, 1, &p.Script)
 	})
+	if c.More(l.Rest != nil) {
+		codec.Bytes(c, 1, &l.Rest)
+		c.Check(len(l.Rest) > 0)
+	}
 }
 
 // ID is the tagged hash of the canonical form.
@@ -178,6 +199,9 @@ func (l PayoutList) Difference(other *PayoutList) string {
 		if amount, ok := amounts[string(p.Script)]; ok {
 			return fmt.Sprintf("it also pays %v to %s", amount, name(p.Script))
 		}
+	}
+	if !bytes.Equal(l.Rest, other.Rest) {
+		return "it does something else with the rest"
 	}
 	return "its reference is another one"
 }

@@ -28,7 +28,7 @@ var columnUnits = map[string]unit{
 func (u unit) parse(s string) (Sat, error) {
 	if strings.HasSuffix(s, "!") {
 		err := fmt.Errorf("%w: %s is Electrum's sign for all that is left", ErrAmount, quote(s))
-		return 0, hint.Add(err, "write the amount, so that all members agree on it")
+		return 0, hint.Add(err, `write the amount, or the word "rest" if you mean to empty the wallet`)
 	}
 	whole, decimals, dot := strings.Cut(s, ".")
 	if whole == "" || dot && decimals == "" || len(decimals) > u.decimals || !isDigits(whole+decimals) {

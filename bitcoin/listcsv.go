@@ -87,7 +87,7 @@ func (c *csvList) preamble(line int, row []string) bool {
 		c.setReference(line, row[1])
 		c.sawReference = true
 		return true
-	case len(row) == 2 && !is(0, "reference") && strings.ContainsAny(row[1], "0123456789!"):
+	case len(row) == 2 && !is(0, "reference") && (strings.ContainsAny(row[1], "0123456789!") || isRest(row[1])):
 		c.columns = 2
 		return false
 	case (len(row) == 2 || len(row) == 3 && is(2, "label")) && is(0, "address"):

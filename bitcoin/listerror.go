@@ -20,8 +20,8 @@ type ListError struct {
 // A ListProblem is one thing that is wrong with a payout file.
 type ListProblem struct {
 	Line int // from 1; 0 if it concerns the whole file
-	// Err is of class ErrAddress, ErrNetwork, ErrAmount, ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees
-	// or ErrFormat.
+	// Err is of class ErrAddress, ErrNetwork, ErrAmount, ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees,
+	// ErrRest or ErrFormat.
 	Err error
 	Fix string // what the author of the file can do; never empty
 }
@@ -74,6 +74,7 @@ var fixes = []struct {
 		"more than zero and at most 21 million BTC in all"},
 	{ErrDust, "carry the amount over to a later list"},
 	{ErrDuplicatePayee, "add the amounts up in one row"},
+	{ErrRest, "give the rest to one address, and amounts to all other addresses"},
 	{ErrNoPayees, "add rows"},
 	{ErrTooManyPayees, "split the list"},
 	{ErrFormat, `use CSV with the header "address,sats" or "address,btc" (and "label" if you like), ` +

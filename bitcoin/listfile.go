@@ -3,6 +3,7 @@ package bitcoin
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/frostfed/frostfed/internal/hint"
@@ -21,11 +22,13 @@ import (
 //
 // An amount in BTC needs a decimal point there, because other programs write satoshi in the same form. Unknown columns
 // and keys are errors, as is a payee that appears twice.
+//
+// In every form, one row may have the word rest as its amount. Its address gets all that is left; see PayoutList.Rest.
 func ParseList(network Network, name string, data []byte) (PayoutList, error) {
 	p := &listParser{network: network, lines: map[string]int{}}
 	p.parse(data)
 	if len(p.problems) == 0 {
-		list, err := NewPayoutList(network, p.reference, p.payees)
+		list, err := NewPayoutListWithRest(network, p.reference, p.payees, p.rest)
 		if err == nil {
 			return list, nil
 		}
@@ -39,6 +42,7 @@ type listParser struct {
 	network   Network
 	reference string
 	payees    []Payee
+	rest      []byte
 	rows      int            // read so far, valid or not
 	lines     map[string]int // script to the line that names it first
 	total     Sat
@@ -88,14 +92,22 @@ func (p *listParser) parse(data []byte) {
 }
 
 func (p *listParser) setReference(line int, text string) {
-	if err := checkReference(text); err != nil {
+	if err := CheckReference(text); err != nil {
 		p.fail(line, hint.Add(fmt.Errorf("%w: %s", err, quote(text)), `use a short name such as "week 47"`))
 	}
 	p.reference = text
 }
 
+// restAmount stands for the word rest on the way from listParser.amount to listParser.add.
+const restAmount Sat = -1
+
+func isRest(text string) bool { return strings.EqualFold(text, "rest") }
+
 // amount reads an amount. It returns 0 after it has noted a problem.
 func (p *listParser) amount(line int, u unit, text string) Sat {
+	if isRest(text) {
+		return restAmount
+	}
 	amount, err := u.parse(text)
 	p.fail(line, err)
 	return amount
@@ -117,7 +129,14 @@ func (p *listParser) add(line int, addr string, amount Sat, label string) {
 	} else {
 		p.lines[string(script)] = line
 	}
-	if amount == 0 {
+	switch amount {
+	case 0:
+		return
+	case restAmount:
+		if p.rest != nil {
+			p.fail(line, fmt.Errorf("%w: line %d has it too", ErrRest, p.lines[string(p.rest)]))
+		}
+		p.rest = script
 		return
 	}
 	p.fail(line, checkPayee(script, amount))

@@ -120,7 +120,11 @@ func (j *jsonList) btc(text string) Sat {
 }
 
 func (j *jsonList) sats() Sat {
-	n, ok := j.scalar().(json.Number)
+	token := j.scalar()
+	if text, _ := token.(string); isRest(text) {
+		return restAmount
+	}
+	n, ok := token.(json.Number)
 	if !ok {
 		j.fail(j.line(), fmt.Errorf("%w: sats must be a number", ErrAmount))
 		return 0

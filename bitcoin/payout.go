@@ -192,6 +192,9 @@ func (p Payout) check() error {
 	if err := p.List.check(); err != nil {
 		return err
 	}
+	if p.List.Rest != nil {
+		return fmt.Errorf("%w: a transaction is built from amounts", ErrRest)
+	}
 	// Checked before derivation, which is by far the slowest part.
 	if w := txWeight(len(p.Coins), 0, 0); w > MaxStandardWeight {
 		return fmt.Errorf("%w: %d coins", ErrTooHeavy, len(p.Coins))

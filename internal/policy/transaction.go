@@ -32,6 +32,9 @@ func Payout(cfg Config, network bitcoin.Network, list *bitcoin.PayoutList, ours 
 	if list.Network != network {
 		return refuse(WrongNetwork, "the list is for %v, this member is on %v", list.Network, network)
 	}
+	if list.Rest != nil {
+		return refuse(PayeeLimit, `the amount "rest" is unknown in advance, so it exceeds every limit: write the amount`)
+	}
 	for i, payee := range list.Payees {
 		// Such an output would count as a payment and yet leave nobody paid.
 		if ours(payee.Script) {
