@@ -75,9 +75,9 @@ type Service interface {
 	// sender's at that moment.
 	Handle(local Local, input Input) Effects
 
-	// Advance does what is due. It is called after each batch of inputs and entries, and at the deadline that it last
-	// returned, which is protocols.Never if the service waits for nothing. If it reports that the results of Desired
-	// or Review may have changed, these methods are called again.
+	// Advance does what is due. It is called after each batch of inputs, entries and reviews, and at the deadline that
+	// it last returned, which is protocols.Never if the service waits for nothing. If it reports that the results of
+	// Desired or Review may have changed, these methods are called again.
 	Advance(local Local) (effects Effects, changed bool, deadline protocols.Time)
 }
 

@@ -77,12 +77,10 @@ func (c *Cluster[T]) settle() {
 		if steps == maxSteps {
 			c.t.Fatalf("the cluster does not settle; after %d steps it still has work:\n%s", steps, c.describeWork())
 		}
-		isActive := false
-		for _, m := range c.Running() {
-			isActive = m.process != nil && m.advance() || isActive
-		}
+		isActive := c.advance()
 		isActive = c.sign() || isActive
-		if !c.nextEntry() && !isActive {
+		// Services advance after the reviews too, because a review can leave them something to do.
+		if !c.nextEntry() && !isActive && !c.advance() {
 			break
 		}
 	}
@@ -93,6 +91,14 @@ func (c *Cluster[T]) settle() {
 			}
 		}
 	}
+}
+
+// advance advances all nodes, and reports whether anything happened.
+func (c *Cluster[T]) advance() (isActive bool) {
+	for _, m := range c.Running() {
+		isActive = m.process != nil && m.advance() || isActive
+	}
+	return isActive
 }
 
 // advance gives the node's services their inputs and lets them do what is due. It reports whether anything happened.
