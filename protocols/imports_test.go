@@ -44,8 +44,11 @@ var layers = map[string]layer{
 	"modules/blobmap": {pure: true, imports: application},
 	"modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
-	"modules/chain":  {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
-	"modules/wallet": {pure: true, imports: application + "modules/blobmap modules/chain modules/keys bitcoin"},
+	"modules/chain":    {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
+	"modules/wallet":   {pure: true, imports: application + "modules/blobmap modules/chain modules/keys bitcoin"},
+	"modules/approval": {pure: true, imports: application + "bitcoin"},
+	"modules/treasury": {pure: true, imports: application +
+		"modules/approval modules/blobmap modules/chain modules/wallet bitcoin"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
 
 	"p2p": {imports: "p2p/... protocols internal/repeat"},

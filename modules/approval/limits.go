@@ -1,0 +1,128 @@
+package approval
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// Reasons for which a member refuses a spend. Each refusal wraps exactly one of them.
+var (
+	ErrPayeeLimit = errors.New("above this member's limit for one payee")
+	ErrSpendLimit = errors.New("above this member's limit for one spend")
+	ErrDailyLimit = errors.New("above this member's limit for 144 blocks")
+	ErrFeeLimit   = errors.New("above this member's limit for a fee")
+	ErrNotAllowed = errors.New("not among this member's allowed payees")
+	ErrValidator  = errors.New("refused by this member's validator")
+)
+
+// Limits are what one member's operator allows (V1). Members may have different limits. An amount of 0 means no limit,
+// so the zero value allows everything.
+type Limits struct {
+	// Payee is the most that one spend may pay to one script.
+	Payee bitcoin.Sat
+
+	// Spend is the most that may leave in one spend, including its fee.
+	Spend bitcoin.Sat
+
+	// Daily is the most that may leave within 144 blocks, over all modules and including fees (V3).
+	Daily bitcoin.Sat
+
+	// Fee is the most that one spend may pay as its fee; see [Spend.Fee]. Fee bumps are not subject to it.
+	Fee bitcoin.Sat
+
+	// Allowed lists the scriptPubKeys that a member's request may pay. If it is empty, all scripts are allowed. It does
+	// not apply to a payday, whose payees follow from the pool's accounts.
+	Allowed [][]byte
+}
+
+// Validate returns an error if an amount is negative or exceeds all bitcoin.
+func (l Limits) Validate() error {
+	for _, amount := range []bitcoin.Sat{l.Payee, l.Spend, l.Daily, l.Fee} {
+		if amount != 0 && !amount.Valid() {
+			return fmt.Errorf("approval: %w: a limit of %v", bitcoin.ErrAmount, amount)
+		}
+	}
+	return nil
+}
+
+// sorted returns a copy whose allowed payees are in ascending order.
+func (l Limits) sorted() Limits {
+	allowed := make([][]byte, len(l.Allowed))
+	for i, script := range l.Allowed {
+		allowed[i] = bytes.Clone(script)
+	}
+	slices.SortFunc(allowed, bytes.Compare)
+	l.Allowed = allowed
+	return l
+}
+
+// check returns the limit that a spend exceeds on its own, or nil. l must be sorted.
+func (l Limits) check(network bitcoin.Network, s Spend) error {
+	if exceeds(s.Fee, l.Fee) {
+		return fmt.Errorf("the fee of %v is %w, %v", s.Fee, ErrFeeLimit, l.Fee)
+	}
+	if err := l.checkPayees(network, s); err != nil {
+		return err
+	}
+	leaving := s.Leaving()
+	for _, limit := range []struct {
+		amount bitcoin.Sat
+		err    error
+	}{{l.Spend, ErrSpendLimit}, {l.Daily, ErrDailyLimit}} {
+		if s.Rest != nil && limit.amount > 0 {
+			return restExceeds(limit.err, limit.amount)
+		}
+		if exceeds(leaving, limit.amount) {
+			return fmt.Errorf("the total of %v is %w, %v", leaving, limit.err, limit.amount)
+		}
+	}
+	return nil
+}
+
+func (l Limits) checkPayees(network bitcoin.Network, s Spend) error {
+	isAllowed := func(script []byte) bool {
+		_, found := slices.BinarySearchFunc(l.Allowed, script, bytes.Compare)
+		return found || len(l.Allowed) == 0 || s.Kind == KindPayday
+	}
+	paid := make(map[string]bitcoin.Sat) // a PSBT can pay a script in several outputs
+	for _, payee := range s.Payees {
+		if !isAllowed(payee.Script) {
+			return fmt.Errorf("%s is %w", describeScript(network, payee.Script), ErrNotAllowed)
+		}
+		if l.Payee == 0 {
+			continue
+		}
+		amount := paid[string(payee.Script)] + payee.Amount
+		if amount > l.Payee {
+			return fmt.Errorf("%v to %s is %w, %v",
+				amount, describeScript(network, payee.Script), ErrPayeeLimit, l.Payee)
+		}
+		paid[string(payee.Script)] = amount
+	}
+	switch {
+	case s.Rest == nil:
+	case !isAllowed(s.Rest):
+		return fmt.Errorf("%s is %w", describeScript(network, s.Rest), ErrNotAllowed)
+	case l.Payee > 0:
+		return restExceeds(ErrPayeeLimit, l.Payee)
+	}
+	return nil
+}
+
+func exceeds(amount, limit bitcoin.Sat) bool { return limit > 0 && amount > limit }
+
+func restExceeds(err error, limit bitcoin.Sat) error {
+	return fmt.Errorf(`the amount "rest" is unknown, so it counts as %w, %v`, err, limit)
+}
+
+// describeScript returns the address of a script, or the beginning of the script in hexadecimal.
+func describeScript(network bitcoin.Network, script []byte) string {
+	if address, err := bitcoin.EncodeAddress(network, script); err == nil {
+		return address
+	}
+	return fmt.Sprintf("script %.40x", script)
+}

@@ -1,0 +1,42 @@
+package approval
+
+import (
+	"errors"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Name is the name of this module in the log.
+const Name = "approval"
+
+var errNotInLog = errors.New("the module approval has no operations")
+
+// Module is the replicated half of the policy. It has no state and refuses all operations. It gives the [Reactor] a
+// name and a version in the log.
+type Module struct{}
+
+// Name implements [module.Module].
+func (m Module) Name() string { return Name }
+
+// Apply implements [module.Module].
+func (m Module) Apply(module.Env, module.MemberID, []byte) error { return errNotInLog }
+
+// Check implements [module.Module].
+func (m Module) Check(module.View, module.Proposal) error { return errNotInLog }
+
+// Decide implements [module.Module].
+func (m Module) Decide(module.Env, module.Proposal) error { return errNotInLog }
+
+// EndEntry implements [module.Module].
+func (m Module) EndEntry(module.Env) {}
+
+// Snapshot implements [module.Module].
+func (m Module) Snapshot() []byte { return nil }
+
+// Restore implements [module.Module].
+func (m Module) Restore(snapshot []byte) error {
+	if len(snapshot) > 0 {
+		return errors.New("the snapshot of the module approval is not empty")
+	}
+	return nil
+}

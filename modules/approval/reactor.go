@@ -1,0 +1,298 @@
+package approval
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Reasons for which this member has not yet voted on a spend.
+const (
+	WaitHeld       = "spending_held" // a pause, an unknown spend, or this member's node
+	WaitDailyLimit = "daily_limit"   // other spends use up the limit
+	WaitValidator  = "validator"     // the validator has not answered, or has answered Later
+	WaitOperator   = "operator"      // this member has no validator
+)
+
+// A Wallet tells what has left. *wallet.Module is a Wallet.
+type Wallet interface {
+	// Outflow returns what the open payments and the payments of the last 144 blocks take out, including fees.
+	Outflow() bitcoin.Sat
+}
+
+// A Guard tells whether this member may vote for any spend at present. *wallet.Reactor is a Guard.
+type Guard interface {
+	MaySpend(local module.Local) error
+}
+
+// ReactorConfig configures one member's policy.
+type ReactorConfig struct {
+	// Network is used to write addresses in refusals.
+	Network bitcoin.Network
+
+	Wallet Wallet
+	Guard  Guard
+
+	// Limits must pass [Limits.Validate]. [Reactor.SetLimits] changes them.
+	Limits Limits
+
+	// HasValidator says that the driver answers [Validate] events.
+	HasValidator bool
+}
+
+// A Reactor is one member's policy for the spends of all modules. It persists nothing: what counts against a limit is
+// read from the replicated state, so a restart or an old backup does not reset a limit (V3).
+type Reactor struct {
+	cfg ReactorConfig
+
+	// queues report what modules have decided to pay and have not yet handed to the wallet.
+	queues []func() bitcoin.Sat
+
+	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
+	reviews []*review
+
+	// promised is the sum of review.promised.
+	promised bitcoin.Sat
+
+	// tickets holds the questions that the validator has not answered, also those about requests that have ended.
+	tickets    map[Ticket]*review
+	lastTicket Ticket
+
+	// cancelled lists the tickets whose requests have ended since the last Advance.
+	cancelled []Ticket
+
+	// changed is true if a verdict or new limits have arrived since the last Advance.
+	changed bool
+}
+
+// A review is this member's progress with one open request.
+type review struct {
+	id     module.RequestID
+	author module.MemberID
+	spend  Spend
+
+	// refusal is why this member votes no. It never changes once it is set (V2).
+	refusal error
+
+	// promised is what the spend takes out if this member's vote is yes, and 0 otherwise. The vote may still be on its
+	// way into the log.
+	promised bitcoin.Sat
+
+	// approved is true once ReviewSpend has returned nil.
+	approved bool
+
+	// wait is why this member has not voted. Its reason is empty if it has.
+	wait module.Wait
+
+	validation validation
+}
+
+// NewReactor returns the policy of one member.
+func NewReactor(cfg ReactorConfig) *Reactor {
+	cfg.Limits = cfg.Limits.sorted()
+	return &Reactor{cfg: cfg, tickets: make(map[Ticket]*review)}
+}
+
+// AddQueue registers a module's queue with the daily limit. queued returns the sum that the module has decided to pay
+// and has not yet made payments of. It is called often, so it should not scan.
+func (r *Reactor) AddQueue(queued func() bitcoin.Sat) { r.queues = append(r.queues, queued) }
+
+// Limits returns the limits in force.
+func (r *Reactor) Limits() Limits { return r.cfg.Limits.sorted() }
+
+// SetLimits replaces the limits, or returns the error of [Limits.Validate]. The new limits apply to the spends that
+// this member has not yet approved or refused (V2).
+func (r *Reactor) SetLimits(limits Limits) error {
+	if err := limits.Validate(); err != nil {
+		return err
+	}
+	r.cfg.Limits, r.changed = limits.sorted(), true
+	return nil
+}
+
+// Check returns the limit that a spend exceeds on its own, or nil. It has no effect, so a member can try its own
+// request before it opens the request.
+func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Network, spend) }
+
+// Used returns what counts against the daily limit at present (V3).
+func (r *Reactor) Used() bitcoin.Sat {
+	used := r.cfg.Wallet.Outflow() + r.promised
+	for _, queued := range r.queues {
+		used += queued()
+	}
+	return used
+}
+
+// CountVotes brings the daily limit up to date with this member's votes in the log, which include its operator's votes
+// and those of earlier processes (V3). Each reactor that calls ReviewSpend must call this from its Tick, with its own
+// local. spendOf describes one of that module's open requests, and returns false if the request is not a spend.
+func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Proposal) (Spend, bool)) {
+	for _, request := range local.Requests() {
+		yes, no := slices.Contains(request.Yes, local.Self()), slices.Contains(request.No, local.Self())
+		v := r.find(request.ID)
+		if v == nil && yes {
+			if spend, ok := spendOf(request.Proposal); ok {
+				v = r.add(request.Proposal, spend)
+			}
+		}
+		if v != nil && (yes || no) {
+			v.wait, v.validation.wanted = module.Wait{}, false
+			r.promise(v, yes)
+		}
+	}
+}
+
+// ReviewSpend is this member's policy for a request that spends coins. A reactor calls it from its Review, and returns
+// its result: nil to vote yes, an error that wraps module.ErrUndecided to wait, or a refusal, which wraps one of this
+// package's errors. The reactor retains spend, and does not modify it.
+func (r *Reactor) ReviewSpend(local module.Local, request module.Proposal, spend Spend) error {
+	v := r.find(request.ID)
+	if v == nil {
+		v = r.add(request, spend)
+	}
+	v.spend, v.wait, v.validation.wanted = spend, module.Wait{}, false
+	if v.refusal == nil && !v.approved {
+		v.refusal = r.Check(spend)
+	}
+	if v.refusal != nil {
+		return v.refusal
+	}
+	if v.wait = r.obstacle(local, v); v.wait.Reason != "" {
+		v.validation.wanted = v.wait.Reason == WaitValidator
+		return &undecided{v.wait}
+	}
+	v.approved = true
+	r.promise(v, true)
+	return nil
+}
+
+// obstacle returns what keeps this member from approving a spend that is within its limits. The reason is empty if
+// nothing does.
+func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
+	wait := func(reason, until string, args ...any) module.Wait {
+		until = fmt.Sprintf("request %d: %s", v.id, fmt.Sprintf(until, args...))
+		return module.Wait{Reason: reason, Until: until, Members: []module.MemberID{local.Self()}}
+	}
+	if err := r.cfg.Guard.MaySpend(local); err != nil {
+		return wait(WaitHeld, "this member may spend again (%v)", err)
+	}
+	if v.approved {
+		return module.Wait{}
+	}
+	if limit := r.cfg.Limits.Daily; limit > 0 {
+		if used := r.Used(); used+v.spend.Leaving() > limit {
+			return wait(WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
+				v.spend.Leaving(), limit, used)
+		}
+	}
+	switch q := &v.validation; {
+	case !r.cfg.HasValidator && v.author != "":
+		return wait(WaitOperator, "the operator votes")
+	case !r.cfg.HasValidator || q.approved:
+		return module.Wait{}
+	case q.reason != "":
+		return wait(WaitValidator, "the validator approves; it has said: %s", q.reason)
+	}
+	return wait(WaitValidator, "the validator answers")
+}
+
+// undecided is module.ErrUndecided with the reason.
+type undecided struct{ wait module.Wait }
+
+func (e *undecided) Error() string { return e.wait.Reason + ": " + e.wait.Until }
+func (e *undecided) Unwrap() error { return module.ErrUndecided }
+
+func (r *Reactor) position(id module.RequestID) (int, bool) {
+	return slices.BinarySearchFunc(r.reviews, id, func(v *review, id module.RequestID) int {
+		return cmp.Compare(v.id, id)
+	})
+}
+
+func (r *Reactor) find(id module.RequestID) *review {
+	if i, found := r.position(id); found {
+		return r.reviews[i]
+	}
+	return nil
+}
+
+func (r *Reactor) add(request module.Proposal, spend Spend) *review {
+	v := &review{id: request.ID, author: request.Author, spend: spend}
+	i, _ := r.position(v.id)
+	r.reviews = slices.Insert(r.reviews, i, v)
+	return v
+}
+
+// promise sets whether a spend counts against the daily limit as an open vote.
+func (r *Reactor) promise(v *review, yes bool) {
+	r.promised -= v.promised
+	if v.promised = 0; yes {
+		v.promised = v.spend.Leaving()
+	}
+	r.promised += v.promised
+}
+
+// forgetEnded drops the requests that have ended. A decided spend counts on as part of a queue or of the outflow.
+func (r *Reactor) forgetEnded(view module.View) {
+	r.reviews = slices.DeleteFunc(r.reviews, func(v *review) bool {
+		if view.IsOpen(v.id) {
+			return false
+		}
+		r.promise(v, false)
+		if v.validation.ticket != 0 {
+			r.cancelled = append(r.cancelled, v.validation.ticket)
+		}
+		return true
+	})
+}
+
+// Tick implements [module.Timer]. It runs before the reactors of higher modules review their requests.
+func (r *Reactor) Tick(local module.Local) protocols.Time {
+	r.forgetEnded(local)
+	return protocols.Never
+}
+
+// Desired implements [module.Reactor].
+func (r *Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+// Review implements [module.Reactor]. This module has no requests of its own; see [Reactor.ReviewSpend].
+func (r *Reactor) Review(module.Local, module.Proposal) error { return errNotInLog }
+
+// Start implements [module.Service].
+func (r *Reactor) Start([]protocols.Record) error { return nil }
+
+// Handle implements [module.Service].
+func (r *Reactor) Handle(module.Local, module.Input) (fx module.Effects) { return fx }
+
+// Advance implements [module.Service]. It emits the questions to the validator.
+func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
+	r.forgetEnded(local)
+	for _, ticket := range r.cancelled {
+		fx.Out = append(fx.Out, ValidationCancelled{ticket})
+	}
+	changed, r.changed, r.cancelled = r.changed, false, nil
+	deadline = r.ask(local.Now(), &fx)
+	return fx, changed, deadline
+}
+
+// Waits implements [module.Waiter]. It lists the spends on which this member has not voted.
+func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	for _, v := range r.reviews {
+		if v.wait.Reason != "" && local.IsOpen(v.id) {
+			waits = append(waits, v.wait)
+		}
+	}
+	return waits
+}
+
+// Wait returns why this member has not voted on a spend. It returns false if the member has voted, or has not reviewed
+// the request.
+func (r *Reactor) Wait(id module.RequestID) (module.Wait, bool) {
+	if v := r.find(id); v != nil {
+		return v.wait, v.wait.Reason != ""
+	}
+	return module.Wait{}, false
+}

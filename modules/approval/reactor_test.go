@@ -1,0 +1,385 @@
+package approval_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/moduletest"
+)
+
+// A spender is a module whose requests are amounts in decimal. Its statement drafts such a request.
+type spender struct {
+	approval.Module
+	name   string
+	queued bitcoin.Sat
+	policy *approval.Reactor
+}
+
+func spendOf(p module.Proposal) (approval.Spend, bool) {
+	payee := bitcoin.Payee{Script: market.Script("alice")}
+	_, err := fmt.Sscan(string(p.Body), (*int64)(&payee.Amount))
+	return approval.Spend{Kind: approval.KindPayout, Payees: []bitcoin.Payee{payee}}, err == nil
+}
+
+func (s *spender) Name() string                             { return s.name }
+func (s *spender) Check(module.View, module.Proposal) error { return nil }
+func (s *spender) Snapshot() []byte                         { return fmt.Append(nil, int64(s.queued)) }
+
+func (s *spender) Restore(raw []byte) error {
+	_, err := fmt.Sscan(string(raw), (*int64)(&s.queued))
+	return err
+}
+
+func (s *spender) Apply(env module.Env, _ module.MemberID, statement []byte) error {
+	env.Draft(statement)
+	return nil
+}
+
+func (s *spender) Decide(_ module.Env, p module.Proposal) error {
+	spend, _ := spendOf(p)
+	s.queued += spend.Leaving()
+	return nil
+}
+
+func (s *spender) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+func (s *spender) Tick(local module.Local) protocols.Time {
+	s.policy.CountVotes(local, spendOf)
+	return protocols.Never
+}
+
+func (s *spender) Review(local module.Local, p module.Proposal) error {
+	spend, _ := spendOf(p)
+	return s.policy.ReviewSpend(local, p, spend)
+}
+
+// A world is a federation with the spenders "a" and "b". It is also the wallet of every member.
+type world struct {
+	*moduletest.Cluster[*approval.Reactor]
+	t       *testing.T
+	outflow bitcoin.Sat
+	held    error
+
+	// validate answers at once, unless it returns the zero verdict. asked holds the questions to member 0.
+	validate  func(approval.Validate) approval.Verdict
+	asked     []approval.Validate
+	cancelled []approval.Ticket
+}
+
+func (w *world) Outflow() bitcoin.Sat        { return w.outflow }
+func (w *world) MaySpend(module.Local) error { return w.held }
+
+func always(vote approval.Vote) func(approval.Validate) approval.Verdict {
+	return func(approval.Validate) approval.Verdict { return approval.Verdict{Vote: vote, Reason: "be\x1bcause"} }
+}
+
+func newWorld(t *testing.T, limits approval.Limits, validate func(approval.Validate) approval.Verdict) *world {
+	w := &world{t: t, validate: validate}
+	w.Cluster = moduletest.New(t, moduletest.Config{}, func(*moduletest.Base) (*approval.Reactor, []module.Instance) {
+		policy := approval.NewReactor(approval.ReactorConfig{
+			Network: bitcoin.Regtest, Wallet: w, Guard: w, Limits: limits, HasValidator: validate != nil,
+		})
+		instances := []module.Instance{{Module: approval.Module{}, Reactor: policy}}
+		for _, name := range []string{"a", "b"} {
+			s := &spender{name: name, policy: policy}
+			policy.AddQueue(func() bitcoin.Sat { return s.queued })
+			instances = append(instances, module.Instance{Module: s, Reactor: s})
+		}
+		return policy, instances
+	})
+	w.OnEvent = func(m *member, event module.Event) {
+		switch event := event.(type) {
+		case approval.Validate:
+			if m.Index == 0 {
+				w.asked = append(w.asked, event)
+			}
+			if verdict := w.validate(event); verdict.Vote != 0 {
+				w.answer(m, event.Ticket, verdict)
+			}
+		case approval.ValidationCancelled:
+			if m.Index == 0 {
+				w.cancelled = append(w.cancelled, event.Ticket)
+			}
+		}
+	}
+	return w
+}
+
+type member = moduletest.Member[*approval.Reactor]
+
+func (w *world) answer(m *member, ticket approval.Ticket, verdict approval.Verdict) {
+	_ = m.Call(approval.Name, func(local module.Local) (module.Effects, error) {
+		return m.App.Verdict(local, ticket, verdict), nil
+	})
+}
+
+func (w *world) open(name string, amount int) *moduletest.Request {
+	return w.Members[1].Open(name, fmt.Append(nil, amount))
+}
+
+func (w *world) setLimits(limits approval.Limits) {
+	w.t.Helper()
+	for _, m := range w.Members {
+		if err := m.App.SetLimits(limits); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	w.Settle()
+}
+
+func (w *world) wantWait(r *moduletest.Request, reason string) module.Wait {
+	w.t.Helper()
+	wait, _ := w.Members[0].App.Wait(r.ID)
+	if !r.IsOpen() || wait.Reason != reason {
+		w.t.Fatalf("request %d has outcome %q and waits for %+v, want it open and waiting for %s",
+			r.ID, r.Outcome, wait, reason)
+	}
+	return wait
+}
+
+func (w *world) wantDecided(r *moduletest.Request) {
+	w.t.Helper()
+	if !r.IsDecided() {
+		w.t.Fatalf("request %d has outcome %q, want it decided; waits: %v", r.ID, r.Outcome, w.Members[0].Waits())
+	}
+}
+
+// TestEachLimitRefusesWhatExceedsIt checks rule V1: every limit allows its own amount and refuses one satoshi more.
+func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
+	alice, bob := market.Script("alice"), market.Script("bob")
+	spend := approval.Spend{
+		Kind: approval.KindPSBT, Fee: 10,
+		Payees: []bitcoin.Payee{{Script: alice, Amount: 60}, {Script: bob, Amount: 70}, {Script: alice, Amount: 40}},
+	}
+	payday, rest := spend, approval.Spend{Rest: bob}
+	payday.Kind = approval.KindPayday
+	for _, c := range []struct {
+		limits approval.Limits
+		spend  approval.Spend
+		want   error
+	}{
+		{approval.Limits{}, spend, nil},
+		{approval.Limits{Payee: 100, Spend: 180, Daily: 180, Fee: 10, Allowed: [][]byte{bob, alice}}, spend, nil},
+		{approval.Limits{Payee: 99}, spend, approval.ErrPayeeLimit},
+		{approval.Limits{Spend: 179}, spend, approval.ErrSpendLimit},
+		{approval.Limits{Daily: 179}, spend, approval.ErrDailyLimit},
+		{approval.Limits{Fee: 9}, spend, approval.ErrFeeLimit},
+		{approval.Limits{Allowed: [][]byte{alice}}, spend, approval.ErrNotAllowed},
+		{approval.Limits{Allowed: [][]byte{alice}}, payday, nil},
+		{approval.Limits{Daily: 179}, payday, approval.ErrDailyLimit},
+		{approval.Limits{Fee: 1, Allowed: [][]byte{bob}}, rest, nil},
+		{approval.Limits{Allowed: [][]byte{alice}}, rest, approval.ErrNotAllowed},
+		{approval.Limits{Payee: bitcoin.MaxMoney}, rest, approval.ErrPayeeLimit},
+		{approval.Limits{Spend: bitcoin.MaxMoney}, rest, approval.ErrSpendLimit},
+		{approval.Limits{Daily: bitcoin.MaxMoney}, rest, approval.ErrDailyLimit},
+	} {
+		policy := approval.NewReactor(approval.ReactorConfig{Network: bitcoin.Regtest, Limits: c.limits})
+		if err := policy.Check(c.spend); !errors.Is(err, c.want) {
+			t.Errorf("limits %+v say of %+v: %v, want %v", c.limits, c.spend, err, c.want)
+		}
+	}
+}
+
+func TestInvalidLimitsChangeNothing(t *testing.T) {
+	policy := approval.NewReactor(approval.ReactorConfig{Limits: approval.Limits{Daily: 5}})
+	if err := policy.SetLimits(approval.Limits{Fee: -1}); err == nil || policy.Limits().Daily != 5 {
+		t.Errorf("SetLimits with a negative fee = %v and leaves %+v, want an error and the old limits",
+			err, policy.Limits())
+	}
+}
+
+// TestRefusedSpendIsNotPaidWhenTheLimitIsLifted checks rule V2: a caller that is refused may pay in another way.
+func TestRefusedSpendIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
+	w := newWorld(t, approval.Limits{Payee: 600}, always(approval.Approve))
+	refused := w.open("a", 1000)
+	if err := refused.Objections[w.Members[0].ID]; refused.Outcome != replica.Refused ||
+		!errors.Is(err, approval.ErrPayeeLimit) {
+		t.Fatalf("a spend above the limit has outcome %q because of %v, want a refusal", refused.Outcome, err)
+	}
+	if len(w.asked) != 0 {
+		t.Errorf("the validator was asked %d times about a spend above the limit, want 0", len(w.asked))
+	}
+	w.wantDecided(w.open("a", 500))
+	w.wantDecided(w.open("a", 500))
+	w.setLimits(approval.Limits{})
+	if used := w.Members[0].App.Used(); used != 1000 {
+		t.Errorf("%v leave after the limit was lifted, want only the two halves", used)
+	}
+	w.wantDecided(w.open("a", 1000))
+}
+
+// TestAnswerStandsUntilItsVoteIsInTheLog checks rule V2: new limits do not change an answer that was given.
+func TestAnswerStandsUntilItsVoteIsInTheLog(t *testing.T) {
+	w := newWorld(t, approval.Limits{}, nil)
+	m := w.Members[0]
+	for i, c := range []struct {
+		before, after bitcoin.Sat
+		want          error
+	}{{1, 0, approval.ErrSpendLimit}, {0, 1, nil}} {
+		draft := module.Proposal{Kind: module.Request, ID: module.RequestID(100 + i), Body: []byte("500")}
+		spend, _ := spendOf(draft)
+		for _, limit := range []bitcoin.Sat{c.before, c.after} {
+			if err := m.App.SetLimits(approval.Limits{Spend: limit}); err != nil {
+				t.Fatal(err)
+			}
+			if err := m.App.ReviewSpend(m.Local("a"), draft, spend); !errors.Is(err, c.want) {
+				t.Errorf("review under the limit %v, first %v = %v, want %v", limit, c.before, err, c.want)
+			}
+		}
+	}
+}
+
+// TestHeldMemberWaitsButStillRefuses checks rule V2: a pause delays a yes, and does not delay a no.
+func TestHeldMemberWaitsButStillRefuses(t *testing.T) {
+	w := newWorld(t, approval.Limits{Spend: 600}, always(approval.Approve))
+	w.held = errors.New("paused for an audit")
+	if r := w.open("a", 601); r.Outcome != replica.Refused {
+		t.Errorf("a spend above the limit has outcome %q during a pause, want a refusal", r.Outcome)
+	}
+	r := w.open("a", 600)
+	if wait := w.wantWait(r, approval.WaitHeld); !strings.Contains(wait.Until, "audit") {
+		t.Errorf("the wait is %q, want the reason of the pause", wait.Until)
+	}
+	w.held = nil
+	w.Settle()
+	w.wantDecided(r)
+}
+
+// TestDailyLimitCoversAllModulesAndTheWallet checks rule V3: queues of all modules and the outflow add up.
+func TestDailyLimitCoversAllModulesAndTheWallet(t *testing.T) {
+	w := newWorld(t, approval.Limits{Daily: 1000}, always(approval.Approve))
+	w.outflow = 300
+	w.wantDecided(w.open("a", 400))
+	w.wantDecided(w.open("b", 300))
+	r := w.open("b", 1)
+	w.wantWait(r, approval.WaitDailyLimit)
+	w.outflow = 299
+	w.Settle()
+	w.wantDecided(r)
+
+	r = w.open("a", 5)
+	w.wantWait(r, approval.WaitDailyLimit)
+	w.setLimits(approval.Limits{Daily: 1005})
+	w.wantDecided(r)
+}
+
+// TestSimultaneousSpendsShareTheDailyLimit checks rule V3: a yes counts before it is in the log.
+func TestSimultaneousSpendsShareTheDailyLimit(t *testing.T) {
+	w := newWorld(t, approval.Limits{Daily: 1000}, nil)
+	w.Together(func() {
+		for _, name := range []string{"a", "b"} {
+			_ = w.Members[0].Submit(name, []byte("600"))
+		}
+	})
+	w.wantDecided(w.Requests("a")[0])
+	w.wantWait(w.Requests("b")[0], approval.WaitDailyLimit)
+}
+
+// TestOpenVotesCountAfterALostDisk checks rule V3: the member reads its open votes, also its operator's, from the log.
+func TestOpenVotesCountAfterALostDisk(t *testing.T) {
+	w := newWorld(t, approval.Limits{Daily: 1000}, nil)
+	m, first := w.Members[0], w.open("a", 700)
+	m.Vote(first, true)
+	m.LoseDisk()
+	second := w.open("b", 301)
+	w.wantWait(second, approval.WaitDailyLimit)
+	m.Vote(first, false)
+	w.wantWait(second, approval.WaitOperator)
+	m.Vote(first, true)
+	w.wantWait(second, approval.WaitDailyLimit)
+	w.Members[1].Withdraw(first)
+	w.wantWait(second, approval.WaitOperator)
+}
+
+// TestWithoutAValidatorOnlyDraftsAreApproved checks rule V4: no member's word alone moves coins.
+func TestWithoutAValidatorOnlyDraftsAreApproved(t *testing.T) {
+	w := newWorld(t, approval.Limits{Spend: 600}, nil)
+	r := w.open("a", 600)
+	w.wantWait(r, approval.WaitOperator)
+	w.Approve(r)
+	w.wantDecided(r)
+
+	for _, amount := range []string{"600", "601"} {
+		_ = w.Members[0].Submit("b", []byte(amount))
+	}
+	drafts := w.Requests("b")
+	if w.wantDecided(drafts[0]); drafts[1].Outcome != replica.Refused {
+		t.Errorf("a draft above the limit has outcome %q, want a refusal", drafts[1].Outcome)
+	}
+}
+
+// TestValidatorDecidesDraftsToo checks rule V4: nothing that leaves bypasses the validator.
+func TestValidatorDecidesDraftsToo(t *testing.T) {
+	for _, vote := range []approval.Vote{approval.Refuse, 99} {
+		w := newWorld(t, approval.Limits{}, always(vote))
+		_ = w.Members[0].Submit("a", []byte("5"))
+		draft := w.Requests("a")[0]
+		err := draft.Objections[w.Members[0].ID]
+		if draft.Outcome != replica.Refused || !errors.Is(err, approval.ErrValidator) ||
+			!strings.HasSuffix(err.Error(), "be cause") {
+			t.Errorf("after vote %d the draft has outcome %q because of %q, want the validator's printable refusal",
+				vote, draft.Outcome, err)
+		}
+	}
+}
+
+// TestLaterIsRepeatedWithGrowingDelays checks rule V5: the delay doubles from 250 ms.
+func TestLaterIsRepeatedWithGrowingDelays(t *testing.T) {
+	w := newWorld(t, approval.Limits{}, always(approval.Later))
+	r := w.open("a", 5)
+	w.Run(250 + 500 + 1000 + 1999)
+	if wait := w.wantWait(r, approval.WaitValidator); len(w.asked) != 4 || !strings.Contains(wait.Until, "be cause") {
+		t.Fatalf("the validator was asked %d times and the wait is %q, want 4 times and its reason",
+			len(w.asked), wait.Until)
+	}
+	w.validate = always(approval.Approve)
+	w.Run(1)
+	w.wantDecided(r)
+}
+
+// TestOneAuthorCannotOccupyTheValidator checks rule V5: questions are limited for each author, and end with their
+// request.
+func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
+	w := newWorld(t, approval.Limits{}, always(0))
+	var flood []*moduletest.Request
+	for i := range approval.MaxValidations + 1 {
+		flood = append(flood, w.open("a", i+1))
+	}
+	other := w.Members[2].Open("a", []byte("7"))
+	if n := len(w.asked); n != approval.MaxValidations+1 || w.asked[n-1].Request != other.ID {
+		t.Fatalf("the validator got %d questions, want %d of the flood and then the other author's", n, n-1)
+	}
+	w.Members[1].Withdraw(flood[0])
+	if len(w.cancelled) != 1 || w.cancelled[0] != w.asked[0].Ticket {
+		t.Fatalf("cancelled tickets = %v, want %d", w.cancelled, w.asked[0].Ticket)
+	}
+	w.answer(w.Members[0], w.cancelled[0], approval.Verdict{Vote: approval.Approve})
+	if last := w.asked[len(w.asked)-1]; last.Request != flood[approval.MaxValidations].ID {
+		t.Errorf("the last question is about request %d, want the end of the flood", last.Request)
+	}
+}
+
+func TestValidatorCannotChangeTheSpend(t *testing.T) {
+	w := newWorld(t, approval.Limits{}, always(0))
+	m, request := w.Members[0], w.open("a", 5)
+	spend, _ := spendOf(module.Proposal{Body: request.Body})
+	spend.Tx, spend.Context = wire.NewMsgTx(2), []byte{1}
+	policy := approval.NewReactor(approval.ReactorConfig{Wallet: w, Guard: w, HasValidator: true})
+	_ = policy.ReviewSpend(m.Local("a"), module.Proposal{ID: request.ID, Author: request.Author}, spend)
+	effects, _, _ := policy.Advance(m.Local(approval.Name))
+	got := moduletest.Only[approval.Validate](effects.Out)[0].Spend
+	got.Tx.Version, got.Context[0], got.Payees[0].Script[0] = 9, 9, 9
+	if spend.Tx.Version == 9 || spend.Context[0] == 9 || spend.Payees[0].Script[0] == 9 {
+		t.Errorf("the validator's changes have reached the reactor's spend: %+v", spend)
+	}
+}

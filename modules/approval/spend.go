@@ -1,0 +1,66 @@
+package approval
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// The kinds of spends that the project's own modules ask for. An application's module may name further kinds.
+const (
+	KindPayout = "payout" // a list of payees that a member has proposed
+	KindPSBT   = "psbt"   // a transaction that a member has proposed
+	KindSweep  = "sweep"  // a transfer to the current key, drafted by the state
+	KindPayday = "payday" // the payment of a pool's miners, drafted by the state
+)
+
+// A Spend says what a request would take out of the federation. All amounts are at least 0, and add up to at most
+// bitcoin.MaxMoney.
+type Spend struct {
+	Kind string
+
+	// Reference is the name under which the spend appears in the ledger. It may be empty.
+	Reference string
+
+	// Payees lists the outputs that leave. Change is not among them, so a sweep has no payees.
+	Payees []bitcoin.Payee
+
+	// Rest is the scriptPubKey that gets all that is left, or nil. Its amount is unknown at the vote.
+	Rest []byte
+
+	// Fee is the fee as far as it is known at the vote: exact for a PSBT, an estimate for a sweep or a payday, and 0
+	// for a payout, whose fee follows the market.
+	Fee bitcoin.Sat
+
+	// Tx is the unsigned transaction of a KindPSBT, and PSBT is the whole packet in binary. Both are nil otherwise.
+	Tx   *wire.MsgTx
+	PSBT []byte
+
+	// Context holds bytes that the proposer has attached for the validators.
+	Context []byte
+}
+
+// Leaving returns the sum of the payees' amounts and the fee. It does not include the rest.
+func (s Spend) Leaving() bitcoin.Sat {
+	leaving := s.Fee
+	for _, payee := range s.Payees {
+		leaving += payee.Amount
+	}
+	return leaving
+}
+
+// clone returns a copy that shares no memory with the replicated state, so that a validator cannot damage the state.
+func (s Spend) clone() Spend {
+	s.Payees = slices.Clone(s.Payees)
+	for i := range s.Payees {
+		s.Payees[i].Script = bytes.Clone(s.Payees[i].Script)
+	}
+	s.Rest, s.PSBT, s.Context = bytes.Clone(s.Rest), bytes.Clone(s.PSBT), bytes.Clone(s.Context)
+	if s.Tx != nil {
+		s.Tx = s.Tx.Copy()
+	}
+	return s
+}

@@ -1,0 +1,133 @@
+package approval
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// MaxValidations is the number of one author's requests that the validator is asked about at a time. Drafts count
+	// as the requests of one more author.
+	MaxValidations = 16
+
+	// MaxReason is the number of characters to which the reason of a verdict is cut.
+	MaxReason = 200
+
+	// The delay after the verdict Later doubles from firstRetry to lastRetry.
+	firstRetry protocols.Time = 250
+	lastRetry  protocols.Time = 30_000
+)
+
+// Validate asks the application's validator about a spend that is within this member's limits. The driver must answer
+// each such event with exactly one call of [Reactor.Verdict], even after [ValidationCancelled]. The receiver owns
+// all slices.
+//
+// The validator can be asked about one request several times: after Later, and after a restart (V5).
+type Validate struct {
+	Ticket  Ticket
+	Request module.RequestID
+	Author  module.MemberID // empty for a draft
+	Spend   Spend
+}
+
+// ValidationCancelled says that a verdict is no longer needed, because the request has ended. The driver should
+// interrupt the validator.
+type ValidationCancelled struct{ Ticket Ticket }
+
+// A Ticket names one [Validate] event within one process.
+type Ticket uint64
+
+// A Vote is what a validator says about a spend.
+type Vote uint8
+
+const (
+	// Approve lets this member vote yes.
+	Approve Vote = iota + 1
+
+	// Refuse makes this member vote no.
+	Refuse
+
+	// Later has the validator asked again, after a delay that doubles from 250 ms to 30 s.
+	Later
+)
+
+// A Verdict is a vote with its reason. The reason is shown to this member's operator, and is not sent to anybody.
+type Verdict struct {
+	Vote   Vote
+	Reason string
+}
+
+// A validation is the validator's progress with one request.
+type validation struct {
+	// wanted is true while the last review found that only the validator's approval is missing.
+	wanted bool
+
+	// ticket is not 0 while the validator is being asked.
+	ticket Ticket
+
+	// approved is true once the validator has approved. A refusal is kept in review.refusal.
+	approved bool
+
+	// retryAt is when the validator may be asked again, backoff is the delay that led to that time, and reason is what
+	// the validator said with its last Later.
+	retryAt, backoff protocols.Time
+	reason           string
+}
+
+// ask emits the questions that are due, oldest first, and returns when the next question is due.
+func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
+	asking := make(map[module.MemberID]int)
+	for _, v := range r.tickets {
+		asking[v.author]++
+	}
+	deadline := protocols.Never
+	for _, v := range r.reviews {
+		switch q := &v.validation; {
+		case !q.wanted || q.ticket != 0:
+		case q.retryAt > now:
+			deadline = min(deadline, q.retryAt)
+		case asking[v.author] < MaxValidations:
+			asking[v.author]++
+			r.lastTicket++
+			q.ticket, r.tickets[r.lastTicket] = r.lastTicket, v
+			fx.Out = append(fx.Out, Validate{Ticket: q.ticket, Request: v.id, Author: v.author, Spend: v.spend.clone()})
+		}
+	}
+	return deadline
+}
+
+// Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
+// as Refuse. The effects are empty: the vote follows from the next review.
+func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (fx module.Effects) {
+	v := r.tickets[ticket]
+	if v == nil {
+		return fx
+	}
+	delete(r.tickets, ticket)
+	q, reason := &v.validation, printable(verdict.Reason)
+	q.ticket, q.wanted, r.changed = 0, false, true
+	switch {
+	case verdict.Vote == Approve:
+		q.approved = true
+	case verdict.Vote == Later:
+		q.backoff = min(max(2*q.backoff, firstRetry), lastRetry)
+		q.retryAt, q.reason = local.Now()+q.backoff, reason
+	case v.refusal == nil:
+		v.refusal = fmt.Errorf("%w: %s", ErrValidator, reason)
+	}
+	return fx
+}
+
+// printable returns a reason that is safe to show in a terminal or a log.
+func printable(reason string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, fmt.Sprintf("%.*s", MaxReason, reason))
+}
