@@ -112,6 +112,22 @@ type Backend interface {
 	FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, error)
 }
 
+// RelayPolicy is what a node's mempool asks of a transaction at present.
+type RelayPolicy struct {
+	// EnforcesTRUC is true if the node relays transactions of version 3 and enforces their limits (BIP 431).
+	EnforcesTRUC bool
+
+	// FeeRate is the estimate for the target, and at least the lowest rate that the mempool accepts. It is 0 if the
+	// node has no estimate and its mempool accepts bitcoin.MinFeeRate.
+	FeeRate bitcoin.SatPerKWU
+}
+
+// Relayer is a Backend whose node has a mempool.
+type Relayer interface {
+	// RelayPolicy returns the node's policy, with an estimate for confirmation within target blocks (1 to 25).
+	RelayPolicy(ctx context.Context, target int) (RelayPolicy, error)
+}
+
 // Notifier is a Backend that can tell when its tip changes.
 type Notifier interface {
 	// Subscribe returns a channel that receives a value soon after the tip

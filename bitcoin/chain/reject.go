@@ -118,7 +118,7 @@ var rejections = []struct {
 	{"is too small", RejectNonstandard},
 	{"too-long-mempool-chain", RejectNonstandard},
 	{"too-large-cluster", RejectNonstandard},
-	{"truc-violation", RejectNonstandard},
+	{"truc-", RejectNonstandard}, // Core says "TRUC-violation", and Knots names the rule
 	{"version", RejectNonstandard},
 	{"sigop", RejectNonstandard},
 }

@@ -239,11 +239,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 			return 0, fmt.Errorf("fee estimate for %d blocks: %w", target, err)
 		}
 	}
-	perKvB, err := satoshis(estimate.Rate)
-	if err != nil {
-		return 0, fmt.Errorf("fee estimate is malformed: %w", chain.ErrUnavailable)
-	}
-	return min(bitcoin.SatPerKWU((perKvB+3)/4), bitcoin.MaxFeeRate), nil // 1 vB is 4 WU; round up
+	return feeRate(estimate.Rate)
 }
 
 // full returns what a transaction must pay to get into a full mempool, or into one whose operator asks for more than

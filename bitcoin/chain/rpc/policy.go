@@ -1,0 +1,89 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+)
+
+// trucRelease is the version number of Bitcoin Core 28.0, the first release that relays transactions of version 3.
+const trucRelease = 280000
+
+var _ chain.Relayer = (*Client)(nil)
+
+// RelayPolicy implements chain.Relayer. Bitcoin Core enforces TRUC from release 28 on, and Knots only with
+// mempooltruc=enforce. btcd does not relay version 3.
+func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy, error) {
+	node, err := c.identify(ctx)
+	if err != nil {
+		return chain.RelayPolicy{}, err
+	}
+	if !node.smartFee {
+		rate, err := c.btcdFeeRate(ctx, target)
+		return chain.RelayPolicy{FeeRate: rate}, err
+	}
+	var software struct {
+		Version int    `json:"version"`
+		Agent   string `json:"subversion"`
+	}
+	if err := c.ask(ctx, &software, "getnetworkinfo"); err != nil {
+		return chain.RelayPolicy{}, err
+	}
+	var pool struct {
+		Floor json.Number `json:"mempoolminfee"`
+		TRUC  string      `json:"truc_policy"` // Knots only
+	}
+	if err := c.ask(ctx, &pool, "getmempoolinfo"); err != nil {
+		return chain.RelayPolicy{}, err
+	}
+	floor, err := feeRate(cmp.Or(pool.Floor, "0"))
+	if err != nil {
+		return chain.RelayPolicy{}, err
+	}
+	rate, err := c.FeeRate(ctx, target)
+	if err != nil && !errors.Is(err, chain.ErrNotFound) {
+		return chain.RelayPolicy{}, err
+	}
+	if rate != 0 || floor > bitcoin.MinFeeRate {
+		rate = max(rate, floor)
+	}
+	isCore := pool.TRUC == "" && !strings.Contains(software.Agent, "Knots")
+	enforces := pool.TRUC == "enforce" || isCore && software.Version >= trucRelease
+	return chain.RelayPolicy{EnforcesTRUC: enforces, FeeRate: rate}, nil
+}
+
+// btcdFeeRate returns btcd's estimate, or 0 if it has none. btcd's mempool has no size limit, so its floor is
+// bitcoin.MinFeeRate unless the operator has changed it.
+func (c *Client) btcdFeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, error) {
+	var estimate json.Number
+	err := c.ask(ctx, &estimate, "estimatefee", target)
+	var answer *rpcError
+	switch {
+	case errors.As(err, &answer) || isRestricted(err): // it has seen too few blocks, or may not be asked
+		return 0, nil
+	case err != nil:
+		return 0, err
+	case strings.HasPrefix(estimate.String(), "-"):
+		return 0, nil
+	}
+	rate, err := feeRate(estimate)
+	if rate == 0 {
+		return 0, err
+	}
+	return max(rate, bitcoin.MinFeeRate), nil
+}
+
+// feeRate converts BTC per 1,000 vB, and rounds up.
+func feeRate(btcPerKvB json.Number) (bitcoin.SatPerKWU, error) {
+	perKvB, err := satoshis(btcPerKvB)
+	if err != nil {
+		return 0, fmt.Errorf("fee rate is malformed: %w", chain.ErrUnavailable)
+	}
+	return min(bitcoin.SatPerKWU((perKvB+3)/4), bitcoin.MaxFeeRate), nil
+}
