@@ -31,6 +31,9 @@ type Node struct {
 	// until the node has a heavier one, and Generate returns when it has caught up.
 	Relayed func(ctx context.Context, txid chainhash.Hash) error
 
+	// EnforcesTRUC is true if the node has the relay policy of Bitcoin Core 28. The suite then checks that policy.
+	EnforcesTRUC bool
+
 	// Stop ends the node and leaves Backend without one, which Backend knows when
 	// Stop returns.
 	Stop func() error
@@ -60,6 +63,7 @@ func Run(t *testing.T, start func(t *testing.T) *Node) {
 		{"replacement", (*suite).testReplacement},
 		{"rejections", (*suite).testRejections},
 		{"fee rate", (*suite).testFeeRate},
+		{"relay policy", (*suite).testRelayPolicy},
 		{"follow", (*suite).testFollow},
 		{"follow a reorg of 1", func(s *suite, t *testing.T) { s.testReorg(t, 1) }},
 		{"follow a reorg of 6", func(s *suite, t *testing.T) { s.testReorg(t, 6) }},

@@ -110,29 +110,20 @@ func (c *Chain) Output(ctx context.Context, op wire.OutPoint) (out chain.Output,
 
 // Submit implements chain.Backend.
 func (c *Chain) Submit(ctx context.Context, tx *wire.MsgTx) error {
-	return c.change(ctx, func() error {
-		// The pool keeps the transaction, so it gets a copy.
-		_, err := c.pool.ProcessTransaction(btcutil.NewTx(tx.Copy()), false, true, 0)
-		if err != nil {
-			return chain.Rejection(err.Error())
-		}
-		return nil
-	})
+	// The pool keeps the transaction, so it gets a copy.
+	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), true) })
 }
 
-// Test implements chain.Backend. It takes the write lock because btcd's check
-// counts low-fee transactions.
+// Test implements chain.Backend. It takes the write lock, because the check removes conflicts from the pool for a
+// moment.
 func (c *Chain) Test(ctx context.Context, tx *wire.MsgTx) error {
-	return c.change(ctx, func() error {
-		result, err := c.pool.CheckMempoolAcceptance(btcutil.NewTx(tx.Copy()))
-		if err != nil {
-			return chain.Rejection(err.Error())
-		}
-		if len(result.MissingParents) > 0 {
-			return chain.Rejection("missing-inputs")
-		}
-		return nil
-	})
+	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), false) })
+}
+
+// RelayPolicy implements chain.Relayer.
+func (c *Chain) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy, error) {
+	rate, err := c.FeeRate(ctx, target)
+	return chain.RelayPolicy{EnforcesTRUC: true, FeeRate: rate}, err
 }
 
 // FeeRate is the relay minimum: blocks here are never full.

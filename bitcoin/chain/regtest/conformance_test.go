@@ -23,6 +23,8 @@ func TestConformance(t *testing.T) {
 					Generate:   func(n int) ([]chainhash.Hash, error) { return c.Mine(n, chaintest.Script()) },
 					Invalidate: c.Invalidate,
 					Stop:       c.Close,
+
+					EnforcesTRUC: true,
 				}
 			})
 		})

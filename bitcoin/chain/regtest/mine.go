@@ -64,7 +64,11 @@ func (c *Chain) MinePaying(pay func(value int64) []*wire.TxOut) (hash chainhash.
 }
 
 // Pending reports whether the mempool has a transaction.
-func (c *Chain) Pending(txid chainhash.Hash) bool { return c.pool.HaveTransaction(&txid) }
+func (c *Chain) Pending(txid chainhash.Hash) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.pool.HaveTransaction(&txid)
+}
 
 // MineTxs adds one block that holds exactly txs, in this order, without asking
 // the mempool. It shows what consensus, and not only relay policy, refuses: then

@@ -10,11 +10,11 @@ import (
 )
 
 // newPool makes a mempool with the relay policy of a mainnet node of today, as
-// far as btcd has it.
+// far as btcd has it. policy.go adds the rest.
 func newPool(c *Chain) *mempool.TxPool {
 	return mempool.New(&mempool.Config{
 		Policy: mempool.Policy{
-			MaxTxVersion: 2,
+			MaxTxVersion: trucVersion,
 			// Regtest's own default would accept anything; then tests would not
 			// notice what mainnet refuses to relay.
 			AcceptNonStd: false,
@@ -73,6 +73,11 @@ func (c *Chain) recheckPool() {
 	for _, tx := range waiting {
 		c.pool.RemoveTransaction(tx, false)
 	}
+	c.readmit(waiting)
+}
+
+// readmit offers transactions that were in the pool before, in any order. It overwrites the slice.
+func (c *Chain) readmit(waiting []*btcutil.Tx) {
 	// A child can enter only after its parent, so go round until nothing moves.
 	for last := math.MaxInt; len(waiting) < last; {
 		last = len(waiting)

@@ -4,6 +4,14 @@
 // what a real node does, including Taproot, relative locks, replacement by fee
 // and reorgs.
 //
+// # Relay policy
+//
+// The mempool follows Bitcoin Core 28: it accepts version 3 within the limits of
+// TRUC (BIP 431), evicts siblings, replaces transactions whether or not they
+// signal it, and accepts P2A anchors. It differs in three ways. It is never full,
+// it does not limit chains of unconfirmed transactions of versions 1 and 2, and it
+// refuses outputs to witness versions that are not defined yet.
+//
 // A Chain is deterministic: the same calls on a fresh chain make the same blocks
 // with the same hashes, because its clock is a counter (see clock.go).
 //
@@ -76,6 +84,7 @@ type Chain struct {
 var (
 	_ chain.Backend  = (*Chain)(nil)
 	_ chain.Notifier = (*Chain)(nil)
+	_ chain.Relayer  = (*Chain)(nil)
 )
 
 // Open opens the chain kept in dir, creating it at the genesis block if there is

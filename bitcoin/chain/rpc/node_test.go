@@ -41,7 +41,11 @@ func TestBitcoind(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	chaintest.Run(t, func(t *testing.T) *chaintest.Node { return startBitcoind(t, binary) })
+	chaintest.Run(t, func(t *testing.T) *chaintest.Node {
+		node := startBitcoind(t, binary)
+		node.EnforcesTRUC = true
+		return node
+	})
 }
 
 func startBtcd(t *testing.T, binary string) *chaintest.Node {
@@ -65,6 +69,10 @@ func startBitcoind(t *testing.T, binary string) *chaintest.Node {
 	dir, addr := t.TempDir(), kit.FreeAddress(t)
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
+		t.Fatal(err)
+	}
+	// Knots needs this option to act like Core. Core ignores an unknown option only in a file.
+	if err := os.WriteFile(filepath.Join(dir, "bitcoin.conf"), []byte("mempooltruc=enforce\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	process := kit.Start(t, filepath.Join(dir, "log"), exec.Command(binary,

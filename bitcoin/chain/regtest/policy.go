@@ -1,0 +1,183 @@
+package regtest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/btcsuite/btcd/btcutil/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/mempool"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+)
+
+// This file holds the rules of Bitcoin Core 28 that btcd's mempool lacks. Its errors begin with Core's words, by which
+// chain.Rejection classifies them.
+
+// The limits of BIP 431. Sizes are in virtual bytes.
+const (
+	trucVersion      = 3
+	maxTRUCSize      = 10_000
+	maxTRUCChildSize = 1000
+)
+
+// A txSet holds transactions of the pool by their IDs.
+type txSet map[chainhash.Hash]*btcutil.Tx
+
+// offer checks a transaction against the relay policy, and adds it to the pool if keep is true.
+func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
+	if c.pool.HaveTransaction(tx.Hash()) {
+		return nil
+	}
+	if err := c.checkTRUC(tx); err != nil {
+		return chain.Rejection("TRUC-violation, " + err.Error())
+	}
+	// btcd replaces only what signals it, and knows no siblings. So it gets to see a pool without the conflicts.
+	conflicts := c.conflicts(tx)
+	evicted := c.withDescendants(conflicts)
+	fees := c.fees(evicted)
+	for _, other := range evicted {
+		c.pool.RemoveTransaction(other, false)
+	}
+	result, err := c.pool.CheckMempoolAcceptance(tx)
+	switch {
+	case err != nil:
+	case len(result.MissingParents) > 0:
+		err = errors.New("missing-inputs")
+	case len(conflicts) > 0:
+		err = c.checkReplacement(tx, int64(result.TxFee), conflicts, fees)
+	}
+	if err == nil && keep {
+		if _, err = c.pool.ProcessTransaction(tx, false, true, 0); err == nil {
+			return nil
+		}
+	}
+	c.readmit(slices.Collect(maps.Values(evicted)))
+	if err != nil {
+		return chain.Rejection(err.Error())
+	}
+	return nil
+}
+
+// checkTRUC applies rules 2 to 5 of BIP 431, except for the limit of one child, which conflicts applies.
+func (c *Chain) checkTRUC(tx *btcutil.Tx) error {
+	parents, size := c.parents(tx), mempool.GetTxVirtualSize(tx)
+	for _, parent := range parents {
+		if isTRUC(parent) != isTRUC(tx) {
+			return errors.New("a transaction and its unconfirmed parents must all have version 3, or none of them")
+		}
+	}
+	switch {
+	case !isTRUC(tx):
+		return nil
+	case size > maxTRUCSize:
+		return fmt.Errorf("the transaction has %d vB, and the limit is %d", size, maxTRUCSize)
+	case len(parents) > 0 && size > maxTRUCChildSize:
+		return fmt.Errorf("the child has %d vB, and the limit is %d", size, maxTRUCChildSize)
+	}
+	ancestors := len(parents)
+	for _, parent := range parents {
+		ancestors += len(c.parents(parent))
+	}
+	if ancestors > 1 {
+		return errors.New("the transaction would have more than one unconfirmed ancestor")
+	}
+	return nil
+}
+
+func isTRUC(tx *btcutil.Tx) bool { return tx.MsgTx().Version == trucVersion }
+
+// conflicts returns the transactions that tx must replace: those that spend one of its inputs, and its TRUC sibling.
+func (c *Chain) conflicts(tx *btcutil.Tx) txSet {
+	conflicts := make(txSet)
+	for _, in := range tx.MsgTx().TxIn {
+		if other := c.pool.CheckSpend(in.PreviousOutPoint); other != nil {
+			conflicts[*other.Hash()] = other
+		}
+	}
+	if isTRUC(tx) {
+		for _, parent := range c.parents(tx) {
+			maps.Copy(conflicts, c.children(parent))
+		}
+	}
+	return conflicts
+}
+
+// checkReplacement applies rules 2 to 6 of Core's replacement policy. fees holds all that tx evicts.
+func (c *Chain) checkReplacement(tx *btcutil.Tx, fee int64, conflicts txSet, fees map[chainhash.Hash]int64) error {
+	if len(fees) > mempool.MaxReplacementEvictions {
+		return errors.New("too many potential replacements")
+	}
+	size, newParents := mempool.GetTxVirtualSize(tx), c.parents(tx)
+	for id, other := range conflicts {
+		if fee*1000/size <= fees[id]*1000/mempool.GetTxVirtualSize(other) {
+			return errors.New("insufficient fee, the fee rate is not above that of a conflicting transaction")
+		}
+		for _, in := range other.MsgTx().TxIn {
+			delete(newParents, in.PreviousOutPoint.Hash)
+		}
+	}
+	if len(newParents) > 0 {
+		return errors.New("replacement-adds-unconfirmed")
+	}
+	needed := size * int64(mempool.DefaultMinRelayTxFee) / 1000
+	for _, evicted := range fees {
+		needed += evicted
+	}
+	if fee < needed {
+		return fmt.Errorf("insufficient fee, the replacement pays %d sat and needs %d", fee, needed)
+	}
+	return nil
+}
+
+func (c *Chain) parents(tx *btcutil.Tx) txSet {
+	parents := make(txSet)
+	for _, in := range tx.MsgTx().TxIn {
+		if parent, err := c.pool.FetchTransaction(&in.PreviousOutPoint.Hash); err == nil {
+			parents[*parent.Hash()] = parent
+		}
+	}
+	return parents
+}
+
+func (c *Chain) children(tx *btcutil.Tx) txSet {
+	children := make(txSet)
+	for i := range tx.MsgTx().TxOut {
+		if child := c.pool.CheckSpend(wire.OutPoint{Hash: *tx.Hash(), Index: uint32(i)}); child != nil {
+			children[*child.Hash()] = child
+		}
+	}
+	return children
+}
+
+func (c *Chain) withDescendants(txs txSet) txSet {
+	all := make(txSet)
+	var add func(txSet)
+	add = func(txs txSet) {
+		for id, tx := range txs {
+			if all[id] == nil {
+				all[id] = tx
+				add(c.children(tx))
+			}
+		}
+	}
+	add(txs)
+	return all
+}
+
+// fees returns the fee of each transaction in satoshi.
+func (c *Chain) fees(txs txSet) map[chainhash.Hash]int64 {
+	if len(txs) == 0 {
+		return nil
+	}
+	fees := make(map[chainhash.Hash]int64)
+	for _, desc := range c.pool.TxDescs() {
+		if id := *desc.Tx.Hash(); txs[id] != nil {
+			fees[id] = desc.Fee
+		}
+	}
+	return fees
+}
