@@ -54,14 +54,15 @@ var layers = map[string]layer{
 	"p2p": {imports: "p2p/... protocols internal/repeat"},
 	"api": {imports: "api/... internal/repeat"},
 
-	"internal":          {imports: shell + "protocols crypto/..."},
-	"internal/codec":    {pure: true},
-	"internal/policy":   {pure: true, imports: "bitcoin crypto/..."},
-	"internal/poolnode": {imports: shell + "bitcoin internal/legacy/pool"},
-	"internal/core":     {pure: true, imports: pureCore},
-	"internal/archive":  {pure: true, imports: pureCore},
-	"internal/daemon":   {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
-	"internal/node":     {imports: pureCore + shell + "internal/core internal/daemon p2p/..."},
+	"internal":           {imports: shell + "protocols crypto/..."},
+	"internal/chainnode": {imports: "bitcoin bitcoin/chain modules/chain"},
+	"internal/codec":     {pure: true},
+	"internal/policy":    {pure: true, imports: "bitcoin crypto/..."},
+	"internal/poolnode":  {imports: shell + "bitcoin internal/legacy/pool"},
+	"internal/core":      {pure: true, imports: pureCore},
+	"internal/archive":   {pure: true, imports: pureCore},
+	"internal/daemon":    {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
+	"internal/node":      {imports: pureCore + shell + "internal/core internal/daemon p2p/..."},
 	"internal/api": {imports: pureCore + shell + "internal/archive " +
 		"internal/core internal/daemon internal/node api/..."},
 	".": {imports: pureCore + shell +

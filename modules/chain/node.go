@@ -34,8 +34,9 @@ type NodeStatus struct {
 	Height bitcoin.Height
 	Hash   chainhash.Hash
 
-	// Synced is false while the node knows that it is behind the network.
-	Synced bool
+	// Synced is false while the node knows that it is behind the network. Progress may then say how far it is.
+	Synced   bool
+	Progress string
 
 	// RelaysTRUC is true if the node relays transactions of version 3 and enforces their limits (BIP 431).
 	RelaysTRUC bool

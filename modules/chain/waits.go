@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -51,7 +52,8 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 	case r.node.err != nil:
 		return wait(WaitNode, "this member's Bitcoin node can be used: %v", r.node.err)
 	case !r.node.Synced:
-		return wait(WaitNode, "this member's Bitcoin node has synced; it is at block %d", r.node.Height)
+		progress := cmp.Or(r.node.Progress, fmt.Sprintf("it is at block %d", r.node.Height))
+		return wait(WaitNode, "this member's Bitcoin node has synced: %s", progress)
 	case fork != nil && fork.height == r.state.headers[0].height:
 		return wait(WaitDeepFork, "this member's Bitcoin node returns to the chain with the final block %v at height %d",
 			fork.hash, fork.height)
