@@ -3,6 +3,7 @@ package pool
 import (
 	"errors"
 	"fmt"
+	"regexp"
 )
 
 // A File is one of the static files that members publish and that anybody can mirror.
@@ -17,6 +18,12 @@ type File struct {
 
 // LatestName is the name of the file that points to the newest statement.
 const LatestName = "latest"
+
+var publicName = regexp.MustCompile(`^(latest|(statements|keys)/[0-9a-f]{64}|` +
+	`tables/[0-9a-f]{64}/(index|[0-9a-f]{2})|wills/[0-9a-f]{64}/root(-[0-9]{1,3}){0,2})$`)
+
+// IsPublicName reports whether a name has the form of a published file's name. Such a name cannot leave its folder.
+func IsPublicName(name string) bool { return publicName.MatchString(name) }
 
 // A Mirror serves the files of one federation. It is not trusted: everything that it returns is verified.
 type Mirror interface {

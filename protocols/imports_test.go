@@ -23,7 +23,7 @@ const (
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/repeat internal/store "
-	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool protocols/..."
+	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... protocols/..."
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -33,6 +33,7 @@ var layers = map[string]layer{
 	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin"},
 	"bitcoin/chain":            {imports: "bitcoin/..."},
 	"pool":                     {pure: true, imports: "crypto/... bitcoin"},
+	"pool/keeper":              {imports: "bitcoin bitcoin/chain pool internal/durable internal/repeat"},
 
 	// The basic protocols meet only as bytes. The protocols that compose them name their parts.
 	"protocols":            {pure: true, imports: machine},

@@ -1,0 +1,29 @@
+package keeper_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net/url"
+	"time"
+
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+// A miner checks its balance with nothing but the federation's ID.
+func ExampleHTTPMirror() {
+	var federation pool.Hash // from the pool's operators, not from the mirror
+
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	mirror := keeper.HTTPMirror(ctx, nil, &url.URL{Scheme: "https", Host: "pool.example.org"})
+	report, err := pool.Check(mirror, pool.Query{Federation: federation, Miner: "bc1q..."})
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	fmt.Println("as of block", report.Statement.Height)
+	fmt.Println("yours:", report.Provisional+report.Credited+report.InFlight, "without a will:", report.Uncovered)
+	fmt.Println("owners unknown:", report.Unknown, "problems:", report.Err())
+}

@@ -1,0 +1,133 @@
+package keeper
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// A Folder is the path of a directory that holds a pool's files. It is a [pool.Store], a [pool.Mirror] and an
+// [http.Handler], and is safe for concurrent use. Nothing in it is secret, so any web server can serve it too.
+type Folder string
+
+func (f Folder) path(name string) (string, error) {
+	local, err := filepath.Localize(name)
+	if err != nil || local == "." {
+		return "", fmt.Errorf("%q is no name of a file in the folder", name)
+	}
+	return filepath.Join(string(f), local), nil
+}
+
+// Fetch returns a file of at most limit bytes.
+func (f Folder) Fetch(name string, limit int) ([]byte, error) {
+	path, err := f.path(name)
+	if err != nil {
+		return nil, err
+	}
+	return durable.Read(path, int64(limit))
+}
+
+// Has reports whether a file exists.
+func (f Folder) Has(name string) (bool, error) {
+	path, err := f.path(name)
+	if err != nil {
+		return false, err
+	}
+	if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Put writes or replaces a file atomically, and returns when the file is durable.
+func (f Folder) Put(file pool.File) error {
+	path, err := f.path(file.Name)
+	if err != nil {
+		return err
+	}
+	if err := makeDirs(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return durable.Replace(path, file.Data, 0o644)
+}
+
+// makeDirs is os.MkdirAll, but makes each new directory durable.
+func makeDirs(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
+		return err
+	}
+	if err := makeDirs(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(dir))
+}
+
+// Publish writes files in their order, as a member does. It keeps each file that exists, except [pool.LatestName].
+func (f Folder) Publish(files ...pool.File) error {
+	for _, file := range files {
+		exists, err := f.Has(file.Name)
+		if err == nil && (!exists || file.Name == pool.LatestName) {
+			err = f.Put(file)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Remove deletes a file, or a directory with all its files.
+func (f Folder) Remove(name string) error {
+	path, err := f.path(name)
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(path)
+}
+
+// ServeHTTP serves the published files at their names, such as /latest, and nothing else. Any web page may read them.
+// Caches may keep every file but the pointer for ever.
+func (f Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	header := w.Header()
+	header.Set("Access-Control-Allow-Origin", "*")
+	header.Set("Cache-Control", "no-cache") // A file that is missing now may come soon.
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		header.Set("Allow", "GET, HEAD")
+		http.Error(w, "the files are read-only", http.StatusMethodNotAllowed)
+		return
+	}
+	name := strings.TrimPrefix(r.URL.Path, "/")
+	if !pool.IsPublicName(name) {
+		http.NotFound(w, r)
+		return
+	}
+	file, err := os.Open(filepath.Join(string(f), filepath.FromSlash(name)))
+	if errors.Is(err, fs.ErrNotExist) {
+		http.NotFound(w, r)
+		return
+	}
+	if err != nil {
+		http.Error(w, "the file cannot be read", http.StatusInternalServerError)
+		return
+	}
+	defer file.Close()
+	header.Set("X-Content-Type-Options", "nosniff")
+	if name == pool.LatestName {
+		header.Set("Content-Type", "text/plain")
+	} else {
+		header.Set("Content-Type", "application/octet-stream")
+		header.Set("Cache-Control", "public, max-age=31536000, immutable")
+	}
+	http.ServeContent(w, r, "", time.Time{}, file)
+}

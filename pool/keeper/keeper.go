@@ -1,0 +1,254 @@
+// Package keeper runs a keeper of a mining pool's last wills. Anybody can run one: it needs a Bitcoin node and the
+// federation's ID, but no key and no coins.
+//
+// A keeper copies the pool's files from members or other keepers, verifies them, and can serve them in turn. If the
+// federation disappears, the keeper sends the wills as they open. One honest keeper is enough for all miners.
+//
+// Package pool has the rules; this package adds HTTP, the disk and the clock. A miner's program can use [HTTPMirror]
+// and [Node] with [pool.Check].
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/pool"
+)
+
+const (
+	// DefaultInterval is the default of [Config.Interval]. Members publish a will 60 seconds before it is needed.
+	DefaultInterval = 20 * time.Second
+
+	// DefaultTimeout is the default of [Config.Timeout].
+	DefaultTimeout = 30 * time.Second
+
+	// feeTarget is the number of blocks within which a rung should confirm.
+	feeTarget = 6
+)
+
+// Config says whose wills a keeper keeps, and where. The first four fields are required.
+type Config struct {
+	// Federation is the federation's ID.
+	Federation pool.Hash
+
+	// Mirrors holds the http or https URLs below which members or other keepers serve the files. None is trusted.
+	Mirrors []string
+
+	// Folder holds the files and the keeper's state. It is created if needed. Only one keeper may use it at a time.
+	Folder Folder
+
+	// Backend is the keeper's own node. It needs the capability Outputs, and should relay TRUC transactions.
+	Backend chain.Backend
+
+	// MinFeeRate is used while the node's estimate is lower or missing. If both are 0, the cheapest rung is sent.
+	MinFeeRate bitcoin.SatPerKWU
+
+	// Interval is the pause between two polls of a mirror or of the node.
+	Interval time.Duration
+
+	// Timeout bounds one poll of one mirror. The next poll continues with the files that are still missing.
+	Timeout time.Duration
+
+	// Client fetches the files; see [HTTPMirror].
+	Client *http.Client
+
+	// Log gets a line for each new statement, each transaction sent, and each new error. Nil means no log.
+	Log *slog.Logger
+}
+
+// A Keeper keeps and sends the wills of one federation. Its methods are safe for concurrent use.
+type Keeper struct {
+	config  Config
+	mirrors []*mirror
+	store   *countingStore
+
+	// mu guards the fields below. It is never held during a request to a mirror.
+	mu      sync.Mutex
+	logic   *pool.Keeper
+	network bitcoin.Network // that of the charter; 0 before the first statement
+	status  Status
+}
+
+// A mirror is polled by one goroutine at a time, which holds mu.
+type mirror struct {
+	url *url.URL
+	mu  sync.Mutex
+
+	// verified is the statement that this mirror named last. Remembering it saves fetching a stale statement again.
+	verified pool.Hash
+}
+
+// A countingStore counts its writes, so that the keeper notices a will that has arrived between two blocks.
+type countingStore struct {
+	Folder
+	writes atomic.Uint64
+}
+
+func (s *countingStore) Put(file pool.File) error {
+	defer s.writes.Add(1)
+	return s.Folder.Put(file)
+}
+
+// Status says what a keeper has, and what goes wrong.
+type Status struct {
+	// Statement and Height name the newest statement. They are zero before the first statement.
+	Statement pool.Hash
+	Height    bitcoin.Height
+
+	// Mirrors holds the error of the last poll of each mirror, in the order of [Config.Mirrors]. Nil means that the
+	// keeper had all files after that poll.
+	Mirrors []error
+
+	// Node is the error of the last call of [Keeper.Send].
+	Node error
+}
+
+// ErrNotPolled is the status of a mirror before its first poll has ended.
+var ErrNotPolled = errors.New("not polled yet")
+
+// New returns a keeper that continues with the state in the folder. It contacts nobody.
+func New(config Config) (*Keeper, error) {
+	if config.Federation == (pool.Hash{}) || len(config.Mirrors) == 0 || config.Folder == "" || config.Backend == nil {
+		return nil, errors.New("a keeper needs a federation's ID, a mirror, a folder and a Bitcoin node")
+	}
+	if config.Interval < 0 || config.Timeout < 0 || config.MinFeeRate < 0 {
+		return nil, errors.New("a keeper's interval, time-out and fee rate cannot be negative")
+	}
+	config.Interval, config.Timeout = cmp.Or(config.Interval, DefaultInterval), cmp.Or(config.Timeout, DefaultTimeout)
+	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	k := &Keeper{config: config, store: &countingStore{Folder: config.Folder}}
+	for i, text := range config.Mirrors {
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			return nil, fmt.Errorf("mirror %d is no http or https URL", i+1)
+		}
+		k.mirrors, k.status.Mirrors = append(k.mirrors, &mirror{url: u}), append(k.status.Mirrors, ErrNotPolled)
+	}
+	var err error
+	if k.logic, err = pool.NewKeeper(config.Federation, k.store); err != nil {
+		return nil, fmt.Errorf("folder %s: %w", config.Folder, err)
+	}
+	if id, _ := k.logic.Latest(); id != (pool.Hash{}) {
+		verified, err := pool.FetchStatement(k.store, config.Federation, id)
+		if err != nil {
+			return nil, fmt.Errorf("folder %s: %w", config.Folder, err)
+		}
+		k.network = verified.Network
+	}
+	return k, nil
+}
+
+// Handler serves the keeper's copy of the files, so that it is a mirror for miners and other keepers.
+func (k *Keeper) Handler() http.Handler { return k.config.Folder }
+
+// Status returns the keeper's current status.
+func (k *Keeper) Status() Status {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	status := k.status
+	status.Statement, status.Height = k.logic.Latest()
+	status.Mirrors = slices.Clone(status.Mirrors)
+	return status
+}
+
+// Run polls the mirrors and sends wills until the context ends. Each mirror is polled on its own, so a slow mirror
+// delays nothing else. No error stops it; see [Keeper.Status] and [Config.Log].
+func (k *Keeper) Run(ctx context.Context) {
+	var group sync.WaitGroup
+	defer group.Wait()
+	for i := range k.mirrors {
+		group.Go(func() {
+			for again := true; again; again = repeat.Pause(ctx, k.config.Interval) {
+				k.poll(ctx, i)
+			}
+		})
+	}
+	type situation struct {
+		tip    chain.BlockID
+		writes uint64
+	}
+	var handled situation
+	for again := true; again; again = repeat.Pause(ctx, k.config.Interval) {
+		tip, err := k.config.Backend.Tip(ctx)
+		if now := (situation{tip, k.store.writes.Load()}); (err != nil || now != handled) && k.Send(ctx) == nil {
+			handled = now
+		}
+	}
+}
+
+// Sync polls all mirrors once, at the same time. It returns nil if the keeper had all files after one of the polls,
+// and otherwise the errors of all mirrors.
+func (k *Keeper) Sync(ctx context.Context) error {
+	var group sync.WaitGroup
+	for i := range k.mirrors {
+		group.Go(func() { k.poll(ctx, i) })
+	}
+	group.Wait()
+	if failures := k.Status().Mirrors; !slices.Contains(failures, nil) {
+		return errors.Join(failures...)
+	}
+	return nil
+}
+
+func (k *Keeper) poll(ctx context.Context, i int) {
+	m := k.mirrors[i]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	bounded, cancel := context.WithTimeout(ctx, k.config.Timeout)
+	defer cancel()
+	from := HTTPMirror(bounded, k.config.Client, m.url)
+
+	// A mirror with a bad pointer may still have files that the keeper lacks.
+	err := k.fetchStatement(from, m)
+	k.mu.Lock()
+	entries := k.logic.Entries()
+	k.mu.Unlock()
+	if err = errors.Join(err, pool.Copy(from, k.store, entries)); err != nil {
+		err = fmt.Errorf("mirror %s: %w", m.url.Host, err)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.record(ctx, &k.status.Mirrors[i], err)
+}
+
+func (k *Keeper) fetchStatement(from pool.Mirror, m *mirror) error {
+	id, err := pool.FetchLatest(from)
+	if err != nil || id == m.verified && id != (pool.Hash{}) {
+		return err
+	}
+	verified, err := pool.FetchStatement(from, k.config.Federation, id)
+	if err != nil {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	adopted, err := k.logic.Adopt(verified)
+	if adopted {
+		k.network = verified.Network
+		k.config.Log.Info("new statement", "height", verified.Statement.Height, "utxos", len(verified.Statement.Entries))
+	}
+	if err == nil {
+		m.verified = id
+	}
+	return err
+}
+
+// record stores a result in the status, and logs an error that is new. The caller holds k.mu.
+func (k *Keeper) record(ctx context.Context, status *error, err error) {
+	if err != nil && ctx.Err() == nil && (*status == nil || (*status).Error() != err.Error()) {
+		k.config.Log.Warn("the keeper has a problem", "error", err)
+	}
+	*status = err
+}

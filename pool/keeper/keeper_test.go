@@ -1,0 +1,294 @@
+package keeper_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+var terms = pool.Terms{WillDelay: 105, RungDelay: 2, IdleAfter: 1000}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func keysOf(name string) *memberkey.Keys {
+	seed := sha256.Sum256([]byte(name))
+	return must(memberkey.Derive(seed[:], 0))
+}
+
+// poolKey stands for the federation's threshold key.
+var poolKey = keysOf("pool")
+
+func poolScript() []byte {
+	public := poolKey.Host.Public()
+	return append([]byte{0x51, 32}, public[1:]...)
+}
+
+func sign(message [32]byte) [64]byte { return must(poolKey.Host.Sign(message[:], [32]byte{1})) }
+
+// minerScript returns a P2WSH script, which is as large as any script of a miner.
+func minerScript(i int) []byte {
+	hash := sha256.Sum256(fmt.Append(nil, "miner", i))
+	return append([]byte{0, 32}, hash[:]...)
+}
+
+// reward returns a UTXO that n miners share evenly.
+func reward(outpoint wire.OutPoint, value bitcoin.Sat, n int) pool.UTXO {
+	accounts := make([]pool.Account, n)
+	for i := range accounts {
+		accounts[i] = pool.Account{ID: pool.ScriptAccount(minerScript(i)), Amount: value / bitcoin.Sat(n)}
+	}
+	return pool.UTXO{OutPoint: outpoint, Value: value, Script: poolScript(), Table: pool.NewTable(accounts)}
+}
+
+// publish does what a member does with a reward of block 1, and returns the federation's ID and the will.
+func publish(t *testing.T, folder keeper.Folder, u pool.UTXO) (pool.Hash, *pool.Will) {
+	t.Helper()
+	founders := []*memberkey.Keys{keysOf("alice"), keysOf("bob")}
+	var cards []*membership.Card
+	for i, keys := range founders {
+		random := func() [32]byte { return [32]byte{1} }
+		cards = append(cards, must(membership.NewCard(keys, fmt.Sprint("founder", i), 1, nil, random)))
+	}
+	charter := must(membership.NewCharter("pool", "regtest", cards, []membership.ModuleSpec{{Name: "hub", Version: 1}}))
+	id := pool.Hash(charter.ID())
+	keyChain := pool.KeyChain{Charter: charter.Bytes(), First: [32]byte(poolScript()[2:])}
+	message := pool.KeyMessage(id, 0, keyChain.First)
+	for _, keys := range founders {
+		keyChain.Endorsements = append(keyChain.Endorsements, pool.Endorsement{
+			Identity: [32]byte(keys.Identity[32:]), Signature: [64]byte(ed25519.Sign(keys.Identity, message[:])),
+		})
+	}
+	will := must(pool.NewWill(u, terms))
+	var signatures [][64]byte
+	for _, hash := range will.Sighashes() {
+		signatures = append(signatures, sign(hash))
+	}
+	index, files := pool.TableFiles(u.Table, will)
+	statement := pool.Statement{Federation: id, Signer: keyChain.First, Height: 1, Entries: []pool.Entry{{
+		OutPoint: u.OutPoint, Value: u.Value, Script: u.Script, Height: 1, State: pool.Provisional,
+		Index: index, Will: will.ID(),
+	}}}
+	statement.Signature = sign(statement.ID())
+	files = append(append(files, must(will.Files(signatures))...), keyChain.File())
+	if err := folder.Publish(append(files, statement.Files()...)...); err != nil {
+		t.Fatal(err)
+	}
+	return id, will
+}
+
+func serve(t *testing.T, handler http.Handler) string {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// A fakeNode has one UTXO whose will is open.
+type fakeNode struct {
+	chain.Backend
+	utxo     pool.UTXO
+	network  bitcoin.Network
+	notReady error
+	sent     chan *wire.MsgTx
+}
+
+func (n *fakeNode) Ready(context.Context) error { return n.notReady }
+
+func (n *fakeNode) Tip(context.Context) (chain.BlockID, error) {
+	return chain.BlockID{Height: 500}, nil
+}
+
+func (n *fakeNode) BlockHashAt(context.Context, int32) (chainhash.Hash, error) {
+	return *n.network.Params().GenesisHash, nil
+}
+
+func (n *fakeNode) FeeRate(context.Context, int) (bitcoin.SatPerKWU, error) {
+	return 0, chain.ErrNotFound
+}
+
+func (n *fakeNode) Output(_ context.Context, outpoint wire.OutPoint) (chain.Output, error) {
+	if outpoint != n.utxo.OutPoint {
+		return chain.Output{}, chain.ErrNotFound
+	}
+	return chain.Output{Value: int64(n.utxo.Value), PkScript: n.utxo.Script, Confirmations: 500}, nil
+}
+
+func (n *fakeNode) Submit(_ context.Context, tx *wire.MsgTx) error {
+	select {
+	case n.sent <- tx:
+	default:
+	}
+	return nil
+}
+
+// setUp returns the configuration of a keeper with one honest member as its mirror.
+func setUp(t *testing.T) (keeper.Config, *fakeNode, *pool.Will) {
+	t.Helper()
+	u := reward(wire.OutPoint{Index: 1}, 1_000_000, 10)
+	node := &fakeNode{utxo: u, network: bitcoin.Regtest, sent: make(chan *wire.MsgTx, 1)}
+	member := keeper.Folder(t.TempDir())
+	id, will := publish(t, member, u)
+	mirrors := []string{serve(t, member)}
+	return keeper.Config{Federation: id, Mirrors: mirrors, Folder: keeper.Folder(t.TempDir()), Backend: node}, node, will
+}
+
+func TestRunningKeeperSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T) {
+	config, node, will := setUp(t)
+	hanging := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	flooding := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		for err := error(nil); err == nil; {
+			_, err = w.Write(make([]byte, 4096))
+		}
+	}))
+	config.Mirrors = append([]string{hanging, flooding}, config.Mirrors...)
+	config.Interval, config.Timeout = 10*time.Millisecond, time.Hour
+	k := must(keeper.New(config))
+	ctx, stop := context.WithCancel(t.Context())
+	stopped := make(chan struct{})
+	go func() {
+		k.Run(ctx)
+		close(stopped)
+	}()
+	select {
+	case tx := <-node.sent:
+		if tx.TxHash() != will.Txs[0].ID {
+			t.Errorf("the keeper sent %v, want the trunk %v", tx.TxHash(), will.Txs[0].ID)
+		}
+	case <-time.After(2 * time.Minute):
+		t.Errorf("the keeper sent nothing; its status is %+v", k.Status())
+	}
+	stop()
+	<-stopped
+}
+
+func TestMinerChecksItsBalanceAtAKeeperOfAKeeper(t *testing.T) {
+	config, node, _ := setUp(t)
+	for range 2 {
+		config.Folder = keeper.Folder(t.TempDir() + "/not/there/yet")
+		k := must(keeper.New(config))
+		if err := k.Sync(t.Context()); err != nil {
+			t.Fatalf("Sync with an honest mirror: %v", err)
+		}
+		config.Mirrors = []string{serve(t, k.Handler())}
+	}
+	report, err := pool.Check(keeper.HTTPMirror(t.Context(), nil, must(url.Parse(config.Mirrors[0]))), pool.Query{
+		Federation: config.Federation, Node: keeper.Node(t.Context(), node),
+		Miner: must(bitcoin.EncodeAddress(bitcoin.Regtest, minerScript(3))),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if u := report.UTXOs[0]; u.Amount != 100_000 || u.Will != pool.Passed || u.Unspent != pool.Passed {
+		t.Errorf("the check found %+v, want 100,000 sat with a will in an unspent UTXO", u)
+	}
+}
+
+func TestKeeperSendsNothingThroughANodeThatIsSyncingOrOnAnotherNetwork(t *testing.T) {
+	config, node, _ := setUp(t)
+	if err := must(keeper.New(config)).Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	k := must(keeper.New(config)) // After a restart it still knows the federation's network.
+	node.notReady = errors.New("syncing")
+	if err := k.Send(t.Context()); !errors.Is(err, node.notReady) || !errors.Is(k.Status().Node, node.notReady) {
+		t.Errorf("Send with a syncing node = %v, want that reason there and in the status", err)
+	}
+	node.notReady, node.network = nil, bitcoin.Signet
+	if err := k.Send(t.Context()); err == nil || len(node.sent) > 0 {
+		t.Errorf("Send with a node on signet = %v with %d transactions, want an error and none", err, len(node.sent))
+	}
+	node.network = bitcoin.Regtest
+	if err := k.Send(t.Context()); err != nil || len(node.sent) != 1 {
+		t.Errorf("Send with a good node = %v with %d transactions, want the trunk", err, len(node.sent))
+	}
+}
+
+func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
+	config, _, _ := setUp(t)
+	redirecting := serve(t, http.RedirectHandler("http://192.0.2.1/admin", http.StatusFound))
+	oversized := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(make([]byte, 1000))
+	}))
+	config.Mirrors = []string{redirecting + "/secret", oversized, serve(t, http.NotFoundHandler())}
+	err := must(keeper.New(config)).Sync(t.Context())
+	for _, want := range []string{"redirects to another host", "more than 128 bytes", "HTTP status 404"} {
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("Sync = %v, want an error with %q and without a URL's path", err, want)
+		}
+	}
+}
+
+func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
+	config, _, will := setUp(t)
+	k := must(keeper.New(config))
+	if err := k.Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	root := "/" + pool.WillFolder(will.ID()) + "/root"
+	for _, c := range []struct {
+		method, path string
+		status       int
+		cached       bool
+	}{
+		{"GET", "/latest", 200, false},
+		{"GET", root, 200, true},
+		{"GET", root + "-7", 404, false},
+		{"PUT", root, 405, false},
+		{"GET", "/keeper-state", 404, false},
+		{"GET", "/wills/../keeper-state", 404, false},
+		{"GET", "/wills/", 404, false},
+	} {
+		response := httptest.NewRecorder()
+		k.Handler().ServeHTTP(response, httptest.NewRequest(c.method, c.path, nil))
+		cached := strings.Contains(response.Header().Get("Cache-Control"), "immutable")
+		if response.Code != c.status || cached != c.cached {
+			t.Errorf("%s %s: status %d, cached %t; want %d, %t", c.method, c.path, response.Code, cached, c.status,
+				c.cached)
+		}
+	}
+}
+
+func TestPublishReplacesOnlyThePointer(t *testing.T) {
+	folder := keeper.Folder(t.TempDir())
+	statement := pool.StatementName(pool.Hash{})
+	for _, text := range []string{"first", "second"} {
+		data := []byte(text)
+		err := folder.Publish(pool.File{Name: statement, Data: data}, pool.File{Name: pool.LatestName, Data: data})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, want := range map[string]string{statement: "first", pool.LatestName: "second"} {
+		if got := must(folder.Fetch(name, 10)); !bytes.Equal(got, []byte(want)) {
+			t.Errorf("%s holds %q, want %q", name, got, want)
+		}
+	}
+	for _, name := range []string{"", ".", "../outside", "/etc"} {
+		if folder.Remove(name) == nil {
+			t.Errorf("Remove(%q) succeeded, want an error", name)
+		}
+	}
+}

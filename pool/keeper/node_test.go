@@ -1,0 +1,117 @@
+package keeper_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+// TestWillOnBitcoind takes a will with two full pages through a real node's policy and consensus rules.
+func TestWillOnBitcoind(t *testing.T) {
+	ctx := t.Context()
+	node := kit.NewBitcoind(t)
+	node.Start(t, must(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
+	var coinbases []*wire.MsgTx
+	for _, hash := range node.Mine(t, 2) {
+		coinbases = append(coinbases, node.Block(t, hash).Transactions[0])
+	}
+	u := reward(wire.OutPoint{Hash: coinbases[0].TxHash()}, bitcoin.Sat(coinbases[0].TxOut[0].Value), 2*pool.PageSize)
+	member := keeper.Folder(t.TempDir())
+	id, will := publish(t, member, u)
+	backend := must(rpc.New(rpc.Config{
+		URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(), User: kit.RPCUser, PasswordFile: node.PasswordFile(),
+	}))
+	config := keeper.Config{Federation: id, Mirrors: []string{serve(t, member)}, Backend: backend}
+	config.Folder = keeper.Folder(t.TempDir())
+	if err := must(keeper.New(config)).Sync(ctx); err != nil {
+		t.Fatal(err)
+	}
+
+	signed := func(i int) *wire.MsgTx {
+		tx, signature := will.Transaction(i).Tx, sign(will.Txs[i].Sighash)
+		tx.TxIn[0].Witness = wire.TxWitness{signature[:]}
+		return tx
+	}
+	wantLocked := func(i int) {
+		t.Helper()
+		if err := backend.Test(ctx, signed(i)); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
+			t.Fatalf("transaction %d one block before its lock ends: %v, want non-BIP68-final", i, err)
+		}
+	}
+	// send runs a keeper that wants a fee rate, and checks which transactions of the will are then in the mempool.
+	send := func(satPerVByte int64, want ...int) {
+		t.Helper()
+		config.MinFeeRate = bitcoin.PerVByte(satPerVByte)
+		if err := must(keeper.New(config)).Send(ctx); err != nil {
+			t.Fatalf("Send at %d sat/vB: %v", satPerVByte, err)
+		}
+		var got []int
+		for i, tx := range will.Txs {
+			if node.InMempool(ctx, tx.ID.String()) == nil {
+				got = append(got, i)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("after Send at %d sat/vB the mempool has the transactions %v, want %v", satPerVByte, got, want)
+		}
+	}
+	mineEmpty := func(n int) {
+		t.Helper()
+		for range n {
+			if err := node.Call(ctx, new(any), "generateblock", "raw(51)", []string{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	// Transaction 0 is the trunk, 1 to 5 are the rungs of the first page, and 6 to 10 those of the second page.
+	node.Mine(t, int(terms.WillDelay)-3)
+	wantLocked(0)
+	send(1)
+	node.Mine(t, 1)
+	send(1, 0)
+	node.Mine(t, 1)
+	wantLocked(2)
+	send(1000, 1, 6)
+	mineEmpty(1)
+	send(4, 2, 7)
+	send(1, 2, 7) // The node refuses the cheaper rungs, and that is no error.
+	mineEmpty(3 * int(terms.RungDelay))
+	send(10, 3, 8)
+	send(1000, 5, 10)
+
+	// A stranger adds a fee through the anchor, which needs no signature. The second coinbase stands for its own coin.
+	rung := signed(5)
+	child := wire.NewMsgTx(3)
+	child.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: coinbases[1].TxHash()}})
+	child.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: rung.TxHash(), Index: pool.PageSize}})
+	child.AddTxOut(wire.NewTxOut(coinbases[1].TxOut[0].Value-100_000, poolScript()))
+	fetcher := txscript.NewMultiPrevOutFetcher(map[wire.OutPoint]*wire.TxOut{
+		child.TxIn[0].PreviousOutPoint: coinbases[1].TxOut[0],
+		child.TxIn[1].PreviousOutPoint: rung.TxOut[pool.PageSize],
+	})
+	hashes := txscript.NewTxSigHashes(child, fetcher)
+	signature := sign([32]byte(must(txscript.CalcTaprootSignatureHash(hashes, 0, child, 0, fetcher))))
+	child.TxIn[0].Witness = wire.TxWitness{signature[:]}
+	if err := backend.Submit(ctx, child); err != nil {
+		t.Fatalf("a child that spends the anchor: %v", err)
+	}
+
+	node.Mine(t, 1)
+	send(1000)
+	for _, i := range []int{5, 10} {
+		out, err := backend.Output(ctx, wire.OutPoint{Hash: will.Txs[i].ID})
+		if owner := will.Transaction(i).Outputs[0].Owners[0]; err != nil || bitcoin.Sat(out.Value) != owner.Amount {
+			t.Errorf("the first payee of transaction %d has %d sat (%v), want %d", i, out.Value, err, owner.Amount)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// defaultClient follows no redirect to another host, so a mirror cannot make the keeper call into its private network.
+var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*http.Request) error {
+	if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > 3 {
+		return errors.New("the mirror redirects to another host, or too often")
+	}
+	return nil
+}}
+
+// HTTPMirror returns the mirror whose files lie below a URL, for use with [pool.Check]. Its requests end with the
+// context, which should have a deadline. A nil client means a client that follows redirects only within one host.
+func HTTPMirror(ctx context.Context, client *http.Client, base *url.URL) pool.Mirror {
+	if client == nil {
+		client = defaultClient
+	}
+	return httpMirror{ctx, client, base}
+}
+
+type httpMirror struct {
+	ctx    context.Context
+	client *http.Client
+	base   *url.URL
+}
+
+func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
+	request, err := http.NewRequestWithContext(m.ctx, http.MethodGet, m.base.JoinPath(name).String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := m.client.Do(request)
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err // The URL may hold a secret.
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the mirror answers with HTTP status %d", response.StatusCode)
+	}
+	data, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > limit {
+		return nil, fmt.Errorf("%w: it has more than %d bytes", pool.ErrInvalid, limit)
+	}
+	return data, nil
+}
+
+// Node returns a backend as a [pool.Node], for use with [pool.Check]. The backend needs the capability Outputs.
+func Node(ctx context.Context, backend chain.Backend) pool.Node { return node{ctx, backend} }
+
+type node struct {
+	ctx     context.Context
+	backend chain.Backend
+}
+
+func (n node) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
+	out, err := n.backend.Output(n.ctx, outpoint)
+	if errors.Is(err, chain.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("asking the node for %v: %w", outpoint, err)
+	}
+	unspent := &pool.Unspent{Value: bitcoin.Sat(out.Value), Script: out.PkScript}
+	unspent.Confirmations = uint32(max(0, out.Confirmations))
+	return unspent, nil
+}
