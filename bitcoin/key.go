@@ -16,14 +16,14 @@ import (
 // Branch is the first step of a Path: what the address is for.
 type Branch uint32
 
-// The branches of a federation key. Bond, deposit and thread outputs carry a
+// The branches of a federation key. Bond and deposit outputs carry a
 // script path as well, so only their internal keys come from Derive.
 const (
 	Receive Branch = iota // /0/i, addresses given to payers
 	Change                // /1/i, change of our own transactions
 	Bond                  // /2/0
 	Deposit               // /3/i
-	Thread                // /4/0
+	Reserve               // /4/i, the fee reserve of the bonds
 	Pool                  // /5/0, rewards of a mining pool, and what paydays leave of them
 )
 

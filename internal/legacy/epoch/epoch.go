@@ -33,7 +33,7 @@ var nobody = [32]byte{
 var (
 	BondPath    = bitcoin.Path{Branch: bitcoin.Bond}
 	DepositPath = bitcoin.Path{Branch: bitcoin.Deposit}
-	ThreadPath  = bitcoin.Path{Branch: bitcoin.Thread}
+	ThreadPath  = bitcoin.Path{Branch: bitcoin.Reserve}
 	SweepPath   = bitcoin.Path{Branch: bitcoin.Change}
 )
 

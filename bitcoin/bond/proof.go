@@ -1,0 +1,84 @@
+package bond
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const tagEndorsement = "frostfed/v1/bond/endorsement"
+
+// MaxProofSize is the size in bytes of the largest proof that [DecodeProof] reads.
+const MaxProofSize = 16 << 20
+
+// ErrProof is wrapped by the errors for a proof that does not show what it claims.
+var ErrProof = errors.New("invalid proof of a transition")
+
+// A Proof shows an outsider that one transition is in the chain.
+type Proof struct {
+	Descriptor *Descriptor
+	Donations  []Donation
+
+	// Inclusion holds the signed transition.
+	Inclusion *Inclusion
+
+	// Endorsements holds the founders' signatures of the first descriptor. It is empty in later proofs.
+	Endorsements []Endorsement
+
+	// Exits holds the transactions in which owners took the bonds that this transition releases. An exit is missing if
+	// a reorganisation has undone it.
+	Exits []*Inclusion
+}
+
+// An Endorsement is a founder's signature of the first descriptor. A charter is older than any treasury key, so without
+// endorsements anybody could start a history in the founders' names.
+type Endorsement struct {
+	// Founder is an index into Federation.Founders.
+	Founder int
+
+	// Signature is a BIP 340 signature of [EndorsementMessage] by the founder's host key.
+	Signature [64]byte
+}
+
+// EndorsementMessage returns what a founder signs for the descriptor with a hash.
+func EndorsementMessage(descriptor [32]byte) []byte {
+	message := memberkey.Hash(tagEndorsement, descriptor[:])
+	return message[:]
+}
+
+// IsEndorsed reports whether an endorsement of the descriptor with a hash is valid.
+func (f *Federation) IsEndorsed(descriptor [32]byte, e Endorsement) bool {
+	return e.Founder >= 0 && e.Founder < len(f.Founders) &&
+		memberkey.Verify(f.Founders[e.Founder][:], EndorsementMessage(descriptor), e.Signature[:])
+}
+
+// Form reads or writes the endorsement, for packages of this module that embed it in their own encodings.
+func (e *Endorsement) Form(c *codec.Codec) {
+	codec.Int(c, 1, &e.Founder)
+	c.Fixed(e.Signature[:])
+}
+
+// Bytes returns the binary form of the proof, which [DecodeProof] reads.
+func (p *Proof) Bytes() []byte { return codec.Write(p.form) }
+
+// DecodeProof reads the binary form of a proof. It verifies nothing. An error wraps [ErrProof].
+func DecodeProof(raw []byte) (*Proof, error) {
+	if len(raw) > MaxProofSize {
+		return nil, fmt.Errorf("%w: it has more than %d bytes", ErrProof, MaxProofSize)
+	}
+	p := new(Proof)
+	if err := codec.Parse(raw, p.form); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return p, nil
+}
+
+func (p *Proof) form(c *codec.Codec) {
+	codec.New(c, &p.Descriptor).Form(c)
+	codec.List(c, 1, &p.Donations, func(d *Donation) { d.Form(c) })
+	codec.New(c, &p.Inclusion).form(c)
+	codec.List(c, 1, &p.Endorsements, func(e *Endorsement) { e.Form(c) })
+	codec.List(c, 1, &p.Exits, func(exit **Inclusion) { codec.New(c, exit).form(c) })
+}

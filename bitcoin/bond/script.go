@@ -1,0 +1,163 @@
+package bond
+
+import (
+	"encoding/hex"
+	"fmt"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const tagChainCode = "frostfed/v1/bond/chain code"
+
+// refundDelay keeps the owner of a refund from spending it while the transition is unconfirmed. A child with a low fee
+// would make fee bumps of the transition expensive (BIP 125, rule 3).
+const refundDelay = 1
+
+// nums is the point of BIP 341 whose secret key nobody knows. As an internal key it disables the key path.
+var nums = [32]byte{
+	0x50, 0x92, 0x9b, 0x74, 0xc1, 0xa0, 0x49, 0x54, 0xb7, 0x8b, 0x4b, 0x60, 0x35, 0xe9, 0x7a, 0x5e,
+	0x07, 0x8a, 0x5a, 0x0f, 0x28, 0xec, 0x96, 0xd5, 0x47, 0xbf, 0xee, 0x9a, 0xce, 0x80, 0x3a, 0xc0,
+}
+
+// The derivation paths of the outputs below a treasury key.
+var (
+	BondPath     = bitcoin.Path{Branch: bitcoin.Bond}
+	DepositPath  = bitcoin.Path{Branch: bitcoin.Deposit}
+	DonationPath = bitcoin.Path{Branch: bitcoin.Reserve}
+	StatePath    = bitcoin.Path{Branch: bitcoin.Reserve, Index: 1}
+)
+
+// A Lock holds the spending conditions of a Taproot output.
+type Lock struct {
+	Network bitcoin.Network
+
+	// Key is the treasury key that can spend the output at any time. It is zero for a refund. The internal key of the
+	// output is derived from Key, ChainCode and Path.
+	Key       [33]byte
+	ChainCode [32]byte
+	Path      bitcoin.Path
+
+	// Owner is the x-only bond key that can spend the output once it is Delay blocks old. Both fields are zero for a
+	// state output and a donation.
+	Owner [32]byte
+	Delay uint16
+}
+
+// DepositLock returns the lock to which the owner of a bond key pays a deposit under a treasury key.
+func (f *Federation) DepositLock(key [33]byte, owner [32]byte) Lock {
+	return Lock{f.Network, key, bitcoin.ChainCode(f.ID, key), DepositPath, owner, f.Terms.DepositDelay}
+}
+
+// DonationLock returns the lock to which anybody can pay to increase the fee reserve.
+func (f *Federation) DonationLock(key [33]byte) Lock {
+	return Lock{Network: f.Network, Key: key, ChainCode: bitcoin.ChainCode(f.ID, key), Path: DonationPath}
+}
+
+// RefundLock returns the lock of all refunds to the owner of a bond key. The federation cannot spend a refund.
+func (f *Federation) RefundLock(owner [32]byte) Lock {
+	return Lock{Network: f.Network, Owner: owner, Delay: refundDelay}
+}
+
+// stateLock returns the lock of a descriptor's state output.
+func (f *Federation) stateLock(d *Descriptor) Lock {
+	hash := d.Hash()
+	chainCode := memberkey.Hash(tagChainCode, d.Key[:], hash[:])
+	return Lock{Network: f.Network, Key: d.Key, ChainCode: chainCode, Path: StatePath}
+}
+
+// bondLock returns the lock of a bond that has the same descriptor as a state output.
+func (f *Federation) bondLock(state Lock, owner [32]byte) Lock {
+	return Lock{f.Network, state.Key, state.ChainCode, BondPath, owner, f.Terms.Delay}
+}
+
+func (l *Lock) form(c *codec.Codec) {
+	codec.Int(c, 1, &l.Network)
+	c.Fixed(l.Key[:], l.ChainCode[:], l.Owner[:])
+	codec.Int(c, 1, &l.Path.Branch)
+	codec.Int(c, 4, &l.Path.Index)
+	codec.Int(c, 2, &l.Delay)
+	c.Check(l.Network.Valid())
+}
+
+// An Output is the script of a [Lock], with all that either party needs to spend it.
+type Output struct {
+	Lock Lock
+
+	// Derived has the scriptPubKey, the address, and the tweaks with which the treasury key signs.
+	bitcoin.Derived
+
+	// Leaf is the owner's script and Control is its control block. Both are nil if the lock has no owner.
+	Leaf, Control []byte
+
+	root *bitcoin.Key // nil for a refund
+}
+
+// Output derives the script. It returns an error if the network is unknown or a key is not on the curve.
+func (l Lock) Output() (Output, error) { return make(deriver).output(l) }
+
+// Descriptor returns the output descriptor with its checksum (BIP 380 and 386), which a wallet can import. A wallet
+// that replaces the owner's public key by the secret key can spend the output after its delay.
+func (o Output) Descriptor() string {
+	text := hex.EncodeToString(o.InternalKey[:])
+	if o.root != nil {
+		text = o.root.Xpub() + o.Path.String()
+	}
+	if o.Leaf != nil {
+		text += fmt.Sprintf(",and_v(v:pk(%x),older(%d))", o.Lock.Owner, o.Lock.Delay)
+	}
+	text, _ = bitcoin.WithChecksum("tr(" + text + ")") // it fails only for characters that this text cannot have
+	return text
+}
+
+// A deriver derives outputs. It remembers the output of each lock without an owner, because all bonds of a transition
+// have the same internal key.
+type deriver map[Lock]Output
+
+func (d deriver) output(l Lock) (Output, error) {
+	o, err := d.internal(Lock{Network: l.Network, Key: l.Key, ChainCode: l.ChainCode, Path: l.Path})
+	if err != nil || l.Delay == 0 && l.Key != [33]byte{} {
+		return o, err
+	}
+	if l.Delay == 0 || !isXOnly(l.Owner) {
+		return Output{}, fmt.Errorf("%x cannot own an output with a delay of %d blocks", l.Owner, l.Delay)
+	}
+	o.Lock = l
+	o.Leaf, err = txscript.NewScriptBuilder().
+		AddData(l.Owner[:]).AddOp(txscript.OP_CHECKSIGVERIFY).
+		AddInt64(int64(l.Delay)).AddOp(txscript.OP_CHECKSEQUENCEVERIFY).
+		Script()
+	if err != nil {
+		return Output{}, fmt.Errorf("script of the owner: %w", err)
+	}
+	o.Derived, o.Control, err = o.WithLeaf(l.Network, o.Leaf)
+	return o, err
+}
+
+func (d deriver) internal(l Lock) (Output, error) {
+	if o, ok := d[l]; ok {
+		return o, nil
+	}
+	if l.Key == [33]byte{} {
+		if !l.Network.Valid() {
+			return Output{}, fmt.Errorf("%v is unknown", l.Network)
+		}
+		// WithLeaf overwrites the last tweak, so there must be one.
+		return Output{Derived: bitcoin.Derived{InternalKey: nums, Tweaks: make([][32]byte, 1)}}, nil
+	}
+	root, err := bitcoin.NewKey(l.Network, l.Key, l.ChainCode)
+	if err != nil {
+		return Output{}, err
+	}
+	derived, err := root.Derive(l.Path)
+	if err != nil {
+		return Output{}, err
+	}
+	d[l] = Output{Lock: l, Derived: derived, root: &root}
+	return d[l], nil
+}
+
+func isXOnly(key [32]byte) bool { return memberkey.ValidPublic(append([]byte{2}, key[:]...)) }

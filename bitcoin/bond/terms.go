@@ -1,0 +1,122 @@
+package bond
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const (
+	// Confirmations is the depth from which a deposit or a transition counts.
+	Confirmations = 6
+
+	// MinAmount is the smallest bond that terms may ask for. At 200 sat/vB, an exit costs a quarter of it.
+	MinAmount bitcoin.Sat = 100_000
+
+	// WholeBond is the fine that takes everything. Fines are in hundredths of a percent.
+	WholeBond = 10_000
+)
+
+// ErrTerms is wrapped by the errors of [Terms.Check].
+var ErrTerms = errors.New("invalid terms for bonds")
+
+// Terms are the conditions of a federation's bonds. They are part of the charter and never change.
+type Terms struct {
+	// Amount is the smallest bond. It is at least MinAmount.
+	Amount bitcoin.Sat
+
+	// EntryFee is the part of a deposit that goes to the fee reserve. The rest becomes the bond.
+	EntryFee bitcoin.Sat
+
+	// Delay is the age in blocks from which the owner can spend a bond alone.
+	Delay uint16
+
+	// DepositDelay is the age in blocks from which the owner can take back a deposit.
+	DepositDelay uint16
+
+	Fines Fines
+}
+
+// Fines holds the fine for each class of offence, in hundredths of a percent of the bond.
+type Fines struct{ Silence, Fault, Equivocation uint16 }
+
+// An Offence is the class of misbehaviour for which a bond is fined. The values are part of the encoding.
+type Offence uint8
+
+// The classes of offences.
+const (
+	NoOffence    Offence = iota
+	Silence              // the member sent no message for too long; outsiders cannot verify this
+	Fault                // the member signed an invalid message
+	Equivocation         // the member signed two messages that contradict each other
+)
+
+// String returns the name of the offence in lower case.
+func (o Offence) String() string {
+	if o > Equivocation {
+		return fmt.Sprintf("offence_%d", uint8(o))
+	}
+	return [...]string{"none", "silence", "fault", "equivocation"}[o]
+}
+
+// Deposit returns the smallest deposit that counts.
+func (t Terms) Deposit() bitcoin.Sat { return t.Amount + t.EntryFee }
+
+// Fine returns what an offence costs the owner of a bond, rounded down.
+func (t Terms) Fine(offence Offence, bond bitcoin.Sat) bitcoin.Sat {
+	var rate bitcoin.Sat
+	switch offence {
+	case Silence:
+		rate = bitcoin.Sat(t.Fines.Silence)
+	case Fault:
+		rate = bitcoin.Sat(t.Fines.Fault)
+	case Equivocation:
+		rate = bitcoin.Sat(t.Fines.Equivocation)
+	case NoOffence:
+	}
+	return bond/WholeBond*rate + bond%WholeBond*rate/WholeBond // bond*rate could overflow
+}
+
+// Repayment returns what the owner of a refunded bond receives: the bond less the fine, or 0 if that would be dust.
+func (t Terms) Repayment(r Refund) bitcoin.Sat {
+	if rest := r.Value - t.Fine(r.Offence, r.Value); rest >= bitcoin.P2TR.Dust() {
+		return rest
+	}
+	return 0
+}
+
+// Check returns an error that wraps [ErrTerms] if no federation can work under the terms.
+func (t Terms) Check() error {
+	switch {
+	case t.Amount < MinAmount || t.Amount > bitcoin.MaxMoney:
+		return fmt.Errorf("%w: a bond of %v, and the minimum is %v", ErrTerms, t.Amount, MinAmount)
+	case t.EntryFee < 0 || t.EntryFee > bitcoin.MaxMoney-t.Amount:
+		return fmt.Errorf("%w: an entry fee of %v", ErrTerms, t.EntryFee)
+	case t.Delay <= 2*Confirmations:
+		return fmt.Errorf("%w: the delay of a bond must exceed %d blocks", ErrTerms, 2*Confirmations)
+	case t.DepositDelay/2 <= Confirmations:
+		return fmt.Errorf("%w: half the delay of a deposit must exceed %d blocks", ErrTerms, Confirmations)
+	case max(t.Fines.Silence, t.Fines.Fault, t.Fines.Equivocation) > WholeBond:
+		return fmt.Errorf("%w: a fine exceeds the bond", ErrTerms)
+	}
+	return nil
+}
+
+// Form reads or writes the terms, for packages of this module that embed them in their own encodings.
+func (t *Terms) Form(c *codec.Codec) {
+	codec.Int(c, 8, &t.Amount, &t.EntryFee)
+	codec.Int(c, 2, &t.Delay, &t.DepositDelay, &t.Fines.Silence, &t.Fines.Fault, &t.Fines.Equivocation)
+}
+
+// A Federation holds the facts from a charter on which all scripts and proofs depend.
+type Federation struct {
+	// ID is the hash of the charter.
+	ID      [32]byte
+	Network bitcoin.Network
+	Terms   Terms
+
+	// Founders holds the founders' host keys in the order of the charter.
+	Founders [][33]byte
+}

@@ -1,0 +1,186 @@
+package bond
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// MaxDonations is the largest number of donations that one transition spends.
+const MaxDonations = 16
+
+// ErrTransition is wrapped by the errors for a transition whose inputs are invalid.
+var ErrTransition = errors.New("invalid transition")
+
+// A State describes the outputs of a transition: the state output, then the bonds, and then the refunds.
+type State struct {
+	Descriptor *Descriptor
+	TxID       chainhash.Hash
+
+	// Reserve is the value of the state output, which is the fee reserve.
+	Reserve bitcoin.Sat
+}
+
+// OutPoint returns the state output. The state is the federation's newest for as long as this output is unspent.
+func (s *State) OutPoint() wire.OutPoint { return wire.OutPoint{Hash: s.TxID} }
+
+// BondOutPoint returns the output of Descriptor.Bonds[i].
+func (s *State) BondOutPoint(i int) wire.OutPoint {
+	return wire.OutPoint{Hash: s.TxID, Index: uint32(1 + i)}
+}
+
+// A Donation is an output with the lock [Federation.DonationLock].
+type Donation struct {
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+
+	// Key is the treasury key under which the donation was paid.
+	Key [33]byte
+}
+
+// Form reads or writes the donation, for packages of this module that embed it in their own encodings.
+func (d *Donation) Form(c *codec.Codec) {
+	bitcoin.FormOutPoint(c, &d.OutPoint)
+	codec.Int(c, 8, &d.Value)
+	c.Fixed(d.Key[:])
+}
+
+// A UTXO is an input or an output of a transition.
+type UTXO struct {
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Lock     Lock
+}
+
+// A Transition determines a transaction, except for its fee and its version.
+type Transition struct {
+	// Previous is the state that the transition spends. It is nil for the first transition.
+	Previous   *State
+	Descriptor *Descriptor
+	Donations  []Donation
+}
+
+// Inputs returns what a transition spends, in order: the previous state output, the previous bonds that are not
+// released, the deposits of the new bonds, and the donations.
+func (f *Federation) Inputs(t Transition) []UTXO {
+	var inputs []UTXO
+	var previousBonds []Bond
+	if t.Previous != nil {
+		previousBonds = t.Previous.Descriptor.Bonds
+		outputs := f.Outputs(t.Previous)
+		inputs = append(inputs, outputs[0])
+		for i, b := range previousBonds {
+			if t.Descriptor.spends(b) {
+				inputs = append(inputs, outputs[1+i])
+			}
+		}
+	}
+	for _, b := range t.Descriptor.Bonds {
+		if !slices.Contains(previousBonds, b) {
+			lock := f.DepositLock(b.Deposit.Key, b.BondKey)
+			inputs = append(inputs, UTXO{b.Deposit.OutPoint, b.Value + f.Terms.EntryFee, lock})
+		}
+	}
+	for _, d := range t.Donations {
+		inputs = append(inputs, UTXO{d.OutPoint, d.Value, f.DonationLock(d.Key)})
+	}
+	return inputs
+}
+
+// Outputs returns what a transition creates, in order: the state output, the bonds, and the refunds of which the fine
+// leaves more than dust.
+func (f *Federation) Outputs(s *State) []UTXO {
+	var outputs []UTXO
+	add := func(value bitcoin.Sat, lock Lock) {
+		outputs = append(outputs, UTXO{wire.OutPoint{Hash: s.TxID, Index: uint32(len(outputs))}, value, lock})
+	}
+	state := f.stateLock(s.Descriptor)
+	add(s.Reserve, state)
+	for _, b := range s.Descriptor.Bonds {
+		add(b.Value, f.bondLock(state, b.BondKey))
+	}
+	for _, r := range s.Descriptor.Refunds {
+		if value := f.Terms.Repayment(r); value > 0 {
+			add(value, f.RefundLock(r.BondKey))
+		}
+	}
+	return outputs
+}
+
+// Measure returns the fee reserve that a transition would leave without a fee, and the weight of its signed
+// transaction. It is much faster than [Federation.Build], and checks nothing.
+func (f *Federation) Measure(t Transition) (reserve bitcoin.Sat, weight bitcoin.Weight) {
+	inputs, outputs := f.Inputs(t), f.Outputs(&State{Descriptor: t.Descriptor})
+	outline := wire.MsgTx{TxIn: make([]*wire.TxIn, len(inputs))}
+	taproot := &wire.TxOut{PkScript: make([]byte, 34)}
+	for _, in := range inputs {
+		reserve += in.Value
+	}
+	for _, out := range outputs {
+		reserve -= out.Value
+		outline.AddTxOut(taproot)
+	}
+	return reserve, bitcoin.SignedWeight(&outline)
+}
+
+// Build returns the unsigned transaction of a transition, and the scripts of its inputs in their order. The fee reserve
+// pays the fee. Errors wrap [ErrDescriptor] or [ErrTransition].
+func (f *Federation) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.MsgTx, []Output, error) {
+	var previous *Descriptor
+	if t.Previous != nil {
+		previous = t.Previous.Descriptor
+	}
+	if err := f.checkDescriptor(previous, t.Descriptor); err != nil {
+		return nil, nil, err
+	}
+	inputs := f.Inputs(t)
+	if err := checkInputs(inputs); err != nil {
+		return nil, nil, err
+	}
+	reserve, _ := f.Measure(t)
+	if fee < 0 || reserve-fee < bitcoin.P2TR.Dust() {
+		return nil, nil, fmt.Errorf("%w: a fee reserve of %v cannot pay a fee of %v", ErrTransition, reserve, fee)
+	}
+
+	tx, scripts := wire.NewMsgTx(version), make(deriver)
+	var spent []Output
+	for _, in := range inputs {
+		script, err := scripts.output(in.Lock)
+		if err != nil {
+			return nil, nil, fmt.Errorf("%w: input %v: %w", ErrTransition, in.OutPoint, err)
+		}
+		spent = append(spent, script)
+		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: in.OutPoint, Sequence: wire.MaxTxInSequenceNum - 2}) // BIP 125
+	}
+	for _, out := range f.Outputs(&State{Descriptor: t.Descriptor, Reserve: reserve - fee}) {
+		script, err := scripts.output(out.Lock)
+		if err != nil {
+			return nil, nil, descriptorErrorf("output %d: %w", out.OutPoint.Index, err)
+		}
+		tx.AddTxOut(wire.NewTxOut(int64(out.Value), script.Script))
+	}
+	return tx, spent, nil
+}
+
+func checkInputs(inputs []UTXO) error {
+	var total bitcoin.Sat
+	seen := make(map[wire.OutPoint]bool, len(inputs))
+	for _, in := range inputs {
+		switch {
+		case seen[in.OutPoint]:
+			return fmt.Errorf("%w: it spends %v twice", ErrTransition, in.OutPoint)
+		case in.Lock.Key == [33]byte{}:
+			return fmt.Errorf("%w: input %v has no treasury key", ErrTransition, in.OutPoint)
+		case !in.Value.Valid() || total+in.Value > bitcoin.MaxMoney:
+			return fmt.Errorf("%w: input %v has %v", ErrTransition, in.OutPoint, in.Value)
+		}
+		seen[in.OutPoint], total = true, total+in.Value
+	}
+	return nil
+}

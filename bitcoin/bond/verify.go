@@ -1,0 +1,175 @@
+package bond
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// A Verified is a transition that [Federation.Verify] has found in the chain.
+type Verified struct {
+	State
+	Height bitcoin.Height
+	Fee    bitcoin.Sat
+
+	// Joined holds the new bonds. The transition spends the deposit of each and creates its bond.
+	Joined []Bond
+
+	// Released holds the previous bonds that the transition does not spend.
+	Released []Release
+}
+
+// A Release is a bond that a transition has left to its owner.
+type Release struct {
+	Bond
+	OutPoint wire.OutPoint
+
+	// HasExited is true if the proof shows that the owner took the bond. Otherwise the output should be unspent, and
+	// only a Bitcoin node can tell. If it is spent without such a proof, the federation's key may have taken it.
+	HasExited bool
+}
+
+// Verify checks a federation's history, starting at its first transition, with nothing but block headers (B7). Every
+// transition must have [Confirmations] confirmations.
+//
+// A history that passes has every bond that it lists, with that value, owner and delay, and each bond came from a
+// deposit of the same owner. Verify cannot show that the history is complete. To see that, ask a Bitcoin node whether
+// the last [State.OutPoint] is unspent.
+//
+// Errors wrap [ErrProof], [ErrInclusion], [ErrDescriptor] or [ErrTransition].
+func (f *Federation) Verify(proofs []*Proof, headers Headers) ([]Verified, error) {
+	if len(proofs) == 0 {
+		return nil, fmt.Errorf("%w: the history is empty", ErrProof)
+	}
+	if err := f.checkEndorsements(proofs[0]); err != nil {
+		return nil, err
+	}
+	var history []Verified
+	var previous *State
+	committees := make(map[[33]byte]uint32) // by the key that each has made
+	for i, p := range proofs {
+		v, err := f.verifyTransition(previous, p, headers)
+		if err != nil {
+			return nil, fmt.Errorf("transition %d: %w", i, err)
+		}
+		d := p.Descriptor
+		if number, ok := committees[d.Key]; ok && number != d.Committee {
+			return nil, fmt.Errorf("transition %d: %w", i, descriptorErrorf("it has the key of committee %d", number))
+		}
+		committees[d.Key] = d.Committee
+		history, previous = append(history, v), &v.State
+	}
+	return history, nil
+}
+
+// Endorsers returns how many founders must endorse the first descriptor: two thirds, rounded up.
+func (f *Federation) Endorsers() int { return (2*len(f.Founders) + 2) / 3 }
+
+func (f *Federation) checkEndorsements(p *Proof) error {
+	hash, founders := p.Descriptor.Hash(), make(map[int]bool)
+	for _, e := range p.Endorsements {
+		if founders[e.Founder] || !f.IsEndorsed(hash, e) {
+			return fmt.Errorf("%w: the endorsement of founder %d is repeated or invalid", ErrProof, e.Founder)
+		}
+		founders[e.Founder] = true
+	}
+	if need := max(1, f.Endorsers()); len(founders) < need {
+		return fmt.Errorf("%w: %d founders endorse the first descriptor, and %d must", ErrProof, len(founders), need)
+	}
+	return nil
+}
+
+// verifyTransition builds the transaction as the members did, and compares it with the transaction in the block.
+func (f *Federation) verifyTransition(previous *State, p *Proof, headers Headers) (Verified, error) {
+	tx, err := p.Inclusion.verify(headers)
+	if err != nil {
+		return Verified{}, err
+	}
+	if len(tx.TxOut) == 0 || len(p.Donations) > MaxDonations {
+		return Verified{}, fmt.Errorf("%w: it has no outputs or too many donations", ErrProof)
+	}
+	t := Transition{previous, p.Descriptor, p.Donations}
+	reserve, _ := f.Measure(t)
+	v := Verified{State: State{p.Descriptor, tx.TxHash(), bitcoin.Sat(tx.TxOut[0].Value)}, Height: p.Inclusion.Height}
+	v.Fee = reserve - v.Reserve
+	want, scripts, err := f.Build(t, tx.Version, v.Fee)
+	if err != nil {
+		return Verified{}, err
+	}
+	if want.TxHash() != v.TxID {
+		return Verified{}, fmt.Errorf("%w: transaction %v does not match the descriptor", ErrProof, v.TxID)
+	}
+	if err := checkSignatures(tx, f.Inputs(t), scripts); err != nil {
+		return Verified{}, err
+	}
+
+	v.Joined = slices.Clone(p.Descriptor.Bonds)
+	if previous != nil {
+		v.Joined = slices.DeleteFunc(v.Joined, func(b Bond) bool { return slices.Contains(previous.Descriptor.Bonds, b) })
+	}
+	v.Released, err = f.verifyExits(previous, p, headers)
+	return v, err
+}
+
+// checkSignatures shows that a transaction from a block really spends outputs with these scripts and values. A
+// signature with SIGHASH_DEFAULT covers the scripts and values of all inputs (BIP 341), and the block's validity shows
+// that the same signature also holds for the true ones.
+func checkSignatures(tx *wire.MsgTx, inputs []UTXO, scripts []Output) error {
+	prevouts := make([]*wire.TxOut, len(inputs))
+	for i, in := range tx.TxIn {
+		if len(in.Witness) != 1 || len(in.Witness[0]) != schnorr.SignatureSize {
+			return fmt.Errorf("%w: input %d is not a key-path spend with SIGHASH_DEFAULT", ErrProof, i)
+		}
+		prevouts[i] = wire.NewTxOut(int64(inputs[i].Value), scripts[i].Script)
+	}
+	if err := bitcoin.Verify(tx, prevouts); err != nil {
+		return fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return nil
+}
+
+// verifyExits returns the bonds that a transition releases, and marks those that the proof shows spent by their owners.
+func (f *Federation) verifyExits(previous *State, p *Proof, headers Headers) ([]Release, error) {
+	released := Transition{Previous: previous, Descriptor: p.Descriptor}.Released()
+	for i, exit := range p.Exits {
+		tx, err := exit.verify(headers)
+		if err != nil {
+			return nil, fmt.Errorf("exit %d: %w", i, err)
+		}
+		j := slices.IndexFunc(released, func(r Release) bool { return !r.HasExited && f.IsExit(tx, previous, r) })
+		if j < 0 {
+			return nil, fmt.Errorf("%w: %v is not the exit of a released bond", ErrProof, tx.TxHash())
+		}
+		released[j].HasExited = true
+	}
+	return released, nil
+}
+
+// Released returns the bonds of the previous state that the transition does not spend.
+func (t Transition) Released() (released []Release) {
+	if t.Previous == nil {
+		return nil
+	}
+	for i, b := range t.Previous.Descriptor.Bonds {
+		if !t.Descriptor.spends(b) {
+			released = append(released, Release{Bond: b, OutPoint: t.Previous.BondOutPoint(i)})
+		}
+	}
+	return released
+}
+
+// IsExit reports whether a transaction from a valid block spends a bond of a state by its owner's script. Consensus has
+// then checked the owner's signature and the delay.
+func (f *Federation) IsExit(tx *wire.MsgTx, s *State, r Release) bool {
+	in := inputOf(tx, r.OutPoint)
+	if in == nil || len(in.Witness) < 3 { // a key-path spend has one element, and perhaps an annex
+		return false
+	}
+	output, err := f.bondLock(f.stateLock(s.Descriptor), r.BondKey).Output()
+	return err == nil && bytes.Equal(in.Witness[1], output.Leaf) && bytes.Equal(in.Witness[2], output.Control)
+}
