@@ -15,9 +15,50 @@ type Gate interface {
 	MayEnter(applicant module.MemberID) bool
 }
 
-// SetGate sets the gate. Call it before the first entry is applied, with the same module at every member. Without a
-// gate, every applicant may enter at once.
-func (m *Module) SetGate(gate Gate) { m.gate = gate }
+// An Escrow is a [Gate] that holds the nodes' bonds. Its methods must depend only on replicated state.
+type Escrow interface {
+	Gate
+
+	// CheckDeposit returns an error if an admission must not name this deposit, which may be empty.
+	CheckDeposit(deposit []byte) error
+
+	// Admitted reports a new applicant, and the deposit that has passed CheckDeposit.
+	Admitted(applicant Node, deposit []byte)
+
+	// Removing reports that a node has a new cause, or that it is now a former node.
+	Removing(node Node, isFormer bool)
+
+	// IsUnbonded reports whether a member or an applicant should pay a deposit and has not done so (M3).
+	IsUnbonded(id module.MemberID) bool
+}
+
+// SetGate sets the gate, which may be an [Escrow]. Call it before the first entry is applied, with the same module at
+// every member. Without a gate, every applicant may enter at once.
+func (m *Module) SetGate(gate Gate) {
+	m.gate = gate
+	m.escrow, _ = gate.(Escrow)
+}
+
+func (m *Module) checkDeposit(deposit []byte) error {
+	switch {
+	case m.escrow != nil:
+		return m.escrow.CheckDeposit(deposit)
+	case len(deposit) > 0:
+		return fmt.Errorf("%w: it names a deposit, and the federation has no bonds", ErrMalformed)
+	}
+	return nil
+}
+
+func (m *Module) isUnbonded(id module.MemberID) bool {
+	return m.escrow != nil && m.escrow.IsUnbonded(id)
+}
+
+// tellEscrow reports a change of a node's causes or place.
+func (m *Module) tellEscrow(n *Node, isFormer bool) {
+	if m.escrow != nil {
+		m.escrow.Removing(n.clone(), isFormer)
+	}
+}
 
 // checkAdmit checks an admission (M2). It verifies the card's signatures only while the request is being opened: an
 // open request has passed that check and cannot change, and a faulty member could keep a thousand of them open.
@@ -44,11 +85,14 @@ func (m *Module) checkAdmit(card *Card, replaces module.MemberID, isOpening bool
 }
 
 // admit puts a node at the end of the line of applicants.
-func (m *Module) admit(env module.Env, card *Card, replaces module.MemberID) {
+func (m *Module) admit(env module.Env, card *Card, replaces module.MemberID, deposit []byte) {
 	m.admissions++
 	n := &Node{ID: card.NodeID(), Card: card, Admission: m.admissions, Replaces: replaces}
 	m.applicants = append(m.applicants, n)
 	m.former = m.former.without(n.ID)
+	if m.escrow != nil {
+		m.escrow.Admitted(n.clone(), deposit)
+	}
 	env.Emit(Admitted{Card: card, Replaces: replaces})
 }
 

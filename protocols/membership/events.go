@@ -49,8 +49,8 @@ type (
 	}
 )
 
-// Overdue is the event of the [Reactor]: a time-out for a node has expired at this member (M3). Reason is Silent or
-// Stalled. The event is emitted again after a restart if the node is still overdue.
+// Overdue is the event of the [Reactor]: a time-out for a node has expired at this member (M3). Reason is Silent,
+// Stalled or Unbonded. The event is emitted again after a restart if the node is still overdue.
 type Overdue struct {
 	Card   *Card
 	Reason Reason

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -22,7 +23,7 @@ const (
 	MaxInvitationAddrSize = 255
 
 	maxInvitationSize = MaxCharterSize + 4 + 1 + protocols.MaxMembers*(1+maxCardSize) +
-		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + checksumSize
+		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + 33 + checksumSize
 )
 
 // ErrInvitation is wrapped by all errors about invitations.
@@ -45,6 +46,10 @@ type Invitation struct {
 
 	// Addrs holds multiaddrs of members, each ending in /p2p/ and a peer ID. They may be newer than those in the cards.
 	Addrs []string
+
+	// Treasury is the treasury key at the time of the invitation, from which the address of the new node's deposit
+	// follows. It is zero unless [Invitation.WithTreasury] has set it.
+	Treasury [33]byte
 }
 
 // NewInvitation returns the invitation with these contents. An error wraps [ErrInvitation].
@@ -54,6 +59,13 @@ func NewInvitation(charter *Charter, number uint32, members []*Card, addrs []str
 		return nil, fmt.Errorf("%w: %w", ErrInvitation, err)
 	}
 	return v, nil
+}
+
+// WithTreasury returns a copy of the invitation that names a treasury key.
+func (v *Invitation) WithTreasury(key [33]byte) *Invitation {
+	named := *v
+	named.Treasury = key
+	return &named
 }
 
 // Committee returns the committee that the invitation names.
@@ -120,6 +132,10 @@ func (v *Invitation) form(k *codec.Codec) {
 	codec.Int(k, 4, &v.Number)
 	codec.List(k, 1, &v.Members, func(card **Card) { v.memberForm(k, card) })
 	codec.List(k, 1, &v.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
+	if k.More(v.Treasury != [33]byte{}) {
+		k.Fixed(v.Treasury[:])
+		k.Check(memberkey.ValidPublic(v.Treasury[:]))
+	}
 }
 
 // memberForm is a founder's position in the charter, counted from 1, or else 0 and a card. That halves the length of

@@ -28,7 +28,8 @@ var (
 type Module struct {
 	federation module.Hash
 	verify     protocols.Verify
-	gate       Gate // nil lets every applicant pass
+	gate       Gate   // nil lets every applicant pass
+	escrow     Escrow // the gate if it is an Escrow, and otherwise nil
 	state
 }
 
@@ -107,7 +108,7 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	}
 	switch msg.op {
 	case opAdmit:
-		m.admit(env, msg.card, msg.node)
+		m.admit(env, msg.card, msg.node, msg.deposit)
 	case opRemove:
 		m.remove(env, m.active(msg.node), Cause{Reason: VotedOut})
 	case opRotate:
@@ -126,6 +127,9 @@ func (m *Module) check(p module.Proposal) (message, error) {
 	case err != nil:
 		return msg, err
 	case p.Kind == module.Request && msg.op == opAdmit:
+		if err := m.checkDeposit(msg.deposit); err != nil {
+			return msg, err
+		}
 		return msg, m.checkAdmit(msg.card, msg.node, p.ID == 0)
 	case p.Kind == module.Request && msg.op == opRemove:
 		return msg, m.checkRemove(msg.node)

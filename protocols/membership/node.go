@@ -65,11 +65,12 @@ const (
 	Stalled                    // a threshold of members have waited too long for its steps in a ceremony
 	VotedOut                   // the operators have decided a Remove request
 	Replaced                   // an applicant has taken its place
+	Unbonded                   // a threshold of members have waited too long for its deposit
 )
 
 // String returns the name of the reason in snake_case.
 func (r Reason) String() string {
-	names := [...]string{"left", "cheated", "silent", "stalled", "voted_out", "replaced"}
+	names := [...]string{"left", "cheated", "silent", "stalled", "voted_out", "replaced", "unbonded"}
 	if r == 0 || int(r) > len(names) {
 		return fmt.Sprintf("reason_%d", uint8(r))
 	}
@@ -77,6 +78,13 @@ func (r Reason) String() string {
 }
 
 func (n *Node) hasCause(cause Cause) bool { return slices.Contains(n.Causes, cause) }
+
+// clone returns a value that later entries do not change.
+func (n *Node) clone() Node {
+	clone := *n
+	clone.Causes = slices.Clone(n.Causes)
+	return clone
+}
 
 func (n *Node) form(c *codec.Codec) {
 	codec.New(c, &n.Card).form(c)
@@ -121,11 +129,7 @@ func (list nodes) cards() []*Card { return protocols.Map(list, func(n *Node) *Ca
 
 // copies returns values that later entries do not change.
 func (list nodes) copies() []Node {
-	return protocols.Map(list, func(n *Node) Node {
-		clone := *n
-		clone.Causes = slices.Clone(n.Causes)
-		return clone
-	})
+	return protocols.Map(list, (*Node).clone)
 }
 
 func (list *nodes) form(c *codec.Codec) {

@@ -22,6 +22,10 @@ type ReactorConfig struct {
 	// not be nil.
 	Owing func() []module.MemberID
 
+	// IsSynced reports whether the state has read the blocks of this member's Bitcoin node. The time-out for a deposit
+	// runs only then, because the deposit could be in a block that the state lacks. Nil stands for always.
+	IsSynced func() bool
+
 	Timeouts Timeouts
 }
 
@@ -51,7 +55,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{
 		state:    state,
 		owing:    cfg.Owing,
-		watchdog: watchdog{timeouts: cfg.Timeouts.withDefaults(), lastCommand: protocols.Never},
+		watchdog: watchdog{timeouts: cfg.Timeouts.withDefaults(), isSynced: cfg.IsSynced, lastCommand: protocols.Never},
 		heard:    make(map[module.MemberID]bool),
 	}
 }
@@ -93,7 +97,7 @@ func (r *Reactor) Heard(now protocols.Time, id module.MemberID) {
 
 // Report hands over evidence of cheating, which the reactor then keeps until the log has convicted the culprit (M3).
 // Call Advance afterwards. Report returns an error if the evidence is false or belongs to another federation. It
-// ignores evidence that would change nothing, such as evidence against a former node.
+// ignores evidence that would change nothing, such as evidence against an unknown node.
 func (r *Reactor) Report(e *evidence.Evidence) error {
 	proof, err := r.state.proofOf(e)
 	if err != nil || !r.state.isNewOffence(proof) {

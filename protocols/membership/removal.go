@@ -13,13 +13,22 @@ import (
 const minSafeMembers = 4
 
 // Convict removes a member or an applicant whose cheating another module has verified (M3). The offence names the kind
-// of cheating in at most 255 bytes. Convict does nothing for any other node, or for a repeated offence.
+// of cheating in at most 255 bytes. With an [Escrow] a former node can be convicted too, since its bond may not have
+// been refunded yet. Convict does nothing for any other node, or for a repeated offence.
 //
 // Call it from Apply or Decide, so that a new target is chosen at the end of the same entry.
 func (m *Module) Convict(env module.Env, id module.MemberID, offence string) {
-	if n := m.active(id); n != nil {
+	if n := m.liable(id); n != nil {
 		m.remove(env, n, Cause{Reason: Cheated, Offence: offence})
 	}
+}
+
+// liable returns a node that can be convicted, or nil.
+func (m *Module) liable(id module.MemberID) *Node {
+	if n := m.active(id); n != nil || m.escrow == nil {
+		return n
+	}
+	return m.former.find(id)
 }
 
 func (m *Module) checkRemove(id module.MemberID) error {
@@ -43,6 +52,8 @@ func (m *Module) checkOverdue(id module.MemberID, admission uint64, reason Reaso
 		return err
 	case n.hasCause(Cause{Reason: reason}):
 		return fmt.Errorf("%w: it has been decided", ErrOutdated)
+	case reason == Unbonded && !m.isUnbonded(id):
+		return fmt.Errorf("%w: the node owes no deposit", ErrOutdated)
 	case !m.mayGo(n, minSafeMembers):
 		return fmt.Errorf("%w: a time-out leaves at least %d", ErrTooFew, minSafeMembers)
 	}
@@ -55,13 +66,16 @@ func (m *Module) mayGo(n *Node, limit int) bool {
 	return n.Departing || m.IsGuest(n.ID) || len(m.staying()) > limit
 }
 
-// remove records a cause against a member or an applicant, and acts on it as far as M2 allows.
+// remove records a cause against a node, and acts on it as far as M2 allows.
 func (m *Module) remove(env module.Env, n *Node, cause Cause) {
 	if n.hasCause(cause) {
 		return
 	}
 	n.Causes = append(n.Causes, cause)
+	isFormer := m.active(n.ID) == nil
+	m.tellEscrow(n, isFormer)
 	switch {
+	case isFormer: // only its refund changes
 	case m.IsGuest(n.ID):
 		m.drop(env, n, cause)
 	case cause.Reason == VotedOut || m.mayGo(n, minSafeMembers):
@@ -103,4 +117,5 @@ func (m *Module) addFormer(n *Node, keptUntil uint32) {
 	former := &Node{ID: n.ID, Card: n.Card, Admission: n.Admission, Causes: n.Causes, keptUntil: keptUntil}
 	m.former = append(m.former, former)
 	m.former = m.former[max(0, len(m.former)-protocols.MaxMembers):]
+	m.tellEscrow(former, true)
 }

@@ -27,13 +27,22 @@ type Timeouts struct {
 
 	// ApplicantSteps is MemberSteps for an applicant. The default is six hours.
 	ApplicantSteps protocols.Time
+
+	// MemberDeposit is how long a member of a federation with bonds may have neither a bond nor a deposit. The default
+	// is a week.
+	MemberDeposit protocols.Time
+
+	// ApplicantDeposit is MemberDeposit for an applicant. The default is six hours.
+	ApplicantDeposit protocols.Time
 }
 
 func (t Timeouts) withDefaults() Timeouts {
 	return Timeouts{
-		Silence:        cmp.Or(max(0, t.Silence), 3*day),
-		MemberSteps:    cmp.Or(max(0, t.MemberSteps), 3*day),
-		ApplicantSteps: cmp.Or(max(0, t.ApplicantSteps), 6*hour),
+		Silence:          cmp.Or(max(0, t.Silence), 3*day),
+		MemberSteps:      cmp.Or(max(0, t.MemberSteps), 3*day),
+		ApplicantSteps:   cmp.Or(max(0, t.ApplicantSteps), 6*hour),
+		MemberDeposit:    cmp.Or(max(0, t.MemberDeposit), 7*day),
+		ApplicantDeposit: cmp.Or(max(0, t.ApplicantDeposit), 6*hour),
 	}
 }
 
@@ -41,7 +50,7 @@ func (t Timeouts) withDefaults() Timeouts {
 type charge struct {
 	node      module.MemberID
 	admission uint64
-	reason    Reason // Silent or Stalled
+	reason    Reason // Silent, Stalled or Unbonded
 	change    uint64 // for Stalled, Reconfiguration.Change, or 0 between reconfigurations
 }
 
@@ -60,7 +69,8 @@ type timer struct {
 // A watchdog holds one member's timers for all other nodes, and decides when to store them.
 type watchdog struct {
 	timeouts Timeouts
-	timers   []*timer // for members and then applicants, in the order of the state
+	isSynced func() bool // see ReactorConfig.IsSynced
+	timers   []*timer    // for members and then applicants, in the order of the state
 
 	// lastCommand is the result of Local.LastCommand at the last update.
 	lastCommand protocols.Time
@@ -103,13 +113,20 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 	keepSteps := func(n *Node, timeout protocols.Time) {
 		keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
 	}
+	keepDeposit := func(n *Node, timeout protocols.Time) {
+		if state.isUnbonded(n.ID) { // otherwise the timer is dropped, and the next count starts at zero
+			keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, w.isSynced == nil || w.isSynced())
+		}
+	}
 	for _, n := range state.members.without(local.Self()) {
 		keep(charge{n.ID, n.Admission, Silent, 0}, w.timeouts.Silence, true)
 		keepSteps(n, w.timeouts.MemberSteps)
+		keepDeposit(n, w.timeouts.MemberDeposit)
 	}
 	// An applicant has no duty to send anything until it owes a step, so it cannot be silent.
 	for _, n := range state.applicants {
 		keepSteps(n, w.timeouts.ApplicantSteps)
+		keepDeposit(n, w.timeouts.ApplicantDeposit)
 	}
 }
 

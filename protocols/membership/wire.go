@@ -23,6 +23,7 @@ type message struct {
 	op        op
 	card      *Card           // not verified
 	node      module.MemberID // whom the message is about; for opAdmit, the member to replace, or empty
+	deposit   []byte          // optional; only the Escrow interprets it
 	admission uint64          // see Node.Admission
 	reason    Reason
 	offence   string
@@ -35,13 +36,17 @@ func (m *message) form(c *codec.Codec) {
 	case opAdmit:
 		codec.New(c, &m.card).form(c)
 		codec.Bytes(c, 1, &m.node)
+		if c.More(len(m.deposit) > 0) {
+			codec.Bytes(c, 1, &m.deposit)
+			c.Check(len(m.deposit) > 0)
+		}
 	case opRemove:
 		codec.Bytes(c, 1, &m.node)
 	case opOverdue:
 		codec.Bytes(c, 1, &m.node)
 		codec.Int(c, 8, &m.admission)
 		codec.Int(c, 1, &m.reason)
-		c.Check(m.reason == Silent || m.reason == Stalled)
+		c.Check(m.reason == Silent || m.reason == Stalled || m.reason == Unbonded)
 	case opLeave:
 		codec.Int(c, 8, &m.admission)
 	case opProof:
@@ -70,6 +75,12 @@ func AdmitRequest(card *Card, replaces module.MemberID) []byte {
 	return message{op: opAdmit, card: card, node: replaces}.encode()
 }
 
+// AdmitRequestWithDeposit is [AdmitRequest] for a node that has paid a deposit. The [Escrow] defines the encoding of
+// the deposit, which has at most 255 bytes.
+func AdmitRequestWithDeposit(card *Card, replaces module.MemberID, deposit []byte) []byte {
+	return message{op: opAdmit, card: card, node: replaces, deposit: deposit}.encode()
+}
+
 // RemoveRequest returns the request to remove a member or an applicant (M2). The ID must have at most 255 bytes.
 func RemoveRequest(id module.MemberID) []byte { return message{op: opRemove, node: id}.encode() }
 
@@ -94,6 +105,9 @@ func ProbeStatement() []byte { return message{op: opProbe}.encode() }
 type Request struct {
 	Admit  *Card // not verified
 	Remove module.MemberID
+
+	// Deposit is the deposit that an admission names, or empty.
+	Deposit []byte
 }
 
 // ParseRequest decodes a request, or returns [ErrMalformed]. It does not check the request against the state.
@@ -102,5 +116,5 @@ func ParseRequest(body []byte) (Request, error) {
 	if err != nil || m.op != opAdmit && m.op != opRotate && (m.op != opRemove || m.node == "") {
 		return Request{}, ErrMalformed
 	}
-	return Request{Admit: m.card, Remove: m.node}, nil
+	return Request{Admit: m.card, Remove: m.node, Deposit: m.deposit}, nil
 }
