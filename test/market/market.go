@@ -276,6 +276,7 @@ func (m *Market) extend(t Template) (*block, error) {
 	if !t.IgnoreMempool {
 		m.fill(b, room)
 	}
+	m.commitToWitnesses(b)
 	m.seal(b)
 	m.chain, m.blocks[b.hash] = append(m.chain, b), b
 	return b, nil
@@ -328,6 +329,24 @@ func (m *Market) markSpent(tx *wire.MsgTx, by chainhash.Hash, at bitcoin.Height)
 		coin.SpentBy, coin.SpentAt = by, at
 		m.coins[in.PreviousOutPoint] = coin
 	}
+}
+
+// commitToWitnesses adds the witness commitment of BIP 141 to the coinbase, if a transaction of the block needs it.
+func (m *Market) commitToWitnesses(b *block) {
+	if !slices.ContainsFunc(b.Transactions, (*wire.MsgTx).HasWitness) {
+		return
+	}
+	var reserved chainhash.Hash
+	root := blockchain.CalcMerkleRoot(btcutil.NewBlock(b.MsgBlock).Transactions(), true)
+	script := slices.Concat(blockchain.WitnessMagicBytes, chainhash.DoubleHashB(append(root[:], reserved[:]...)))
+	coinbase := b.Transactions[0].Copy()
+	coinbase.TxIn[0].Witness = wire.TxWitness{reserved[:]}
+	coinbase.AddTxOut(wire.NewTxOut(0, script))
+
+	// The coinbase has a new txid, so its outputs must be connected again.
+	m.disconnect(&block{MsgBlock: &wire.MsgBlock{Transactions: b.Transactions[:1]}, ids: b.ids[:1]})
+	b.Transactions[0], b.ids[0] = coinbase, coinbase.TxHash()
+	m.connect(&block{MsgBlock: new(wire.MsgBlock)}, coinbase, b.ids[0])
 }
 
 // seal gives a block its header, with the proof of work that regtest asks for.
