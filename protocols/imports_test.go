@@ -50,6 +50,8 @@ var layers = map[string]layer{
 	"modules/approval": {pure: true, imports: application + "bitcoin"},
 	"modules/treasury": {pure: true, imports: application +
 		"modules/approval modules/blobmap modules/chain modules/wallet bitcoin"},
+	"modules/bonds": {pure: true, imports: application + "modules/blobmap modules/chain modules/keys modules/wallet " +
+		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
 
 	"p2p": {imports: "p2p/... protocols internal/repeat"},

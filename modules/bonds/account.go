@@ -1,0 +1,174 @@
+package bonds
+
+import (
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// An account is what the module knows about one admission of a node. The node's bond is not part of it, because the
+// chain decides which bonds there are.
+type account struct {
+	holder    bond.Holder
+	admission uint64          // see membership.Node.Admission
+	replaces  module.MemberID // the member whose place the node was admitted to take, or empty
+
+	// These fields follow the membership's reports, and never go back.
+	hasCause bool           // the node is being removed, or will be as soon as there is room
+	isFormer bool           // the node has departed or was dropped
+	hasLeft  bool           // the node has asked to leave
+	leftAt   bitcoin.Height // the chain's MaxHeight at that time
+	offence  bond.Offence   // the offence with the highest fine
+
+	// addresses holds the watched scripts of the node's deposits, oldest first. It is empty for a former node.
+	addresses [][]byte
+
+	// deposit is the deepest output that the last scan found usable as the node's deposit, or zero.
+	deposit wire.OutPoint
+}
+
+func holderOf(card *membership.Card) bond.Holder {
+	return bond.Holder{Name: card.Name, Identity: card.Identity, BondKey: card.Bond}
+}
+
+func (a *account) id() module.MemberID { return protocols.IDOf(a.holder.Identity[:]) }
+
+// owns reports whether a bond belongs to this admission. A node that is admitted again needs a new bond.
+func (a *account) owns(b bond.Bond) bool { return b.Admission == a.admission && b.Holder == a.holder }
+
+func (a *account) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &a.holder.Name)
+	c.Fixed(a.holder.Identity[:], a.holder.BondKey[:])
+	codec.Int(c, 8, &a.admission)
+	codec.Bytes(c, 1, &a.replaces)
+	c.Bool(&a.hasCause)
+	c.Bool(&a.isFormer)
+	c.Bool(&a.hasLeft)
+	codec.Int(c, 4, &a.leftAt)
+	codec.Int(c, 1, &a.offence)
+	codec.List(c, 1, &a.addresses, func(script *[]byte) { codec.Bytes(c, 1, script) })
+	bitcoin.FormOutPoint(c, &a.deposit)
+}
+
+// active returns the account of a member or an applicant, or nil.
+func (s *state) active(id module.MemberID) *account {
+	identity, ok := id.Identity()
+	if !ok {
+		return nil
+	}
+	return protocols.Find(s.accounts, func(a *account) bool {
+		return !a.isFormer && string(a.holder.Identity[:]) == string(identity)
+	})
+}
+
+// ownerOf returns the account that a bond belongs to, or nil if that account has been closed.
+func (s *state) ownerOf(b bond.Bond) *account {
+	return protocols.Find(s.accounts, func(a *account) bool { return a.owns(b) })
+}
+
+// closeAccounts forgets the former nodes that no reorganisation can give a bond again.
+func (m *Module) closeAccounts() {
+	if len(m.payments) == 0 {
+		m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool { return a.isFormer && !m.hasBond(a) })
+	}
+}
+
+// escrow is the module as the membership sees it.
+type escrow struct{ *Module }
+
+var _ membership.Escrow = escrow{}
+
+// MayEnter reports whether an applicant's bond is unspent, and came from a transition that is deep enough (B4).
+func (m escrow) MayEnter(applicant module.MemberID) bool {
+	a, deep := m.active(applicant), m.lastDeep()
+	return a != nil && deep != nil && slices.ContainsFunc(deep.Descriptor.Bonds, a.owns) && m.hasBond(a)
+}
+
+// CheckDeposit accepts an admission without a deposit, because the applicant can pay afterwards (B1).
+func (m escrow) CheckDeposit(raw []byte) error {
+	if len(raw) == 0 {
+		return nil
+	}
+	deposit, err := DecodeDeposit(raw)
+	if err != nil {
+		return err
+	}
+	if _, isLive := m.chain.Key(deposit.Key); !isLive {
+		return ErrDepositKey
+	}
+	return nil
+}
+
+// Admitted opens an account, and has the chain look for the applicant's deposit.
+func (m escrow) Admitted(applicant membership.Node, raw []byte) {
+	a := &account{holder: holderOf(applicant.Card), admission: applicant.Admission, replaces: applicant.Replaces}
+	m.accounts, m.scanned = append(m.accounts, a), 0
+	if deposit, err := DecodeDeposit(raw); err == nil {
+		if watch, ok := m.watchDeposits(a, deposit.Key); ok {
+			m.chain.RequestImport(watch, deposit.OutPoint)
+		}
+	}
+	m.watchDeposits(a, m.key)
+}
+
+// Removing records why a node goes, and whether it has gone.
+func (m escrow) Removing(node membership.Node, isFormer bool) {
+	a := m.ownerOf(bond.Bond{Holder: holderOf(node.Card), Admission: node.Admission})
+	if a == nil {
+		return
+	}
+	a.hasCause = true
+	for _, cause := range node.Causes {
+		if cause.Reason == membership.Left && !a.hasLeft {
+			a.hasLeft, a.leftAt = true, m.chain.MaxHeight()
+		}
+		a.offence = m.worse(a.offence, offenceOf(cause))
+	}
+	if isFormer {
+		for _, script := range a.addresses {
+			m.chain.UnwatchScript(script)
+		}
+		a.isFormer, a.addresses, a.deposit = true, nil, wire.OutPoint{}
+	}
+}
+
+// IsUnbonded reports whether a node could pay a deposit and has neither a bond nor a deposit in a block (B8).
+func (m escrow) IsUnbonded(id module.MemberID) bool {
+	a := m.active(id)
+	return a != nil && m.owesDeposit(a)
+}
+
+func (m *Module) owesDeposit(a *account) bool {
+	return m.key != [33]byte{} && !a.isFormer && !a.hasLeft && a.deposit == wire.OutPoint{} && !m.hasBond(a)
+}
+
+// offenceOf returns the offence for which a cause of removal is fined (B5).
+func offenceOf(cause membership.Cause) bond.Offence {
+	switch {
+	case cause.Reason == membership.Silent:
+		return bond.Silence
+	case cause.Reason != membership.Cheated:
+		return bond.NoOffence
+	case cause.Offence == echo.FaultEquivocation || cause.Offence == agree.FaultDoubleVotes:
+		return bond.Equivocation
+	}
+	return bond.Fault
+}
+
+// worse returns the offence with the higher fine, or the graver offence if the fines are equal.
+func (m *Module) worse(a, b bond.Offence) bond.Offence {
+	lesser, graver := min(a, b), max(a, b)
+	if m.params.Fine(lesser, bond.WholeBond) > m.params.Fine(graver, bond.WholeBond) {
+		return lesser
+	}
+	return graver
+}

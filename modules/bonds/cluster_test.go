@@ -1,0 +1,306 @@
+package bonds_test
+
+import (
+	"flag"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/moduletest"
+)
+
+var full = flag.Bool("full", false, "run the longer forms of the tests")
+
+const (
+	amount   bitcoin.Sat = 1_000_000
+	entryFee bitcoin.Sat = 20_000
+)
+
+// testParams returns the terms of mainnet with shorter periods.
+func testParams() bonds.Params {
+	p := bonds.DefaultParams(amount)
+	p.EntryFee, p.Renewal, p.Delay, p.DepositDelay, p.LeaveTimeout = entryFee, 40, 60, 50, 25
+	return p
+}
+
+// An app holds one member's modules.
+type app struct {
+	chain   *chain.Module
+	watcher *chain.Reactor
+	wallet  *wallet.Module
+	signer  *wallet.Reactor
+	bonds   *bonds.Module
+}
+
+type member = moduletest.Member[*app]
+
+// A world is a federation with bonds on a market that verifies every script.
+type world struct {
+	*moduletest.Cluster[*app]
+	t      testing.TB
+	market *market.Market
+	node   *market.Node // shared by all members
+	params bonds.Params
+}
+
+// newWorld returns a federation that has its first key, and whose founders have not paid yet.
+func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world {
+	t.Helper()
+	w := &world{t: t, market: market.New(market.Config{VerifyScripts: true}), params: testParams()}
+	for _, f := range change {
+		f(&w.params)
+	}
+	w.node = w.market.NewNode()
+	height, hash := w.market.Tip()
+	cfg := moduletest.Config{
+		Founders: founders, Modules: []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: w.params.Encode()}},
+	}
+	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
+		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{Birthday: height, BirthdayHash: hash})}
+		a.watcher = chain.NewReactor(a.chain, chain.ReactorConfig{Node: w.node, Poll: protocols.Never})
+		a.wallet = wallet.New(base.Keys, a.chain)
+		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: a.watcher, Node: w.node})
+		a.bonds = bonds.New(base.Charter, base.Membership, base.Keys, a.chain, a.wallet, w.params)
+		reactor := bonds.NewReactor(a.bonds, bonds.ReactorConfig{Chain: a.watcher, Host: &base.Secrets.Host})
+		return a, []module.Instance{
+			{Module: a.chain, Reactor: a.watcher}, {Module: a.wallet, Reactor: a.signer},
+			{Module: a.bonds, Reactor: reactor},
+		}
+	})
+	return w
+}
+
+// newBonded returns a federation whose first transition has enough confirmations.
+func newBonded(t testing.TB, founders int, change ...func(*bonds.Params)) *world {
+	t.Helper()
+	w := newWorld(t, founders, change...)
+	w.Unchecked = !*full
+	for _, m := range w.Members {
+		w.deposit(m)
+	}
+	w.mine(6)
+	w.mine(6)
+	w.Unchecked = false
+	return w
+}
+
+// app returns the modules of a member that is running.
+func (w *world) app() *app { return w.Running()[0].App }
+
+// sync lets the members see the market's tip.
+func (w *world) sync() {
+	w.t.Helper()
+	for _, m := range w.Running() {
+		m.App.watcher.Wake()
+	}
+	w.Settle()
+}
+
+// mine adds blocks, and only then lets the members see them. The first block takes the mempool.
+func (w *world) mine(blocks int) {
+	w.t.Helper()
+	w.market.Mine(blocks)
+	w.sync()
+}
+
+// idle adds blocks that leave the mempool alone.
+func (w *world) idle(blocks int) {
+	w.t.Helper()
+	w.market.MineEmpty(blocks)
+	w.sync()
+}
+
+// mineTx adds a block with these transactions and no others.
+func (w *world) mineTx(txs ...*wire.MsgTx) {
+	w.t.Helper()
+	_, err := w.market.MineBlock(market.Template{Txs: txs, IgnoreMempool: true})
+	w.must(err)
+	w.sync()
+}
+
+func (w *world) reorg(depth int, txs ...*wire.MsgTx) {
+	w.t.Helper()
+	w.must(w.market.Reorg(depth, txs...))
+	w.sync()
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// deposit puts a node's deposit into the mempool.
+func (w *world) deposit(m *member) bond.Deposit {
+	w.t.Helper()
+	address, err := w.app().bonds.DepositAddress(m.Card)
+	w.must(err)
+	return bond.Deposit{OutPoint: w.market.Pay(address.Script, w.params.Deposit()), Key: address.Lock.Key}
+}
+
+func (w *world) donate(value bitcoin.Sat) wire.OutPoint {
+	w.t.Helper()
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, w.app().bonds.Reserve().Address)
+	w.must(err)
+	return w.market.Pay(script, value)
+}
+
+// apply returns an applicant whose deposit has six confirmations, so the transition that takes it is in the mempool.
+func (w *world) apply() (*member, bond.Deposit) {
+	w.t.Helper()
+	m := w.NewNode()
+	deposit := w.deposit(m)
+	w.mine(6)
+	w.MustDecide(membership.Name, bonds.AdmitRequest(m.Card, "", deposit))
+	return m, deposit
+}
+
+func (w *world) leave(m *member) {
+	w.t.Helper()
+	statement, err := m.Membership.LeaveStatement(m.ID)
+	w.must(err)
+	w.must(m.Submit(membership.Name, statement))
+}
+
+// pending returns the only transaction in the mempool.
+func (w *world) pending() *wire.MsgTx {
+	w.t.Helper()
+	txs := w.market.Mempool()
+	if len(txs) != 1 {
+		w.t.Fatalf("the mempool has %d transactions, want one transition; waits: %v", len(txs), w.Running()[0].Waits())
+	}
+	return txs[0]
+}
+
+func (w *world) wantNoTransition(when string) {
+	w.t.Helper()
+	if open := w.app().wallet.Unconfirmed(bonds.Name); len(open) > 0 {
+		w.t.Fatalf("%d transitions are unconfirmed %s, want none", len(open), when)
+	}
+}
+
+// status returns the newest status of a node.
+func (w *world) status(m *member) (last bonds.Status) {
+	for _, s := range w.app().bonds.Bonds() {
+		if s.ID == m.ID {
+			last = s
+		}
+	}
+	return last
+}
+
+func (w *world) wantStage(m *member, want bonds.Stage, when string) {
+	w.t.Helper()
+	if got := w.status(m).Stage; got != want {
+		w.t.Fatalf("stage of %v %s = %v, want %v; waits: %v", m, when, got, want, w.Running()[0].Waits())
+	}
+}
+
+func (w *world) wantMember(m *member, want bool, when string) {
+	w.t.Helper()
+	if got := w.Committee().Has(m.ID); got != want {
+		w.t.Fatalf("%v is a member %s: %t, want %t; waits: %v", m, when, got, want, w.Running()[0].Waits())
+	}
+}
+
+func (w *world) wantWait(reason string, want bool, when string) module.Wait {
+	w.t.Helper()
+	waits := w.Running()[0].Waits()
+	wait := protocols.Find(waits, func(wait module.Wait) bool { return wait.Reason == reason })
+	if got := wait.Reason != ""; got != want {
+		w.t.Fatalf("wait %s %s: %t, want %t; waits: %v", reason, when, got, want, waits)
+	}
+	return wait
+}
+
+// exit returns the signed exit of the only output in a node's claims that is unspent and has a path.
+func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.MsgTx {
+	w.t.Helper()
+	claims, err := bond.DecodeUTXOs(bond.EncodeUTXOs(claims))
+	w.must(err)
+	claims = slices.DeleteFunc(claims, func(u bond.UTXO) bool {
+		coin, ok := w.market.Coin(u.OutPoint)
+		return !ok || coin.SpentAt != 0 || u.Lock.Path != path
+	})
+	if len(claims) != 1 {
+		w.t.Fatalf("%v has %d unspent claims at %v, want 1", m, len(claims), path)
+	}
+	exit, err := bond.NewExit(claims[0], market.Script(m.String()), bitcoin.PerVByte(2))
+	w.must(err)
+	tx, err := exit.Sign(&m.Secrets.Bond, [32]byte{})
+	w.must(err)
+	return tx
+}
+
+func (w *world) claims(m *member) []bond.UTXO { return w.app().bonds.Claims(m.Card.Bond) }
+
+// refunded returns what the chain has paid to the refund address of a node.
+func (w *world) refunded(m *member) bitcoin.Sat {
+	w.t.Helper()
+	output, err := w.app().bonds.Federation().RefundLock(m.Card.Bond).Output()
+	w.must(err)
+	return w.market.Balance(output.Script)
+}
+
+// verify acts as an outsider who has the charter, the encoded proofs and the block headers. It fails unless the history
+// has a length and ends in an unspent state output, and unless the ledger adds up.
+func (w *world) verify(length int) []bond.Verified {
+	w.t.Helper()
+	var proofs []*bond.Proof
+	for _, transition := range w.app().bonds.History() {
+		proof, err := transition.Prove(w.node)
+		w.must(err)
+		proof, err = bond.DecodeProof(proof.Bytes())
+		w.must(err)
+		proofs = append(proofs, proof)
+	}
+	federation, err := bonds.FederationOf(w.Charter)
+	w.must(err)
+	history, err := federation.Verify(proofs, func(height bitcoin.Height) (wire.BlockHeader, bool) {
+		if height > w.market.Height() {
+			return wire.BlockHeader{}, false
+		}
+		return w.market.BlockAt(height).Header, true
+	})
+	if err != nil || len(history) != length {
+		w.t.Fatalf("an outsider verifies %d transitions with error %v, want %d", len(history), err, length)
+	}
+	if coin, _ := w.market.Coin(history[length-1].OutPoint()); coin.SpentAt != 0 {
+		w.t.Fatalf("the state output of the last verified transition is spent at height %d", coin.SpentAt)
+	}
+
+	var booked bitcoin.Sat
+	for _, event := range w.Events {
+		switch e := event.(type) {
+		case wallet.Booked:
+			booked += e.Entry.Net()
+		case wallet.Unbooked:
+			booked -= e.Entry.Net()
+		case wallet.UnknownSpendSeen:
+			w.t.Fatalf("the members have paused for %+v", e.Spend)
+		}
+	}
+	if balance := w.app().wallet.Balance(bonds.Name); booked != balance {
+		w.t.Fatalf("the ledger adds up to %v, want the balance of %v", booked, balance)
+	}
+	return history
+}
+
+func owners(list []bond.Bond) []string {
+	return protocols.Map(list, func(b bond.Bond) string { return b.Name })
+}
+
+func spends(tx *wire.MsgTx, outpoint wire.OutPoint) bool {
+	return slices.ContainsFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == outpoint })
+}

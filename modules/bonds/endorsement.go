@@ -1,0 +1,70 @@
+package bonds
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// An endorsement is this module's only statement: the sender's signature of a first descriptor.
+type endorsement struct {
+	descriptor module.Hash
+	signature  [64]byte
+}
+
+func (e *endorsement) form(c *codec.Codec) { c.Fixed(e.descriptor[:], e.signature[:]) }
+
+func endorsementKey(descriptor module.Hash, founder int) string {
+	return string(append(descriptor[:], byte(founder)))
+}
+
+// Apply stores a founder's endorsement (B7).
+func (m *Module) Apply(_ module.Env, from module.MemberID, statement []byte) error {
+	var e endorsement
+	founder := slices.Index(m.founders, from)
+	switch {
+	case !codec.Read(statement, e.form) || founder < 0:
+		return ErrMalformed
+	case !slices.Contains(m.firsts, e.descriptor):
+		return ErrStale
+	case m.hasEndorsed(e.descriptor, founder):
+		return nil
+	}
+	signed := bond.Endorsement{Founder: founder, Signature: e.signature}
+	if !m.federation.IsEndorsed(e.descriptor, signed) {
+		return fmt.Errorf("bonds: endorsement: %w", module.ErrForged)
+	}
+	m.endorsements.Set(endorsementKey(e.descriptor, founder), signed)
+	return nil
+}
+
+func (m *Module) hasEndorsed(descriptor module.Hash, founder int) bool {
+	_, ok := m.endorsements.Get(endorsementKey(descriptor, founder))
+	return ok
+}
+
+// endorsementsOf returns the endorsements of a descriptor, in the order of the founders.
+func (m *Module) endorsementsOf(descriptor module.Hash) (list []bond.Endorsement) {
+	for _, e := range m.endorsements.Prefix(string(descriptor[:])) {
+		list = append(list, e)
+	}
+	return list
+}
+
+// dropEndorsements forgets all first descriptors that are not in the history. It is called when a first transition has
+// ended.
+func (m *Module) dropEndorsements() {
+	first := m.record(0)
+	m.firsts = slices.DeleteFunc(m.firsts, func(hash module.Hash) bool {
+		if first != nil && hash == first.Descriptor.Hash() {
+			return false
+		}
+		for key := range m.endorsements.Prefix(string(hash[:])) {
+			m.endorsements.Delete(key)
+		}
+		return true
+	})
+}

@@ -1,0 +1,152 @@
+package bonds
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// A record is a transition that is in the chain. It is never modified.
+type record struct {
+	bond.State
+	Height    bitcoin.Height
+	donations []bond.Donation
+}
+
+func (r *record) form(c *codec.Codec) {
+	codec.New(c, &r.Descriptor).Form(c)
+	c.Fixed(r.TxID[:])
+	codec.Int(c, 8, &r.Reserve)
+	codec.Int(c, 4, &r.Height)
+	codec.List(c, 1, &r.donations, func(d *bond.Donation) { d.Form(c) })
+}
+
+func recordKey(number int) string { return string(binary.BigEndian.AppendUint32(nil, uint32(number))) }
+
+// record returns the transition with a number, or nil if it is not in the chain.
+func (m *Module) record(number int) *record {
+	if number < 0 {
+		return nil
+	}
+	r, _ := m.history.Get(recordKey(number))
+	return r
+}
+
+// last returns the newest transition in the chain, or nil.
+func (m *Module) last() *record { return m.record(m.history.Len() - 1) }
+
+// lastDeep returns the newest transition that has enough confirmations, or nil.
+func (m *Module) lastDeep() *record {
+	r := m.last()
+	for r != nil && m.chain.Depth(r.Height) < bond.Confirmations {
+		r = m.record(int(r.Descriptor.Number) - 1)
+	}
+	return r
+}
+
+// bondAt returns the bond that a transition in the chain has created at an outpoint.
+func (m *Module) bondAt(at wire.OutPoint) (bond.Bond, bool) {
+	for _, r := range m.history.All() {
+		if r.TxID == at.Hash && at.Index > 0 && int(at.Index) <= len(r.Descriptor.Bonds) {
+			return r.Descriptor.Bonds[at.Index-1], true
+		}
+	}
+	return bond.Bond{}, false
+}
+
+// A Transition is an element of the federation's history. It shares no mutable memory with the module, so any goroutine
+// may use it. The caller must not modify its descriptor.
+type Transition struct {
+	bond.State
+	Height bitcoin.Height
+
+	federation   *bond.Federation
+	spec         bond.Transition
+	endorsements []bond.Endorsement
+	exits        []exit
+}
+
+// An exit tells in which block a released bond was seen spent.
+type exit struct {
+	bond.Release
+	height bitcoin.Height
+}
+
+// History returns the transitions that have at least [bond.Confirmations] confirmations, oldest first.
+func (m *Module) History() []Transition {
+	var history []Transition
+	var previous *bond.State
+	for _, r := range m.history.All() {
+		if m.chain.Depth(r.Height) < bond.Confirmations {
+			break
+		}
+		t := Transition{State: r.State, Height: r.Height, federation: m.federation}
+		t.spec = bond.Transition{Previous: previous, Descriptor: r.Descriptor, Donations: r.donations}
+		if previous == nil {
+			t.endorsements = m.endorsementsOf(r.Descriptor.Hash())
+		}
+		for _, released := range t.spec.Released() {
+			if height, ok := m.exits.Get(released.OutPoint.String()); ok && m.chain.Depth(height) >= bond.Confirmations {
+				t.exits = append(t.exits, exit{released, height})
+			}
+		}
+		history, previous = append(history, t), &r.State
+	}
+	return history
+}
+
+// Blocks is the part of chain.Node from which proofs are built.
+type Blocks interface {
+	BlockHash(height bitcoin.Height) (chainhash.Hash, error)
+	Block(hash chainhash.Hash) (*wire.MsgBlock, error)
+}
+
+// Prove returns the proof for outsiders, which [bond.Federation.Verify] checks. It reads the transition's block and the
+// block of each exit, so it must not run in the event loop. The error wraps [bond.ErrInclusion] if the node has another
+// chain than the module had.
+func (t Transition) Prove(node Blocks) (*bond.Proof, error) {
+	inclusion, tx, err := findSpend(node, t.Height, t.federation.Inputs(t.spec)[0].OutPoint)
+	if err == nil && tx.TxHash() != t.TxID {
+		err = fmt.Errorf("%w: block %d has another attempt", bond.ErrInclusion, t.Height)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("bonds: proof of transition %d: %w", t.Descriptor.Number, err)
+	}
+	proof := &bond.Proof{
+		Descriptor: t.Descriptor, Donations: t.spec.Donations, Inclusion: inclusion, Endorsements: t.endorsements,
+	}
+	for _, x := range t.exits {
+		switch inclusion, tx, err := findSpend(node, x.height, x.OutPoint); {
+		case errors.Is(err, bond.ErrInclusion): // a reorganisation has undone the exit
+		case err != nil:
+			return nil, fmt.Errorf("bonds: proof of the exit of %s: %w", x.Name, err)
+		case t.federation.IsExit(tx, t.spec.Previous, x.Release):
+			proof.Exits = append(proof.Exits, inclusion)
+		}
+	}
+	return proof, nil
+}
+
+// findSpend returns the transaction that spends an output in the block at a height.
+func findSpend(node Blocks, height bitcoin.Height, spent wire.OutPoint) (*bond.Inclusion, *wire.MsgTx, error) {
+	hash, err := node.BlockHash(height)
+	if err != nil {
+		return nil, nil, err
+	}
+	block, err := node.Block(hash)
+	if err != nil {
+		return nil, nil, err
+	}
+	inclusion, err := bond.NewInclusion(block, height, spent)
+	if err != nil {
+		return nil, nil, err
+	}
+	return inclusion, block.Transactions[inclusion.Index], nil
+}

@@ -1,0 +1,222 @@
+package bonds
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/blobmap"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors for statements, proposals and deposits that the module refuses.
+var (
+	ErrMalformed = errors.New("bonds: malformed statement, proposal or deposit")
+	ErrStale     = errors.New("bonds: it is about another transition")
+)
+
+// Membership is what this module needs of [membership.Module].
+type Membership interface {
+	SetGate(gate membership.Gate)
+}
+
+// Keys is what this module needs of [keys.Module].
+type Keys interface {
+	Treasury() (keys.Key, bool)
+	AddUser(user keys.User)
+}
+
+// Module is the replicated state of the bonds. It must come after the wallet in the list of modules.
+type Module struct {
+	federation *bond.Federation
+	founders   []module.MemberID // in the order of federation.Founders
+	params     Params
+
+	keys   Keys
+	chain  *chain.Module
+	wallet *wallet.Module
+
+	state
+
+	// history holds the transitions that are in the chain, by recordKey, without gaps. Only the wallet's calls of
+	// Confirmed and Unconfirmed change it.
+	history *blobmap.Map[*record]
+
+	// exits holds, by outpoint, the height at which each exit of a bond was last seen. It only tells where to look for
+	// a proof, so a reorganisation does not change it.
+	exits *blobmap.Map[bitcoin.Height]
+
+	// endorsements holds the founders' verified signatures of the descriptors in state.firsts, by endorsementKey.
+	endorsements *blobmap.Map[bond.Endorsement]
+}
+
+var _ interface {
+	module.Module
+	module.BlobCache
+	keys.User
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds directly.
+type state struct {
+	// accounts has an element for each member and applicant, in the order of their admission. It also keeps former
+	// nodes until their refunds are final.
+	accounts []*account
+
+	// payments holds the transitions that the wallet has not ended, oldest first.
+	payments []wallet.PaymentID
+
+	// firsts holds the hashes of the descriptors that are or can become the first of the history.
+	firsts []module.Hash
+
+	// donations holds the largest donations that were free at the last scan, largest first.
+	donations []bond.Donation
+
+	// key is the treasury key under which every node's deposit address is watched. It is zero before the first key.
+	key [33]byte
+
+	// scanned is the chain's revision at the last scan of its outputs. It is 0 if an account has changed since.
+	scanned uint64
+}
+
+// New returns the module of a federation without transitions, and registers it with the modules below. The params must
+// have passed [Params.Check].
+func New(charter *membership.Charter, members Membership, keys Keys, chain *chain.Module, wallet *wallet.Module,
+	params Params) *Module {
+	m := &Module{
+		federation: newFederation(charter, chain.Network(), params.Terms), founders: charter.Committee().Members,
+		params: params, keys: keys, chain: chain, wallet: wallet,
+		history:      newMap(func(c *codec.Codec, r **record) { codec.New(c, r).form(c) }),
+		exits:        newMap(func(c *codec.Codec, height *bitcoin.Height) { codec.Int(c, 4, height) }),
+		endorsements: newMap(func(c *codec.Codec, e *bond.Endorsement) { e.Form(c) }),
+	}
+	for _, card := range charter.Founders {
+		m.accounts = append(m.accounts, &account{holder: holderOf(card)})
+	}
+	members.SetGate(escrow{m})
+	keys.AddUser(m)
+	chain.WatchBranch(Name, bond.DonationPath.Branch, bond.DonationPath.Index+1)
+	wallet.AddOwner(Name, owner{m})
+	return m
+}
+
+func newMap[V any](form func(*codec.Codec, *V)) *blobmap.Map[V] {
+	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(c, &v) }) }
+	return blobmap.New(encode, func(raw []byte) (v V, err error) {
+		err = codec.Parse(raw, func(c *codec.Codec) { form(c, &v) })
+		return v, err
+	})
+}
+
+// Name returns [Name].
+func (m *Module) Name() string { return Name }
+
+// Federation returns the facts that package bond needs. The caller must not modify them.
+func (m *Module) Federation() *bond.Federation { return m.federation }
+
+// Params returns the settings from the charter.
+func (m *Module) Params() Params { return m.params }
+
+// Check returns an error unless a proposal is the finding for a transition that can begin now.
+func (m *Module) Check(view module.View, p module.Proposal) error {
+	_, _, err := m.checkFinding(view, p)
+	return err
+}
+
+// Decide begins a transition.
+func (m *Module) Decide(env module.Env, p module.Proposal) error {
+	terms, first, err := m.checkFinding(env, p)
+	if err != nil {
+		return err
+	}
+	id, err := m.wallet.Begin(env, terms, first)
+	if err != nil {
+		return fmt.Errorf("bonds: %w", err)
+	}
+	m.payments = append(m.payments, id)
+	payment, _ := m.wallet.Payment(id)
+	owner{m}.Attempted(env, payment)
+	return nil
+}
+
+// EndEntry follows a new treasury key, and looks for deposits and donations if the chain has changed.
+func (m *Module) EndEntry(module.Env) {
+	if m.scanned == m.chain.Revision() {
+		return
+	}
+	m.scanned = m.chain.Revision()
+	m.followKey()
+	m.scan()
+	m.closeAccounts()
+}
+
+// InUse vetoes the retirement of the key that holds the state output, however small the fee reserve is. The wallet and
+// the chain veto for open transitions and for outputs that are worth spending.
+func (m *Module) InUse(key keys.Key) error {
+	if last := m.last(); last != nil && string(key.Public) == string(last.Descriptor.Key[:]) {
+		return fmt.Errorf("it holds the bonds of transition %d", last.Descriptor.Number)
+	}
+	return nil
+}
+
+// Store writes what has changed in this entry into blobs.
+func (m *Module) Store(env module.Env) {
+	m.history.Store(env)
+	m.exits.Store(env)
+	m.endorsements.Store(env)
+}
+
+// Blobs returns the blobs that hold the history.
+func (m *Module) Blobs() []module.Hash {
+	return slices.Concat(m.history.Blobs(), m.exits.Blobs(), m.endorsements.Blobs())
+}
+
+// Load reads the blobs of a restored snapshot.
+func (m *Module) Load(view module.View) error {
+	if err := errors.Join(m.history.Load(view), m.exits.Load(view), m.endorsements.Load(view)); err != nil {
+		return fmt.Errorf("bonds: %w", err)
+	}
+	return nil
+}
+
+// Snapshot returns the state without the content of its blobs. It has about 200 bytes for each node.
+func (m *Module) Snapshot() []byte {
+	s := snapshot{m.state, m.history.Blobs(), m.exits.Blobs(), m.endorsements.Blobs()}
+	return codec.Write(s.form)
+}
+
+// Restore replaces the state by a snapshot. Load must follow.
+func (m *Module) Restore(raw []byte) error {
+	var s snapshot
+	if err := codec.Parse(raw, s.form); err != nil {
+		return fmt.Errorf("bonds: snapshot: %w", err)
+	}
+	m.state = s.state
+	m.history.Restore(s.history)
+	m.exits.Restore(s.exits)
+	m.endorsements.Restore(s.endorsements)
+	return nil
+}
+
+// A snapshot is the state together with the blobs of each map.
+type snapshot struct {
+	state
+	history, exits, endorsements []module.Hash
+}
+
+func (s *snapshot) form(c *codec.Codec) {
+	codec.List(c, 4, &s.accounts, func(a **account) { codec.New(c, a).form(c) })
+	codec.List(c, 4, &s.payments, func(id *wallet.PaymentID) { codec.Int(c, 8, id) })
+	codec.List(c, 1, &s.donations, func(d *bond.Donation) { d.Form(c) })
+	c.Fixed(s.key[:])
+	codec.Int(c, 8, &s.scanned)
+	for _, hashes := range []*[]module.Hash{&s.firsts, &s.history, &s.exits, &s.endorsements} {
+		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
+	}
+}

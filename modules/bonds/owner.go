@@ -1,0 +1,186 @@
+package bonds
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The kinds of this module's entries in the ledger. Deposits and donations have the kind wallet.KindDeposit.
+const (
+	KindTransition = "bond_transition" // the fee of a transition; the reference is its number
+	KindRefund     = "bond_refund"     // the reference is the holder's name
+	KindExit       = "bond_exit"       // an owner has taken a bond or a deposit
+)
+
+// A note is the content of wallet.Attempt.Note. With 128 members, bonds and refunds it has 60 kB.
+type note struct {
+	descriptor *bond.Descriptor
+	donations  []bond.Donation
+}
+
+func (n *note) form(c *codec.Codec) {
+	codec.New(c, &n.descriptor).Form(c)
+	codec.List(c, 1, &n.donations, func(d *bond.Donation) { d.Form(c) })
+}
+
+// noteOf returns the note of an attempt that this module has built, so decoding cannot fail.
+func noteOf(a wallet.Attempt) note {
+	var n note
+	codec.Read(a.Note, n.form)
+	return n
+}
+
+// stateOf returns the state that an attempt creates.
+func stateOf(a wallet.Attempt) bond.State {
+	return bond.State{Descriptor: noteOf(a).descriptor, TxID: a.TxID, Reserve: bitcoin.Sat(a.Tx.TxOut[0].Value)}
+}
+
+// attempt builds a transition at the fee of a quote.
+func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt, error) {
+	reserve, weight := m.federation.Measure(t)
+	fee, err := quote.Fee(weight, budget(reserve))
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	tx, scripts, err := m.federation.Build(t, m.wallet.Version(weight), fee)
+	if err != nil {
+		return wallet.Attempt{}, fmt.Errorf("bonds: %w", err)
+	}
+	n := note{t.Descriptor, t.Donations}
+	a := wallet.Attempt{Tx: tx, Note: codec.Write(n.form)}
+	for i, in := range m.federation.Inputs(t) {
+		a.Inputs = append(a.Inputs, wallet.Input{
+			OutPoint: in.OutPoint, Value: in.Value, Script: scripts[i].Script,
+			Key: in.Lock.Key, Tweaks: scripts[i].Tweaks, XOnly: scripts[i].XOnly,
+		})
+	}
+	for i, out := range m.federation.Outputs(&bond.State{Descriptor: t.Descriptor})[:1+len(t.Descriptor.Bonds)] {
+		watch := chain.Watch{Script: tx.TxOut[i].PkScript, Owner: Name, Key: out.Lock.Key, Path: out.Lock.Path}
+		a.Change = append(a.Change, watch)
+	}
+	return a, nil
+}
+
+// owner is the module as the wallet sees it.
+type owner struct{ *Module }
+
+// Bump is the same as Rebuild, because all inputs of a pending payment are unspent.
+func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return m.Rebuild(p, quote)
+}
+
+// Rebuild returns the newest attempt without the bonds, deposits and donations that are gone (B6). It adds new
+// donations, so a donation can rescue a transition whose fee has used up the reserve.
+func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	n := noteOf(p.Newest())
+	t := bond.Transition{Descriptor: n.descriptor, Donations: m.withDonations(n.donations)}
+	if n.descriptor.Number > 0 {
+		previous := m.record(int(n.descriptor.Number) - 1)
+		if previous == nil || previous.OutPoint() != p.Conflict {
+			return wallet.Attempt{}, ErrStale
+		}
+		t.Previous = &previous.State
+	}
+	isGone := func(b bond.Bond) bool {
+		if t.Previous != nil {
+			if i := slices.Index(t.Previous.Descriptor.Bonds, b); i >= 0 {
+				return !m.isUnspent(t.Previous.BondOutPoint(i))
+			}
+		}
+		return !m.isUnspent(b.Deposit.OutPoint)
+	}
+	t.Descriptor.Bonds = slices.DeleteFunc(t.Descriptor.Bonds, isGone)
+	t.Descriptor.Refunds = slices.DeleteFunc(t.Descriptor.Refunds, func(r bond.Refund) bool { return isGone(r.Bond) })
+	return m.attempt(t, quote)
+}
+
+// Attempted announces an attempt, and asks the founders to endorse it if it can become the first transition.
+func (m owner) Attempted(env module.Env, p wallet.Payment) {
+	state := stateOf(p.Newest())
+	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firsts, hash) {
+		m.firsts = append(m.firsts, hash)
+	}
+	env.Emit(TransitionBuilt{State: state, Payment: p.ID})
+}
+
+// Confirmed extends the history by the attempt that is in the block, whichever that is.
+func (m owner) Confirmed(env module.Env, p wallet.Payment) {
+	r := &record{State: stateOf(p.Mined()), Height: p.Height, donations: noteOf(p.Mined()).donations}
+	m.history.Set(recordKey(int(r.Descriptor.Number)), r)
+	env.Emit(TransitionConfirmed{State: r.State, Height: r.Height})
+}
+
+// Unconfirmed undoes Confirmed.
+func (m owner) Unconfirmed(env module.Env, p wallet.Payment) {
+	state := stateOf(p.Mined())
+	m.history.Delete(recordKey(int(state.Descriptor.Number)))
+	env.Emit(TransitionUnconfirmed{State: state})
+}
+
+// Ended stops watching the scripts of a transition. After a reorganisation another payment can have the same
+// descriptor, and its scripts must stay watched.
+func (m owner) Ended(_ module.Env, p wallet.Payment) {
+	m.payments = slices.DeleteFunc(m.payments, func(id wallet.PaymentID) bool { return id == p.ID })
+	open := m.openAttempts()
+	for _, a := range p.Attempts {
+		// Attempts with the same state output have the same descriptor, and so the same scripts.
+		isSame := func(other wallet.Attempt) bool { return bytes.Equal(other.Change[0].Script, a.Change[0].Script) }
+		if !slices.ContainsFunc(open, isSame) {
+			for _, watch := range a.Change {
+				m.chain.UnwatchScript(watch.Script)
+			}
+		}
+	}
+	if noteOf(p.Newest()).descriptor.Number == 0 {
+		m.dropEndorsements()
+	}
+}
+
+// openAttempts returns the attempts of all transitions that have not ended.
+func (m *Module) openAttempts() (attempts []wallet.Attempt) {
+	for _, id := range m.payments {
+		p, _ := m.wallet.Payment(id)
+		attempts = append(attempts, p.Attempts...)
+	}
+	return attempts
+}
+
+// Describe books the fee and each refund. Entry fees and fines stay in the account, so they make no entries.
+func (m owner) Describe(p wallet.Payment) []wallet.Memo {
+	d := noteOf(p.Mined()).descriptor
+	memos := []wallet.Memo{{Kind: KindTransition, Reference: strconv.FormatUint(uint64(d.Number), 10)}}
+	for _, r := range d.Refunds {
+		if amount := m.params.Repayment(r); amount > 0 {
+			memos = append(memos, wallet.Memo{Kind: KindRefund, Reference: r.Name, Amount: amount})
+		}
+	}
+	return memos
+}
+
+// Spent expects the spend of bonds and deposits that have reached their delay. Only the treasury key can have signed
+// any other spend, so the wallet then pauses all members (B6).
+func (m owner) Spent(env module.Env, block *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
+	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
+	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chain.Output) bool { return o.Owner != Name })
+	for _, output := range spends {
+		if delay, hasOwner := delays[output.Path]; !hasOwner || block.Height-output.Height < bitcoin.Height(delay) {
+			return wallet.Explanation{}, false
+		}
+	}
+	for _, output := range spends {
+		if b, ok := m.bondAt(output.OutPoint); ok {
+			m.exits.Set(output.OutPoint.String(), block.Height)
+			env.Emit(Exited{Bond: b, TxID: tx.ID, Height: block.Height})
+		}
+	}
+	return wallet.Explanation{Memo: wallet.Memo{Kind: KindExit}}, true
+}

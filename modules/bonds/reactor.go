@@ -1,0 +1,73 @@
+package bonds
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// ReactorConfig configures a [Reactor]. No field may be nil.
+type ReactorConfig struct {
+	// Chain tells whether the state has read the blocks of this member's node. It is the *chain.Reactor.
+	Chain interface{ Ready() error }
+
+	// Host is this member's host key, with which a founder endorses the first descriptor.
+	Host *memberkey.HostKey
+}
+
+// Reactor is one member's private half of the [Module]. It has no records, messages or jobs.
+type Reactor struct {
+	state *Module
+	cfg   ReactorConfig
+
+	// founder is this member's index among the founders, or -1.
+	founder int
+}
+
+var _ interface {
+	module.Reactor
+	module.Waiter
+} = (*Reactor)(nil)
+
+// NewReactor returns one member's reactor for a module.
+func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
+	return &Reactor{state: state, cfg: cfg, founder: slices.Index(state.federation.Founders, cfg.Host.Public())}
+}
+
+// Desired returns the endorsements that this member owes, and the finding for a transition that is due. No policy or
+// pause is asked, because bonds that are not renewed reach their delay (B3).
+func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+	if !local.Committee().Has(local.Self()) {
+		return nil, nil
+	}
+	if r.cfg.Chain.Ready() == nil {
+		if _, _, err := r.state.nextPayment(local.Committee()); err == nil {
+			findings = append(findings, r.state.finding())
+		}
+	}
+	return r.endorse(local.Self()), findings
+}
+
+// endorse signs the first descriptors that lack this member's endorsement.
+func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
+	if r.founder < 0 || r.state.founders[r.founder] != self {
+		return nil
+	}
+	for _, descriptor := range r.state.firsts {
+		if r.state.hasEndorsed(descriptor, r.founder) {
+			continue
+		}
+		// Without auxiliary randomness (BIP 340 allows that), each call returns the same statement.
+		if signature, err := r.cfg.Host.Sign(bond.EndorsementMessage(descriptor), [32]byte{}); err == nil {
+			e := endorsement{descriptor, signature}
+			statements = append(statements, codec.Write(e.form))
+		}
+	}
+	return statements
+}
+
+// Review refuses everything, because the module has no requests.
+func (r *Reactor) Review(module.Local, module.Proposal) error { return ErrMalformed }

@@ -1,0 +1,192 @@
+package bonds
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Stage tells where a node's money is.
+type Stage uint8
+
+// The stages, in their usual order.
+const (
+	Missing   Stage = iota + 1 // the node has neither a bond nor a usable deposit in a block
+	Deposited                  // its deposit is in a block, and waits for confirmations or a transition
+	Locked                     // its bond is in a block
+	RefundDue                  // the next transition refunds its bond
+	Refunded                   // a block holds its refund
+)
+
+// String returns the name of the stage in snake_case.
+func (s Stage) String() string {
+	return [...]string{"unknown", "missing", "deposited", "locked", "refund_due", "refunded"}[s]
+}
+
+// A Status describes the bond of one node.
+type Status struct {
+	ID module.MemberID
+	bond.Holder
+	Stage Stage
+
+	// IsFormer is true for a node that has departed or was dropped.
+	IsFormer bool
+
+	// OutPoint, Value and Height describe the deposit, the bond or the refund, according to the stage. They are zero in
+	// the stage Missing. OutPoint and Value are also zero if a fine has left nothing to refund.
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Height   bitcoin.Height
+
+	// ExitHeight is the first block in which the owner can spend that output alone.
+	ExitHeight bitcoin.Height
+
+	// Offence is what the node is fined for when it is refunded, and Fine is the amount.
+	Offence bond.Offence
+	Fine    bitcoin.Sat
+}
+
+// Bonds returns the status of each member and applicant in the order of their admission. It includes a former node
+// until its refund is final.
+func (m *Module) Bonds() []Status {
+	var list []Status
+	for _, a := range m.accounts {
+		if s := m.status(a); s.Stage != Missing || !a.isFormer {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (m *Module) status(a *account) Status {
+	s := Status{ID: a.id(), Holder: a.holder, Stage: Missing, IsFormer: a.isFormer, Offence: a.offence}
+	if m.hasBond(a) {
+		last := m.last()
+		s.Stage, s.Height = Locked, last.Height
+		if m.isRefundDue(a) {
+			s.Stage = RefundDue
+		}
+		s.describe(m.federation.Outputs(&last.State)[1+slices.IndexFunc(last.Descriptor.Bonds, a.owns)])
+		s.Fine = m.params.Fine(a.offence, s.Value)
+	} else if r, refund := m.refundOf(a); r != nil {
+		s.Stage, s.Height = Refunded, r.Height
+		s.Offence, s.Fine = refund.Offence, refund.Value-m.params.Repayment(refund)
+		for _, output := range m.federation.Outputs(&r.State) {
+			if output.Lock == m.federation.RefundLock(a.holder.BondKey) {
+				s.describe(output)
+			}
+		}
+	} else if output, ok := m.chain.Output(a.deposit); ok {
+		s.Stage, s.Height = Deposited, output.Height
+		lock := m.federation.DepositLock(output.Key, a.holder.BondKey)
+		s.describe(bond.UTXO{OutPoint: output.OutPoint, Value: output.Value, Lock: lock})
+	}
+	return s
+}
+
+func (s *Status) describe(u bond.UTXO) {
+	s.OutPoint, s.Value, s.ExitHeight = u.OutPoint, u.Value, s.Height+bitcoin.Height(u.Lock.Delay)
+}
+
+// refundOf returns the transition in the chain that has refunded a node, or nil.
+func (m *Module) refundOf(a *account) (*record, bond.Refund) {
+	for r := m.last(); r != nil && m.isRefundDue(a); r = m.record(int(r.Descriptor.Number) - 1) {
+		for _, refund := range r.Descriptor.Refunds {
+			if a.owns(refund.Bond) {
+				return r, refund
+			}
+		}
+	}
+	return nil, bond.Refund{}
+}
+
+// Claims returns every output that the owner of a bond key can spend alone, or may come to (B10): its unspent deposits
+// and bonds, its refunds, and its outputs in every attempt of a transition that is not final. Ask a Bitcoin node which
+// of them are unspent, and pass these to [bond.NewExit]. [bond.EncodeUTXOs] turns the list into a file.
+func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
+	var claims []bond.UTXO
+	add := func(s *bond.State, isFinal bool) {
+		for _, u := range m.federation.Outputs(s) {
+			_, isTracked := m.chain.Output(u.OutPoint) // a spent bond is tracked until the spend is final
+			isGone := isFinal && u.Lock.Path == bond.BondPath && !isTracked
+			if u.Lock.Delay > 0 && u.Lock.Owner == bondKey && !isGone && !slices.Contains(claims, u) {
+				claims = append(claims, u)
+			}
+		}
+	}
+	for _, r := range m.history.All() {
+		add(&r.State, true)
+	}
+	open := m.openAttempts()
+	for _, a := range open {
+		add(new(stateOf(a)), false)
+	}
+
+	scripts := make(map[[33]byte][]byte)
+	addDeposit := func(at wire.OutPoint, value bitcoin.Sat, key [33]byte, script []byte) {
+		u := bond.UTXO{OutPoint: at, Value: value, Lock: m.federation.DepositLock(key, bondKey)}
+		if _, ok := scripts[key]; !ok {
+			output, _ := u.Lock.Output() // a bad bond key has no script, and so no deposits
+			scripts[key] = output.Script
+		}
+		if bytes.Equal(script, scripts[key]) && !slices.Contains(claims, u) {
+			claims = append(claims, u)
+		}
+	}
+	for output := range m.chain.Unspent(Name) {
+		addDeposit(output.OutPoint, output.Value, output.Key, output.Script)
+	}
+	for _, a := range open { // a reorganisation can bring back a deposit that a transition has spent
+		for _, in := range a.Inputs {
+			addDeposit(in.OutPoint, in.Value, in.Key, in.Script)
+		}
+	}
+	return claims
+}
+
+// lowReserve is the number of renewals below which the fee reserve is low.
+const lowReserve = 4
+
+// A Reserve describes the money that pays the fees of transitions (B9).
+type Reserve struct {
+	// Address takes donations. It is empty until the founding ceremony is complete. Each treasury key has a new
+	// address, and older addresses keep working.
+	Address string
+
+	// Value is the value of the state output. Donations is what the next transition will add to it.
+	Value, Donations bitcoin.Sat
+
+	// RenewalFee is the fee of a renewal at the present fee rate, and RenewalHeight is the height at which the next
+	// renewal is due. Both are 0 before the first transition.
+	RenewalFee    bitcoin.Sat
+	RenewalHeight bitcoin.Height
+}
+
+// IsLow reports whether the reserve pays for fewer than four renewals. The operators should then donate.
+func (r Reserve) IsLow() bool {
+	return r.RenewalFee > 0 && budget(r.Value+r.Donations) < lowReserve*r.RenewalFee
+}
+
+// Reserve returns the state of the fee reserve.
+func (m *Module) Reserve() Reserve {
+	var r Reserve
+	if output, err := m.federation.DonationLock(m.key).Output(); err == nil {
+		r.Address = output.Address
+	}
+	for _, d := range m.donations {
+		r.Donations += d.Value
+	}
+	if last := m.last(); last != nil {
+		rate, _ := m.chain.FeeRate()
+		renewal := bond.Transition{Previous: &last.State, Descriptor: &bond.Descriptor{Bonds: last.Descriptor.Bonds}}
+		_, weight := m.federation.Measure(renewal)
+		r.Value, r.RenewalFee = last.Reserve, rate.Fee(weight)
+		r.RenewalHeight = last.Height + bitcoin.Height(m.params.Renewal) - 1
+	}
+	return r
+}

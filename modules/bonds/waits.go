@@ -1,0 +1,91 @@
+package bonds
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The reasons that [Reactor.Waits] reports. The wallet reports why a transition that has begun is not confirmed.
+const (
+	// WaitDeposit means that nodes have neither a bond nor a deposit in a block.
+	WaitDeposit = "deposit_missing"
+
+	// WaitBond means that deposits are in a block and have not become bonds yet.
+	WaitBond = "deposit_pending"
+
+	// WaitTransition means that a transition is due and cannot begin yet. The wait ends without the operators.
+	WaitTransition = "transition_due"
+
+	// WaitReserve means that the fee reserve is low, or cannot pay for a transition. Somebody must donate.
+	WaitReserve = "fee_reserve_low"
+
+	// WaitStateSpent means that an unknown transaction has spent the state output, so there are no more transitions.
+	WaitStateSpent = "state_output_spent"
+
+	// WaitEndorsements means that outsiders cannot verify the history, because too few founders have endorsed it.
+	WaitEndorsements = "endorsements_missing"
+)
+
+// Waits returns everything that the bonds are waiting for (B11).
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
+	add := func(reason string, members []module.MemberID, format string, args ...any) {
+		waits = append(waits, module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...), Members: members})
+	}
+	m := r.state
+
+	if ids, names := m.nodes(m.owesDeposit); len(ids) > 0 {
+		add(WaitDeposit, ids, "a block holds a deposit of at least %v from each of: %s", m.params.Deposit(), names)
+	}
+	isPending := func(a *account) bool { return m.isUnspent(a.deposit) && !a.hasLeft && !m.hasBond(a) }
+	if ids, names := m.nodes(isPending); len(ids) > 0 {
+		add(WaitBond, nil, "a transition spends the deposits of these nodes, which need %d confirmations: %s",
+			bond.Confirmations, names)
+	}
+
+	reserve := m.Reserve()
+	_, _, err := m.nextPayment(local.Committee())
+	switch {
+	case err == nil:
+		add(WaitTransition, nil, "a threshold of members with synced nodes vote for the transition")
+	case errors.Is(err, errShallow):
+		add(WaitTransition, nil, "the last transition has %d confirmations", bond.Confirmations)
+	case errors.Is(err, errStateSpent):
+		add(WaitStateSpent, nil, "a reorganisation undoes the spend of %v; otherwise each member must exit",
+			m.last().OutPoint())
+	case errors.Is(err, errReserve):
+		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", reserve.Address, err)
+	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
+		// Nothing is due, or another wait explains the delay.
+	default:
+		add(WaitTransition, nil, "this no longer holds: %v", err)
+	}
+	if reserve.IsLow() && !errors.Is(err, errReserve) {
+		add(WaitReserve, nil, "somebody donates to %s: the reserve has %v, and a renewal costs %v",
+			reserve.Address, reserve.Value+reserve.Donations, reserve.RenewalFee)
+	}
+
+	if first := m.record(0); first != nil {
+		if have, need := len(m.endorsementsOf(first.Descriptor.Hash())), m.federation.Endorsers(); have < need {
+			add(WaitEndorsements, nil, "%d founders have endorsed the first descriptor; %d have so far", need, have)
+		}
+	}
+	return waits
+}
+
+// nodes returns the IDs of the accounts that fit, and their names separated by commas.
+func (s *state) nodes(fits func(*account) bool) ([]module.MemberID, string) {
+	var found []*account
+	for _, a := range s.accounts {
+		if fits(a) {
+			found = append(found, a)
+		}
+	}
+	names := protocols.Map(found, func(a *account) string { return a.holder.Name })
+	return protocols.Map(found, (*account).id), strings.Join(names, ", ")
+}
