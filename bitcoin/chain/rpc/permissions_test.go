@@ -83,6 +83,7 @@ func TestDocumentedMethodsAreThoseInTheCode(t *testing.T) {
 		}
 	}
 	slices.Sort(called)
+	all = append(all, "estimatefee") // called only on btcd, which has no whitelist
 	slices.Sort(all)
 	if called = slices.Compact(called); !slices.Equal(called, all) {
 		t.Errorf("the code calls %v, want the listed methods %v", called, all)
