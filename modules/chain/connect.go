@@ -82,7 +82,7 @@ func (m *Module) prune() {
 	for height, keys := range m.spent {
 		if height <= m.headers[0].height {
 			for _, key := range keys {
-				m.outputs.Delete(key)
+				m.dropOutput(key)
 			}
 			delete(m.spent, height)
 		}
@@ -137,7 +137,7 @@ func (m *Module) track(r record) (isNew bool) {
 	if _, ok := m.outputs.Get(key); ok {
 		return false
 	}
-	m.outputs.Set(key, r)
+	m.putOutput(key, r)
 	return true
 }
 
@@ -151,7 +151,7 @@ func (m *Module) spend(tx filteredTx) []Output {
 			continue // an output of the same block that was ignored
 		}
 		r.SpentBy, r.SpentAt, r.spentBy = tx.id, m.tip().height, tx.position
-		m.outputs.Set(key, r)
+		m.putOutput(key, r)
 		m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
 		spends = append(spends, r.Output)
 	}

@@ -119,7 +119,7 @@ func (m *Module) forget(env module.Env, public [33]byte) {
 		if r.Key != public {
 			continue
 		}
-		m.outputs.Delete(key)
+		m.dropOutput(key)
 		if !r.IsSpent() {
 			unspent = append(unspent, r.Output)
 		}

@@ -41,8 +41,11 @@ type Module struct {
 
 	state
 
-	// outputs holds the tracked outputs by outputKey.
+	// outputs holds the tracked outputs by outputKey. Only putOutput and dropOutput change it.
 	outputs *blobmap.Map[record]
+
+	// unspent holds the UTXOs among them, by ownerKey and outputKey. It follows from outputs.
+	unspent *blobmap.Map[Output]
 
 	// scripts holds the watches that WatchScript has added, by script.
 	scripts *blobmap.Map[Watch]
@@ -129,6 +132,7 @@ func New(keys Keys, network bitcoin.Network, params Params) *Module {
 		network: network,
 		params:  params,
 		outputs: newMap((*record).form),
+		unspent: newIndex(),
 		scripts: newMap((*Watch).form),
 		spent:   make(map[bitcoin.Height][]string),
 	}
@@ -238,9 +242,12 @@ func (m *Module) Load(view module.View) error {
 		return fmt.Errorf("chain: %w", err)
 	}
 	clear(m.spent)
+	m.unspent = newIndex()
 	for key, r := range m.outputs.All() {
 		if r.IsSpent() {
 			m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
+		} else {
+			m.unspent.Set(ownerKey(r.Owner)+key, r.Output)
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/blobmap"
 )
 
 // An Output is a confirmed output that the state tracks. It stays in the state until its spend is FinalDepth deep.
@@ -72,12 +73,35 @@ func (m *Module) Output(op wire.OutPoint) (Output, bool) {
 	return r.Output, ok
 }
 
-// Unspent returns the UTXOs of one module, ordered by outpoint. It visits every tracked output, so callers should use
-// it only when [Module.Revision] or their own state has changed.
+// putOutput adds or changes the output with a key. Its owner never changes.
+func (m *Module) putOutput(key string, r record) {
+	m.outputs.Set(key, r)
+	if r.IsSpent() {
+		m.unspent.Delete(ownerKey(r.Owner) + key)
+	} else {
+		m.unspent.Set(ownerKey(r.Owner)+key, r.Output)
+	}
+}
+
+func (m *Module) dropOutput(key string) {
+	if r, ok := m.outputs.Get(key); ok {
+		m.outputs.Delete(key)
+		m.unspent.Delete(ownerKey(r.Owner) + key)
+	}
+}
+
+// ownerKey returns the prefix of an owner's keys in Module.unspent. It is a hash, because a name can fill a whole key.
+func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner))) }
+
+// newIndex returns an ordered map that is never stored.
+func newIndex() *blobmap.Map[Output] { return blobmap.New(func(Output) []byte { return nil }, nil) }
+
+// Unspent returns the UTXOs of one module, ordered by outpoint. There can be many thousands, so callers should use it
+// only when [Module.Revision] or their own state has changed.
 func (m *Module) Unspent(owner string) iter.Seq[Output] {
 	return func(yield func(Output) bool) {
-		for _, r := range m.outputs.All() {
-			if r.Owner == owner && !r.IsSpent() && !yield(r.Output) {
+		for _, output := range m.unspent.Prefix(ownerKey(owner)) {
+			if !yield(output) {
 				return
 			}
 		}

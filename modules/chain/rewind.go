@@ -85,11 +85,11 @@ func (m *Module) disconnect(block *Block) {
 		for _, output := range tx.Spends {
 			key := outputKey(output.OutPoint)
 			if r, ok := m.outputs.Get(key); ok {
-				m.outputs.Set(key, r.unspent())
+				m.putOutput(key, r.unspent())
 			}
 		}
 		for _, output := range tx.Creates {
-			m.outputs.Delete(outputKey(output.OutPoint))
+			m.dropOutput(outputKey(output.OutPoint))
 		}
 	}
 	delete(m.spent, block.Height)
