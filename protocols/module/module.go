@@ -53,6 +53,10 @@ type Proposal struct {
 	// Author is the member that opened a request. It is empty for a finding, and for a request that a module has opened
 	// with [Env.Draft].
 	Author MemberID
+
+	// Voters holds the members that have approved a request, in the order of the committee. It is set only for Decide,
+	// and serves for records alone: whether Decide succeeds must not depend on it.
+	Voters []MemberID
 }
 
 // A Kind tells how a proposal came to the vote. A module must refuse a proposal of the wrong kind.

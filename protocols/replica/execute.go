@@ -186,8 +186,9 @@ func (x *execution) endRequests() {
 			continue
 		}
 		if ended.Outcome == Approved {
-			m := s.installed[r.module]
-			ended.Err = m.Decide(x.env(m), r.proposal())
+			m, decision := s.installed[r.module], r.proposal()
+			decision.Voters = r.voters(s.committee, OpYes)
+			ended.Err = m.Decide(x.env(m), decision)
 		}
 		r.isEnded = true
 		ended.Request = r.export(s.committee)

@@ -270,7 +270,9 @@ func (x *execution) decide(m module.Module, p module.Proposal) error {
 	if x.disagree == nil {
 		return m.Decide(x.env(m), p)
 	}
-	checked := m.Check(view{x.state, m}, p)
+	undecided := p
+	undecided.Voters = nil
+	checked := m.Check(view{x.state, m}, undecided)
 	decided := m.Decide(x.env(m), p)
 	if (checked == nil) != (decided == nil) {
 		x.disagree(m.Name(), checked, decided)
@@ -289,7 +291,7 @@ func (x *execution) endRequests() {
 		case r.Author != "" && !x.committee.Has(r.Author):
 			ended.Outcome = replica.Orphaned
 		case len(ended.Yes) >= t:
-			ended.Outcome, ended.Err = replica.Approved, x.decideRequest(r)
+			ended.Outcome, ended.Err = replica.Approved, x.decideRequest(r, ended.Yes)
 		case len(ended.No) > n-t:
 			ended.Outcome = replica.Refused
 		default:
@@ -300,12 +302,14 @@ func (x *execution) endRequests() {
 	x.requests = slices.DeleteFunc(x.requests, func(r *request) bool { return r.hasEnded })
 }
 
-func (x *execution) decideRequest(r *request) error {
+func (x *execution) decideRequest(r *request, voters []module.MemberID) error {
 	if x.known != nil && x.known.refused[r.ID] != nil {
 		return x.known.refused[r.ID]
 	}
 	instance, _ := x.instance(r.module)
-	x.refused[r.ID] = x.decide(instance.Module, r.Proposal)
+	decision := r.Proposal
+	decision.Voters = voters
+	x.refused[r.ID] = x.decide(instance.Module, decision)
 	return x.refused[r.ID]
 }
 
