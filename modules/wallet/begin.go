@@ -144,6 +144,7 @@ func (m *Module) add(env module.Env, p Payment, a Attempt) Payment {
 	m.attempts.Set(attemptKey(p.ID, len(p.Attempts)), a)
 	m.reserve(p.ID, a)
 	p.Attempts, p.State = append(slices.Clip(p.Attempts), a), Pending
+	p.NextBump = a.Since + BumpAge
 	m.put(p)
 	env.Emit(AttemptAdded{Payment: p})
 	return p

@@ -137,7 +137,8 @@ func (m observer) Disconnected(env module.Env, b *chain.Block) {
 		was, _ := m.Payment(id)
 		p := was
 		p.State, p.Height = m.assess(p)
-		p.MinedIndex = 0
+		// The attempt is usually mined again at once. A bump would void the payments that spend its change.
+		p.MinedIndex, p.NextBump = 0, m.chain.MaxHeight()+BumpAge
 		m.put(p)
 		env.Emit(StateChanged{Payment: p})
 		if was.State == Confirmed {

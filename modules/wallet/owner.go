@@ -58,7 +58,8 @@ type Memo struct {
 	// leave, so a single memo needs no amount.
 	Amount bitcoin.Sat
 
-	// Request is the request that was decided, and Approvers are its voters. Both are zero if a rule made the spend.
+	// Request and Approvers are the ID and the Voters of the module.Proposal that was decided. Both are zero if a rule
+	// made the spend.
 	Request   module.RequestID
 	Approvers []module.MemberID
 }

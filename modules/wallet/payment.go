@@ -71,6 +71,10 @@ type Payment struct {
 	// MinedIndex is the index of the attempt in the block. It is valid in the states Confirmed and Settled.
 	MinedIndex int
 
+	// NextBump is the chain's MaxHeight from which a fee bump is due. It lies BumpAge after the newest attempt was
+	// added, or after a reorganisation took an attempt out of its block, whichever was later.
+	NextBump bitcoin.Height
+
 	// ancestry holds the inputs of the disconnected transactions from which a missing conflict input descends. It is
 	// empty while the conflict input exists.
 	ancestry []link

@@ -12,17 +12,14 @@ import (
 var (
 	ErrFixed  = errors.New("wallet: the transaction was built elsewhere, so the wallet cannot change it")
 	ErrNotDue = errors.New("wallet: no fee bump is due")
-	ErrPayees = errors.New("wallet: a fee bump must keep the payees")
+	ErrPayees = errors.New("wallet: a fee bump must keep the payees, and pay them no more")
 )
-
-// nextBump returns the height from which the newest attempt is due for a fee bump.
-func (p Payment) nextBump() bitcoin.Height { return p.Newest().Since + BumpAge }
 
 // bump returns the attempt that a fee bump would add now.
 func (m *Module) bump(p Payment) (Attempt, error) {
 	newest := p.Newest()
 	switch {
-	case p.State != Pending || m.chain.MaxHeight() < p.nextBump():
+	case p.State != Pending || m.chain.MaxHeight() < p.NextBump:
 		return Attempt{}, ErrNotDue
 	case newest.Fixed:
 		return Attempt{}, ErrFixed
@@ -49,7 +46,8 @@ func (m *Module) bump(p Payment) (Attempt, error) {
 
 // checkBump checks that an owner has used a fee bump for nothing else. No policy sees a bump.
 func checkBump(previous, next Attempt, quote Quote) error {
-	if next.Fixed || !slices.Equal(previous.payees(), next.payees()) {
+	scripts, total := previous.payees()
+	if nextScripts, nextTotal := next.payees(); next.Fixed || !slices.Equal(scripts, nextScripts) || nextTotal > total {
 		return ErrPayees
 	}
 	most, err := quote.Fee(next.Weight(), bitcoin.MaxMoney)
@@ -65,16 +63,15 @@ func checkBump(previous, next Attempt, quote Quote) error {
 	return nil
 }
 
-// payees returns the scripts of the outputs that are not change, sorted.
-func (a Attempt) payees() []string {
-	var scripts []string
+// payees returns the scripts of the outputs that are not change, sorted, and the sum of their values.
+func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 	for _, out := range a.Tx.TxOut {
 		if !a.IsChange(out.PkScript) {
-			scripts = append(scripts, string(out.PkScript))
+			scripts, total = append(scripts, string(out.PkScript)), total+bitcoin.Sat(out.Value)
 		}
 	}
 	slices.Sort(scripts)
-	return scripts
+	return scripts, total
 }
 
 // rebuild returns the next attempt of a broken payment. Nodes have dropped the newest attempt, so the fee starts anew.

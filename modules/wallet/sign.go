@@ -93,9 +93,10 @@ func (r *Reactor) held(local module.Local, p Payment) error {
 	return nil
 }
 
-// Signed stores the signatures of a task.
+// Signed stores the signatures of a task, and broadcasts the attempt if it is complete.
 func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
-	for _, p := range r.module.Unconfirmed("") {
+	unconfirmed := r.module.Unconfirmed("")
+	for _, p := range unconfirmed {
 		g := r.progressOf(p)
 		if slices.ContainsFunc(g.tasks, func(t module.SigningTask) bool { return t.ID == task }) {
 			tip, _ := r.module.chain.Tip()
@@ -107,6 +108,7 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 			}
 		}
 	}
+	r.startBroadcast(&fx, unconfirmed)
 	return fx
 }
 

@@ -113,7 +113,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case p.Newest().Fixed:
 		until += ", or its owner replaces it; the fee of a transaction that was built elsewhere cannot be bumped"
 	case errors.Is(err, ErrNotDue):
-		until += fmt.Sprintf(", or its fee is bumped after block %d", p.nextBump())
+		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
 	case err != nil:
 		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this limit moves: " + err.Error()}
 	case refusal != nil:

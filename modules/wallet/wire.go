@@ -48,7 +48,7 @@ func (p *Payment) form(c *codec.Codec) {
 	c.Bool(&p.Exempt)
 	codec.Int(c, 1, &p.State)
 	c.Check(Pending <= p.State && p.State <= Conflicted)
-	codec.Int(c, 4, &p.Height)
+	codec.Int(c, 4, &p.Height, &p.NextBump)
 	codec.Int(c, 1, &p.MinedIndex)
 	codec.List(c, 2, &p.ancestry, func(l *link) {
 		bitcoin.FormOutPoint(c, &l.outpoint)
