@@ -1,0 +1,168 @@
+package treasury
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/blobmap"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// volumeSize is the size in bytes from which the records of ended payouts are moved into a volume.
+const volumeSize = 448 << 10
+
+// A book holds every payout that was ever accepted (T6).
+//
+// The snapshot lists the hash of each blob, and is hashed after each entry. A blobmap has small blobs, so that changes
+// are cheap, and would need a hash for every few dozen payouts. So records that no longer change move into volumes,
+// which are large blobs that are written once. A million payouts then add about 12 kB to the snapshot.
+type book struct {
+	// payouts holds the records that are in no volume, by number.
+	payouts *blobmap.Map[*payout]
+
+	// lists holds the list of each payout that has not ended and is no PSBT, by number.
+	lists *blobmap.Map[bitcoin.PayoutList]
+
+	volumes []module.Hash
+
+	// The other fields are indexes, which load computes anew.
+
+	// all holds every record. Record i has the number i+1.
+	all []*payout
+
+	// byReference holds the newest number of each reference. Only an expired payout leaves its reference to another.
+	byReference map[string]uint64
+
+	// begun and waiting hold the numbers of the payouts with queued rows, in ascending order.
+	begun, waiting []uint64
+
+	// queuedAmount is the sum of payout.queuedAmount.
+	queuedAmount bitcoin.Sat
+
+	// endedSize is the encoded size of the ended records in payouts.
+	endedSize int
+}
+
+func newBook() *book {
+	return &book{
+		payouts:     blobmap.New(encodePayout, decodePayout),
+		lists:       blobmap.New(bitcoin.PayoutList.Encode, bitcoin.DecodePayoutList),
+		byReference: make(map[string]uint64),
+	}
+}
+
+func (b *book) nextNumber() uint64 { return uint64(len(b.all)) + 1 }
+
+func (b *book) get(number uint64) *payout { return b.all[number-1] }
+
+// find returns the newest payout with a reference, or nil.
+func (b *book) find(reference string) *payout {
+	if number, ok := b.byReference[reference]; ok {
+		return b.get(number)
+	}
+	return nil
+}
+
+func (b *book) list(number uint64) bitcoin.PayoutList {
+	list, _ := b.lists.Get(numberKey(number))
+	return list
+}
+
+// queue returns the payouts with queued rows in the order in which they are served. A payout that has begun comes
+// first, because the coins were found to cover it.
+func (b *book) queue() []uint64 { return slices.Concat(b.begun, b.waiting) }
+
+// put adds the record with the next number, or replaces a record that has not ended.
+func (b *book) put(p *payout) {
+	if p.number == b.nextNumber() {
+		b.all = append(b.all, p)
+	} else if old := b.get(p.number); len(old.queued) > 0 {
+		line := b.line(old)
+		i, _ := slices.BinarySearch(*line, old.number)
+		*line = slices.Delete(*line, i, i+1)
+		b.queuedAmount -= old.queuedAmount
+	}
+	b.payouts.Set(numberKey(p.number), p)
+	b.index(p)
+	if p.hasEnded() {
+		b.lists.Delete(numberKey(p.number))
+		b.endedSize += len(encodePayout(p))
+	}
+}
+
+func (b *book) index(p *payout) {
+	b.all[p.number-1] = p
+	b.byReference[p.reference] = max(p.number, b.byReference[p.reference])
+	if len(p.queued) > 0 {
+		line := b.line(p)
+		i, _ := slices.BinarySearch(*line, p.number)
+		*line = slices.Insert(*line, i, p.number)
+		b.queuedAmount += p.queuedAmount
+	}
+}
+
+func (b *book) line(p *payout) *[]uint64 {
+	if p.begun {
+		return &b.begun
+	}
+	return &b.waiting
+}
+
+func (b *book) store(env module.Env) {
+	for b.endedSize >= volumeSize {
+		b.writeVolume(env)
+	}
+	b.payouts.Store(env)
+	b.lists.Store(env)
+}
+
+// writeVolume moves as many ended records into a new volume as fit into a blob.
+func (b *book) writeVolume(env module.Env) {
+	var volume []byte
+	for key, p := range b.payouts.All() {
+		if !p.hasEnded() {
+			continue
+		}
+		record := encodePayout(p)
+		if len(volume)+len(record) > module.MaxBlobSize {
+			break
+		}
+		volume = append(volume, record...)
+		b.payouts.Delete(key)
+	}
+	b.endedSize -= len(volume)
+	b.volumes = append(b.volumes, env.PutBlob(volume))
+}
+
+// load reads the blobs of a new book whose maps have been restored.
+func (b *book) load(view module.View) error {
+	if err := errors.Join(b.payouts.Load(view), b.lists.Load(view)); err != nil {
+		return err
+	}
+	var records []*payout
+	for _, hash := range b.volumes {
+		var volume []*payout
+		form := func(c *codec.Codec) { codec.Items(c, &volume, func(p **payout) { codec.New(c, p).form(c) }) }
+		if !codec.Read(view.Blob(hash), form) || len(volume) == 0 {
+			return fmt.Errorf("volume %v is missing or malformed", hash)
+		}
+		records = append(records, volume...)
+	}
+	for _, p := range b.payouts.All() {
+		records = append(records, p)
+		if p.hasEnded() {
+			b.endedSize += len(encodePayout(p))
+		}
+	}
+	b.all = make([]*payout, len(records))
+	for _, p := range records {
+		if p.number == 0 || p.number > uint64(len(records)) || b.get(p.number) != nil {
+			return fmt.Errorf("the number %d is out of range or repeated", p.number)
+		}
+		b.index(p)
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package treasury
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// minSplit is the smallest half into which change is split.
+const minSplit bitcoin.Sat = 100_000
+
+// errShort means that the inputs do not pay for the payees and the fee.
+var errShort = errors.New("treasury: the free coins do not cover the payment")
+
+// A builder makes one attempt (T4).
+type builder struct {
+	wallet *wallet.Module
+	quote  wallet.Quote
+	note   note
+	inputs []wallet.Input
+
+	// payees holds the rows with amounts. rest is the script of the rest, which never shares a payment with other rows.
+	payees []bitcoin.Payee
+	rest   []byte
+
+	// change holds one address at the current key, or two if the note says so.
+	change []chain.Watch
+}
+
+func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (*builder, error) {
+	b := &builder{wallet: m.wallet, quote: quote, note: n, inputs: inputs}
+	for _, s := range n.shares {
+		if list := m.book.list(s.number); m.book.get(s.number).isRest(s.span) {
+			b.rest = list.Rest
+		} else {
+			b.payees = append(b.payees, list.Payees[s.from:s.to]...)
+		}
+	}
+	count := uint32(1)
+	if n.split {
+		count = 2
+	}
+	for i := range count {
+		watch, err := m.changeAddress((n.change + i) % ChangeAddresses)
+		if err != nil {
+			return nil, err
+		}
+		b.change = append(b.change, watch)
+	}
+	return b, nil
+}
+
+// firstAttempt returns the attempt that spends exactly these coins.
+func (m *Module) firstAttempt(n note, coins []chain.Output) (wallet.Attempt, error) {
+	quote, err := m.wallet.Quote()
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	n.change = m.nextChange
+	b, err := m.newBuilder(n, nil, quote)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	for _, coin := range coins {
+		if err := b.addInput(coin); err != nil {
+			return wallet.Attempt{}, err
+		}
+	}
+	return b.build(func() []chain.Output { return nil })
+}
+
+// nextAttempt returns an attempt that pays what the newest attempt of a payment pays, apart from dropped rows. It
+// spends the inputs that are left, and further coins if it needs them. The newest attempt must not pay a PSBT that is
+// not dropped.
+func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	n := noteOf(p.Newest())
+	n.shares = slices.DeleteFunc(n.shares, m.isDropped)
+	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	return b.build(func() []chain.Output { return largestFirst(m.wallet.Spendable(Name)) })
+}
+
+func (b *builder) addInput(coin chain.Output) error {
+	input, err := b.wallet.Input(coin)
+	if err == nil {
+		b.inputs = append(b.inputs, input)
+	}
+	return err
+}
+
+// spare returns what the inputs hold beyond the amounts of the payees.
+func (b *builder) spare() bitcoin.Sat {
+	amount, _ := measure(b.payees)
+	spare := -amount
+	for _, input := range b.inputs {
+		spare += input.Value
+	}
+	return spare
+}
+
+// build returns the attempt. moreCoins lists the coins that it may add, and is called only if it needs any.
+func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error) {
+	switch {
+	case b.rest != nil:
+		b.payees = []bitcoin.Payee{{Script: b.rest}}
+		dust, _ := bitcoin.DustLimit(b.rest) // the list was checked
+		fee, err := b.fee(0, b.spare()-dust)
+		if err != nil {
+			return wallet.Attempt{}, err
+		}
+		b.payees[0].Amount = b.spare() - fee
+		b.note.shares[0].amount = b.payees[0].Amount
+		return b.attempt(), nil
+	case b.note.isSweep:
+		return b.withChange(min(b.spare()/sweepBudgetDivisor, b.spare()-bitcoin.P2TR.Dust()))
+	}
+
+	attempt, err := b.atQuote()
+	if !errors.Is(err, errShort) {
+		return attempt, err
+	}
+	for _, coin := range moreCoins() {
+		if b.attempt(0).Weight()+inputWeight > wallet.MaxTRUCWeight {
+			break
+		}
+		if err := b.addInput(coin); err != nil {
+			return wallet.Attempt{}, err
+		}
+		if attempt, err := b.atQuote(); !errors.Is(err, errShort) {
+			return attempt, err
+		}
+	}
+	return b.atBudget()
+}
+
+// atQuote returns the attempt with the whole fee that the quote asks for, or errShort.
+func (b *builder) atQuote() (wallet.Attempt, error) {
+	if len(b.change) == 2 && b.attempt(0, 0).Weight() <= wallet.MaxTRUCWeight {
+		if fee, err := b.fee(2, bitcoin.MaxMoney); err == nil && b.spare()-fee >= 2*minSplit {
+			left := b.spare() - fee
+			return b.attempt(left/2, left-left/2), nil
+		}
+	}
+	fee, err := b.fee(1, bitcoin.MaxMoney)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	if left := b.spare() - fee; left >= bitcoin.P2TR.Dust() {
+		return b.attempt(left), nil
+	}
+	// The change would be dust, so it goes to the fee.
+	if fee, err = b.fee(0, bitcoin.MaxMoney); err != nil {
+		return wallet.Attempt{}, err
+	}
+	if len(b.payees) == 0 || b.spare() < fee {
+		return wallet.Attempt{}, errShort
+	}
+	return b.attempt(), nil
+}
+
+// atBudget returns the attempt that pays all that its inputs can spare.
+func (b *builder) atBudget() (wallet.Attempt, error) {
+	switch spare := b.spare(); {
+	case spare < 0:
+		return wallet.Attempt{}, fmt.Errorf("%w: %v are missing", errShort, -spare)
+	case len(b.payees) == 0:
+		return b.withChange(spare - bitcoin.P2TR.Dust())
+	}
+	if _, err := b.fee(0, b.spare()); err != nil {
+		return wallet.Attempt{}, err
+	}
+	return b.attempt(), nil
+}
+
+// withChange returns the attempt with one change output and a fee of at most budget.
+func (b *builder) withChange(budget bitcoin.Sat) (wallet.Attempt, error) {
+	fee, err := b.fee(1, budget)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	return b.attempt(b.spare() - fee), nil
+}
+
+// fee returns the fee of the attempt with a number of change outputs.
+func (b *builder) fee(changeOutputs int, budget bitcoin.Sat) (bitcoin.Sat, error) {
+	return b.quote.Fee(b.attempt(make([]bitcoin.Sat, changeOutputs)...).Weight(), budget)
+}
+
+// attempt returns the attempt with these amounts of change. Its outputs are in the order of BIP 69, which does not
+// give the change away.
+func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
+	outputs := make([]*wire.TxOut, 0, len(b.payees)+len(change))
+	for _, payee := range b.payees {
+		outputs = append(outputs, wire.NewTxOut(int64(payee.Amount), payee.Script))
+	}
+	var watches []chain.Watch
+	for i, amount := range change {
+		outputs = append(outputs, wire.NewTxOut(int64(amount), b.change[i].Script))
+		watches = append(watches, b.change[i])
+	}
+	slices.SortFunc(outputs, func(a, b *wire.TxOut) int {
+		return cmp.Or(cmp.Compare(a.Value, b.Value), bytes.Compare(a.PkScript, b.PkScript))
+	})
+	attempt := b.wallet.NewAttempt(b.inputs, outputs)
+	attempt.Change, attempt.Note = watches, codec.Write(b.note.form)
+	return attempt
+}

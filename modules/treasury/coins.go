@@ -1,0 +1,144 @@
+package treasury
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// Weights of the parts of a signed transaction.
+const (
+	// overheadWeight is version, lock time, marker and flag, and the counts of up to 252 inputs and 65,535 outputs.
+	overheadWeight bitcoin.Weight = 4*(4+4+1+3) + 2
+
+	inputWeight  bitcoin.Weight = 4*(36+1+4) + 1 + 1 + 64 // a Taproot key-path spend
+	changeWeight bitcoin.Weight = 4 * (8 + 1 + 34)        // a Taproot output
+)
+
+// MaxInputs is the number of coins that a first attempt spends at most. They fit into wallet.FirstWeight.
+const MaxInputs = 150
+
+// measure returns the sum of the payees' amounts, and the weight of their outputs.
+func measure(payees []bitcoin.Payee) (amount bitcoin.Sat, weight bitcoin.Weight) {
+	for _, payee := range payees {
+		amount += payee.Amount
+		weight += 4 * bitcoin.Weight(8+1+len(payee.Script))
+	}
+	return amount, weight
+}
+
+// txWeight returns the weight of a transaction with a number of inputs, and with outputs of a weight.
+func txWeight(inputs int, outputs bitcoin.Weight) bitcoin.Weight {
+	return overheadWeight + bitcoin.Weight(inputs)*inputWeight + outputs
+}
+
+func value(coins []chain.Output) (sum bitcoin.Sat) {
+	for _, coin := range coins {
+		sum += coin.Value
+	}
+	return sum
+}
+
+// netValue returns what coins are worth after the fee of their inputs.
+func netValue(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+	return value(coins) - rate.Fee(bitcoin.Weight(len(coins))*inputWeight)
+}
+
+// largestFirst returns a sorted copy. Coins of equal value keep their order.
+func largestFirst(coins []chain.Output) []chain.Output {
+	return slices.SortedStableFunc(slices.Values(coins), func(a, b chain.Output) int {
+		return cmp.Compare(b.Value, a.Value)
+	})
+}
+
+// firstInputs returns the first MaxInputs coins.
+func firstInputs(coins []chain.Output) []chain.Output { return coins[:min(len(coins), MaxInputs)] }
+
+// without returns a copy of coins that lacks the spent coins.
+func without(coins, spent []chain.Output) []chain.Output {
+	isSpent := make(map[wire.OutPoint]bool, len(spent))
+	for _, coin := range spent {
+		isSpent[coin.OutPoint] = true
+	}
+	return slices.DeleteFunc(slices.Clone(coins), func(coin chain.Output) bool { return isSpent[coin.OutPoint] })
+}
+
+// A selection is the outputs of a transaction, and the coins that pay for them.
+type selection struct {
+	amount bitcoin.Sat
+	weight bitcoin.Weight // of the outputs, without change
+
+	// inputs is how many coins are taken from the beginning of a list, and value is their sum.
+	inputs int
+	value  bitcoin.Sat
+}
+
+// A limit is what keeps a selection from taking a further payee.
+type limit uint8
+
+const (
+	noLimit limit = iota
+	sizeLimit
+	coinLimit
+)
+
+// add takes payees in order for as long as the coins pay for them and the transaction is small enough. It returns the
+// new selection, the number of payees that it has taken, and what stopped it.
+func (s selection) add(payees []bitcoin.Payee, coins []chain.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
+	for i := range payees {
+		next := s
+		amount, weight := measure(payees[i : i+1])
+		next.amount, next.weight = s.amount+amount, s.weight+weight
+		for {
+			if next.inputs > MaxInputs || txWeight(next.inputs, next.weight+2*changeWeight) > wallet.FirstWeight {
+				return s, i, sizeLimit
+			}
+			if next.value >= next.amount+rate.Fee(txWeight(next.inputs, next.weight)) {
+				break
+			}
+			if next.inputs == len(coins) {
+				return s, i, coinLimit
+			}
+			next.value += coins[next.inputs].Value
+			next.inputs++
+		}
+		s = next
+	}
+	return s, len(payees), noLimit
+}
+
+// pendingChange is the change of the treasury's payments that can confirm in the next block.
+type pendingChange struct {
+	// payments is their number, and oldest is the first of them. It includes payments without change.
+	payments int
+	oldest   wallet.PaymentID
+
+	// value is the sum of the change outputs, and outputs is their number.
+	value   bitcoin.Sat
+	outputs int
+}
+
+func (m *Module) pendingChange() (pending pendingChange) {
+	for _, p := range m.wallet.Unconfirmed(Name) {
+		if p.State == wallet.Pending {
+			pending.add(p.ID, p.Newest())
+		}
+	}
+	return pending
+}
+
+func (c *pendingChange) add(id wallet.PaymentID, a wallet.Attempt) {
+	c.payments++
+	c.oldest = cmp.Or(c.oldest, id)
+	for _, out := range a.Tx.TxOut {
+		if a.IsChange(out.PkScript) {
+			c.value += bitcoin.Sat(out.Value)
+			c.outputs++
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package treasury
+
+import "errors"
+
+// Errors for requests and statements that the module refuses. A list or a PSBT can also fail with an error of package
+// bitcoin.
+var (
+	ErrMalformed = errors.New("treasury: malformed statement or proposal")
+	ErrWatch     = errors.New("treasury: invalid limits on addresses")
+
+	// ErrDuplicate means that the same list or transaction was accepted before, under the same reference. A caller that
+	// repeats a request can take it for success. ErrReferenceUsed means that the reference names something else, or a
+	// payout that was cancelled.
+	ErrDuplicate     = errors.New("treasury: this payout was accepted before")
+	ErrReferenceUsed = errors.New("treasury: the reference is taken")
+
+	ErrExpired = errors.New("treasury: the last height of the payout has passed")
+	ErrPayee   = errors.New("treasury: a payee cannot be paid")
+	ErrPSBT    = errors.New("treasury: the PSBT cannot be accepted")
+	ErrUnknown = errors.New("treasury: no payout has this reference")
+	ErrTooLate = errors.New("treasury: nothing of the payout is left to drop")
+	ErrSweep   = errors.New("treasury: the coins of the sweep are not free, or not worth their fee")
+
+	ErrNoKey     = errors.New("treasury: the federation has no usable key yet")
+	ErrQuota     = errors.New("treasury: this member may reserve no further address at present")
+	ErrTokenUsed = errors.New("treasury: the token has reserved an address with another label")
+)

@@ -1,0 +1,104 @@
+package treasury
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// minScriptSize is the size in bytes of the shortest script that can be the only output of a transaction. Nodes relay
+// no transaction of fewer than 65 bytes.
+const minScriptSize = 5
+
+// prepareList checks a payout list (T1).
+func (m *Module) prepareList(proposal module.Proposal, r *decodedRequest) (effect, error) {
+	if err := m.checkReference(r); err != nil {
+		return nil, err
+	}
+	if network := m.chain.Network(); r.List.Network != network {
+		return nil, fmt.Errorf("%w: the list is for %v, not for %v", bitcoin.ErrNetwork, r.List.Network, network)
+	}
+	if m.hasPassed(r.LastHeight) {
+		return nil, fmt.Errorf("%w: it is %d, and the chain has reached %d",
+			ErrExpired, r.LastHeight, m.chain.MaxHeight())
+	}
+	if err := m.checkPayees(r.List); err != nil {
+		return nil, err
+	}
+	return func(module.Env) error {
+		m.enqueue(proposal, r)
+		return nil
+	}, nil
+}
+
+// checkReference returns an error unless the reference of a list or a PSBT is free.
+func (m *Module) checkReference(r *decodedRequest) error {
+	earlier := m.book.find(r.Reference)
+	if earlier == nil || earlier.expired {
+		return nil
+	}
+	state := m.status(earlier).State
+	switch {
+	case earlier.dropped || state == Cancelled:
+		return fmt.Errorf("%w: payout %q was dropped or cancelled, and its state is %v",
+			ErrReferenceUsed, r.Reference, state)
+	case earlier.id != r.id:
+		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrReferenceUsed, r.Reference, state)
+	}
+	return fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.Reference, state)
+}
+
+func (m *Module) hasPassed(lastHeight bitcoin.Height) bool {
+	return lastHeight != 0 && m.chain.MaxHeight() > lastHeight
+}
+
+func (m *Module) checkPayees(list bitcoin.PayoutList) error {
+	for _, payee := range list.Payees {
+		if err := m.checkPayee(payee.Script); err != nil {
+			return err
+		}
+	}
+	if list.Rest != nil {
+		return m.checkPayee(list.Rest)
+	}
+	return nil
+}
+
+func (m *Module) checkPayee(script []byte) error {
+	problem := ""
+	if _, isChange := m.findChange(script); isChange {
+		problem = "is a change address of the treasury" // the ledger could not tell the payment from change
+	} else if len(script) < minScriptSize {
+		problem = "is too short for a standard transaction"
+	} else {
+		return nil
+	}
+	address, _ := bitcoin.EncodeAddress(m.chain.Network(), script) // every script of a list has an address
+	return fmt.Errorf("%w: %s %s", ErrPayee, address, problem)
+}
+
+func (m *Module) enqueue(proposal module.Proposal, r *decodedRequest) {
+	p := &payout{
+		number: m.book.nextNumber(), reference: r.Reference, id: r.id, request: proposal.ID, author: proposal.Author,
+		amount: r.List.Total(), hasRest: r.List.Rest != nil, lastHeight: r.LastHeight, fixedRows: len(r.List.Payees),
+	}
+	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
+	p.setQueued(r.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))
+	m.book.lists.Set(numberKey(p.number), r.List)
+	m.put(p)
+	m.entry.added = append(m.entry.added, p.number)
+}
+
+// expire ends the payouts whose last height has passed before they began.
+func (m *Module) expire() {
+	for _, number := range slices.Clone(m.book.waiting) {
+		if p := m.book.get(number); m.hasPassed(p.lastHeight) {
+			p = p.clone()
+			p.expired = true
+			p.setQueued(bitcoin.PayoutList{}, nil)
+			m.put(p)
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package treasury
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/blobmap"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Name is the name of this module in the log, and of its account in the ledger.
+const Name = "treasury"
+
+// Module is the replicated state of the treasury. It must come after the wallet in the list of modules.
+type Module struct {
+	chain  *chain.Module
+	wallet *wallet.Module
+
+	state
+	book *book
+
+	// addresses holds the reserved addresses by index. Their indices have no gaps. byToken is an index of it.
+	addresses *blobmap.Map[Address]
+	byToken   map[memberToken]uint32
+
+	entry entryNotes
+
+	// decoded saves decoding an open request at each review. It is no part of the state.
+	decoded map[module.RequestID]*decodedRequest
+
+	// change saves deriving the change addresses of the current key again. It is no part of the state.
+	change changeCache
+}
+
+var _ interface {
+	module.Module
+	module.Switcher
+	module.BlobCache
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds directly.
+type state struct {
+	// quota changes only by a Watch request.
+	quota Quota
+
+	// allowances holds what members have reserved, sorted by ID. Every member in it belongs to the committee.
+	allowances []allowance
+
+	// nextChange is the index of the next payment's first change address.
+	nextChange uint32
+
+	// plannedFor is what the whole queue was last examined for. While it holds, only new payouts need examining.
+	plannedFor conditions
+
+	// blocker is the number of the payout at which that examination stopped, or 0. No payout overtakes it (T3).
+	blocker uint64
+
+	sweep sweepState
+}
+
+// conditions changes whenever a waiting payout or a sweep may have become possible.
+type conditions struct {
+	revision uint64   // of the wallet
+	key      [33]byte // the current key
+}
+
+// entryNotes holds what the current entry has done so far. It is empty between entries.
+type entryNotes struct {
+	// changed holds the payouts for which PayoutChanged is due.
+	changed map[uint64]bool
+
+	// added lists the payouts that were queued.
+	added []uint64
+
+	// replan is true if the whole queue must be examined.
+	replan bool
+}
+
+// New returns an empty treasury, and registers it with the chain and the wallet.
+func New(chain *chain.Module, wallet *wallet.Module) *Module {
+	m := &Module{
+		chain: chain, wallet: wallet,
+		state:     state{quota: Quota{Lookahead: chain.Margin(), Unpaid: DefaultUnpaid}},
+		book:      newBook(),
+		addresses: blobmap.New(encodeAddress, decodeAddress),
+		byToken:   make(map[memberToken]uint32),
+		entry:     entryNotes{changed: make(map[uint64]bool)},
+		decoded:   make(map[module.RequestID]*decodedRequest),
+	}
+	chain.AddObserver(observer{m})
+	wallet.AddOwner(Name, owner{m})
+	chain.WatchBranch(Name, bitcoin.Change, ChangeAddresses+chain.Margin())
+	m.watchAddresses()
+	return m
+}
+
+// Name returns "treasury".
+func (m *Module) Name() string { return Name }
+
+// A decodedRequest is a request with its PSBT, if it has one.
+type decodedRequest struct {
+	Request
+	body   []byte
+	id     [32]byte // of the list or the transaction
+	packet *bitcoin.PSBT
+
+	// inputs holds those inputs of the PSBT whose tweaks have been derived.
+	inputs map[wire.OutPoint]wallet.Input
+}
+
+func decodeRequest(body []byte) (*decodedRequest, error) {
+	request, err := ParseRequest(body)
+	if err != nil {
+		return nil, err
+	}
+	r := &decodedRequest{Request: request, body: body}
+	if r.Action == PayList {
+		r.id = r.List.ID()
+	} else if r.Action == PayPSBT {
+		if r.packet, err = bitcoin.DecodePSBT(r.PSBT); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+		}
+		r.id, r.inputs = r.packet.Tx().TxHash(), make(map[wire.OutPoint]wallet.Input)
+	}
+	return r, nil
+}
+
+// decode returns the content of a request. It remembers an open request, because a list costs a curve operation for
+// each Taproot payee, and an undecided request is checked again after each entry.
+func (m *Module) decode(p module.Proposal) (*decodedRequest, error) {
+	if p.Kind != module.Request {
+		return nil, ErrMalformed
+	}
+	if r := m.decoded[p.ID]; r != nil && bytes.Equal(r.body, p.Body) {
+		return r, nil
+	}
+	r, err := decodeRequest(p.Body)
+	if err == nil && p.ID != 0 {
+		m.decoded[p.ID] = r
+	}
+	return r, err
+}
+
+// An effect carries out a request that has passed all checks. It fails only if it has changed nothing.
+type effect func(env module.Env) error
+
+// prepare checks a request against the state, and returns its effect.
+func (m *Module) prepare(p module.Proposal) (effect, error) {
+	r, err := m.decode(p)
+	if err != nil {
+		return nil, err
+	}
+	switch r.Action {
+	case PayList:
+		return m.prepareList(p, r)
+	case PayPSBT:
+		return m.preparePSBT(p, r)
+	case Drop:
+		return m.prepareDrop(r.Reference)
+	case Watch:
+		return m.prepareWatch(r.Quota)
+	case Sweep:
+		return m.prepareSweep(p, r.Coins)
+	}
+	return nil, ErrMalformed
+}
+
+// Check implements [module.Module].
+func (m *Module) Check(_ module.View, p module.Proposal) error {
+	_, err := m.prepare(p)
+	return err
+}
+
+// Decide implements [module.Module].
+func (m *Module) Decide(env module.Env, p module.Proposal) error {
+	apply, err := m.prepare(p)
+	if err != nil {
+		return err
+	}
+	return apply(env)
+}
+
+// EndEntry makes payments of the queue, drafts a sweep if one is due, and reports the payouts that have changed.
+func (m *Module) EndEntry(env module.Env) {
+	maps.DeleteFunc(m.decoded, func(id module.RequestID, _ *decodedRequest) bool { return !env.IsOpen(id) })
+	m.noteRefusedSweep(env)
+
+	if m.entry.replan || m.plannedFor != m.conditions() {
+		m.expire()
+		m.replaceDropped(env)
+		m.blocker = 0
+		m.updateSweep(env, m.serve(env, m.book.queue()))
+	} else if len(m.entry.added) > 0 && m.blocker == 0 {
+		m.updateSweep(env, m.serve(env, m.entry.added))
+	}
+	m.plannedFor = m.conditions()
+
+	for _, number := range slices.Sorted(maps.Keys(m.entry.changed)) {
+		env.Emit(PayoutChanged{m.status(m.book.get(number))})
+	}
+	m.entry = entryNotes{changed: make(map[uint64]bool)}
+}
+
+func (m *Module) conditions() conditions {
+	now := conditions{revision: m.wallet.Revision()}
+	if key, ok := m.chain.CurrentKey(); ok {
+		now.key = key.PublicKey()
+	}
+	return now
+}
+
+// put stores a new or changed payout, and has it reported at the end of the entry.
+func (m *Module) put(p *payout) {
+	m.book.put(p)
+	m.entry.changed[p.number] = true
+}
+
+// numberKey returns a key of a blobmap.Map that sorts as the numbers do.
+func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }

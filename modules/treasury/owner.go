@@ -1,0 +1,96 @@
+package treasury
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The kinds of the treasury's spends in the ledger.
+const (
+	KindPayout = approval.KindPayout
+	KindPSBT   = approval.KindPSBT
+	KindSweep  = approval.KindSweep
+	KindCancel = "cancellation" // an attempt that pays its inputs back after Drop
+)
+
+// owner implements wallet.Owner. It is a type of its own so that the hooks are not part of the Module's API.
+type owner struct{ m *Module }
+
+func (o owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return o.m.nextAttempt(p, quote)
+}
+
+func (o owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return o.m.nextAttempt(p, quote)
+}
+
+func (o owner) Attempted(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
+func (o owner) Confirmed(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
+func (o owner) Unconfirmed(_ module.Env, p wallet.Payment) { o.m.touch(p) }
+
+// touch has the payouts of a payment reported at the end of the entry.
+func (m *Module) touch(p wallet.Payment) {
+	for _, number := range payoutsOf(p) {
+		m.entry.changed[number] = true
+	}
+}
+
+// Ended closes the parts of a payment (T5). The attempt that has settled, if any, says which of them are paid.
+func (o owner) Ended(_ module.Env, payment wallet.Payment) {
+	var settled note
+	if payment.State == wallet.Settled {
+		settled = noteOf(payment.Mined())
+	}
+	for _, number := range payoutsOf(payment) {
+		p := o.m.book.get(number).clone()
+		parts, queued := p.parts[:0], p.queued
+		for _, part := range slices.Clone(p.parts) {
+			share, isPaid := settled.find(number, part)
+			switch {
+			case part.Payment != payment.ID:
+			case isPaid:
+				part.State, part.Amount = Paid, share.amount
+				part.TxID, part.Height = payment.Mined().TxID, payment.Height
+			case p.dropped || p.isPSBT:
+				part.State = Cancelled
+			default:
+				queued = append(queued, span{part.From, part.To})
+				o.m.entry.replan = true
+				continue
+			}
+			parts = append(parts, part)
+		}
+		p.parts = parts
+		p.setQueued(o.m.book.list(number), queued)
+		o.m.put(p)
+	}
+}
+
+// Describe gives the ledger one memo for each part.
+func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
+	n := noteOf(payment.Mined())
+	switch {
+	case n.isSweep:
+		return []wallet.Memo{{Kind: KindSweep, Request: n.request}}
+	case len(n.shares) == 0:
+		return []wallet.Memo{{Kind: KindCancel}}
+	}
+	for _, s := range n.shares {
+		p := o.m.book.get(s.number)
+		memo := wallet.Memo{Kind: KindPayout, Reference: p.reference, Amount: s.amount, Request: p.request}
+		if p.isPSBT {
+			memo.Kind, memo.Request = KindPSBT, n.request
+		}
+		memos = append(memos, memo)
+	}
+	return memos
+}
+
+// Spent reports that the treasury expects no spend other than its attempts.
+func (o owner) Spent(module.Env, *chain.Block, chain.Tx) (wallet.Explanation, bool) {
+	return wallet.Explanation{}, false
+}

@@ -1,0 +1,124 @@
+package treasury
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A payout is the record of an accepted list or PSBT. It is immutable once the book holds it; see clone.
+//
+// Each row is in at most one span of queued or one element of parts. That is why no row is paid twice (T5).
+type payout struct {
+	// These fields are as in Payout.
+	number     uint64
+	reference  string
+	id         [32]byte
+	isPSBT     bool
+	request    module.RequestID
+	author     module.MemberID
+	amount     bitcoin.Sat
+	hasRest    bool
+	lastHeight bitcoin.Height
+
+	// fixedRows is the number of rows that have an amount. The rest, if there is one, is the row after them.
+	fixedRows int
+
+	// queued holds the rows that wait for a payment, in ascending order. The rest always has a span of its own.
+	// queuedAmount and queuedWeight are the amounts and the outputs of the other rows. Only setQueued writes all three.
+	queued       []span
+	queuedAmount bitcoin.Sat
+	queuedWeight bitcoin.Weight
+
+	// parts holds the rows that have left the queue. An open part has the state Paying and no txid here, because the
+	// wallet knows how its payment stands.
+	parts []Part
+
+	// begun becomes true with the first part, and stays true if that part returns to the queue.
+	begun, dropped, expired bool
+}
+
+// A span is the rows from the first number up to, but not including, the second number.
+type span struct{ from, to int }
+
+func (s *span) form(c *codec.Codec) {
+	codec.Int(c, 2, &s.from, &s.to)
+	c.Check(s.from < s.to)
+}
+
+func (p *payout) form(c *codec.Codec) {
+	codec.Number(c, &p.number)
+	codec.Bytes(c, 1, &p.reference)
+	c.Fixed(p.id[:])
+	codec.Number(c, &p.request)
+	codec.Bytes(c, 1, &p.author)
+	codec.Number(c, &p.amount)
+	codec.Number(c, &p.lastHeight)
+	codec.Int(c, 2, &p.fixedRows)
+	for _, flag := range []*bool{&p.isPSBT, &p.hasRest, &p.begun, &p.dropped, &p.expired} {
+		c.Bool(flag)
+	}
+	codec.List(c, 2, &p.queued, func(s *span) { s.form(c) })
+	codec.Number(c, &p.queuedAmount)
+	codec.Number(c, &p.queuedWeight)
+	codec.List(c, 2, &p.parts, func(part *Part) {
+		codec.Int(c, 2, &part.From, &part.To)
+		codec.Int(c, 1, &part.State)
+		codec.Number(c, &part.Amount)
+		codec.Number(c, &part.Payment)
+		c.Fixed(part.TxID[:])
+		codec.Number(c, &part.Height)
+	})
+}
+
+func encodePayout(p *payout) []byte { return codec.Write(p.form) }
+
+func decodePayout(raw []byte) (*payout, error) {
+	p := new(payout)
+	return p, codec.Parse(raw, p.form)
+}
+
+// clone returns a copy that may be changed.
+func (p *payout) clone() *payout {
+	c := *p
+	c.queued, c.parts = slices.Clone(p.queued), slices.Clone(p.parts)
+	return &c
+}
+
+func (p *payout) rows() int {
+	if p.hasRest {
+		return p.fixedRows + 1
+	}
+	return p.fixedRows
+}
+
+func (p *payout) isRest(s span) bool { return s.from == p.fixedRows }
+
+// hasEnded reports whether the record will never change again.
+func (p *payout) hasEnded() bool {
+	return len(p.queued) == 0 && !slices.ContainsFunc(p.parts, func(part Part) bool { return part.State == Paying })
+}
+
+// setQueued replaces the queued rows. list is the payout's list, and may be empty if spans is.
+func (p *payout) setQueued(list bitcoin.PayoutList, spans []span) {
+	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
+	p.queued, p.queuedAmount, p.queuedWeight = spans, 0, 0
+	for _, s := range spans {
+		if !p.isRest(s) {
+			amount, weight := measure(list.Payees[s.from:s.to])
+			p.queuedAmount += amount
+			p.queuedWeight += weight
+		}
+	}
+}
+
+// dequeue takes rows out of the queue. They must be the beginning of a queued span.
+func (p *payout) dequeue(list bitcoin.PayoutList, rows span) {
+	i := slices.IndexFunc(p.queued, func(s span) bool { return s.from == rows.from })
+	if p.queued[i].from = rows.to; p.queued[i].to == rows.to {
+		p.queued = slices.Delete(p.queued, i, i+1)
+	}
+	p.setQueued(list, p.queued)
+}

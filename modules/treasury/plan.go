@@ -1,0 +1,129 @@
+package treasury
+
+import (
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// funds is what the treasury can pay with at one moment. Its methods decide what becomes of queued rows, for the state
+// machine and for the status alike, so a status always shows the true reason.
+type funds struct {
+	rate bitcoin.SatPerKWU
+
+	// coins holds the spendable coins: those at older keys first, then larger coins. value is their sum.
+	coins []chain.Output
+	value bitcoin.Sat
+
+	pending pendingChange
+
+	// sorted is coins by descending value, or nil if nobody has needed that order yet.
+	sorted []chain.Output
+}
+
+func (m *Module) funds() *funds {
+	rate, _ := m.chain.FeeRate()
+	coins := m.wallet.Spendable(Name)
+	return &funds{rate: rate, coins: coins, value: value(coins), pending: m.pendingChange()}
+}
+
+func (f *funds) largestFirst() []chain.Output {
+	if f.sorted == nil {
+		f.sorted = largestFirst(f.coins)
+	}
+	return f.sorted
+}
+
+// An obstacle is why queued rows are not paid now.
+type obstacle uint8
+
+const (
+	noObstacle obstacle = iota
+	tooSmall            // the fee would be out of proportion
+	lacksFunds          // all coins and all pending change are not enough
+	needsSweep          // the coins are enough, but too many for one transaction
+	coinsBusy           // pending change must confirm first; no payout overtakes these rows
+)
+
+// isWorth reports whether an amount is worth a fee: the fee is at most half of the amount (T2).
+func isWorth(amount, fee bitcoin.Sat) bool { return fee <= amount/2 }
+
+// aloneWeight returns the weight of the smallest usual transaction with outputs of a weight.
+func aloneWeight(outputs bitcoin.Weight) bitcoin.Weight { return txWeight(1, outputs+changeWeight) }
+
+// isDue reports whether a payout is paid even if it is alone in its transaction.
+func (f *funds) isDue(p *payout) bool {
+	return p.begun || p.hasRest || isWorth(p.queuedAmount, f.rate.Fee(aloneWeight(p.queuedWeight)))
+}
+
+// missing returns how much all coins and pending change lack to pay for outputs, or at most 0 if they are enough.
+func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat {
+	// Each further transaction of a large list costs its overhead, and change that is then spent again. Half of
+	// FirstWeight leaves room for the inputs.
+	extra := outputs / (wallet.FirstWeight / 2) * txWeight(2, 2*changeWeight)
+	weight := txWeight(len(f.coins)+f.pending.outputs, outputs+extra)
+	return amount + f.rate.Fee(weight) - f.value - f.pending.value
+}
+
+// toBegin returns what a payout needs before it may begin (T2). A rest needs its dust limit, and a transaction.
+func toBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
+	if p.hasRest {
+		return p.queuedAmount + bitcoin.P2PKH.Dust(), p.queuedWeight + aloneWeight(changeWeight)
+	}
+	return p.queuedAmount, p.queuedWeight
+}
+
+// admit returns what keeps a payout from beginning, given that the outputs of a selection are paid first. It takes
+// constant time, because it is asked about every waiting payout after every block.
+func (f *funds) admit(p *payout, before selection) obstacle {
+	amount, weight := toBegin(p)
+	switch {
+	case p.begun:
+	case !p.hasRest && !isWorth(amount, f.rate.Fee(weight)):
+		return tooSmall
+	case f.missing(before.amount+amount, before.weight+weight) > 0:
+		return lacksFunds
+	}
+	return noObstacle
+}
+
+// cut returns how many payees the next transaction pays if it pays nobody else, and with which coins (T3).
+func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
+	coins := f.coins
+	s, count, stop := selection{}.add(payees, coins, f.rate)
+	if count == 0 && stop == sizeLimit {
+		// Small coins at older keys must not keep a large coin from paying.
+		coins = f.largestFirst()
+		s, count, stop = selection{}.add(payees, coins, f.rate)
+	}
+	amount, weight := measure(payees[:1])
+	switch {
+	case count == 0 && f.missing(amount, weight) > 0:
+		return 0, nil, lacksFunds
+	case stop == coinLimit && f.pending.outputs > 0:
+		return 0, nil, coinsBusy
+	case count > 0:
+		return count, coins[:s.inputs], noObstacle
+	case f.pending.outputs > 0 && netValue(firstInputs(coins), f.rate)+f.pending.value >= amount:
+		return 0, nil, coinsBusy
+	}
+	return 0, nil, needsSweep
+}
+
+// restMissing returns how much the coins lack to pay anything as a rest, or at most 0 if they are enough.
+func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(), changeWeight) }
+
+// admitRest returns what keeps all coins from being paid as a rest (T3).
+func (f *funds) admitRest() obstacle {
+	switch {
+	case f.restMissing() > 0:
+		return lacksFunds
+	case len(f.coins) > MaxInputs:
+		return needsSweep
+	case f.pending.payments > 0:
+		return coinsBusy
+	case !isWorth(f.value, f.rate.Fee(txWeight(len(f.coins), changeWeight))):
+		return tooSmall
+	}
+	return noObstacle
+}

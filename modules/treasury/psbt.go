@@ -1,0 +1,184 @@
+package treasury
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// preparePSBT checks a transaction that was composed elsewhere (T7). It begins a payment, or becomes the next attempt
+// of an earlier PSBT's payment.
+func (m *Module) preparePSBT(proposal module.Proposal, r *decodedRequest) (effect, error) {
+	earlier, replaces := m.replacedBy(r.packet.Tx())
+	p, err := m.recordOfPSBT(r, earlier)
+	if err != nil {
+		return nil, err
+	}
+	attempt, err := m.attemptOfPSBT(r)
+	if err != nil {
+		return nil, err
+	}
+	p.id, p.request, p.author = r.id, proposal.ID, proposal.Author
+	p.amount, _ = measure(payeesOf(attempt))
+	n := note{shares: []share{{p.number, span{0, 1}, p.amount}}, change: m.nextChange, request: proposal.ID}
+	attempt.Note = codec.Write(n.form)
+
+	if replaces {
+		err = m.checkReplacement(earlier, attempt)
+	} else {
+		err = m.wallet.CheckBegin(terms, attempt)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+	}
+	return func(env module.Env) (err error) {
+		id := earlier.ID
+		if replaces {
+			err = m.wallet.AddAttempt(env, Name, id, attempt)
+		} else {
+			id, err = m.begin(env, attempt)
+		}
+		if err != nil {
+			return err
+		}
+		p.parts = []Part{{From: 0, To: 1, State: Paying, Amount: p.amount, Payment: id}}
+		m.put(p)
+		m.touch(earlier)
+		return nil
+	}, nil
+}
+
+// replacedBy returns the payment of an earlier PSBT whose conflict input a transaction spends.
+func (m *Module) replacedBy(tx *wire.MsgTx) (wallet.Payment, bool) {
+	for _, in := range tx.TxIn {
+		p, ok := m.wallet.ReservedBy(in.PreviousOutPoint)
+		if ok && p.Owner == Name && p.Attempts[0].Fixed && p.Conflict == in.PreviousOutPoint {
+			return p, true
+		}
+	}
+	return wallet.Payment{}, false
+}
+
+// recordOfPSBT returns the record that a PSBT will have. That is a new record, unless the PSBT keeps the reference of a
+// PSBT that it replaces: then at most one of the two transactions can confirm.
+func (m *Module) recordOfPSBT(r *decodedRequest, replaced wallet.Payment) (*payout, error) {
+	p := m.book.find(r.Reference)
+	if p != nil && p.isPSBT && !p.dropped && p.parts[0].Payment == replaced.ID && p.id != r.id {
+		return p.clone(), nil
+	}
+	if err := m.checkReference(r); err != nil {
+		return nil, err
+	}
+	return &payout{number: m.book.nextNumber(), reference: r.Reference, isPSBT: true, fixedRows: 1, begun: true}, nil
+}
+
+func (m *Module) checkReplacement(p wallet.Payment, next wallet.Attempt) error {
+	txid := next.Tx.TxHash()
+	if slices.ContainsFunc(p.Attempts, func(a wallet.Attempt) bool { return a.TxID == txid }) {
+		return fmt.Errorf("payment %d has this transaction already", p.ID)
+	}
+	return m.wallet.CheckAddAttempt(Name, p.ID, next)
+}
+
+// attemptOfPSBT returns the attempt without its note. The wallet checks the rest: amounts, outputs, size and fee.
+func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
+	tx := r.packet.Tx().Copy()
+	if len(tx.TxIn) > bitcoin.MaxPSBTSignatures {
+		return wallet.Attempt{}, fmt.Errorf("%w: it has too many inputs", ErrPSBT)
+	}
+	attempt := wallet.Attempt{Tx: tx, Fixed: true}
+	for i, in := range tx.TxIn {
+		var input wallet.Input
+		var err error
+		if coin, ok := m.chain.Output(in.PreviousOutPoint); ok {
+			input, err = m.ownInput(r, i, coin)
+		} else {
+			input, in.Witness, err = foreignInput(r.packet, i)
+		}
+		if err != nil {
+			return wallet.Attempt{}, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
+		}
+		attempt.Inputs = append(attempt.Inputs, input)
+	}
+	// An output to an older key counts as a payee, so that limits and validators see it: former members can spend it.
+	for _, out := range tx.TxOut {
+		if watch, isChange := m.findChange(out.PkScript); isChange && !attempt.IsChange(watch.Script) {
+			attempt.Change = append(attempt.Change, watch)
+		}
+	}
+	return attempt, nil
+}
+
+func (m *Module) ownInput(r *decodedRequest, i int, coin chain.Output) (wallet.Input, error) {
+	in, claimed := r.packet.Packet().Inputs[i], r.packet.Spent(i)
+	switch {
+	case coin.Owner != Name:
+		return wallet.Input{}, fmt.Errorf("it spends a coin of the module %s", coin.Owner)
+	case in.SighashType != txscript.SigHashDefault && in.SighashType != txscript.SigHashAll:
+		return wallet.Input{}, bitcoin.ErrSighashType
+	case claimed != nil && (claimed.Value != int64(coin.Value) || !bytes.Equal(claimed.PkScript, coin.Script)):
+		// The author of the PSBT would believe in another fee than the one that is paid.
+		return wallet.Input{}, fmt.Errorf("it claims another amount or script than the coin of %v has", coin.Value)
+	}
+	// Deriving the tweaks is the slow part of a check, and an undecided request is checked after each entry.
+	input, ok := r.inputs[coin.OutPoint]
+	if ok && input.Key == coin.Key {
+		return input, nil
+	}
+	input, err := m.wallet.Input(coin)
+	if err == nil {
+		r.inputs[coin.OutPoint] = input
+	}
+	return input, err
+}
+
+// foreignInput returns an input that is not the federation's, with its final witness.
+func foreignInput(packet *bitcoin.PSBT, i int) (wallet.Input, wire.TxWitness, error) {
+	in, spent := packet.Packet().Inputs[i], packet.Spent(i)
+	witness, ok := parseWitness(in.FinalScriptWitness)
+	if !ok || spent == nil || len(in.FinalScriptSig) > 0 {
+		return wallet.Input{}, nil, errNotFinal
+	}
+	outpoint := packet.Tx().TxIn[i].PreviousOutPoint
+	return wallet.Input{OutPoint: outpoint, Value: bitcoin.Sat(spent.Value), Script: spent.PkScript}, witness, nil
+}
+
+var errNotFinal = errors.New("it is no confirmed coin of the treasury, " +
+	"so it must be native SegWit, finalized, and name the output that it spends")
+
+// parseWitness reads a witness of at least one item, as PSBT_IN_FINAL_SCRIPTWITNESS holds it.
+func parseWitness(raw []byte) (witness wire.TxWitness, ok bool) {
+	r := bytes.NewReader(raw)
+	count, err := wire.ReadVarInt(r, 0)
+	if err != nil || count == 0 || count > txscript.MaxStackSize {
+		return nil, false
+	}
+	for range count {
+		item, err := wire.ReadVarBytes(r, 0, uint32(r.Len()), "witness")
+		if err != nil {
+			return nil, false
+		}
+		witness = append(witness, item)
+	}
+	return witness, r.Len() == 0
+}
+
+// payeesOf returns the outputs of an attempt that are not change.
+func payeesOf(a wallet.Attempt) (payees []bitcoin.Payee) {
+	for _, out := range a.Tx.TxOut {
+		if !a.IsChange(out.PkScript) {
+			payees = append(payees, bitcoin.Payee{Script: out.PkScript, Amount: bitcoin.Sat(out.Value)})
+		}
+	}
+	return payees
+}

@@ -1,0 +1,165 @@
+package treasury
+
+import (
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// fewCoins is the number of coins below which change is split in two, so that payouts seldom wait for change.
+const fewCoins = 4
+
+// terms are the terms of all payments of the treasury.
+var terms = wallet.Terms{Owner: Name}
+
+// A pass goes through queued payouts once, and makes payments of them (T3).
+type pass struct {
+	m     *Module
+	env   module.Env
+	funds *funds
+
+	// batch is the next payment. Its inputs are the first of funds.coins.
+	batch batch
+
+	// wantsSweep is true once rows were found that need more inputs than fit.
+	wantsSweep bool
+}
+
+// A batch is the rows that will share one payment.
+type batch struct {
+	selection
+	shares []share
+
+	// isDue is true if the batch has a payout that would be paid alone too.
+	isDue bool
+}
+
+// serve makes payments of payouts, in order, until a payout waits for pending change. It returns nil if no payment can
+// begin at all.
+func (m *Module) serve(env module.Env, numbers []uint64) *pass {
+	if m.canBegin() != nil {
+		return nil
+	}
+	s := &pass{m: m, env: env, funds: m.funds()}
+	for _, number := range numbers {
+		found := s.take(m.book.get(number))
+		s.wantsSweep = s.wantsSweep || found == needsSweep
+		if found == coinsBusy {
+			m.blocker = number
+			break
+		}
+	}
+	s.flush()
+	return s
+}
+
+func (m *Module) canBegin() error {
+	if _, ok := m.chain.CurrentKey(); !ok {
+		return ErrNoKey
+	}
+	return m.wallet.CanBegin(terms)
+}
+
+// take puts the queued rows of a payout into the batch or into payments of their own, until it meets an obstacle.
+func (s *pass) take(p *payout) obstacle {
+	if found := s.funds.admit(p, s.batch.selection); found != noObstacle {
+		return found
+	}
+	for _, rows := range p.queued {
+		take := s.takeRows
+		if p.isRest(rows) {
+			take = s.takeRest
+		}
+		if found := take(p, rows); found != noObstacle {
+			return found
+		}
+	}
+	return noObstacle
+}
+
+func (s *pass) takeRows(p *payout, rows span) obstacle {
+	all := s.m.book.list(p.number).Payees
+	for rows.from < rows.to {
+		payees := all[rows.from:rows.to]
+		if next, _, stop := s.batch.add(payees, s.funds.coins, s.funds.rate); stop == noLimit {
+			s.batch = batch{
+				selection: next,
+				shares:    append(s.batch.shares, share{p.number, rows, next.amount - s.batch.amount}),
+				isDue:     s.batch.isDue || s.funds.isDue(p),
+			}
+			return noObstacle
+		}
+		if len(s.batch.shares) > 0 {
+			s.flush()
+			continue
+		}
+		count, coins, found := s.funds.cut(payees)
+		if found != noObstacle {
+			return found
+		}
+		amount, _ := measure(payees[:count])
+		if !s.begin([]share{{p.number, span{rows.from, rows.from + count}, amount}}, coins) {
+			return coinsBusy
+		}
+		rows.from += count
+	}
+	return noObstacle
+}
+
+func (s *pass) takeRest(p *payout, row span) obstacle {
+	s.flush()
+	if found := s.funds.admitRest(); found != noObstacle {
+		return found
+	}
+	if !s.begin([]share{{number: p.number, span: row}}, s.funds.coins) {
+		return coinsBusy
+	}
+	return noObstacle
+}
+
+// flush makes a payment of the batch, unless all its payouts together are too small. Rows that get no payment stay in
+// the queue.
+func (s *pass) flush() {
+	b := s.batch
+	s.batch = batch{}
+	if len(b.shares) > 0 && (b.isDue || isWorth(b.amount, s.funds.rate.Fee(aloneWeight(b.weight)))) {
+		s.begin(b.shares, s.funds.coins[:b.inputs])
+	}
+}
+
+// begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
+// unconfirmed.
+func (s *pass) begin(shares []share, coins []chain.Output) bool {
+	m, f := s.m, s.funds
+	if m.canBegin() != nil {
+		return false
+	}
+	attempt, err := m.firstAttempt(note{shares: shares, split: len(f.coins)+f.pending.outputs < fewCoins}, coins)
+	if err != nil {
+		return false
+	}
+	id, err := m.begin(s.env, attempt)
+	if err != nil {
+		return false
+	}
+	for _, paid := range noteOf(attempt).shares {
+		p := m.book.get(paid.number).clone()
+		p.dequeue(m.book.list(p.number), paid.span)
+		p.parts = append(p.parts, Part{From: paid.from, To: paid.to, State: Paying, Amount: paid.amount, Payment: id})
+		p.begun = true
+		m.put(p)
+	}
+	f.value -= value(coins)
+	f.coins, f.sorted = without(f.coins, coins), nil
+	f.pending.add(id, attempt)
+	return true
+}
+
+// begin opens a payment, and moves on to the next pair of change addresses.
+func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, error) {
+	id, err := m.wallet.Begin(env, terms, first)
+	if err == nil {
+		m.nextChange = (m.nextChange + 2) % ChangeAddresses
+	}
+	return id, err
+}

@@ -1,0 +1,141 @@
+package treasury
+
+import (
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// ReactorConfig configures a [Reactor] with the same member's reactors of lower modules.
+type ReactorConfig struct {
+	Approval *approval.Reactor
+	Wallet   *wallet.Reactor
+}
+
+// A Reactor passes the treasury's spends to one member's policy, and explains what waits. It stores nothing.
+type Reactor struct {
+	m   *Module
+	cfg ReactorConfig
+
+	// funds is what the treasury could pay with under fundsFor. It saves sorting the coins for each status.
+	funds    *funds
+	fundsFor conditions
+}
+
+var _ interface {
+	module.Reactor
+	module.Timer
+	module.Describer
+	module.Waiter
+} = (*Reactor)(nil)
+
+// NewReactor returns the reactor of one member, and registers the queue with that member's daily limit.
+func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
+	cfg.Approval.AddQueue(func() bitcoin.Sat { return m.book.queuedAmount })
+	return &Reactor{m: m, cfg: cfg}
+}
+
+// Desired returns nothing. A member's only statement comes from its application; see [ReserveStatement].
+func (r *Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+// Tick counts this member's open votes against its daily limit.
+func (r *Reactor) Tick(local module.Local) protocols.Time {
+	r.cfg.Approval.CountVotes(local, r.spendOf)
+	return protocols.Never
+}
+
+// Review passes lists, PSBTs and sweeps to the member's policy. It leaves Drop and Watch to the operator.
+func (r *Reactor) Review(local module.Local, request module.Proposal) error {
+	spend, ok := r.spendOf(request)
+	if !ok {
+		return module.ErrUndecided
+	}
+	return r.cfg.Approval.ReviewSpend(local, request, spend)
+}
+
+func (r *Reactor) spendOf(request module.Proposal) (approval.Spend, bool) {
+	decoded, err := r.m.decode(request)
+	if err != nil {
+		return approval.Spend{}, false
+	}
+	return r.m.spend(decoded)
+}
+
+// Spend describes a request as validators see it. It returns false if the request spends nothing, or is malformed. A
+// member can give the result to [approval.Reactor.Check] before it opens the request.
+func (m *Module) Spend(request []byte) (approval.Spend, bool) {
+	decoded, err := decodeRequest(request)
+	if err != nil {
+		return approval.Spend{}, false
+	}
+	return m.spend(decoded)
+}
+
+func (m *Module) spend(r *decodedRequest) (approval.Spend, bool) {
+	spend := approval.Spend{Reference: r.Reference, Context: r.Context}
+	switch r.Action {
+	case PayList:
+		spend.Kind, spend.Payees, spend.Rest = KindPayout, r.List.Payees, r.List.Rest
+		return spend, true
+	case PayPSBT:
+		attempt, err := m.attemptOfPSBT(r)
+		if err != nil {
+			return approval.Spend{}, false
+		}
+		spend.Kind, spend.Payees, spend.Fee = KindPSBT, payeesOf(attempt), attempt.Fee()
+		spend.Tx, spend.PSBT = r.packet.Tx(), r.PSBT
+		return spend, true
+	case Sweep:
+		rate, _ := m.chain.FeeRate()
+		coins, _ := m.sweepable(r.Coins)
+		spend.Kind, spend.Fee = KindSweep, sweepFee(coins, rate)
+		return spend, true
+	case Drop, Watch:
+	}
+	return approval.Spend{}, false
+}
+
+// Describe returns one line about a request.
+func (r *Reactor) Describe(request []byte) string {
+	decoded, err := decodeRequest(request)
+	if err != nil {
+		return "malformed request to the treasury"
+	}
+	spend, _ := r.m.spend(decoded)
+	amount, _ := measure(spend.Payees)
+	payees := fmt.Sprintf("%v to %s", amount, r.describePayees(spend.Payees))
+	switch decoded.Action {
+	case PayList:
+		if spend.Rest == nil {
+			return fmt.Sprintf("pay %s as %q", payees, decoded.Reference)
+		}
+		rest := "ALL THAT IS LEFT to " + r.describePayees([]bitcoin.Payee{{Script: spend.Rest}})
+		if len(spend.Payees) > 0 {
+			rest = payees + " and " + rest
+		}
+		return fmt.Sprintf("pay %s as %q", rest, decoded.Reference)
+	case PayPSBT:
+		return fmt.Sprintf("sign the PSBT %q, which pays %s and a fee of %v", decoded.Reference, payees, spend.Fee)
+	case Drop:
+		return fmt.Sprintf("drop the payout %q", decoded.Reference)
+	case Watch:
+		return fmt.Sprintf("watch %d addresses ahead, and allow each member %d unpaid addresses",
+			decoded.Quota.Lookahead, decoded.Quota.Unpaid)
+	case Sweep:
+	}
+	return fmt.Sprintf("sweep %d coins to the current key, for a fee of about %v", len(decoded.Coins), spend.Fee)
+}
+
+func (r *Reactor) describePayees(payees []bitcoin.Payee) string {
+	if len(payees) != 1 {
+		return fmt.Sprintf("%d payees", len(payees))
+	}
+	if address, err := bitcoin.EncodeAddress(r.m.chain.Network(), payees[0].Script); err == nil {
+		return address
+	}
+	return "a script without an address"
+}

@@ -1,0 +1,165 @@
+package treasury
+
+import (
+	"fmt"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// Sizes in bytes.
+const (
+	// MaxContext bounds what a proposer can attach for the validators.
+	MaxContext = 16 << 10
+
+	// MaxPSBT bounds a PSBT in binary.
+	MaxPSBT = 1 << 20
+)
+
+// An Action is what a request asks for.
+type Action uint8
+
+// The actions.
+const (
+	PayList Action = iota + 1 // queue a payout list (T1)
+	PayPSBT                   // sign and broadcast a transaction that was composed elsewhere (T7)
+	Drop                      // cancel a payout as far as possible (T8)
+	Watch                     // raise the limits on addresses (T10)
+	Sweep                     // move coins to the current key; only the module drafts it (T11)
+)
+
+// A Request is the content of a request to this module.
+type Request struct {
+	Action Action
+
+	// Reference names the payout of PayList, PayPSBT and Drop. It has 1 to bitcoin.MaxReference printable ASCII
+	// characters.
+	Reference string
+
+	// List and LastHeight belong to PayList. The payout expires unless it has begun when the state's tip is at
+	// LastHeight. 0 means never.
+	List       bitcoin.PayoutList
+	LastHeight bitcoin.Height
+
+	// PSBT belongs to PayPSBT. It is in binary.
+	PSBT []byte
+
+	// Context is shown to the validators of PayList and PayPSBT.
+	Context []byte
+
+	// Quota belongs to Watch.
+	Quota Quota
+
+	// Coins belongs to Sweep.
+	Coins []wire.OutPoint
+}
+
+func (r *Request) form(c *codec.Codec) {
+	codec.Int(c, 1, &r.Action)
+	switch r.Action {
+	case PayList:
+		codec.Int(c, 4, &r.LastHeight)
+		codec.Bytes(c, 2, &r.Context)
+		r.formList(c)
+	case PayPSBT:
+		codec.Bytes(c, 1, &r.Reference)
+		codec.Bytes(c, 2, &r.Context)
+		c.Rest(&r.PSBT)
+	case Drop:
+		codec.Bytes(c, 1, &r.Reference)
+	case Watch:
+		r.Quota.form(c)
+	case Sweep:
+		codec.List(c, 1, &r.Coins, func(coin *wire.OutPoint) { bitcoin.FormOutPoint(c, coin) })
+	default:
+		c.Check(false)
+	}
+}
+
+func (r *Request) formList(c *codec.Codec) {
+	var raw []byte
+	if !c.Reading() {
+		raw = r.List.Encode()
+	}
+	if c.Rest(&raw); c.Reading() {
+		list, err := bitcoin.DecodePayoutList(raw)
+		c.Check(err == nil)
+		r.List, r.Reference = list, list.Reference
+	}
+}
+
+// check returns what is wrong with a request, whatever the state is.
+func (r *Request) check() error {
+	switch {
+	case r.Action == Watch:
+		return r.Quota.check()
+	case r.Action == Sweep:
+		return nil
+	case len(r.Context) > MaxContext:
+		return fmt.Errorf("%w: the context has more than %d bytes", ErrMalformed, MaxContext)
+	case len(r.PSBT) > MaxPSBT:
+		return fmt.Errorf("%w: it has more than %d bytes", ErrPSBT, MaxPSBT)
+	case r.Reference == "":
+		return fmt.Errorf("%w: the reference is empty", ErrMalformed)
+	}
+	return bitcoin.CheckReference(r.Reference)
+}
+
+func (r *Request) encode() ([]byte, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	return codec.Write(r.form), nil
+}
+
+// ListReference returns the reference under which [PayoutRequest] queues a list: the list's own, or its ID in
+// hexadecimal if it has none. So a list without a reference is paid once too.
+func ListReference(list bitcoin.PayoutList) string {
+	if list.Reference == "" {
+		return list.ID().String()
+	}
+	return list.Reference
+}
+
+// PayoutRequest encodes the request to pay a list that package bitcoin has made. See [Request] for the arguments.
+func PayoutRequest(list bitcoin.PayoutList, lastHeight bitcoin.Height, context []byte) ([]byte, error) {
+	list.Reference = ListReference(list)
+	r := Request{Action: PayList, Reference: list.Reference, List: list, LastHeight: lastHeight, Context: context}
+	return r.encode()
+}
+
+// PSBTRequest encodes the request to sign and broadcast a PSBT. An empty reference stands for the txid.
+func PSBTRequest(reference string, packet *bitcoin.PSBT, context []byte) ([]byte, error) {
+	raw, err := packet.Bytes()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+	}
+	if reference == "" {
+		reference = packet.Tx().TxID()
+	}
+	r := Request{Action: PayPSBT, Reference: reference, PSBT: raw, Context: context}
+	return r.encode()
+}
+
+// DropRequest encodes the request to cancel the payout with a reference.
+func DropRequest(reference string) ([]byte, error) {
+	r := Request{Action: Drop, Reference: reference}
+	return r.encode()
+}
+
+// WatchRequest encodes the request to raise the limits on addresses.
+func WatchRequest(quota Quota) ([]byte, error) {
+	r := Request{Action: Watch, Quota: quota}
+	return r.encode()
+}
+
+// ParseRequest decodes a request. The result refers to body. It does not decode a PSBT.
+func ParseRequest(body []byte) (Request, error) {
+	var r Request
+	if !codec.Read(body, r.form) {
+		return Request{}, ErrMalformed
+	}
+	return r, r.check()
+}

@@ -1,0 +1,200 @@
+package treasury
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// DefaultUnpaid is Quota.Unpaid until a Watch request raises it.
+	DefaultUnpaid = 1000
+
+	// MaxUnpaid is the largest Quota.Unpaid.
+	MaxUnpaid = 1_000_000
+)
+
+// A Quota limits the addresses that members reserve (T10).
+type Quota struct {
+	// Lookahead is the number of addresses that are watched beyond the reserved addresses. Each of n members can
+	// reserve Lookahead/n addresses between two blocks. It starts as the charter's margin, and is at most
+	// chain.MaxMargin.
+	Lookahead uint32
+
+	// Unpaid is the number of addresses without a payment that one member may hold.
+	Unpaid uint32
+}
+
+func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.Lookahead, &q.Unpaid) }
+
+func (q *Quota) check() error {
+	if q.Lookahead > chain.MaxMargin || q.Unpaid > MaxUnpaid {
+		return fmt.Errorf("%w: the lookahead is at most %d, and the limit of unpaid addresses is at most %d",
+			ErrWatch, chain.MaxMargin, MaxUnpaid)
+	}
+	return nil
+}
+
+// Quota returns the quota in force.
+func (m *Module) Quota() Quota { return m.quota }
+
+type memberToken struct {
+	member module.MemberID
+	token  string
+}
+
+// An allowance counts a member's addresses against its quotas (T10).
+type allowance struct {
+	member module.MemberID
+
+	// inBlock counts the addresses since the last block, and unpaid counts those whose PaidAt is 0.
+	inBlock, unpaid uint32
+}
+
+func (m *Module) findAllowance(member module.MemberID) (int, bool) {
+	return slices.BinarySearchFunc(m.allowances, member, func(a allowance, id module.MemberID) int {
+		return strings.Compare(string(a.member), string(id))
+	})
+}
+
+// Apply reserves an address, which is the only statement (T9).
+func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
+	var r reservation
+	if !codec.Read(statement, r.form) {
+		return ErrMalformed
+	}
+	if err := r.check(); err != nil {
+		return err
+	}
+	if earlier, ok := m.Reservation(from, r.token); ok {
+		if earlier.Label != r.label {
+			return ErrTokenUsed
+		}
+		return nil
+	}
+	i, found := m.findAllowance(from)
+	used := allowance{member: from}
+	if found {
+		used = m.allowances[i]
+	}
+	if err := m.checkQuota(env.Committee(), used); err != nil {
+		return err
+	}
+	address, err := m.nextAddress()
+	if err != nil {
+		return err
+	}
+
+	used.inBlock++
+	used.unpaid++
+	if found {
+		m.allowances[i] = used
+	} else {
+		m.allowances = slices.Insert(m.allowances, i, used)
+	}
+	address.Member, address.Token, address.Label = from, r.token, r.label
+	m.addresses.Set(numberKey(uint64(address.Index)), address)
+	m.byToken[memberToken{from, r.token}] = address.Index
+	env.Emit(Reserved{address})
+	return nil
+}
+
+func (m *Module) checkQuota(committee module.Committee, used allowance) error {
+	switch perBlock := max(1, m.quota.Lookahead/uint32(len(committee.Members))); {
+	case used.unpaid >= m.quota.Unpaid:
+		return fmt.Errorf("%w: it has %d unpaid addresses; a payment or a Watch request makes room",
+			ErrQuota, used.unpaid)
+	case used.inBlock >= perBlock:
+		return fmt.Errorf("%w: it has reserved %d since the last block; the next block makes room", ErrQuota, perBlock)
+	}
+	return nil
+}
+
+// nextAddress returns the first address that is not reserved. It fails unless the chain watches that address already,
+// so no payment to it can be missed.
+func (m *Module) nextAddress() (Address, error) {
+	key, ok := m.chain.CurrentKey()
+	if !ok {
+		return Address{}, ErrNoKey
+	}
+	index := uint32(m.addresses.Len())
+	if index >= m.chain.Watched(bitcoin.Receive) {
+		return Address{}, fmt.Errorf("%w: all watched addresses are taken; the next block makes room", ErrQuota)
+	}
+	derived, err := key.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: index})
+	if err != nil {
+		return Address{}, err
+	}
+	return Address{Index: index, Key: key.PublicKey(), Text: derived.Address}, nil
+}
+
+// prepareWatch checks a request to raise the limits on addresses (T10).
+func (m *Module) prepareWatch(quota Quota) (effect, error) {
+	if quota == m.quota || quota.Lookahead < m.quota.Lookahead || quota.Unpaid < m.quota.Unpaid {
+		return nil, fmt.Errorf("%w: the lookahead is %d and the limit of unpaid addresses is %d; both can only rise",
+			ErrWatch, m.quota.Lookahead, m.quota.Unpaid)
+	}
+	return func(module.Env) error {
+		m.quota = quota
+		m.watchAddresses()
+		return nil
+	}, nil
+}
+
+// watchAddresses keeps the watched range ahead of the reserved addresses. It runs only after a block or a decision,
+// because a change of the watched scripts voids the members' votes for the next block (R7).
+func (m *Module) watchAddresses() {
+	m.chain.WatchBranch(Name, bitcoin.Receive, uint32(m.addresses.Len())+m.quota.Lookahead)
+}
+
+// Switch forgets the quotas of departed members. Their addresses stay.
+func (m *Module) Switch(env module.Env) {
+	m.allowances = slices.DeleteFunc(m.allowances, func(a allowance) bool { return !env.Committee().Has(a.member) })
+}
+
+// observer implements chain.Observer.
+type observer struct{ m *Module }
+
+func (o observer) Connected(_ module.Env, b *chain.Block) {
+	for i := range o.m.allowances {
+		o.m.allowances[i].inBlock = 0
+	}
+	o.m.watchAddresses()
+	o.m.movePaidAt(b, 0, b.Height)
+}
+
+func (o observer) Disconnected(_ module.Env, b *chain.Block) { o.m.movePaidAt(b, b.Height, 0) }
+
+// Imported does nothing: an import is no proof that a reserved address is in use.
+func (o observer) Imported(module.Env, chain.Output) {}
+
+// Forgotten does nothing: the treasury keeps no list of coins.
+func (o observer) Forgotten(module.Env, []chain.Output) {}
+
+// movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
+func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {
+	for _, tx := range b.Txs {
+		for _, coin := range tx.Creates {
+			if coin.Owner != Name || coin.Path.Branch != bitcoin.Receive {
+				continue
+			}
+			address, ok := m.Address(coin.Path.Index)
+			if !ok || address.Key != coin.Key || address.PaidAt != from {
+				continue
+			}
+			address.PaidAt = to
+			m.addresses.Set(numberKey(uint64(address.Index)), address)
+			// A member that has left and joined again starts from 0, so its count can be lower than its addresses.
+			if i, ok := m.findAllowance(address.Member); ok && to == 0 {
+				m.allowances[i].unpaid++
+			} else if ok && m.allowances[i].unpaid > 0 {
+				m.allowances[i].unpaid--
+			}
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package treasury
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A snapshot is the state with the hashes of its blobs.
+type snapshot struct {
+	state
+	payouts, lists, volumes, addresses []module.Hash
+}
+
+func (s *snapshot) form(c *codec.Codec) {
+	s.quota.form(c)
+	codec.List(c, 1, &s.allowances, func(a *allowance) {
+		codec.Bytes(c, 1, &a.member)
+		codec.Int(c, 4, &a.inBlock, &a.unpaid)
+	})
+	codec.Int(c, 4, &s.nextChange)
+	codec.Int(c, 8, &s.plannedFor.revision, &s.blocker)
+	c.Fixed(s.plannedFor.key[:])
+	codec.Int(c, 8, &s.sweep.draft)
+	codec.List(c, 1, &s.sweep.coins, func(coin *wire.OutPoint) { bitcoin.FormOutPoint(c, coin) })
+	codec.Int(c, 4, &s.sweep.notBefore)
+	for _, hashes := range []*[]module.Hash{&s.payouts, &s.lists, &s.volumes, &s.addresses} {
+		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
+	}
+}
+
+// Snapshot returns the state without the content of its blobs.
+func (m *Module) Snapshot() []byte {
+	s := snapshot{m.state, m.book.payouts.Blobs(), m.book.lists.Blobs(), m.book.volumes, m.addresses.Blobs()}
+	return codec.Write(s.form)
+}
+
+// Restore replaces the state by a snapshot. Load must follow.
+func (m *Module) Restore(raw []byte) error {
+	var s snapshot
+	if err := codec.Parse(raw, s.form); err != nil {
+		return fmt.Errorf("treasury: snapshot: %w", err)
+	}
+	m.state, m.book = s.state, newBook()
+	m.book.payouts.Restore(s.payouts)
+	m.book.lists.Restore(s.lists)
+	m.book.volumes = s.volumes
+	m.addresses.Restore(s.addresses)
+	return nil
+}
+
+// Load reads the blobs of a restored snapshot.
+func (m *Module) Load(view module.View) error {
+	if err := m.book.load(view); err != nil {
+		return fmt.Errorf("treasury: payouts: %w", err)
+	}
+	if err := m.addresses.Load(view); err != nil {
+		return fmt.Errorf("treasury: addresses: %w", err)
+	}
+	clear(m.byToken)
+	for _, address := range m.addresses.All() {
+		m.byToken[memberToken{address.Member, address.Token}] = address.Index
+	}
+	return nil
+}
+
+// Store writes what has changed in this entry into blobs.
+func (m *Module) Store(env module.Env) {
+	m.book.store(env)
+	m.addresses.Store(env)
+}
+
+// Blobs returns the blobs that hold the payouts and the addresses.
+func (m *Module) Blobs() []module.Hash {
+	return slices.Concat(m.book.payouts.Blobs(), m.book.lists.Blobs(), m.book.volumes, m.addresses.Blobs())
+}

@@ -1,0 +1,145 @@
+package treasury
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// ManyCoins is the number of coins above which the smallest coins are consolidated.
+	ManyCoins = 200
+
+	// SweepPause is the number of blocks for which no sweep is drafted after the members have refused a sweep.
+	SweepPause = 144
+
+	// sweepBudgetDivisor limits the fee of a sweep to a quarter of what the sweep moves.
+	sweepBudgetDivisor = 4
+)
+
+// sweepState is the module's progress with sweeps (T11).
+type sweepState struct {
+	// draft is the open draft, or 0. coins are the coins that it names.
+	draft module.RequestID
+	coins []wire.OutPoint
+
+	// notBefore is the height before which no draft is made.
+	notBefore bitcoin.Height
+}
+
+// prepareSweep checks a sweep. A member cannot propose a sweep, because others may approve it without their operators.
+func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect, error) {
+	if p.Author != "" || p.ID == 0 || p.ID != m.sweep.draft {
+		return nil, fmt.Errorf("%w: only the module drafts a sweep", ErrMalformed)
+	}
+	coins, err := m.sweepable(named)
+	if err != nil {
+		return nil, err
+	}
+	return func(env module.Env) error {
+		attempt, err := m.firstAttempt(note{isSweep: true, request: p.ID}, coins)
+		if err == nil {
+			_, err = m.begin(env, attempt)
+		}
+		if err == nil {
+			m.sweep = sweepState{}
+		}
+		return err
+	}, nil
+}
+
+// sweepable returns those of the named coins that are free and worth their input, or an error if they make no sweep.
+func (m *Module) sweepable(named []wire.OutPoint) (coins []chain.Output, err error) {
+	if err := m.canBegin(); err != nil {
+		return nil, err
+	}
+	rate, _ := m.chain.FeeRate()
+	for _, outpoint := range named {
+		coin, ok := m.chain.Output(outpoint)
+		_, isLive := m.chain.Key(coin.Key)
+		if ok && isLive && m.wallet.IsFree(coin) && coin.Value > bitcoin.InputFee(rate) {
+			coins = append(coins, coin)
+		}
+	}
+	if !isWorthSweeping(coins, rate) {
+		return nil, ErrSweep
+	}
+	return coins, nil
+}
+
+func sweepFee(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+	return rate.Fee(txWeight(len(coins), changeWeight))
+}
+
+// isWorthSweeping reports whether a sweep of coins can pay the market's rate within its budget.
+func isWorthSweeping(coins []chain.Output, rate bitcoin.SatPerKWU) bool {
+	moved, fee := value(coins), sweepFee(coins, rate)
+	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
+}
+
+// noteRefusedSweep starts the pause if the draft has ended without a payment.
+func (m *Module) noteRefusedSweep(view module.View) {
+	if m.sweep.draft != 0 && !view.IsOpen(m.sweep.draft) {
+		m.sweep = sweepState{notBefore: m.chain.MaxHeight() + SweepPause}
+	}
+}
+
+// updateSweep withdraws a draft that can no longer be carried out, and makes a draft if a sweep is due. s is the pass
+// that has just served the queue, or nil.
+func (m *Module) updateSweep(env module.Env, s *pass) {
+	if m.sweep.draft != 0 {
+		if _, err := m.sweepable(m.sweep.coins); err == nil {
+			return
+		}
+		env.Withdraw(m.sweep.draft)
+		m.sweep = sweepState{}
+	}
+	if s == nil || m.canBegin() != nil || m.chain.MaxHeight() < m.sweep.notBefore {
+		return
+	}
+	coins := m.chooseSweep(s)
+	if coins == nil {
+		return
+	}
+	r := Request{Action: Sweep}
+	for _, coin := range coins {
+		r.Coins = append(r.Coins, coin.OutPoint)
+	}
+	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), coins: r.Coins}
+}
+
+// chooseSweep returns the coins of the most urgent sweep that is worth its fee, or nil.
+func (m *Module) chooseSweep(s *pass) []chain.Output {
+	f := s.funds
+	var candidates [][]chain.Output
+	if s.wantsSweep {
+		candidates = append(candidates, f.largestFirst())
+	}
+	// A payout that waits for change will need the free coins too, so a routine sweep leaves them alone.
+	if m.blocker == 0 {
+		worthwhile := slices.DeleteFunc(slices.Clone(f.coins), func(coin chain.Output) bool {
+			return coin.Value < wallet.SweepFactor*bitcoin.InputFee(f.rate)
+		})
+		current := m.conditions().key
+		older := slices.DeleteFunc(slices.Clone(worthwhile), func(coin chain.Output) bool {
+			return coin.Key == current
+		})
+		candidates = append(candidates, older)
+		if len(worthwhile) > ManyCoins {
+			candidates = append(candidates, largestFirst(worthwhile)[len(worthwhile)-MaxInputs:])
+		}
+	}
+	for _, coins := range candidates {
+		if coins = firstInputs(coins); isWorthSweeping(coins, f.rate) {
+			return coins
+		}
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package treasury
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Reasons why a request or a payout waits (T12). A payout can also wait for any reason of package wallet.
+const (
+	WaitVotes     = "votes"      // the request has too few votes
+	WaitFunds     = "funds"      // the coins do not cover the payout
+	WaitCoinsBusy = "coins_busy" // change must confirm, or a sweep must consolidate the coins
+	WaitTooSmall  = "too_small"  // the fee would be out of proportion
+	WaitReplaced  = "replaced"   // an attempt without these rows is the newest, or is in a block
+)
+
+// Waits returns one wait for each reason that holds for open spends and queued payouts, with the details of the oldest.
+// The wallet lists the waits of payments.
+func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	count := make(map[string]int)
+	add := func(subject string, wait module.Wait) {
+		if count[wait.Reason]++; count[wait.Reason] == 1 {
+			wait.Until = fmt.Sprintf("for %s: %s", subject, wait.Until)
+			waits = append(waits, wait)
+		}
+	}
+	for _, request := range local.Requests() {
+		add(fmt.Sprint("request ", request.ID), r.RequestWait(local, request))
+	}
+	for _, number := range r.m.book.queue() {
+		p := r.m.book.get(number)
+		add(fmt.Sprintf("payout %q", p.reference), r.queueWait(p))
+	}
+	for i, wait := range waits {
+		if count[wait.Reason] > 1 {
+			waits[i].Until += fmt.Sprintf("; %d more wait for this reason", count[wait.Reason]-1)
+		}
+	}
+	return waits
+}
+
+// RequestWait explains an open request. It names the members that have not voted yes, those of them that have paused,
+// and why this member has not voted.
+func (r *Reactor) RequestWait(local module.Local, request module.OpenRequest) module.Wait {
+	committee := local.Committee()
+	wait := module.Wait{Reason: WaitVotes}
+	for _, member := range committee.Members {
+		if !slices.Contains(request.Yes, member) {
+			wait.Members = append(wait.Members, member)
+		}
+	}
+	details := []string{fmt.Sprintf("%d members vote yes; %d have voted yes and %d no",
+		committee.Threshold(), len(request.Yes), len(request.No))}
+	for _, pause := range r.m.wallet.Pauses() {
+		if slices.Contains(wait.Members, pause.Member) {
+			details = append(details, fmt.Sprintf("a member has paused with the reason %q", pause.Reason))
+		}
+	}
+	if own, ok := r.cfg.Approval.Wait(request.ID); ok {
+		details = append(details, "this member has not voted on "+own.Until)
+	}
+	wait.Until = strings.Join(details, "; ")
+	return wait
+}
+
+// PayoutWaits returns what a payout waits for: one wait for its queued rows, and one for each part that is not in a
+// block. The result is empty for a payout that is unknown, Confirmed or final.
+func (r *Reactor) PayoutWaits(local module.Local, reference string) (waits []module.Wait) {
+	p := r.m.book.find(reference)
+	if p == nil {
+		return nil
+	}
+	if len(p.queued) > 0 {
+		waits = append(waits, r.queueWait(p))
+	}
+	for _, part := range r.m.status(p).Parts {
+		if part.State == Paying {
+			waits = append(waits, r.partWait(local, p, part))
+		}
+	}
+	return waits
+}
+
+func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait {
+	payment, _ := r.cfg.Wallet.Status(local, part.Payment)
+	if payment.State == wallet.Confirmed {
+		return waitUntil(WaitReplaced, "block %d makes %v final, which does not pay these rows",
+			payment.Height+wallet.FinalDepth-1, payment.Mined().TxID)
+	}
+	wait := payment.Wait
+	if _, isPaid := noteOf(payment.Newest()).find(p.number, part); !isPaid && payment.State == wallet.Pending {
+		return waitUntil(WaitReplaced, "a block takes these rows, or %v in their place, which waits until %s",
+			payment.Newest().TxID, wait.Until)
+	} else if isPaid && p.dropped {
+		if _, err := r.m.replacement(payment.Payment); err != nil {
+			wait.Until += fmt.Sprintf("; the transaction cannot be cancelled at present: %v", err)
+		}
+	}
+	return wait
+}
+
+func waitUntil(reason, format string, args ...any) module.Wait {
+	return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}
+}
+
+// queueWait asks the questions of a pass again, for the first queued rows of one payout.
+func (r *Reactor) queueWait(p *payout) module.Wait {
+	switch err := r.m.canBegin(); {
+	case errors.Is(err, wallet.ErrUnknownSpend):
+		return waitUntil(wallet.WaitUnknownSpend, "operators decide to resume: %v", err)
+	case errors.Is(err, wallet.ErrTooManyPayments):
+		return waitUntil(WaitCoinsBusy, "one of the treasury's %d unconfirmed payments confirms", wallet.MaxUnconfirmed)
+	case err != nil:
+		return waitUntil(wallet.WaitChainBehind, "the federation has a key and a fee rate: %v", err)
+	}
+	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
+		r.funds, r.fundsFor = r.m.funds(), now
+	}
+	f, rows := r.funds, p.queued[0]
+	found, missing := f.admit(p, selection{}), f.missing(toBegin(p))
+	switch {
+	case found != noObstacle:
+	case r.m.isBehindBlocker(p):
+		return waitUntil(WaitCoinsBusy, "the older payout %q has its coins; it waits until payment %d confirms",
+			r.m.book.get(r.m.blocker).reference, f.pending.oldest)
+	case p.isRest(rows):
+		found, missing = f.admitRest(), f.restMissing()
+	default:
+		_, _, found = f.cut(r.m.book.list(p.number).Payees[rows.from:rows.to])
+	}
+
+	switch found {
+	case lacksFunds:
+		return r.fundsWait(p, missing)
+	case coinsBusy:
+		return waitUntil(WaitCoinsBusy, "payment %d confirms", f.pending.oldest)
+	case needsSweep:
+		return r.sweepWait(f)
+	case tooSmall, noObstacle:
+	}
+	if found == noObstacle && f.isDue(p) {
+		return waitUntil(WaitCoinsBusy, "the next block, after which the queue is served again")
+	}
+	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
+	if p.isRest(rows) {
+		amount, weight = f.value, txWeight(len(f.coins), changeWeight)
+	}
+	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or further payouts share the fee",
+		f.rate, bitcoin.SatPerKWU(amount/2)*bitcoin.PerVByte(1)/bitcoin.SatPerKWU(weight.VBytes()))
+}
+
+// isBehindBlocker reports whether the last pass stopped before it reached a queued payout.
+func (m *Module) isBehindBlocker(p *payout) bool {
+	if m.blocker == 0 {
+		return false
+	}
+	if blocker := m.book.get(m.blocker); blocker.begun != p.begun {
+		return blocker.begun
+	}
+	return m.blocker < p.number
+}
+
+func (r *Reactor) fundsWait(p *payout, missing bitcoin.Sat) module.Wait {
+	wait := waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators drop it", missing)
+	if p.lastHeight != 0 && !p.begun {
+		wait.Until += fmt.Sprintf(", or it expires after block %d", p.lastHeight)
+	}
+	return wait
+}
+
+func (r *Reactor) sweepWait(f *funds) module.Wait {
+	const need = "it needs more than %d inputs, so "
+	switch sweep := r.m.sweep; {
+	case sweep.draft != 0:
+		return waitUntil(WaitCoinsBusy, need+"the members approve the sweep in request %d", MaxInputs, sweep.draft)
+	case r.m.chain.MaxHeight() < sweep.notBefore:
+		return waitUntil(WaitCoinsBusy, need+"a sweep is drafted at block %d; the members have refused the last sweep",
+			MaxInputs, sweep.notBefore)
+	case f.pending.payments > 0:
+		return waitUntil(WaitCoinsBusy, need+"payment %d confirms and the next sweep follows",
+			MaxInputs, f.pending.oldest)
+	}
+	return waitUntil(WaitTooSmall, need+"the fee rate of %v falls until a sweep costs at most a quarter of its coins",
+		MaxInputs, f.rate)
+}
