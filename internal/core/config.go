@@ -20,6 +20,9 @@ type Config struct {
 	// the invitation names until that committee has confirmed its state; see [Core.IsTrusted].
 	Invitation *membership.Invitation
 
+	// Bitcoin is required if the charter lists the module chain, and ignored otherwise.
+	Bitcoin *BitcoinConfig
+
 	// Modules holds the application's own modules, in their initial state.
 	Modules []module.Instance
 

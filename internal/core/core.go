@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/frostfed/frostfed/modules/keys"
@@ -41,6 +42,7 @@ type Core struct {
 	Membership *membership.Module
 	Keys       *keys.Module
 	Signer     *signer.Reactor
+	Bitcoin    *Bitcoin // nil if the federation holds no bitcoin
 
 	cfg  Config
 	self module.MemberID
@@ -73,7 +75,12 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		self: protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey)),
 		up:   make(map[module.MemberID]bool),
 	}
-	instances := append(c.builtinModules(), cfg.Modules...)
+	builtin := c.builtinModules()
+	money, err := c.bitcoinModules()
+	if err != nil {
+		return nil, Effects{}, err
+	}
+	instances := slices.Concat(builtin, money, cfg.Modules)
 
 	var nonce [8]byte
 	if _, err := io.ReadFull(cfg.Rand, nonce[:]); err != nil {
