@@ -4,7 +4,6 @@ package bitcoin
 
 import (
 	"github.com/btcsuite/btcd/btcec/v2"
-	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
@@ -33,10 +32,13 @@ func parsePoint(compressed [33]byte) (point, error) {
 // foreign reports whether other software, as that which reads PSBTs, takes these points for keys.
 const foreign = true
 
-// onCurve reports whether 32 bytes are the x coordinate of a point.
+// onCurve reports whether 32 bytes are the x coordinate of a point, that is, whether x^3 + 7 is a square.
 func onCurve(x []byte) bool {
-	_, err := schnorr.ParsePubKey(x)
-	return err == nil
+	var value, cube btcec.FieldVal
+	if len(x) != 32 || value.SetByteSlice(x) {
+		return false
+	}
+	return isSquare(cube.SquareVal(&value).Mul(&value).AddInt(7).Normalize().Bytes())
 }
 
 func (p point) bytes() [33]byte { return p.compressed }
