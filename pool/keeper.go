@@ -45,7 +45,7 @@ type keeperState struct {
 	number uint64
 	height bitcoin.Height
 
-	// kept holds the entries of the adopted statement, and then the older entries that may still matter.
+	// kept holds the entries of the adopted statement, and then the older entries that may still matter, newest first.
 	kept []keptEntry
 }
 
@@ -205,11 +205,14 @@ func (e Entry) continues(earlier Entry) bool {
 func (k *Keeper) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	var due []*wire.MsgTx
 	var failures []error
+	// A correction that keeps the pages' values keeps the trunk too. Its pages then belong to the newest will.
+	handled := make(map[wire.OutPoint]bool)
 	for _, e := range k.state.kept {
 		failures = append(failures, k.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
-			if e.superseded && ref.spends == e.OutPoint {
+			if handled[ref.spends] || e.superseded && ref.spends == e.OutPoint {
 				return
 			}
+			handled[ref.spends] = true
 			if tx := chooseOpen(ref, p, out.Confirmations, rate); tx != nil {
 				due = append(due, tx)
 			}

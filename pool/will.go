@@ -75,8 +75,8 @@ type willNode struct {
 	id Hash
 }
 
-// NewWill returns the will of a reward or a carry. It takes about a second for 100,000 accounts. An error wraps
-// [ErrNoWill] or [ErrTable], or is that of [Terms.Validate].
+// NewWill returns the will of a reward or a carry. An error wraps [ErrNoWill] or [ErrTable], or is that of
+// [Terms.Validate].
 func NewWill(u UTXO, terms Terms) (*Will, error) {
 	if err := errors.Join(terms.Validate(), u.checkTable()); err != nil {
 		return nil, err
@@ -229,6 +229,9 @@ func (w *Will) Transaction(i int) *Transaction {
 }
 
 // Find returns the index in w.Txs of the transaction with a txid.
+//
+// Two wills of one UTXO have the same trunk if their pages have the same values. So after a correction, look in the
+// newest will first.
 func (w *Will) Find(txid chainhash.Hash) (int, bool) {
 	i := slices.IndexFunc(w.Txs, func(tx WillTx) bool { return tx.ID == txid })
 	return i, i >= 0
