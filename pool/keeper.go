@@ -17,7 +17,7 @@ const (
 	// keeperStateName is the name under which a keeper stores its state. It is no public file.
 	keeperStateName = "keeper-state"
 
-	// finalDepth is the depth from which a block is not reorganised any more.
+	// finalDepth is the depth from which a block is no longer reorganised.
 	finalDepth = 100
 )
 
@@ -272,7 +272,7 @@ func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit f
 	return walk(root)
 }
 
-// Prune deletes the wills and tables that cannot matter any more. A statement must have dropped the entry, and for
+// Prune deletes the wills and tables that can no longer matter. A statement must have dropped the entry, and for
 // 100 blocks after that statement the node must have shown neither the UTXO nor any page of its will. So a false
 // statement and a node that is behind are each harmless.
 func (k *Keeper) Prune(node Node, tip bitcoin.Height) error {

@@ -84,8 +84,8 @@ type Entry struct {
 	// Index is the hash that [TableFiles] returns. It is zero exactly if the UTXO is undecided.
 	Index Hash
 
-	// Will is the [Will.ID]. It is zero if the UTXO has no will: it is undecided or too small, or the will is not
-	// signed yet.
+	// Will is the [Will.ID]. It is zero if the UTXO has no will, because it is undecided or too small. The will's files
+	// are missing until it is signed, and readers count on a will only when they have verified its files.
 	Will Hash
 }
 
@@ -160,7 +160,7 @@ func (e *Entry) form(c *codec.Codec) {
 	c.Fixed(e.Index[:], e.Will[:])
 }
 
-// A Verified is a statement whose signature leads back to the federation's ID. Only [FetchStatement] makes one.
+// A Verified is a statement whose signature leads back to the federation's ID. Get it from [FetchStatement].
 type Verified struct {
 	Statement *Statement
 	Keys      *KeyChain

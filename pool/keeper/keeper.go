@@ -237,7 +237,7 @@ func (k *Keeper) fetchStatement(from pool.Mirror, m *mirror) error {
 	adopted, err := k.logic.Adopt(verified)
 	if adopted {
 		k.network = verified.Network
-		k.config.Log.Info("new statement", "height", verified.Statement.Height, "utxos", len(verified.Statement.Entries))
+		k.config.Log.Info("new statement", "height", verified.Statement.Height)
 	}
 	if err == nil {
 		m.verified = id

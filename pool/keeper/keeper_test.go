@@ -151,8 +151,8 @@ func setUp(t *testing.T) (keeper.Config, *fakeNode, *pool.Will) {
 	node := &fakeNode{utxo: u, network: bitcoin.Regtest, sent: make(chan *wire.MsgTx, 1)}
 	member := keeper.Folder(t.TempDir())
 	id, will := publish(t, member, u)
-	mirrors := []string{serve(t, member)}
-	return keeper.Config{Federation: id, Mirrors: mirrors, Folder: keeper.Folder(t.TempDir()), Backend: node}, node, will
+	mirrors, folder := []string{serve(t, member)}, keeper.Folder(t.TempDir())
+	return keeper.Config{Federation: id, Mirrors: mirrors, Folder: folder, Backend: node}, node, will
 }
 
 func TestRunningKeeperSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T) {

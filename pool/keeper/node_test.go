@@ -28,7 +28,8 @@ func TestWillOnBitcoind(t *testing.T) {
 	member := keeper.Folder(t.TempDir())
 	id, will := publish(t, member, u)
 	backend := must(rpc.New(rpc.Config{
-		URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(), User: kit.RPCUser, PasswordFile: node.PasswordFile(),
+		URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
+		User: kit.RPCUser, PasswordFile: node.PasswordFile(),
 	}))
 	config := keeper.Config{Federation: id, Mirrors: []string{serve(t, member)}, Backend: backend}
 	config.Folder = keeper.Folder(t.TempDir())

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// Send hands the transactions that are due to the node, and deletes the files that cannot matter any more.
+// Send hands the transactions that are due to the node, and deletes the files that can no longer matter.
 //
 // It does nothing while the node is syncing, because old blocks say nothing about what is unspent or about fees. If the
 // node refuses a transaction, Send goes on with the others and returns the refusal.
@@ -72,7 +72,7 @@ func (k *Keeper) submit(ctx context.Context, txs []*wire.MsgTx) error {
 		}
 	}
 	if failures > 0 {
-		return fmt.Errorf("the node did not take %d of %d transactions, the first of them %w", failures, len(txs), first)
+		return fmt.Errorf("the node did not take %d of %d transactions; first %w", failures, len(txs), first)
 	}
 	return nil
 }

@@ -1,0 +1,217 @@
+package pool
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+func checkMiner(t *testing.T, f *federation, id AccountID, node Node) *Report {
+	t.Helper()
+	name, named := id.Name()
+	if !named {
+		name = address(id) + ".rig"
+	}
+	report, err := Check(f.files, Query{Federation: f.id, Miner: name, Node: node})
+	if err != nil {
+		t.Fatalf("Check: %v", err)
+	}
+	return report
+}
+
+type totals struct{ provisional, credited, inFlight, uncovered, unknown bitcoin.Sat }
+
+func totalsOf(r *Report) totals {
+	return totals{r.Provisional, r.Credited, r.InFlight, r.Uncovered, r.Unknown}
+}
+
+func TestCheckAddsUpAMinersUTXOsAndShowsWhatIsUndecided(t *testing.T) {
+	f := newFederation()
+	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{named("typo"), 700, 1}}))
+	carry := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{300, 1e6, 1e6}[i] }))
+	page, expected, undecided := utxoOf(3, tableOf(2, each(20_000))), utxoOf(4, tableOf(2, each(9000))), utxoOf(5, nil)
+	undecided.Value = 777
+	f.state(10, f.add(t, reward, Provisional, 9), f.add(t, carry, Carry, 9), f.add(t, page, Page, 9),
+		f.add(t, expected, Page, 0), f.add(t, undecided, Undecided, 9))
+	node := newLedger(10, reward, carry, page, undecided)
+	for id, want := range map[AccountID]totals{
+		miner(0):      {50_000, 300, 20_000, 300, 777},
+		miner(449):    {50_000, 0, 0, 0, 777},
+		miner(450):    {0, 0, 0, 0, 777},
+		named("typo"): {700, 0, 0, 700, 777},
+	} {
+		if report := checkMiner(t, f, id, node); totalsOf(report) != want || report.Err() != nil {
+			t.Errorf("%s: totals %+v (%v), want %+v", address(id), totalsOf(report), report.Err(), want)
+		}
+	}
+}
+
+func TestCheckDoesNotClaimThatAUTXOExists(t *testing.T) {
+	f, u := newFederation(), utxoOf(1, tableOf(2, each(50_000)))
+	f.state(10, f.add(t, u, Carry, 9))
+	if got := checkMiner(t, f, miner(0), nil).UTXOs[0]; got.Unspent != NotChecked || got.Will != Passed {
+		t.Errorf("without a node: UTXO %v and will %v, want not checked and passed", got.Unspent, got.Will)
+	}
+	smaller, foreign := u, u
+	smaller.Value, foreign.Script = u.Value-1, newKey("thief").script()
+	for _, node := range []*ledger{newLedger(10), newLedger(10, smaller), newLedger(10, foreign)} {
+		report := checkMiner(t, f, miner(0), node)
+		if got := report.UTXOs[0].Unspent; got != Failed || report.Credited != 0 || report.Err() == nil {
+			t.Errorf("a node without that UTXO: %v with %d sat credited, want failed and 0", got, report.Credited)
+		}
+	}
+}
+
+// TestCheckRefusesAWillOfAnotherUTXOOrKey lets the federation itself name wills that are worthless.
+func TestCheckRefusesAWillOfAnotherUTXOOrKey(t *testing.T) {
+	u, thief := utxoOf(1, tableOf(2, each(50_000))), newKey("thief")
+	foreign, richer, others := u, utxoOf(1, tableOf(2, each(60_000))), utxoOf(1, Table{{miner(1), u.Value, 1}})
+	foreign.Script = thief.script()
+	for name, c := range map[string]struct {
+		of  UTXO
+		key testKey
+	}{
+		"another outpoint": {utxoOf(2, u.Table), poolKey},
+		"another key":      {u, thief},
+		"another script":   {foreign, thief},
+		"another value":    {richer, poolKey},
+		"other payees":     {others, poolKey},
+	} {
+		f := newFederation()
+		e, will := f.add(t, u, Carry, 9), must(NewWill(c.of, testTerms))
+		e.Will = will.ID()
+		f.files.write(c.key.signWill(will)...)
+		f.state(10, e)
+		report := checkMiner(t, f, miner(0), nil)
+		if got := report.UTXOs[0]; got.Will != Failed || got.Rungs != nil || report.Uncovered != 50_000 {
+			t.Errorf("a will with %s: %+v, want it to fail and to cover nothing", name, got)
+		}
+	}
+}
+
+func TestCheckRefusesATableThatOwesMoreThanTheUTXOHolds(t *testing.T) {
+	f, u := newFederation(), utxoOf(1, tableOf(2, each(50_000)))
+	e := f.add(t, u, Carry, 9)
+	e.Value--
+	f.state(10, e)
+	if report := checkMiner(t, f, miner(0), nil); report.UTXOs[0].Table != Failed || report.Unknown != e.Value {
+		t.Errorf("the check says %+v, want the table to fail", report.UTXOs[0])
+	}
+}
+
+func TestShardMustMatchItsPlaceInTheIndex(t *testing.T) {
+	x := make(index, maxShards)
+	own := x.shardOf(miner(0))
+	data := Table{{miner(0), 5, 1}}.Encode()
+	data = append(data, noRoute[:]...)
+	for _, c := range []struct {
+		shard int
+		sum   bitcoin.Sat
+		valid bool
+	}{{own, 5, true}, {own, 4, false}, {own ^ 1, 5, false}} {
+		x[c.shard].sum = c.sum
+		if _, err := x.decodeShard(data, c.shard); (err == nil) != c.valid {
+			t.Errorf("a row of shard %d in %+v: %v", own, c, err)
+		}
+	}
+}
+
+func TestEveryChangedOrMissingFileIsNoticed(t *testing.T) {
+	f := newFederation()
+	f.rotate(newKey("second"))
+	f.state(10, f.add(t, utxoOf(1, tableOf(2, each(15_000))), Carry, 9))
+	problem := func() error {
+		report, err := Check(f.files, Query{Federation: f.id, Miner: address(miner(0))})
+		if err == nil && report.Err() != nil && report.Credited != report.Uncovered {
+			t.Fatalf("the report claims a will although %v", report.Err())
+		}
+		if err == nil {
+			err = report.Err()
+		}
+		return err
+	}
+	if err := problem(); err != nil || len(f.files) != 7 {
+		t.Fatalf("the unchanged %d files: %v", len(f.files), err)
+	}
+	for name, data := range maps.Clone(f.files) {
+		if !IsPublicName(name) {
+			t.Errorf("IsPublicName(%q) = false", name)
+		}
+		for i := 0; i < len(data); i += rounds(37, 1) {
+			data[i] ^= 0x10
+			if problem() == nil {
+				t.Errorf("a change of byte %d of %s goes unnoticed", i, name)
+			}
+			data[i] ^= 0x10
+		}
+		delete(f.files, name)
+		if err := problem(); err == nil || errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) {
+			t.Errorf("without %s: %v, want an error that names the file and claims no forgery", name, err)
+		}
+		f.files[name] = data
+	}
+}
+
+func TestStatementNeedsAKeyThatDescendsFromTheFounders(t *testing.T) {
+	thief := newKey("thief")
+	for name, forge := range map[string]func(*federation){
+		"two of four founders": func(f *federation) { f.chain.Endorsements = f.chain.Endorsements[:2] },
+		"one founder twice":    func(f *federation) { f.chain.Endorsements[2] = f.chain.Endorsements[0] },
+		"a stranger":           func(f *federation) { f.chain.Endorsements[2] = f.endorse(thief, poolKey) },
+		"another first key":    func(f *federation) { f.chain.First, f.key = thief.public(), thief },
+		"another charter":      func(f *federation) { f.chain.Charter[2] ^= 1 },
+		"a self-certified key": func(f *federation) { f.key = thief; f.rotate(thief) },
+		"another signer": func(f *federation) {
+			f.key = thief
+			f.files[keyChainName(thief.public())] = f.chain.File().Data
+		},
+	} {
+		f := newFederation()
+		forge(f)
+		f.state(10)
+		if _, err := Check(f.files, Query{Federation: f.id}); !errors.Is(err, ErrInvalid) {
+			t.Errorf("a statement that rests on %s: %v, want ErrInvalid", name, err)
+		}
+	}
+}
+
+func TestKnownKeyProtectsAgainstFormerMembers(t *testing.T) {
+	honest, former := newFederation(), newFederation()
+	honest.rotate(newKey("second"))
+	known := honest.key.public()
+	honest.rotate(newKey("third"))
+	honest.state(10)
+	former.rotate(newKey("thief"))
+	former.state(10)
+	query := Query{Federation: honest.id, KnownKey: known}
+	if _, err := Check(honest.files, query); err != nil {
+		t.Errorf("a statement by the known key's successor: %v", err)
+	}
+	if _, err := Check(former.files, query); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a statement by a false successor of the first key: %v, want ErrInvalid", err)
+	}
+}
+
+func TestStatementListsEachUTXOOnceAndConsistently(t *testing.T) {
+	good := Entry{Value: 1000, Script: poolKey.script(), Height: 1, State: Carry, Index: Hash{1}}
+	for name, change := range map[string]func([]Entry){
+		"the same outpoint":  func(e []Entry) { e[1].OutPoint.Index = 0 },
+		"too much money":     func(e []Entry) { e[1].Value = bitcoin.MaxMoney },
+		"another script":     func(e []Entry) { e[1].Script = miner(0).Script() },
+		"no table":           func(e []Entry) { e[1].Index = Hash{} },
+		"an undecided table": func(e []Entry) { e[1].State = Undecided },
+		"an unknown state":   func(e []Entry) { e[1].State = 9 },
+	} {
+		s := Statement{Entries: slices.Repeat([]Entry{good}, 2)}
+		s.Entries[1].OutPoint.Index = 1
+		must(DecodeStatement(s.Files()[0].Data))
+		change(s.Entries)
+		if _, err := DecodeStatement(s.Files()[0].Data); !errors.Is(err, ErrInvalid) {
+			t.Errorf("a second entry with %s: %v, want ErrInvalid", name, err)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package pool
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/pooltest"
+)
+
+// rewardOf returns the reward of a coinbase that pays the pool in output 0, and then some accounts directly.
+func rewardOf(hub bitcoin.Sat, direct ...Account) Reward {
+	r := Reward{Network: bitcoin.Regtest, Height: 1}
+	r.Outputs = append(r.Outputs, wire.NewTxOut(int64(hub), poolKey.script()))
+	for _, a := range direct {
+		r.Outputs = append(r.Outputs, wire.NewTxOut(int64(a.Amount), a.ID.Script()))
+	}
+	r.Outputs = append(r.Outputs, wire.NewTxOut(0, []byte{0x6a})) // like the witness commitment
+	return r
+}
+
+func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
+	var cases []struct {
+		Function, Case    string
+		Arguments, Result json.RawMessage
+	}
+	decode := func(raw []byte, into any) {
+		if err := json.Unmarshal(raw, into); err != nil {
+			t.Fatal(err)
+		}
+	}
+	decode(pooltest.File(t, "vectors.json"), &cases)
+	id := func(hex any) AccountID { return ScriptAccount([]byte(pooltest.Script(t, hex.(string)))) }
+	checked := 0
+	for _, c := range cases {
+		if c.Function != "credits" {
+			continue
+		}
+		var in struct {
+			Outputs, Fees [][2]any
+			Hub           string
+			Weights       map[string]uint64
+		}
+		var result map[string]bitcoin.Sat
+		decode(c.Arguments, &in)
+		decode(c.Result, &result)
+		shares := Shares{Weights: map[string]uint64{}, Fees: map[string]bitcoin.Sat{}}
+		for script, weight := range in.Weights {
+			shares.Weights[address(id(script))] = weight
+		}
+		for _, fee := range in.Fees {
+			shares.Fees[address(id(fee[1]))] = bitcoin.Sat(fee[0].(float64))
+		}
+		r := Reward{Network: bitcoin.Regtest}
+		for _, out := range in.Outputs {
+			r.Outputs = append(r.Outputs, wire.NewTxOut(int64(out[0].(float64)), id(out[1]).Script()))
+		}
+		var got, want Table
+		for i, out := range r.Outputs {
+			if r.Index = uint32(i); ScriptAccount(out.PkScript) == id(in.Hub) {
+				table, err := r.Credit(shares)
+				if mismatch, ok := errors.AsType[*MismatchError](err); ok {
+					table = mismatch.Table // The vectors are about the split, and some of their coinbases cheat.
+				} else if err != nil {
+					t.Fatalf("%s: %v", c.Case, err)
+				}
+				got = Join(got, table)
+			}
+		}
+		for script, amount := range result {
+			want = Join(want, Table{{ID: id(script), Amount: amount}})
+		}
+		if checked++; !slices.Equal(got, want) {
+			t.Errorf("%s: credits = %v, want %v", c.Case, got, want)
+		}
+	}
+	if checked < 8 {
+		t.Errorf("checked %d vectors, want at least 8", checked)
+	}
+}
+
+func TestApportionIsExactAndBreaksTiesByOrder(t *testing.T) {
+	for _, c := range []struct {
+		amount  bitcoin.Sat
+		weights []uint64
+		want    []bitcoin.Sat
+	}{
+		{11, []uint64{1, 1, 1}, []bitcoin.Sat{4, 4, 3}},
+		{10, []uint64{0, 1, 2}, []bitcoin.Sat{0, 3, 7}},
+		{bitcoin.MaxMoney, []uint64{math.MaxInt64 - 1, 1}, []bitcoin.Sat{bitcoin.MaxMoney, 0}},
+	} {
+		if got := apportion(c.amount, c.weights); !slices.Equal(got, c.want) {
+			t.Errorf("apportion(%d, %v) = %v, want %v", c.amount, c.weights, got, c.want)
+		}
+	}
+}
+
+func TestWorkersAndTyposDoNotGiveTheirCreditToOtherMiners(t *testing.T) {
+	weights := map[string]uint64{address(miner(0)): 2, "bcrt1qtypo.rig1": 1, "bcrt1qtypo.rig2": 1}
+	for i := 1; i < 9; i++ {
+		weights[address(miner(i))+".rig1"], weights[address(miner(i))+".rig2"] = 1, 1
+	}
+	got := must(rewardOf(50e8).Credit(Shares{Weights: weights}))
+	want := Join(tableOf(9, each(5e8)), Table{{named("bcrt1qtypo"), 5e8, 1}})
+	if !slices.Equal(got, want) || got.WithoutAddress() != 5e8 {
+		t.Errorf("ten miners with equal work are credited %v, want 5 BTC each", got)
+	}
+}
+
+func TestPoolFeeThatIsNotNamedIsNotTakenFromTheSmallMiners(t *testing.T) {
+	large, small, operator := miner(0), miner(1), miner(2)
+	r := rewardOf(9_800_000, Account{ID: large, Amount: 88_200_000}, Account{ID: operator, Amount: 2_000_000})
+	shares := Shares{Weights: map[string]uint64{address(large): 9, address(small): 1}}
+	table, err := r.Credit(shares)
+	mismatch, _ := errors.AsType[*MismatchError](err)
+	if table != nil || mismatch == nil || mismatch.Account != address(operator) || mismatch.Total != 3_800_000 {
+		t.Fatalf("Credit with an unnamed fee = %v, %v; want a mismatch of 3,800,000 sat that names it", table, err)
+	}
+	shares.Fees = map[string]bitcoin.Sat{address(operator): 2_000_000}
+	if got, want := must(r.Credit(shares)), (Table{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
+		t.Errorf("Credit with the fee named = %v, want %v", got, want)
+	}
+}
+
+func TestCoinbaseMayDifferFromTheWeightsByOneThousandth(t *testing.T) {
+	shares := Shares{Weights: map[string]uint64{address(miner(0)): 1, address(miner(1)): 1}}
+	for extra, allowed := range map[bitcoin.Sat]bool{1000: true, -1000: true, 1001: false, -1001: false} {
+		_, err := rewardOf(500_000-extra, Account{ID: miner(0), Amount: 500_000 + extra}).Credit(shares)
+		if (err == nil) != allowed {
+			t.Errorf("a direct payment that is off by %d of 1,000,000 sat: %v, want allowed = %t", extra, err, allowed)
+		}
+	}
+}
+
+func TestCutAndCreditsThatThePoolComputed(t *testing.T) {
+	r := rewardOf(10_000)
+	r.Cut = Cut{BasisPoints: 250, Script: miner(9).Script()}
+	got := must(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 8000, address(miner(1)): 2000}}))
+	want := NewTable([]Account{{miner(0), 7800, 1}, {miner(1), 1950, 1}, {miner(9), 250, 1}})
+	if !slices.Equal(got, want) {
+		t.Errorf("credits with a cut of 2.5 %% = %v, want %v", got, want)
+	}
+}
+
+func TestUnusableSharesAreRefused(t *testing.T) {
+	one := map[string]uint64{"a": 1}
+	for name, shares := range map[string]Shares{
+		"no weights":             {},
+		"weights of 0":           {Weights: map[string]uint64{"a": 0}},
+		"weights that overflow":  {Weights: map[string]uint64{"a": math.MaxInt64, "b": 1}},
+		"a fee that is not paid": {Weights: one, Fees: map[string]bitcoin.Sat{address(miner(0)): 1}},
+		"a negative fee":         {Weights: one, Fees: map[string]bitcoin.Sat{address(miner(0)): -1}},
+		"a fee without address":  {Weights: one, Fees: map[string]bitcoin.Sat{"pool": 0}},
+		"credits of another sum": {Credits: one},
+	} {
+		if _, err := rewardOf(10_000).Credit(shares); !errors.Is(err, ErrShares) {
+			t.Errorf("shares with %s: %v, want ErrShares", name, err)
+		}
+	}
+}
+
+// manyMiners returns the shares of 100,000 miners, of which one in every taproot has a Taproot address.
+func manyMiners(taproot int) Shares {
+	weights := make(map[string]uint64)
+	for i := 0; len(weights) < 100_000; i++ {
+		script := miner(i).Script()
+		if len(weights)%taproot == 0 {
+			x := sha256.Sum256(fmt.Append(nil, i))
+			script = append([]byte{0x51, 32}, x[:]...)
+		}
+		if _, err := bitcoin.TypeOf(script); err == nil {
+			weights[address(ScriptAccount(script))+".rig"] = 1_000_000_000 / uint64(100+len(weights))
+		}
+	}
+	return Shares{Weights: weights}
+}
+
+func BenchmarkCredit100000Miners(b *testing.B) {
+	for name, taproot := range map[string]int{"mixed": 5, "taproot": 1} {
+		b.Run(name, func(b *testing.B) {
+			shares := manyMiners(taproot)
+			for b.Loop() {
+				must(rewardOf(312_500_000).Credit(shares)).Chunks()
+			}
+		})
+	}
+}
+
+func BenchmarkWillAndFilesOf100000Miners(b *testing.B) {
+	u := utxoOf(1, tableOf(100_000, func(i int) bitcoin.Sat { return 1000 + 100_000_000/bitcoin.Sat(100+i) }))
+	for b.Loop() {
+		will := must(NewWill(u, DefaultTerms()))
+		TableFiles(u.Table, will)
+		must(will.Files(make([][64]byte, len(will.Txs))))
+	}
+}

@@ -1,0 +1,75 @@
+package pool
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// FuzzFiles gives any bytes to every decoder. What a decoder accepts must be written again as the same bytes.
+func FuzzFiles(f *testing.F) {
+	fed, store := newFederation(), folder{}
+	fed.rotate(newKey("second"))
+	u := utxoOf(1, tableOf(2, each(15_000)))
+	fed.state(10, fed.add(f, u, Carry, 9))
+	if err := poll(must(NewKeeper(fed.id, store)), fed.files); err != nil {
+		f.Fatal(err)
+	}
+	for _, data := range store {
+		f.Add(data)
+	}
+	f.Add(u.Table.Encode())
+	f.Add(fed.chain.Charter)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		same := func(what string, form func(*codec.Codec)) {
+			if again := codec.Write(form); !bytes.Equal(again, data) {
+				t.Errorf("%s is read from %x and written as %x", what, data, again)
+			}
+		}
+		if table, err := DecodeTable(data); err == nil {
+			same("a table", table.form)
+		}
+		if s, err := DecodeStatement(data); err == nil {
+			same("a statement", s.form)
+		}
+		if keys, err := DecodeKeyChain(data); err == nil {
+			same("a key chain", keys.form)
+			_, _ = keys.Verify(fed.id)
+		}
+		if x, err := decodeIndex(data, u.Value); err == nil {
+			same("an index", x.form)
+		}
+		if s, err := (index{{sum: u.Value}}).decodeShard(data, 0); err == nil {
+			same("a shard", s.form)
+		}
+		if p, err := decodePart(data); err == nil {
+			same("a part of a will", p.form)
+			ref := partRef{id: p.id(), spends: p.txs[0].TxIn[0].PreviousOutPoint, prevout: u.txOut(), maxLevel: 2}
+			must(ref.decode(data))
+			_ = ref.verify(p.txs[0])
+			var raw bytes.Buffer
+			if err := p.txs[0].Serialize(&raw); err != nil || !bytes.HasPrefix(data[3:], raw.Bytes()) {
+				t.Errorf("the part %x does not hold Bitcoin's serialisation %x (%v)", data, raw.Bytes(), err)
+			}
+		}
+		_, _, _ = readCharter(data)
+		_, _ = NewKeeper(fed.id, folder{keeperStateName: data})
+	})
+}
+
+// FuzzCredit credits a reward to any two names. Each satoshi must get an owner, in a table that can be stored.
+func FuzzCredit(f *testing.F) {
+	f.Add(address(miner(0))+".rig", "typo", uint64(3), uint64(1), uint32(1000), uint32(0))
+	f.Fuzz(func(t *testing.T, a, b string, weightA, weightB uint64, hub, direct uint32) {
+		r := rewardOf(bitcoin.Sat(hub), Account{ID: miner(0), Amount: bitcoin.Sat(direct)})
+		table, err := r.Credit(Shares{Weights: map[string]uint64{a: weightA, b: weightB}})
+		if err != nil {
+			return
+		}
+		if stored, err := DecodeTable(table.Chunks()...); err != nil || stored.Sum() != bitcoin.Sat(hub) {
+			t.Errorf("the table %v of %d sat is read back with %d sat (%v)", table, hub, stored.Sum(), err)
+		}
+	})
+}

@@ -1,0 +1,306 @@
+package pool
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// audit checks one transaction: it is standard, its tables add up, and each account's money is where it should be.
+func audit(t *testing.T, tx *Transaction, inputs ...UTXO) {
+	t.Helper()
+	var before []Table
+	after, fee := []Table{tx.Charges}, bitcoin.Sat(0)
+	for i, in := range inputs {
+		if tx.Tx.TxIn[i].PreviousOutPoint != in.OutPoint || bitcoin.Sat(tx.Prevouts[i].Value) != in.Value {
+			t.Fatalf("input %d is %v, want %v", i, tx.Tx.TxIn[i].PreviousOutPoint, in.OutPoint)
+		}
+		before, fee = append(before, in.Table), fee+in.Value
+	}
+	for i, out := range tx.Outputs {
+		value, script := bitcoin.Sat(tx.Tx.TxOut[i].Value), tx.Tx.TxOut[i].PkScript
+		if fee -= value; out.Kind == OutputAnchor {
+			continue
+		}
+		owner := ScriptAccount(poolKey.script())
+		if out.Kind == OutputPayee {
+			owner = out.Owners[0].ID
+		}
+		if err := out.Owners.Validate(); err != nil || out.Owners.Sum() != value || value < owner.dustLimit() {
+			t.Fatalf("output %d has %d sat and its table %d (%v), want the same and no dust", i, value,
+				out.Owners.Sum(), err)
+		}
+		if ScriptAccount(script) != owner {
+			t.Fatalf("output %d pays %x, want %x", i, script, owner.Script())
+		}
+		after = append(after, out.Owners)
+	}
+	if size := bitcoin.SignedWeight(tx.Tx).VBytes(); fee != tx.Fee || size > 9000 {
+		t.Fatalf("the transaction pays %d sat for %d vB, want %d sat and at most 9,000 vB", fee, size, tx.Fee)
+	}
+	if !sameAmounts(Join(after...), Join(before...)) {
+		t.Fatalf("outputs and charges are %v, want the inputs' balances %v", Join(after...), Join(before...))
+	}
+}
+
+func sameAmounts(a, b Table) bool {
+	return slices.EqualFunc(a, b, func(x, y Account) bool { return x.ID == y.ID && x.Amount == y.Amount })
+}
+
+// pay builds and audits a payment.
+func pay(t *testing.T, p *Payment, fee bitcoin.Sat) *Transaction {
+	t.Helper()
+	tx, err := p.Build(3, fee)
+	if err != nil {
+		t.Fatal(err)
+	}
+	audit(t, tx, p.inputs...)
+	if got := bitcoin.SignedWeight(tx.Tx); got != p.Weight() {
+		t.Fatalf("the transaction weighs %d, but Weight said %d", got, p.Weight())
+	}
+	return tx
+}
+
+func plan(t *testing.T, satPerVByte int64, inputs ...UTXO) *Payday {
+	t.Helper()
+	p, err := PlanPayday(inputs, bitcoin.PerVByte(satPerVByte), 10, testTerms)
+	if err != nil {
+		t.Fatalf("PlanPayday at %d sat/vB: %v", satPerVByte, err)
+	}
+	return p
+}
+
+// TestEverySatoshiKeepsItsOwnerThroughRandomHistories mixes rewards, paydays, renewals and wills at random fees. For
+// each account, credits must equal its balance, its payments and its own fees.
+func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range rounds(12, 400) {
+		random := rand.New(rand.NewPCG(uint64(seed), 0))
+		var waiting, pages []UTXO
+		var credited, gone Table
+		book := func(tx *Transaction) {
+			gone = Join(gone, tx.Charges)
+			for i, out := range tx.Outputs {
+				switch out.Kind {
+				case OutputPayee:
+					gone = Join(gone, out.Owners)
+				case OutputPage:
+					pages = append(pages, tx.UTXO(i))
+				case OutputCarry, OutputRenewed, OutputBranch:
+					waiting = append(waiting, tx.UTXO(i))
+				case OutputAnchor:
+				}
+			}
+		}
+		anyFee := func(p *Payment) bitcoin.Sat {
+			return min(p.Budget(), bitcoin.Sat(random.Int64N(int64(2*p.Budget()+1))))
+		}
+		for step := range 25 {
+			switch action := random.IntN(6); {
+			case action < 2 || len(waiting) == 0:
+				table := Join(randomTable(random, 600), Table{{miner(0), 400, 1}})
+				waiting, credited = append(waiting, utxoOf(step, table)), Join(credited, table)
+			case action == 2:
+				rate := bitcoin.LowestFeeRate << random.IntN(8)
+				p, err := PlanPayday(waiting, rate, bitcoin.Height(random.IntN(2000)), testTerms)
+				if errors.Is(err, ErrNoPayees) || errors.Is(err, ErrOverhead) {
+					continue
+				}
+				fanOut := must(p, err).FanOut(poolKey.script())
+				tx := pay(t, fanOut, anyFee(fanOut))
+				if last := tx.Outputs[len(tx.Outputs)-1]; p.Carry != nil && !slices.Equal(last.Owners, p.Carry) {
+					t.Fatalf("seed %d: the carry is %v after the fan-out, want %v", seed, last.Owners, p.Carry)
+				}
+				waiting = nil
+				book(tx)
+				seen["payday"]++
+			case action == 3:
+				renewal := must(Renew(waiting[0], poolKey.script()))
+				waiting = waiting[1:]
+				book(pay(t, renewal, anyFee(renewal)))
+				seen["renewal"]++
+			case action == 4:
+				if will, err := NewWill(waiting[0], testTerms); !errors.Is(err, ErrNoWill) {
+					auditWill(t, must(will, err), waiting[0])
+					waiting = waiting[1:]
+					book(will.Transaction(0))
+					seen["trunk"]++
+				}
+			case len(pages) > 0:
+				page := pages[0]
+				pages = pages[1:]
+				if will, err := NewPageWill(page, testTerms); err == nil && random.IntN(2) == 0 {
+					auditWill(t, will, page)
+					book(will.Transaction(random.IntN(len(will.Txs))))
+					seen["rung"]++
+				} else {
+					payment := must(PayPage(page))
+					book(pay(t, payment, anyFee(payment)))
+					seen["page"]++
+				}
+			}
+			all := gone
+			for _, u := range slices.Concat(waiting, pages) {
+				all = Join(all, u.Table)
+			}
+			if !sameAmounts(all, credited) {
+				t.Fatalf("seed %d, step %d: balances, payments and fees differ from the credits", seed, step)
+			}
+		}
+	}
+	if len(seen) != 5 {
+		t.Errorf("the histories held %v, want all five kinds of transactions", seen)
+	}
+}
+
+func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T) {
+	// Miners 0 to 3 have the least that is payable for their type of address, and miner 4 has most of the money.
+	table := tableOf(5, func(i int) bitcoin.Sat { return []bitcoin.Sat{441, 495, 819, 810, 93_7500_0000}[i] })
+	p := must(RebuildPayday([]UTXO{utxoOf(1, table)}, table))
+	fanOut := p.FanOut(poolKey.script())
+	page := must(PayPage(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
+	for _, fee := range []bitcoin.Sat{0, 300, 600, 30_000, page.Budget()} {
+		tx := pay(t, page, fee)
+		if len(tx.Outputs) != len(table) {
+			t.Fatalf("with a fee of %d sat the page has %d payees, want %d", fee, len(tx.Outputs), len(table))
+		}
+		for i, out := range tx.Outputs {
+			if got, had := out.Owners[0].Amount, table[i].Amount; 10*got < 7*had {
+				t.Errorf("with a fee of %d sat a payee gets %d of %d sat, want at least 70 %%", fee, got, had)
+			}
+		}
+	}
+	for _, payment := range []*Payment{fanOut, page} {
+		for _, fee := range []bitcoin.Sat{-1, payment.Budget() + 1} {
+			if _, err := payment.Build(3, fee); !errors.Is(err, ErrBudget) {
+				t.Errorf("Build with a fee of %d sat: %v, want ErrBudget", fee, err)
+			}
+		}
+	}
+}
+
+func TestPayeePaysForItsOwnOutputUpToOnePercent(t *testing.T) {
+	small, large := Account{miner(0), 10_000, 1}, Account{miner(4), 990_000, 1} // 31 vB each, of 131 vB
+	page := must(PayPage(utxoOf(1, NewTable([]Account{small, large}))))
+	for rate, want := range map[bitcoin.Sat]bitcoin.Sat{2: 62 + 1, 100: 100 + 99} {
+		if got := pay(t, page, 131*rate).Charges.Find(small.ID).Amount; got != want {
+			t.Errorf("at %d sat/vB the small payee pays %d sat, want %d", rate, got, want)
+		}
+	}
+}
+
+func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
+	miners := tableOf(rounds(2000, 20_000), each(2500))
+	accounts := make([]Account, rounds(21_000, 111_550))
+	for i := range accounts {
+		accounts[i] = Account{miner(1_000_000 + i), 5000, 1}
+	}
+	donation := NewTable(accounts)
+	p := plan(t, 1, utxoOf(1, miners), utxoOf(2, donation))
+	if len(p.Pages) != 100 || len(p.Payees()) != MaxPaydayPayees {
+		t.Errorf("the payday has %d payees in %d pages, want 20,000 in 100", len(p.Payees()), len(p.Pages))
+	}
+	fanOut := p.FanOut(poolKey.script())
+	carry := pay(t, fanOut, fanOut.Budget()).UTXO(len(p.Pages)).Table
+	for _, a := range miners {
+		if got := carry.Find(a.ID); got != a {
+			t.Fatalf("after the payday a waiting miner has %v, want %v", got, a)
+		}
+	}
+}
+
+func TestLargestPaydayFitsATRUCTransaction(t *testing.T) {
+	inputs := []UTXO{utxoOf(0, tableOf(MaxPaydayPayees+1, func(i int) bitcoin.Sat { return bitcoin.Sat(9000 + i) }))}
+	for len(inputs) < MaxPaydayInputs {
+		inputs = append(inputs, utxoOf(len(inputs), Table{{named("typo"), 1000, 1}}))
+	}
+	p := plan(t, 1, inputs...)
+	pay(t, p.FanOut(poolKey.script()), 10_000)
+	if len(p.Carry) != 2 || p.Carry[0].ID != miner(0) || p.Pages[0].Find(miner(MaxPaydayPayees)).Amount == 0 {
+		t.Errorf("the carry is %v, want the smallest miner and the name, and the largest miner on page 0", p.Carry)
+	}
+}
+
+func TestPaydayThreshold(t *testing.T) {
+	rich := Account{miner(4), 1e8, 5000}
+	for _, c := range []struct {
+		account Account // its output costs 62 sat
+		paid    bool
+	}{
+		{Account{miner(0), 6200, 5000}, true},
+		{Account{miner(0), 6199, 5000}, false},
+		{Account{miner(0), 620, 4001}, false},
+		{Account{miner(0), 620, 4000}, true},
+		{Account{miner(0), 619, 4000}, false},
+		{Account{named("typo"), 1e8, 1}, false},
+	} {
+		inputs := []UTXO{utxoOf(1, NewTable([]Account{rich, c.account}))}
+		p := must(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms))
+		if paid := p.Payees().Find(c.account.ID).Amount > 0; paid != c.paid {
+			t.Errorf("%v at height 5000 and 2 sat/vB: paid = %t, want %t", c.account, paid, c.paid)
+		}
+	}
+}
+
+func TestSmallestPayeeWaitsIfTheCarryWouldBeDust(t *testing.T) {
+	table := tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{1e6, 1e4, 329}[i] })
+	if p := plan(t, 1, utxoOf(1, table)); p.Carry.Sum() != 10_329 {
+		t.Errorf("the carry has %d sat, want 10,329", p.Carry.Sum())
+	}
+}
+
+func TestNoPaydaySaysWhy(t *testing.T) {
+	for amount, want := range map[bitcoin.Sat]error{3000: ErrNoPayees, 17_899: ErrOverhead, 17_900: nil} {
+		_, err := PlanPayday([]UTXO{utxoOf(1, tableOf(1, each(amount)))}, bitcoin.MinFeeRate, 10, testTerms)
+		if !errors.Is(err, want) {
+			t.Errorf("a payday for one balance of %d sat: %v, want %v", amount, err, want)
+		}
+	}
+	wrong := utxoOf(1, tableOf(1, each(1e6)))
+	wrong.Value++
+	_, planErr := PlanPayday([]UTXO{wrong}, bitcoin.MinFeeRate, 10, testTerms)
+	_, pageErr := PayPage(wrong)
+	_, renewErr := Renew(wrong, poolKey.script())
+	_, willErr := NewWill(wrong, testTerms)
+	for i, err := range []error{planErr, pageErr, renewErr, willErr} {
+		if !errors.Is(err, ErrTable) {
+			t.Errorf("function %d with a table that does not add up: %v, want ErrTable", i, err)
+		}
+	}
+}
+
+func TestRebuiltPaydayPaysNobodyNew(t *testing.T) {
+	first := utxoOf(1, tableOf(2, each(1e6)))
+	second := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{1e6, 100, 2000}[i] }))
+	third := utxoOf(3, Table{{miner(2), 1000, 1}})
+	p := plan(t, 1, first, second, third)
+	if again := must(RebuildPayday(p.Inputs, p.Payees())); fmt.Sprint(again) != fmt.Sprint(p) {
+		t.Errorf("with the same inputs the payday is %v, want %v", again, p)
+	}
+	rebuilt := must(RebuildPayday([]UTXO{second, third}, p.Payees()))
+	pay(t, rebuilt.FanOut(poolKey.script()), 500)
+	if got, want := rebuilt.Payees(), tableOf(1, each(1e6)); !slices.Equal(got, want) {
+		t.Errorf("without the first input the payees are %v, want %v", got, want)
+	}
+	tx := pay(t, must(RebuildPayday([]UTXO{third}, p.Payees())).FanOut(poolKey.script()), 50)
+	if len(tx.Outputs) != 1 || tx.Outputs[0].Kind != OutputRenewed {
+		t.Errorf("without payees the fan-out has the outputs %v, want a renewal", tx.Outputs)
+	}
+}
+
+func TestRenewalOfAnUndecidedUTXO(t *testing.T) {
+	u := utxoOf(1, nil)
+	u.Value = 11_100
+	renewal := must(Renew(u, newKey("next").script()))
+	tx := must(renewal.Build(3, renewal.Budget()))
+	if got := tx.UTXO(0); got.Value != 11_100-555 || got.Table != nil || tx.Charges != nil {
+		t.Errorf("the renewed UTXO is %+v, want 5 %% less and no table", got)
+	}
+	if !WorthRenewing(11_100, bitcoin.MinFeeRate) || WorthRenewing(11_099, bitcoin.MinFeeRate) {
+		t.Error("at 1 sat/vB a renewal of 111 vB should begin at exactly 11,100 sat")
+	}
+}

@@ -1,0 +1,139 @@
+package pool
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// auditWill audits each transaction of a will, and checks that each payable account is on exactly one page.
+func auditWill(t *testing.T, w *Will, u UTXO) {
+	t.Helper()
+	outputs := map[wire.OutPoint]UTXO{u.OutPoint: u}
+	pages := map[wire.OutPoint]Table{}
+	for i, summary := range w.Txs {
+		tx, in := w.Transaction(i), outputs[summary.Spends]
+		audit(t, tx, in)
+		anchor := tx.Tx.TxOut[len(tx.Tx.TxOut)-1]
+		if tx.Tx.Version != 3 || anchor.Value != 240 || string(anchor.PkScript) != "\x51\x02\x4e\x73" {
+			t.Fatalf("transaction %d has version %d and ends with %v, want 3 and an anchor", i, tx.Tx.Version, anchor)
+		}
+		if tx.Tx.TxHash() != summary.ID || must(tx.Sighashes())[0] != summary.Sighash || tx.Fee != summary.Fee {
+			t.Fatalf("transaction %d differs from its summary", i)
+		}
+		if floor := bitcoin.MinFeeRate.Fee(bitcoin.SignedWeight(tx.Tx)); tx.Fee < floor {
+			t.Fatalf("transaction %d pays %d sat, want at least %d", i, tx.Fee, floor)
+		}
+		if tx.Outputs[0].Kind == OutputPayee {
+			if pages[in.OutPoint] = in.Table; len(tx.Outputs) != len(in.Table)+1 || 4*tx.Charges.Sum() > in.Value {
+				t.Fatalf("rung %d leaves out a payee, or costs more than a quarter of its page", i)
+			}
+			continue
+		}
+		for j := range tx.Outputs {
+			at := wire.OutPoint{Hash: summary.ID, Index: uint32(j)}
+			outputs[at] = tx.utxo(at)
+		}
+	}
+	var payees []Account
+	for _, page := range pages {
+		payees = append(payees, page...)
+	}
+	paid := NewTable(payees)
+	for _, a := range u.Table {
+		if len(paid) != len(payees) || a.Payable() && paid.Find(a.ID).Amount == 0 {
+			t.Fatalf("an account is on two pages, or the payable account %v is on none", a)
+		}
+	}
+}
+
+func TestLadderOpensStepByStepAsFarAsItsBudgetAllows(t *testing.T) {
+	type rung struct {
+		lock uint16
+		rate int64
+	}
+	ladder := func(w *Will, from int) (rungs []rung) {
+		for i := from; i < len(w.Txs); i++ {
+			size := bitcoin.SignedWeight(w.Transaction(i).Tx).VBytes()
+			rungs = append(rungs, rung{w.Txs[i].Lock, int64(w.Txs[i].Fee) / size})
+		}
+		return rungs
+	}
+	rich, poor := utxoOf(1, tableOf(200, each(1e6))), utxoOf(2, tableOf(200, each(3000)))
+	want := []rung{{4032, 100}, {0, 1}, {1008, 4}, {2016, 16}, {3024, 64}, {4032, 256}}
+	if got := ladder(must(NewWill(rich, DefaultTerms())), 0); !slices.Equal(got, want) {
+		t.Errorf("the will of a reward has the locks and rates %v, want %v", got, want)
+	}
+	want = []rung{{4032, 1}, {5040, 4}, {6048, 16}}
+	if got := ladder(must(NewPageWill(poor, DefaultTerms())), 0); !slices.Equal(got, want) {
+		t.Errorf("the will of a small page has the locks and rates %v, want %v", got, want)
+	}
+}
+
+func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
+	for _, c := range []struct {
+		payable, rest, fee bitcoin.Sat
+		outputs            int
+	}{
+		{101_240, 330, 1000, 3},
+		{101_240, 329, 1000 + 329, 2}, // The rest is dust.
+		{12_764, 1, 124 + 1, 2},
+	} {
+		u := utxoOf(1, Table{{miner(0), c.payable, 1}, {named("typo"), c.rest, 1}})
+		will := must(NewWill(u, testTerms))
+		auditWill(t, will, u)
+		trunk := will.Transaction(0)
+		if trunk.Fee != c.fee || len(trunk.Outputs) != c.outputs || will.Covered() != c.payable {
+			t.Errorf("%+v: the trunk pays %d sat and has %d outputs", c, trunk.Fee, len(trunk.Outputs))
+		}
+		if c.outputs == 3 && trunk.UTXO(1).Value != c.rest {
+			t.Errorf("%+v: the carry has %d sat, want all of the rest", c, trunk.UTXO(1).Value)
+		}
+	}
+	for _, table := range []Table{{{miner(0), 12_763, 1}}, {{named("typo"), 1e8, 1}}, tableOf(1000, each(440))} {
+		if _, err := NewWill(utxoOf(1, table), testTerms); !errors.Is(err, ErrNoWill) {
+			t.Errorf("the will of %d accounts with %d sat: %v, want ErrNoWill", len(table), table.Sum(), err)
+		}
+	}
+}
+
+func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
+	const n = PageSize*PageSize + 1
+	u := utxoOf(1, tableOf(n, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 }))
+	if will := must(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {
+		t.Fatalf("the trunk has level %d and %d children, want two branches", will.root.level, len(will.root.children))
+	} else if *full {
+		auditWill(t, will, u)
+	}
+	f, l := newFederation(), newLedger(10, u)
+	f.state(10, f.add(t, u, Carry, 10))
+	k := must(NewKeeper(f.id, folder{}))
+	mustPoll(t, k, f.files)
+	l.tip += bitcoin.Height(testTerms.WillDelay)
+	for _, want := range []int{1, 2, PageSize + 1, 0} {
+		txs := due(t, k, l, 1)
+		if len(txs) != want {
+			t.Fatalf("at height %d the keeper sends %d transactions, want %d", l.tip, len(txs), want)
+		}
+		l.mine(t, txs...)
+	}
+	balances := l.balances()
+	for _, i := range []int{0, 1, 2, n - 1} {
+		got := checkMiner(t, f, miner(i), nil).UTXOs[0]
+		if paid := balances.Find(miner(i)).Amount; got.Will != Passed || got.Rungs[0] != paid {
+			t.Errorf("miner %d was paid %d sat, and its check says %+v", i, paid, got)
+		}
+	}
+}
+
+func TestTermsMustFitRelativeLockTimes(t *testing.T) {
+	for _, terms := range []Terms{{}, {WillDelay: 65_532, RungDelay: 1, IdleAfter: 1}} {
+		if _, err := NewPageWill(utxoOf(1, tableOf(1, each(1e6))), terms); err == nil {
+			t.Errorf("NewPageWill accepts the terms %+v", terms)
+		}
+	}
+}
