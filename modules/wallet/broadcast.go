@@ -32,7 +32,7 @@ type submission struct {
 // resend has the signed attempt sent to the node without waiting for a block.
 func (g *progress) resend() { g.sentAt = chainhash.Hash{} }
 
-// startBroadcast sends the newest signed attempt of each pending payment to the node, once for each tip.
+// startBroadcast sends the newest signed attempt of each pending payment to the node, once for each tip (W15).
 func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 	_, tip := r.module.chain.Tip()
 	isReady := len(unconfirmed) > 0 && r.cfg.Chain.Ready() == nil
@@ -43,7 +43,8 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 			g.resend()
 		case !r.isBroadcasting && len(batch) < maxSubmissions && p.State == Pending && g.signed >= 0 && g.sentAt != tip:
 			g.sentAt = tip
-			batch = append(batch, submission{payment: p.ID, txid: p.Attempts[g.signed].TxID, tx: r.assemble(p, g.signed)})
+			txid := p.Attempts[g.signed].TxID
+			batch = append(batch, submission{payment: p.ID, txid: txid, tx: r.assemble(p, g.signed)})
 		}
 	}
 	if len(batch) == 0 {

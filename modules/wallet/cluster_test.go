@@ -34,12 +34,18 @@ type order struct {
 	payee  string
 	amount bitcoin.Sat
 	exempt bool
+
+	// Decide sets request and voters.
+	request module.RequestID
+	voters  []module.MemberID
 }
 
 func (o *order) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.payee)
 	codec.Int(c, 8, &o.amount)
 	c.Bool(&o.exempt)
+	codec.Int(c, 8, &o.request)
+	codec.List(c, 1, &o.voters, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
 func orderOf(p wallet.Payment) (o order) {
@@ -54,6 +60,9 @@ type script struct {
 
 	// tamper changes each bump.
 	tamper func(t *toy, p wallet.Payment, bump *wallet.Attempt)
+
+	// memos replaces the description of a payment.
+	memos []wallet.Memo
 
 	// expectsSpends makes the owners explain every spend that is no attempt.
 	expectsSpends bool
@@ -96,6 +105,7 @@ func (t *toy) Decide(env module.Env, p module.Proposal) error {
 	if !codec.Read(p.Body, o.form) {
 		return wallet.ErrMalformed
 	}
+	o.request, o.voters = p.ID, p.Voters
 	quote, err := t.wallet.Quote()
 	if err != nil {
 		return err
@@ -154,9 +164,7 @@ func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.
 }
 
 func (t *toy) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	var o order
-	codec.Read(p.Newest().Note, o.form)
-	a, err := t.build(o, p.Newest().Inputs, quote)
+	a, err := t.build(orderOf(p), p.Newest().Inputs, quote)
 	if err == nil && t.script.tamper != nil {
 		t.script.tamper(t, p, &a)
 	}
@@ -174,8 +182,12 @@ func (*toy) Unconfirmed(env module.Env, p wallet.Payment) {
 }
 func (*toy) Ended(env module.Env, p wallet.Payment) { env.Emit(hook{"Ended", p.ID, p.State}) }
 
-func (*toy) Describe(p wallet.Payment) []wallet.Memo {
-	return []wallet.Memo{{Kind: "order", Reference: orderOf(p).payee}}
+func (t *toy) Describe(p wallet.Payment) []wallet.Memo {
+	if t.script.memos != nil {
+		return t.script.memos
+	}
+	o := orderOf(p)
+	return []wallet.Memo{{Kind: "order", Reference: o.payee, Request: o.request, Approvers: o.voters}}
 }
 
 func (t *toy) Spent(module.Env, *chain.Block, chain.Tx) (wallet.Explanation, bool) {
@@ -225,7 +237,8 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a, node := new(app), w.nodes[base.Index]
 		a.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis})
-		a.chainReactor = chain.NewReactor(a.chain, chain.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never})
+		own := chain.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
+		a.chainReactor = chain.NewReactor(a.chain, own)
 		a.wallet = wallet.New(base.Keys, a.chain)
 		a.reactor = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: a.chainReactor, Node: node})
 		a.shop = &toy{shop, bitcoin.Change, a.chain, a.wallet, &w.script}

@@ -24,8 +24,8 @@ const (
 )
 
 // Spendable returns the coins of an owner that a new attempt may spend and that are worth the fee of their input.
-// Coins at older keys come first, then larger coins. Its time grows with the number of the owner's coins, so call it
-// only when there is something to pay and the Revision has changed.
+// Coins at older keys come first, then larger coins (W3). Its time grows with the number of the owner's coins, so call
+// it only when there is something to pay and the Revision has changed.
 func (m *Module) Spendable(owner string) []chain.Output {
 	rate, _ := m.chain.FeeRate()
 	rank := make(map[[33]byte]int)

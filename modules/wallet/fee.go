@@ -19,8 +19,8 @@ var (
 	ErrAtLimit   = errors.New("wallet: the fee is at its limit")
 )
 
-// A Quote tells an owner what fee an attempt pays. The fee depends on the weight and may change which inputs the owner
-// needs, so the owner calls Fee while it builds the attempt.
+// A Quote tells an owner what fee an attempt pays (W13). The fee depends on the weight and may change which inputs the
+// owner needs, so the owner calls Fee while it builds the attempt.
 type Quote struct {
 	// Rate is the state's fee rate, and Max is its fee_max.
 	Rate, Max bitcoin.SatPerKWU

@@ -15,7 +15,7 @@ import (
 // dead, and operators must abandon the payment. That is never unsafe.
 const maxAncestry = 2048
 
-// A link says that a missing coin can return only if a certain transaction spends a certain output.
+// A link says that a missing coin can return only if a certain transaction spends a certain output (W8).
 type link struct {
 	outpoint wire.OutPoint
 	spender  chainhash.Hash
@@ -99,7 +99,7 @@ func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend
 	return spend{account: p.Owner, payment: p.ID, memos: memos, fee: mined.Fee(), isChange: mined.IsChange}
 }
 
-// finalize ends the payments of the block that has become FinalDepth deep.
+// finalize ends the payments of the block that has become FinalDepth deep (W7, W8).
 func (m *Module) finalize(env module.Env, height bitcoin.Height) {
 	for _, id := range slices.Clone(m.inBlock[height]) {
 		if p, _ := m.Payment(id); p.State == Confirmed {
@@ -131,7 +131,7 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 	m.owners[p.Owner].Ended(env, p)
 }
 
-// Disconnected undoes Connected, except that an unknown spend is not forgotten: its signatures still exist.
+// Disconnected undoes Connected, except that an unknown spend is not forgotten: its signatures still exist (W10).
 func (m observer) Disconnected(env module.Env, b *chain.Block) {
 	for _, id := range slices.Backward(slices.Clone(m.inBlock[b.Height])) {
 		was, _ := m.Payment(id)

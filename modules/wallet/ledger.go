@@ -30,7 +30,7 @@ const OutflowBlocks = 144
 const maxText = 255
 
 // An Entry is one movement of money in one account. Change is neither income nor spending, so a sweep has only a fee.
-// For each account, the sum of In - Out - Fee over all booked entries is the sum of its unspent outputs.
+// For each account, the sum of In - Out - Fee over all booked entries is the sum of its unspent outputs (W18).
 type Entry struct {
 	// ID is unique among the booked entries. It is the outpoint of a deposit, and "txid/account/n" for a spend.
 	ID string
@@ -111,7 +111,8 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 	}
 	var deposits, entries []Entry
 	for _, coin := range tx.Creates {
-		if slices.ContainsFunc(spends, func(s spend) bool { return s.account == coin.Owner && s.isChange(coin.Script) }) {
+		hasAsChange := func(s spend) bool { return s.account == coin.Owner && s.isChange(coin.Script) }
+		if slices.ContainsFunc(spends, hasAsChange) {
 			net[coin.Owner] -= coin.Value
 		} else if m.owners[coin.Owner] != nil {
 			deposits = append(deposits, deposit(coin, b.Time))
@@ -132,10 +133,11 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []Entry {
 	entries := make([]Entry, len(s.memos))
 	for i, memo := range s.memos {
+		approvers := memo.Approvers[:min(len(memo.Approvers), protocols.MaxMembers)]
 		e := Entry{
 			ID: fmt.Sprintf("%v/%s/%d", txid, s.account, i), TxID: txid, Height: b.Height, Time: b.Time,
 			Account: s.account, Kind: cut(memo.Kind), Payment: s.payment, Reference: cut(memo.Reference),
-			Request: memo.Request, Approvers: slices.Clone(memo.Approvers[:min(len(memo.Approvers), protocols.MaxMembers)]),
+			Request: memo.Request, Approvers: slices.Clone(approvers),
 		}
 		if i == 0 {
 			e.Fee = max(0, min(s.fee, net))

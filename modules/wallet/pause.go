@@ -31,13 +31,13 @@ var (
 // ErrReason is returned for a reason that is too long or not printable.
 var ErrReason = errors.New("wallet: invalid reason")
 
-// A Pause is a member's statement that it votes for no spend and signs none.
+// A Pause is a member's statement that it votes for no spend and signs none (W11).
 type Pause struct {
 	Member module.MemberID
 	Reason string
 }
 
-// An UnknownSpend is a transaction that spent coins although neither the wallet nor their owner expected it.
+// An UnknownSpend is a transaction that spent coins although neither the wallet nor their owner expected it (W10).
 type UnknownSpend struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height

@@ -21,10 +21,10 @@ type Action uint8
 
 const (
 	// Abandon declares an orphaned payment dead, so that its owner pays afresh. If the conflict input ever returns,
-	// both payments can confirm.
+	// both payments can confirm (W9).
 	Abandon Action = iota + 1
 
-	// Resume ends the pause that unknown spends have caused.
+	// Resume ends the pause that unknown spends have caused (W10).
 	Resume
 )
 

@@ -15,7 +15,7 @@ var (
 	ErrPayees = errors.New("wallet: a fee bump must keep the payees, and pay them no more")
 )
 
-// bump returns the attempt that a fee bump would add now.
+// bump returns the attempt that a fee bump would add now (W5).
 func (m *Module) bump(p Payment) (Attempt, error) {
 	newest := p.Newest()
 	switch {
@@ -74,7 +74,8 @@ func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 	return scripts, total
 }
 
-// rebuild returns the next attempt of a broken payment. Nodes have dropped the newest attempt, so the fee starts anew.
+// rebuild returns the next attempt of a broken payment (W6). Nodes have dropped the newest attempt, so the fee starts
+// anew.
 func (m *Module) rebuild(p Payment) (Attempt, error) {
 	if p.Newest().Fixed {
 		return Attempt{}, ErrFixed

@@ -42,7 +42,8 @@ func (p Payment) tasks() []module.SigningTask {
 			if in.Key == key {
 				// The only errors are an unknown sighash type and an index beyond the inputs.
 				sighash, _ := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, a.Tx, i, spent)
-				task.Items = append(task.Items, module.SigningItem{Message: sighash, Tweaks: in.Tweaks, XOnly: in.XOnly})
+				item := module.SigningItem{Message: sighash, Tweaks: in.Tweaks, XOnly: in.XOnly}
+				task.Items = append(task.Items, item)
 			}
 		}
 		return task
@@ -69,7 +70,7 @@ func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 }
 
 // Signing returns the tasks for the newest attempt of each pending payment, as far as this member lacks signatures.
-// How this member voted plays no part.
+// How this member voted plays no part (W4).
 func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
 	for _, p := range r.module.Unconfirmed("") {
 		g := r.progressOf(p)

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Reasons why a payment waits.
+// Reasons why a payment waits (W20).
 const (
 	WaitSignature    = "signature"         // the newest attempt, or a fee bump, waits for members that may sign
 	WaitUnconfirmed  = "unconfirmed"       // the attempt is signed, and no block has taken it
@@ -85,7 +85,7 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 			until += ": " + err.Error()
 		}
 	case Orphaned:
-		until = fmt.Sprintf("the coin %v returns, a conflict rules that out, or operators abandon the payment", p.Conflict)
+		until = fmt.Sprintf("%v returns, a conflict rules that out, or operators abandon the payment", p.Conflict)
 	case Conflicted:
 		until = fmt.Sprintf("block %d makes the conflict in block %d final", p.Height+FinalDepth-1, p.Height)
 	case Confirmed, Settled, Dead:

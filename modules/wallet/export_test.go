@@ -1,0 +1,23 @@
+package wallet
+
+import (
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// Bumping returns the quote for the fee bump of an attempt.
+func (q Quote) Bumping(fee bitcoin.Sat, weight bitcoin.Weight) Quote {
+	q.replacedFee, q.replacedWeight, q.isBump = fee, weight, true
+	return q
+}
+
+// BumpFinding encodes the finding for the bump of a payment with that number of attempts.
+func BumpFinding(id PaymentID, attempts int) []byte {
+	return codec.Write((&bumpFinding{id, attempts}).form)
+}
+
+// The codecs of the values in blobs.
+var (
+	EncodeAttempt, DecodeAttempt = encodeAttempt, decodeAttempt
+	EncodePayment, DecodePayment = encodePayment, decodePayment
+)

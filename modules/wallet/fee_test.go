@@ -1,0 +1,228 @@
+package wallet_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/moduletest"
+)
+
+// TestFeesFollowTheFormula checks rule W13 with figures that were worked out by hand.
+func TestFeesFollowTheFormula(t *testing.T) {
+	const none = bitcoin.MaxMoney
+	rate := bitcoin.PerVByte
+	first := func(r bitcoin.SatPerKWU) wallet.Quote { return wallet.Quote{Rate: r, Max: rate(100)} }
+	bump := func(r bitcoin.SatPerKWU, fee bitcoin.Sat) wallet.Quote { return first(r).Bumping(fee, 4*200) }
+	cases := []struct {
+		name         string
+		quote        wallet.Quote
+		size         bitcoin.Weight
+		budget, want bitcoin.Sat
+		limit        string
+	}{
+		{"first", first(rate(5)), 200, none, 1000, ""},
+		{"first within a budget", first(rate(5)), 200, 700, 700, ""},
+		{"first that nodes do not relay", first(rate(5)), 200, 19, 0, "the budget"},
+		{"bump by half", bump(rate(5), 1000), 200, none, 1500, ""},
+		{"bump to the market", bump(rate(50), 1000), 200, none, 10_000, ""},
+		{"bump by the increment", bump(rate(1), 200), 200, none, 400, ""},
+		{"bump below 1 sat/vB", bump(25, 20), 200, none, 40, ""},
+		{"bump with added inputs", bump(rate(5), 2000), 400, none, 4001, ""},
+		{"bump to the ceiling", bump(rate(5), 6000), 200, none, 7000, ""},
+		{"bump above the ceiling", bump(rate(5), 6801), 200, none, 0, "the ceiling"},
+		{"bump to fee_max", bump(rate(90), 18_000), 200, none, 20_000, ""},
+		{"bump above fee_max", bump(rate(90), 19_900), 200, none, 0, "fee_max"},
+		{"bump to the budget", bump(rate(5), 1000), 200, 1200, 1200, ""},
+		{"bump above the budget", bump(rate(5), 1000), 200, 1199, 0, "the budget"},
+	}
+	for _, c := range cases {
+		got, err := c.quote.Fee(4*c.size, c.budget)
+		isLimited := errors.Is(err, wallet.ErrAtLimit) && strings.Contains(err.Error(), c.limit)
+		if got != c.want || isLimited != (c.limit != "") {
+			t.Errorf("%s: the fee is %v with the error %v, want %v and the limit %q", c.name, got, err, c.want, c.limit)
+		}
+	}
+}
+
+// TestFeeStopsAtTheCeilingUntilTheMarketRises checks rules W5, W13 and W20: miners take nothing for a long time.
+func TestFeeStopsAtTheCeilingUntilTheMarketRises(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	w.idle(1)
+	w.wantAttempts("after one block", id, 1)
+	w.idle(1)
+	w.wantAttempts("after two blocks", id, 2)
+	w.idle(16)
+	a := w.payment(id).Newest()
+	if ceiling := bitcoin.Sat(2 * (2*a.Weight().VBytes() + 1000)); a.Fee() != ceiling {
+		t.Fatalf("after 18 blocks the fee is %v, want the ceiling of %v", a.Fee(), ceiling)
+	}
+	w.wantWait("at the ceiling", id, wallet.WaitAtLimit)
+
+	w.market.SetFeeRate(bitcoin.PerVByte(30))
+	w.idle(2)
+	w.wantWait("after the market has risen", id, wallet.WaitUnconfirmed)
+	w.mine(1)
+	w.wantPaid("alice", 300_000)
+}
+
+// TestEvictedPaymentsFollowTheMarket checks rules W5 and W15: a rush evicts two payments. Each is bumped by itself and
+// confirms during the rush, and neither pays much more than the market.
+func TestEvictedPaymentsFollowTheMarket(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000, 900_000)
+	ids := []wallet.PaymentID{w.pay("alice", 300_000), w.pay("bob", 200_000)}
+	w.market.SetFeeRate(bitcoin.PerVByte(60))
+	w.mine(1)
+	if status := w.status(w.Members[2], ids[0]); !errors.Is(status.Refusal, market.ErrBelowFloor) {
+		t.Errorf("the status shows the node's answer %v, want %v", status.Refusal, market.ErrBelowFloor)
+	}
+	w.mine(2)
+	for _, id := range ids {
+		w.wantState("three blocks into the rush", id, wallet.Confirmed)
+		if a := w.payment(id).Mined(); a.Fee() != bitcoin.PerVByte(60).Fee(a.Weight()) {
+			t.Errorf("payment %d has paid %v for %d vB, want 60 sat/vB", id, a.Fee(), a.Weight().VBytes())
+		}
+	}
+}
+
+// TestEvictedAttemptIsSentAgain checks rule W15: after each block, and when the node comes back.
+func TestEvictedAttemptIsSentAgain(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	txid := w.payment(id).Newest().TxID
+	w.market.Evict(txid)
+	w.idle(1)
+	if status := w.status(w.Members[1], id); !w.market.InMempool(txid) || status.Accepted != txid {
+		t.Fatalf("after a block the evicted attempt is not back; the status is %+v", status.Broadcast)
+	}
+	w.nodes[1].Down = true
+	w.sync()
+	w.market.Evict(txid)
+	w.nodes[1].Down = false
+	w.sync()
+	if !w.market.InMempool(txid) {
+		t.Error("a node that has restarted with an empty mempool did not get the attempt")
+	}
+}
+
+// TestPinnedPaymentIsOutbid checks rules W12 and W13: the payee attaches the worst possible child to every attempt.
+func TestPinnedPaymentIsOutbid(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("mallory", 300_000)
+	const rate = 20
+	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(rate), Floor: 250, Estimate: bitcoin.PerVByte(rate)})
+	blocks, refusals := 0, 0
+	for ; w.payment(id).State == wallet.Pending && blocks < 16; blocks++ {
+		// Only the first pin must succeed: a later attempt in the mempool pays too much to be pinned.
+		err := w.market.Pin(wire.OutPoint{Hash: w.market.Mempool()[0].TxHash()}, bitcoin.PerVByte(rate))
+		if err != nil && blocks == 0 {
+			t.Fatal(err)
+		}
+		w.mine(1)
+		if errors.Is(w.status(w.Members[0], id).Refusal, market.ErrReplacement) {
+			refusals++
+		}
+	}
+	w.wantPaid("mallory", 300_000)
+	a := w.payment(id).Mined()
+	if ceiling := bitcoin.Sat(rate * (2*a.Weight().VBytes() + 1000)); a.Fee() > ceiling || refusals == 0 {
+		t.Errorf("the payment paid %v after %d refusals, want at most %v and a pin that had an effect",
+			a.Fee(), refusals, ceiling)
+	}
+	t.Logf("confirmed after %d blocks for %v", blocks, a.Fee())
+}
+
+// TestPaymentsConfirmInAMovingMarket checks rules W5 and W18: payees pin every attempt in a market with spikes. Each
+// payee is paid once, and no fee exceeds the ceiling.
+func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
+	blocks := 60
+	if *full {
+		blocks = 2000
+	}
+	w := newWorldWith(t, moduletest.Config{Unchecked: *full}, false)
+	w.fund(shop, 5e8, 4e8, 3e8, 2e8, 1e8, 6e8, 7e8, 8e8, 9e8, 1e9)
+	forecast, began := market.NewForecast(1, 40), make(map[wallet.PaymentID]bitcoin.Height)
+	w.OnEvent = func(m *member, event module.Event) {
+		if added, ok := event.(wallet.AttemptAdded); ok {
+			rate, _ := m.App.chain.FeeRate()
+			if a := added.Payment.Newest(); a.Fee() > rate.Fee(2*a.Weight()+4000) {
+				t.Errorf("an attempt pays %v at a market rate of %v, which is above the ceiling", a.Fee(), rate)
+			}
+		}
+	}
+	var longest bitcoin.Height
+	for i := 0; i < blocks || len(w.wallet().Unconfirmed(shop)) > 0; i++ {
+		if i < blocks && i%4 == 0 {
+			began[w.pay(fmt.Sprint("payee", len(began)), 100_000)] = w.market.Height()
+		}
+		fees := forecast.Next()
+		w.market.SetFees(fees)
+		for _, p := range w.wallet().Unconfirmed(shop) {
+			if txid := p.Newest().TxID; w.market.InMempool(txid) {
+				_ = w.market.Pin(wire.OutPoint{Hash: txid}, fees.Clearing) // fails if the attempt pays enough
+			}
+			longest = max(longest, w.market.Height()+1-began[p.ID])
+		}
+		if longest > 40 {
+			t.Fatalf("after %d blocks a payment has waited for %d blocks, want at most 40", i, longest)
+		}
+		w.mine(1)
+	}
+	for i := range len(began) {
+		w.wantPaid(fmt.Sprint("payee", i), 100_000)
+	}
+	w.wantBalanced("at the end")
+	t.Logf("%d payments; the longest wait was %d blocks", len(began), longest)
+}
+
+// TestOneMemberNeitherForcesNorBlocksABump checks rule W14.
+func TestOneMemberNeitherForcesNorBlocksABump(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	if err := w.Find(wallet.Name, wallet.BumpFinding(id, 1)); !errors.Is(err, wallet.ErrNotDue) {
+		t.Errorf("a bump before it is due: %v, want %v", err, wallet.ErrNotDue)
+	}
+	w.Members[3].Muted = true
+	w.idle(2)
+	w.wantAttempts("with one silent member", id, 2)
+	w.Members[3].Muted = false
+
+	w.pause(w.Members[2], w.Members[3])
+	w.idle(4)
+	w.wantAttempts("with two paused members", id, 2)
+	if wait := w.wantWait("with two paused members", id, wallet.WaitUnconfirmed); len(wait.Members) != 2 {
+		t.Errorf("the wait names the members %v, want the two paused members", wait.Members)
+	}
+	if err := w.Find(wallet.Name, wallet.BumpFinding(id, 1)); !errors.Is(err, wallet.ErrStale) {
+		t.Errorf("the first bump again: %v, want %v", err, wallet.ErrStale)
+	}
+}
+
+// TestNoBumpWhileTheStateIsBehind checks rule W14: an old block says nothing about the newest attempt.
+func TestNoBumpWhileTheStateIsBehind(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	w.market.MineEmpty(2)
+	w.market.Mine(1)
+	w.nodes[2].Lag, w.nodes[3].Lag = 1, 1
+	w.sync()
+	w.wantAttempts("while two nodes are a block ahead of the state", id, 1)
+	w.wantWait("while two nodes are a block ahead of the state", id, wallet.WaitChainBehind)
+	w.nodes[2].Lag = 0
+	w.sync()
+	w.wantState("at the tip", id, wallet.Confirmed)
+}
