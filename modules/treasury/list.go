@@ -83,6 +83,7 @@ func (m *Module) enqueue(proposal module.Proposal, r *decodedRequest) {
 	p := &payout{
 		number: m.book.nextNumber(), reference: r.Reference, id: r.id, request: proposal.ID, author: proposal.Author,
 		amount: r.List.Total(), hasRest: r.List.Rest != nil, lastHeight: r.LastHeight, fixedRows: len(r.List.Payees),
+		approvers: proposal.Voters,
 	}
 	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
 	p.setQueued(r.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))

@@ -109,7 +109,10 @@ func TestPayoutToAnOwnAddressIsBookedBothWays(t *testing.T) {
 	w.mine(1)
 	out, in := w.ledger(treasury.KindPayout), w.ledger(wallet.KindDeposit)
 	if len(out) != 1 || out[0].Out != 70_000 || len(in) != 2 || in[1].In != 70_000 {
-		t.Errorf("the ledger has the payouts %+v and the deposits %+v, want 70000 sat in each", out, in)
+		t.Fatalf("the ledger has the payouts %+v and the deposits %+v, want 70000 sat in each", out, in)
+	}
+	if got, want := len(out[0].Approvers), w.Committee().Threshold(); got < want {
+		t.Errorf("the ledger names %d approvers of the payout, want at least %d", got, want)
 	}
 }
 

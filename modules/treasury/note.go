@@ -24,6 +24,9 @@ type note struct {
 
 	// request is the request that was decided for a sweep or a PSBT, and 0 otherwise.
 	request module.RequestID
+
+	// approvers are the voters of that request.
+	approvers []module.MemberID
 }
 
 // A share is the rows of one payout that an attempt pays.
@@ -45,6 +48,11 @@ func (n *note) form(c *codec.Codec) {
 	codec.Int(c, 4, &n.change)
 	c.Bool(&n.split)
 	codec.Number(c, &n.request)
+	formMembers(c, &n.approvers)
+}
+
+func formMembers(c *codec.Codec, members *[]module.MemberID) {
+	codec.List(c, 1, members, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
 // noteOf returns the note of an attempt that this module has made.

@@ -23,6 +23,9 @@ type payout struct {
 	hasRest    bool
 	lastHeight bitcoin.Height
 
+	// approvers are the voters of a list's request, for the ledger.
+	approvers []module.MemberID
+
 	// fixedRows is the number of rows that have an amount. The rest, if there is one, is the row after them.
 	fixedRows int
 
@@ -54,6 +57,7 @@ func (p *payout) form(c *codec.Codec) {
 	c.Fixed(p.id[:])
 	codec.Number(c, &p.request)
 	codec.Bytes(c, 1, &p.author)
+	formMembers(c, &p.approvers)
 	codec.Number(c, &p.amount)
 	codec.Number(c, &p.lastHeight)
 	codec.Int(c, 2, &p.fixedRows)

@@ -31,6 +31,7 @@ func (m *Module) preparePSBT(proposal module.Proposal, r *decodedRequest) (effec
 	p.id, p.request, p.author = r.id, proposal.ID, proposal.Author
 	p.amount, _ = measure(payeesOf(attempt))
 	n := note{shares: []share{{p.number, span{0, 1}, p.amount}}, change: m.nextChange, request: proposal.ID}
+	n.approvers = proposal.Voters
 	attempt.Note = codec.Write(n.form)
 
 	if replaces {

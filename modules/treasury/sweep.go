@@ -44,7 +44,7 @@ func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect,
 		return nil, err
 	}
 	return func(env module.Env) error {
-		attempt, err := m.firstAttempt(note{isSweep: true, request: p.ID}, coins)
+		attempt, err := m.firstAttempt(note{isSweep: true, request: p.ID, approvers: p.Voters}, coins)
 		if err == nil {
 			_, err = m.begin(env, attempt)
 		}
