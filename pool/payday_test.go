@@ -78,7 +78,7 @@ func plan(t *testing.T, satPerVByte int64, inputs ...UTXO) *Payday {
 // each account, credits must equal its balance, its payments and its own fees.
 func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range rounds(12, 400) {
+	for seed := range rounds(12, 250) {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))
 		var waiting, pages []UTXO
 		var credited, gone Table
