@@ -3,6 +3,7 @@ package approval
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -55,6 +56,9 @@ type Reactor struct {
 	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
 	reviews []*review
 
+	// consented holds the open requests that the operator has approved in this process.
+	consented map[module.RequestID]bool
+
 	// promised is the sum of review.promised.
 	promised bitcoin.Sat
 
@@ -94,7 +98,7 @@ type review struct {
 // NewReactor returns the policy of one member.
 func NewReactor(cfg ReactorConfig) *Reactor {
 	cfg.Limits = cfg.Limits.sorted()
-	return &Reactor{cfg: cfg, tickets: make(map[Ticket]*review)}
+	return &Reactor{cfg: cfg, consented: make(map[module.RequestID]bool), tickets: make(map[Ticket]*review)}
 }
 
 // AddQueue registers a module's queue with the daily limit. queued returns the sum that the module has decided to pay
@@ -113,6 +117,10 @@ func (r *Reactor) SetLimits(limits Limits) error {
 	r.cfg.Limits, r.changed = limits.sorted(), true
 	return nil
 }
+
+// Approve records the operator's approval of an open request, which a member without a validator waits for (V4). Unlike
+// the operator's vote, it overrides no limit, pause or validator. It is not stored, so a restart forgets it.
+func (r *Reactor) Approve(id module.RequestID) { r.consented[id], r.changed = true, true }
 
 // Check returns the limit that a spend exceeds on its own, or nil. It has no effect, so a member can try its own
 // request before it opens the request.
@@ -190,8 +198,8 @@ func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 		}
 	}
 	switch q := &v.validation; {
-	case !r.cfg.HasValidator && v.author != "":
-		return wait(WaitOperator, "the operator votes")
+	case !r.cfg.HasValidator && v.author != "" && !r.consented[v.id]:
+		return wait(WaitOperator, "the operator approves")
 	case !r.cfg.HasValidator || q.approved:
 		return module.Wait{}
 	case q.reason != "":
@@ -237,6 +245,7 @@ func (r *Reactor) promise(v *review, yes bool) {
 
 // forgetEnded drops the requests that have ended. A decided spend counts on as part of a queue or of the outflow.
 func (r *Reactor) forgetEnded(view module.View) {
+	maps.DeleteFunc(r.consented, func(id module.RequestID, _ bool) bool { return !view.IsOpen(id) })
 	r.reviews = slices.DeleteFunc(r.reviews, func(v *review) bool {
 		if view.IsOpen(v.id) {
 			return false

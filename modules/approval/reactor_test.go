@@ -383,3 +383,16 @@ func TestValidatorCannotChangeTheSpend(t *testing.T) {
 		t.Errorf("the validator's changes have reached the reactor's spend: %+v", spend)
 	}
 }
+
+// TestOperatorsApprovalOverridesNoLimit checks rule V4: two approved spends still share the daily limit.
+func TestOperatorsApprovalOverridesNoLimit(t *testing.T) {
+	w := newWorld(t, approval.Limits{Daily: 1000}, nil)
+	first, second := w.open("a", 700), w.open("b", 301)
+	for _, m := range w.Members {
+		m.App.Approve(first.ID)
+		m.App.Approve(second.ID)
+	}
+	w.Settle()
+	w.wantDecided(first)
+	w.wantWait(second, approval.WaitDailyLimit)
+}
