@@ -1,8 +1,11 @@
-// Package archive is one member's memory of proposals.
+// Package archive is one member's memory of proposals and of money.
 //
 // The replicated state forgets a request as soon as it ends. An application that was away at that moment still needs
 // the outcome, and must not open the request a second time when it repeats a call. So each member keeps the ended
 // proposals for [Retention], and a [Receipt] for each call that has tried to open a proposal.
+//
+// The state also forgets where money came from and where it went. So each member keeps the wallet's entries for ever,
+// as the [Row] values of its ledger.
 //
 // An Archive is a pure state machine. It learns from the replica's events, and its records go into the same write as
 // the entries that caused them.
@@ -15,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -39,6 +43,7 @@ const (
 	slotKey        = "archive/slot"
 	proposalPrefix = "archive/proposal/"
 	receiptPrefix  = "archive/receipt/"
+	rowPrefix      = "archive/ledger/"
 )
 
 // Config tells an archive about its member.
@@ -53,9 +58,12 @@ type Config struct {
 
 	// Name returns the name of a node.
 	Name func(module.MemberID) string
+
+	// OpeningEntries is wallet.Module.OpeningEntries, or nil if the federation holds no coins.
+	OpeningEntries func() []wallet.Entry
 }
 
-// An Archive holds the open and the recently ended proposals. It is not safe for concurrent use.
+// An Archive holds the open and the recently ended proposals, and the ledger. It is not safe for concurrent use.
 type Archive struct {
 	cfg Config
 
@@ -71,6 +79,8 @@ type Archive struct {
 
 	// shares holds the ended proposals without a receipt, by author.
 	shares map[module.MemberID]*share
+
+	ledger ledger
 
 	// sweepAt is the date from which Observe next looks for proposals and receipts whose retention is over.
 	sweepAt int64
@@ -93,7 +103,9 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 		receipts:  make(map[string]*Receipt),
 		sending:   make(map[replica.Ticket]*Receipt),
 		shares:    make(map[module.MemberID]*share),
+		ledger:    newLedger(),
 	}
+	rows := make(map[string]*Row)
 	for _, record := range records {
 		var err error
 		switch {
@@ -107,10 +119,16 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 			r := new(Receipt)
 			err = codec.Parse(record.Value, r.form)
 			a.receipts[r.Key()] = r
+		case strings.HasPrefix(record.Key, rowPrefix):
+			rows[record.Key] = new(Row)
+			err = codec.Parse(record.Value, rows[record.Key].form)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the record %q is corrupt: %w", record.Key, err)
 		}
+	}
+	if err := a.ledger.restore(rows); err != nil {
+		return nil, err
 	}
 	for _, p := range slices.SortedFunc(maps.Values(a.proposals), byEnd) {
 		if p.Outcome != Open {
@@ -134,6 +152,7 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 			a.confirm(e)
 		case replica.Gap:
 			hasGap = true
+			a.openBalances(events[i+1:])
 		}
 	}
 	if hasGap {
@@ -161,6 +180,10 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 				p.Failure = shorten(e.Err.Error())
 			}
 			a.end(date, p, e.Outcome)
+		default:
+			if row := a.rowOf(event); row != nil {
+				a.book(row)
+			}
 		}
 	}
 	if len(a.writes) > before {
