@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -35,6 +36,8 @@ type BitcoinConfig struct {
 
 // Bitcoin holds the modules for money with this member's reactors. The fields never change.
 type Bitcoin struct {
+	Keys *keys.Module // the same as Core.Keys, for the modules of the application
+
 	Chain        *chain.Module
 	ChainReactor *chain.Reactor
 
@@ -76,7 +79,7 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 		return nil, err
 	}
 
-	b := new(Bitcoin)
+	b := &Bitcoin{Keys: c.Keys}
 	b.Chain = chain.New(c.Keys, network, params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(c.Keys, b.Chain)

@@ -19,7 +19,7 @@ type change func(t turn) (request []byte, err error)
 // Members that approve at the same moment each open a request with the same content. All of them see these requests in
 // the order of the log, and vote only for the oldest. So the votes are not split, and the change is decided once.
 func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error {
-	a := &approval{self: d.self, module: moduleName, change: c}
+	a := &approving{self: d.self, module: moduleName, change: c}
 	var isOver bool
 	var result error
 	err := d.await(ctx, func(t turn) (bool, error) {
@@ -38,8 +38,8 @@ func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error
 	return err
 }
 
-// An approval is the progress of one call of approve.
-type approval struct {
+// An approving is the progress of one call of approve.
+type approving struct {
 	self   module.MemberID
 	module string
 	change change
@@ -55,7 +55,7 @@ type approval struct {
 	wantsOwn bool
 }
 
-func (a *approval) step(t turn) (done bool, err error) {
+func (a *approving) step(t turn) (done bool, err error) {
 	pendingErr := a.followPending(t)
 	request, err := a.change(t)
 	if request == nil || err != nil {
@@ -95,7 +95,7 @@ func (a *approval) step(t turn) (done bool, err error) {
 	return false, a.begin(t, func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, a.backed, true) })
 }
 
-func (a *approval) begin(t turn, start func(turn) (replica.Ticket, error)) error {
+func (a *approving) begin(t turn, start func(turn) (replica.Ticket, error)) error {
 	pending := &act{start: start}
 	if _, err := pending.step(t); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (a *approval) begin(t turn, start func(turn) (replica.Ticket, error)) error
 }
 
 // followPending notes the end of the pending act. It returns an error only if another attempt would not help.
-func (a *approval) followPending(t turn) error {
+func (a *approving) followPending(t turn) error {
 	if a.pending == nil {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (a *approval) followPending(t turn) error {
 
 // withdrawDuplicate ends this call's own request if it is still open, so that it stays in nobody's inbox. It reports
 // false while the log has yet to show that request.
-func (a *approval) withdrawDuplicate(t turn) (done bool) {
+func (a *approving) withdrawDuplicate(t turn) (done bool) {
 	_ = a.followPending(t) // if the log has skipped the opening, there is nothing to withdraw
 	if a.own != 0 {
 		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if the request has ended

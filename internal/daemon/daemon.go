@@ -63,7 +63,7 @@ type Network interface {
 	SetMembers([]p2p.Member) error
 }
 
-// Config holds the parts of a daemon. Only Validator may be nil.
+// Config holds the parts of a daemon. Only the validators and NewTips may be nil.
 type Config struct {
 	Core    core.Config
 	Records []protocols.Record // all that Store holds
@@ -73,7 +73,11 @@ type Config struct {
 	// Name is the name on this member's card.
 	Name string
 
-	Validator Validator
+	Validator      Validator
+	SpendValidator SpendValidator
+
+	// NewTips receives a value when this member's Bitcoin node has a new tip.
+	NewTips <-chan struct{}
 
 	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
 	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
@@ -106,7 +110,8 @@ type Daemon struct {
 	tickets validations
 	workers map[string]chan struct{} // by the owner of jobs; holds one token for each running job
 	archive *archive.Archive
-	probe   replica.Ticket // the statement of Probe that the log does not show yet, or 0
+	labels  map[string]string // of the reserved addresses; see label
+	probe   replica.Ticket    // the statement of Probe that the log does not show yet, or 0
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -122,6 +127,7 @@ func New(cfg Config) (*Daemon, error) {
 		workers: make(map[string]chan struct{}),
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
+		labels:  make(map[string]string),
 		tickets: make(validations),
 	}
 	if d.invited = cfg.Core.Charter.Committee(); cfg.Core.Invitation != nil {
@@ -132,6 +138,9 @@ func New(cfg Config) (*Daemon, error) {
 		return nil, err
 	}
 	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.name}
+	if b := d.core.Bitcoin; b != nil {
+		memory.OpeningEntries = b.Wallet.OpeningEntries
+	}
 	if d.archive, err = archive.Restore(memory, cfg.Records); err != nil {
 		return nil, err
 	}
@@ -188,6 +197,8 @@ func (d *Daemon) loop() {
 			d.begin(c)
 		case event := <-d.network.Events():
 			d.receive(event)
+		case <-d.cfg.NewTips:
+			d.wakeChain()
 		case <-timer.C:
 		case <-d.ctx.Done():
 		}

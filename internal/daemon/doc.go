@@ -10,5 +10,6 @@
 // [*UnknownOutcomeError].
 //
 // The loop is in daemon.go, and call.go lets other goroutines use it. The methods are in proposals.go, members.go,
-// keys.go, signing.go, status.go, archive.go and probe.go; approve.go has what approvals share.
+// keys.go, signing.go, status.go, archive.go and probe.go; approve.go has what approvals share. The methods for money
+// are in wallet.go, payouts.go, policy.go, bonds.go and pool.go; money.go and spend.go have what they share.
 package daemon

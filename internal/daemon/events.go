@@ -4,8 +4,12 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -25,9 +29,13 @@ func (d *Daemon) handle(event module.Event) {
 		d.validate(e)
 		return
 	case signer.ValidationCancelled:
-		if interrupt := d.tickets[e.Ticket]; interrupt != nil {
-			interrupt()
-		}
+		d.tickets.interrupt(e.Ticket)
+		return
+	case approval.Validate:
+		d.validateSpend(e)
+		return
+	case approval.ValidationCancelled:
+		d.tickets.interrupt(e.Ticket)
 		return
 	case *evidence.Evidence:
 		d.saveEvidence(e)
@@ -114,5 +122,34 @@ func (d *Daemon) log(event module.Event) {
 		log.Debug("a request to sign has ended", "request", e.Status.ID, "state", e.Status.State)
 	case *evidence.Evidence:
 		log.Error("found a proof of cheating; see the folder of evidence")
+	default:
+		d.logMoney(event)
+	}
+}
+
+// logMoney is log for the events of the modules for money.
+func (d *Daemon) logMoney(event module.Event) {
+	log := d.cfg.Log
+	switch e := event.(type) {
+	case chain.Extended:
+		log.Debug("read a block", "height", e.Height, "hash", e.Hash)
+	case chain.Rewound:
+		log.Warn("a reorganisation has removed blocks", "from", e.From, "to", e.Height)
+	case chain.OutputsIgnored:
+		log.Warn("ignored small payments during a flood", "height", e.Height, "count", e.Count, "total", e.Total)
+	case wallet.AttemptAdded:
+		attempt := e.Payment.Newest()
+		log.Info("a payment has a new transaction", "payment", e.Payment.ID, "account", e.Payment.Owner,
+			"txid", attempt.TxID, "fee", attempt.Fee())
+	case wallet.StateChanged:
+		log.Info("a payment has a new state", "payment", e.Payment.ID, "state", e.Payment.State)
+	case wallet.PauseChanged:
+		log.Warn("a member has changed its pause", "name", d.name(e.Member), "paused", e.Paused, "reason", e.Reason)
+	case wallet.UnknownSpendSeen:
+		log.Error("an unknown transaction has spent coins, so all members pause", "txid", e.Spend.TxID)
+	case wallet.Resumed:
+		log.Info("the operators have resumed spending")
+	case treasury.PayoutChanged:
+		log.Debug("a payout has changed", "reference", e.Payout.Reference, "state", e.Payout.State)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -44,6 +47,10 @@ type Status struct {
 	// Target is the next committee during a reconfiguration, and nil otherwise.
 	Target []module.MemberID
 
+	// Height and Block name the newest Bitcoin block that the state has read. They are zero without bitcoin.
+	Height bitcoin.Height
+	Block  chainhash.Hash
+
 	Waits []Wait
 }
 
@@ -51,6 +58,7 @@ type Status struct {
 type Peer struct {
 	membership.Node
 	Connected bool // directly or through other members; true for this node itself
+	Paused    bool // whether the state shows that it votes for no spend and signs none
 }
 
 // A Wait is a wait with the names of its members.
@@ -117,9 +125,12 @@ func (w Wait) text() string {
 
 func (d *Daemon) status(t turn) Status {
 	reachable := d.reachable()
-	newPeer := func(n membership.Node) Peer { return Peer{Node: n, Connected: reachable[n.ID]} }
+	newPeer := func(n membership.Node) Peer {
+		_, isPaused := t.pauseOf(n.ID)
+		return Peer{Node: n, Connected: reachable[n.ID], Paused: isPaused}
+	}
 	reconfiguration, _ := t.Membership.Reconfiguration()
-	return Status{
+	s := Status{
 		Name:       d.cfg.Name,
 		Role:       d.role(),
 		Ready:      d.isReady(),
@@ -129,6 +140,10 @@ func (d *Daemon) status(t turn) Status {
 		Target:     slices.Clone(reconfiguration.Target),
 		Waits:      d.waits(t),
 	}
+	if t.Bitcoin != nil {
+		s.Height, s.Block = t.Bitcoin.Chain.Tip()
+	}
+	return s
 }
 
 func (d *Daemon) waits(t turn) []Wait {
@@ -140,8 +155,10 @@ func (d *Daemon) waits(t turn) []Wait {
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case Applicant, Member, Leaving:
 	}
-	return protocols.Map(t.Waits(t.now), func(w module.Wait) Wait { return Wait{Wait: w, Names: d.names(w.Members)} })
+	return protocols.Map(t.Waits(t.now), d.nameWait)
 }
+
+func (d *Daemon) nameWait(w module.Wait) Wait { return Wait{Wait: w, Names: d.names(w.Members)} }
 
 // role returns this node's role. The newest known closing entry takes precedence over the state, which may be far
 // behind.

@@ -1,0 +1,211 @@
+package daemon
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// ApproveSpend is the operator's approval of an open request that spends coins, and returns once the log holds this
+// member's vote. Unlike [Daemon.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
+// and its validator allow that. The error wraps ErrRefused if the member has voted no.
+func (d *Daemon) ApproveSpend(ctx context.Context, id module.RequestID) error {
+	var hasActed bool
+	var stepErr error
+	step := func(t turn) (bool, error) {
+		if err := t.checkMoney(); err != nil {
+			return false, err
+		}
+		p, err := d.proposal(id)
+		isSelf := func(n archive.Node) bool { return n.ID == d.self }
+		switch {
+		case err != nil || slices.ContainsFunc(p.Yes, isSelf) || p.Outcome == replica.Approved:
+			return true, err
+		case slices.ContainsFunc(p.No, isSelf):
+			return true, fmt.Errorf("%w: this member has voted against request %d", ErrRefused, id)
+		case p.Outcome != archive.Open:
+			return true, replica.ErrNotOpen
+		case !t.Replica.Committee().Has(d.self):
+			return true, ErrNotMember
+		case hasActed:
+			return false, nil
+		}
+		hasActed = true
+		return false, t.approveSpend(id)
+	}
+	err := d.await(ctx, func(t turn) (done bool, _ error) {
+		done, stepErr = step(t)
+		return done, stepErr
+	})
+	if err != nil && stepErr == nil && hasActed {
+		return unknownOutcome(id, d.explain(err))
+	}
+	return err
+}
+
+func (t turn) approveSpend(id module.RequestID) error {
+	return t.callReactor(approval.Name, func() error {
+		t.Bitcoin.Approval.Approve(id)
+		return nil
+	})
+}
+
+// spend has a list or a PSBT decided. It backs the oldest open request with that content, and opens a request if there
+// is none. It casts no vote itself, so that this member's limits and validator always apply.
+//
+// It reports a failure only while no request with that content is open, because any such request could still be paid.
+func (d *Daemon) spend(ctx context.Context, request []byte) error {
+	s := &spending{self: d.self, request: request}
+	var isOver bool
+	var result error
+	err := d.await(ctx, func(t turn) (bool, error) {
+		isOver, result = s.step(t)
+		if isOver = isOver || result != nil; isOver {
+			d.detach(func(t turn) bool {
+				_ = s.followOpening(t) // if the log has skipped the opening, there is nothing to withdraw
+				s.withdrawOwn(t)
+				return s.opening == nil
+			})
+		}
+		return isOver, nil
+	})
+	switch {
+	case isOver:
+		return result
+	case s.hasActed:
+		return unknownOutcome(cmp.Or(s.backed, s.own), d.explain(err))
+	}
+	return err
+}
+
+// A spending is the progress of one call of spend.
+type spending struct {
+	self    module.MemberID
+	request []byte
+
+	hasActed  bool             // whether the call has opened or backed a request
+	opening   *act             // the opening that the log does not show yet, or nil
+	own       module.RequestID // the request that this call has opened and not withdrawn, or 0
+	withdrawn module.RequestID // the last request that this call has withdrawn, or 0
+	backed    module.RequestID // the open request that has the operator's approval, or 0
+
+	objection error // why this member has voted against a backed request, or nil
+	failure   error // the result of the call, once no request with this content is open
+
+	// unreliable lists the authors of backed requests that were withdrawn or had a deadline. A faulty member could
+	// keep opening such requests, so the call never gives up its own request for theirs.
+	unreliable []module.MemberID
+}
+
+func (s *spending) step(t turn) (done bool, err error) {
+	if s.hasActed && len(t.events) == 0 {
+		return false, nil
+	}
+	openingErr := s.followOpening(t)
+	s.noteEnd(t, s.backed)
+	checkErr := t.Bitcoin.Treasury.Check(t.local(treasury.Name), module.Proposal{
+		Kind: module.Request, Body: s.request, Author: s.self,
+	})
+	switch {
+	case errors.Is(checkErr, treasury.ErrDuplicate):
+		return true, nil
+	case !s.hasActed:
+		spend, _ := t.Bitcoin.Treasury.Spend(s.request) // it fails only if Check has failed
+		if err := cmp.Or(checkErr, t.Bitcoin.Approval.Check(spend)); err != nil {
+			return true, err
+		}
+	case s.opening != nil:
+		return false, nil
+	}
+
+	open := slices.DeleteFunc(t.Replica.Requests(), func(r replica.Request) bool {
+		return r.Module != treasury.Name || !bytes.Equal(r.Body, s.request)
+	})
+	if len(open) > 0 {
+		return false, s.back(t, open)
+	}
+	if err := cmp.Or(checkErr, openingErr, s.failure); err != nil {
+		return true, err
+	}
+	opening := &act{start: func(t turn) (replica.Ticket, error) {
+		return t.Replica.Open(t.now, treasury.Name, s.request, replica.OpenOptions{})
+	}}
+	if _, err := opening.step(t); err != nil {
+		return true, err
+	}
+	s.opening, s.hasActed = opening, true
+	return false, nil
+}
+
+// back approves the oldest of the open requests with this content. Members that call at the same moment each open a
+// request, and validators could split their votes and daily limits among these. So the later requests are withdrawn.
+func (s *spending) back(t turn, open []replica.Request) error {
+	if slices.ContainsFunc(open, func(r replica.Request) bool {
+		return r.ID < s.own && !slices.Contains(s.unreliable, r.Author)
+	}) {
+		s.withdrawOwn(t)
+	}
+	if open[0].ID == s.backed {
+		return nil
+	}
+	s.backed, s.hasActed = open[0].ID, true
+	return t.approveSpend(s.backed)
+}
+
+// followOpening notes the end of the opening. It returns an error only if another attempt would not help.
+func (s *spending) followOpening(t turn) error {
+	if s.opening == nil {
+		return nil
+	}
+	done, err := s.opening.step(t)
+	if !done {
+		return nil
+	}
+	if err == nil {
+		s.own = s.opening.request
+		s.noteEnd(t, s.own) // the request can end in the batch that has opened it
+	}
+	s.opening = nil
+	if errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, replica.ErrAlreadyOpen) {
+		return nil // the state shows whether the opening must be repeated
+	}
+	return err
+}
+
+// noteEnd looks for this member's objection to a request, and for the request's end.
+func (s *spending) noteEnd(t turn, id module.RequestID) {
+	for _, event := range t.events {
+		if objected, ok := event.(replica.Objected); ok && objected.Request == id {
+			s.objection = objected.Err
+		}
+	}
+	ended, ok := endOf(t, id)
+	if !ok || id == s.withdrawn {
+		return
+	}
+	err := outcomeOf(ended)
+	switch {
+	case ended.Author != s.self && (ended.Deadline != 0 || errors.Is(err, ErrAbandoned)):
+		s.unreliable = append(s.unreliable, ended.Author)
+	case err != nil && s.objection != nil:
+		s.failure = fmt.Errorf("%w; this member's reason: %w", err, s.objection)
+	default:
+		s.failure = err
+	}
+}
+
+func (s *spending) withdrawOwn(t turn) {
+	if s.own != 0 {
+		_, _ = t.Replica.Withdraw(t.now, s.own) // fails if the request has ended
+		s.own, s.withdrawn = 0, s.own
+	}
+}
