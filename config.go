@@ -2,9 +2,12 @@ package frostfed
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -25,6 +28,27 @@ type Config struct {
 
 	// Validator decides what this member helps to sign. Without it, the member refuses every request.
 	Validator Validator
+
+	// ValidateSpends makes Validator also decide about the federation's own coins: it then gets requests of
+	// [KindSpend], and nil approves the spend. Without this option the validator never sees a spend, so a validator
+	// that was written for signer keys cannot approve a payout. The member then approves the payouts for which
+	// [Wallet.Pay] is called, and the sweeps and paydays that are within its Limits.
+	ValidateSpends bool
+
+	// Chain is this member's own Bitcoin node, such as a backend of package bitcoin/chain/rpc. It is required if the
+	// federation has [Terms]. The member never closes it.
+	Chain chain.Backend
+
+	// ChainPoll is the time between two questions for the node's tip. Zero means 5 seconds. A backend that is a
+	// chain.Notifier is also asked as soon as it announces a block.
+	ChainPoll time.Duration
+
+	// FeeMax is the highest fee rate that this member allows. The highest rate that t members allow binds all members.
+	// Zero means 500 sat/vB; use bitcoin.PerVByte to convert.
+	FeeMax bitcoin.SatPerKWU
+
+	// Limits bound the spends that this member approves.
+	Limits Limits
 
 	// Logger receives the member's log. Nil means no log.
 	Logger *slog.Logger
@@ -54,6 +78,9 @@ type Config struct {
 	// Open needs instances in their initial state. Package module is experimental.
 	Modules []module.Instance
 
+	// WalletModules is like Modules, for modules that hold coins.
+	WalletModules []WalletModule
+
 	// ServeAPI makes the member serve the API of [Member.Client] to other processes, on the Unix socket "api.sock" in
 	// Dir. The socket has mode 0600, and whoever can open it acts with all rights of the member. Go programs connect
 	// with package api/v2/client.
@@ -72,6 +99,7 @@ func (c Config) node() node.Config {
 		Log:        c.Logger,
 		Validator:  c.Validator.adapt(),
 		Modules:    c.Modules,
+		Bitcoin:    c.bitcoin(),
 		Restored:   c.Restored,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -17,6 +18,8 @@ var (
 	ErrFederated      = node.ErrFederated      // the member already belongs to another federation
 	ErrDatabaseLost   = node.ErrDatabaseLost   // the database is gone, and Config.Restored is not set
 	ErrModules        = node.ErrModules        // Config.Modules lacks a module that the federation runs
+	ErrNoChain        = node.ErrNoChain        // the federation holds bitcoin, and Config.Chain is nil
+	ErrBirthday       = node.ErrBirthday       // Terms.Birthday is not a deep block of this member's node
 	ErrPassphrase     = keystore.ErrPassphrase // the passphrase does not open the seed
 	ErrLocked         = store.ErrLocked        // another process uses the data folder
 	ErrHost           = p2p.ErrHost            // Config.Host cannot be used, for example because of its identity
@@ -33,6 +36,15 @@ var (
 	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
 	ErrLimit         = signer.ErrLimit         // this member has too many requests to sign; try again later
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
+)
+
+// Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
+// or with an error of package approval for the limit that it exceeds.
+var (
+	ErrNoBitcoin     = daemon.ErrNoBitcoin       // the federation was founded without Terms
+	ErrReferenceUsed = treasury.ErrReferenceUsed // the reference names another payout, or a cancelled payout
+	ErrUnknownPayout = daemon.ErrUnknownPayout   // the members have accepted no payout with that reference
+	ErrAddressQuota  = treasury.ErrQuota         // this member has reserved too many addresses in this block, or unpaid
 )
 
 // Reasons why a member has stopped; see [Member.Err].

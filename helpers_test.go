@@ -191,5 +191,5 @@ func vote(t *testing.T, m *frostfed.Member, p *pb.Proposal, vote pb.Vote) {
 
 // validators gives each member the validator that a function returns for its name.
 func validators(of func(name string) frostfed.Validator) frostfedtest.Option {
-	return func(name string, cfg *frostfed.Config) { cfg.Validator = of(name) }
+	return frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) { cfg.Validator = of(name) })
 }

@@ -43,7 +43,9 @@ func TestRemovedMemberLearnsThatItIsOutFromMembersThatNoLongerKnowIt(t *testing.
 func TestRestoredMemberCatchesUpFromMembersThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	var restored string
-	c := frostfedtest.NewCluster(t, 2, func(name string, cfg *frostfed.Config) { cfg.Restored = name == restored })
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.Restored = name == restored
+	}))
 	public := c.Key("bridge").PublicKey()
 	state, backup := filepath.Join(c.Config("member1").Dir, "state"), t.TempDir()
 	c.Stop("member1")

@@ -66,10 +66,10 @@ func (*diary) Review(_ module.Local, p module.Proposal) error {
 func TestApplicationsModuleIsReplicated(t *testing.T) {
 	t.Parallel()
 	diaries := make(map[string]*diary)
-	c := frostfedtest.NewCluster(t, 2, func(name string, cfg *frostfed.Config) {
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		diaries[name] = new(diary)
 		cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name]}}
-	})
+	}))
 	ctx, m := patient(t), c.Member("member1")
 	events := c.Member("member2").Events(ctx)
 
@@ -118,10 +118,10 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 
 func TestProofOfCheatingIsSavedOnceInTheDataFolder(t *testing.T) {
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, func(_ string, cfg *frostfed.Config) {
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 		d := new(diary)
 		cfg.Modules = []module.Instance{{Module: d, Reactor: d}}
-	})
+	}))
 	proof, err := os.ReadFile("testdata/evidence.pem")
 	must(t, "read the proof", err)
 	for range 2 {

@@ -73,11 +73,12 @@ type Founding interface {
 	found(ctx context.Context, cfg node.Config) error
 }
 
-// ByCards founds a federation without using the network. All founders must give the same values.
+// ByCards founds a federation without talking to the other founders. All founders must give the same values.
 type ByCards struct {
 	Name    string // a label of 1 to 64 printable ASCII characters
 	Network string // for Bitcoin addresses: "mainnet", "testnet4", "signet" or "regtest"
 	Cards   []Card // of all 2 to 128 founders, including this member, in any order
+	Bitcoin *Terms // nil for a federation that holds no coins
 }
 
 // NewCode starts a founding and makes the short code with which the other founders take part.
@@ -85,6 +86,7 @@ type NewCode struct {
 	Name     string // as in ByCards
 	Network  string // as in ByCards
 	Founders int    // how many, including this member; at most 32
+	Bitcoin  *Terms // as in ByCards
 
 	// Show receives the code. Pass it to the other founders, and to nobody else.
 	Show func(code string)
@@ -107,10 +109,11 @@ type Confirm func(ctx context.Context, s Summary) (same bool, err error)
 type Summary struct {
 	Name, Network string
 	Founders      []string // their names
+	Bitcoin       *Terms   // nil if the federation will hold no coins
 	Check         string   // eight digits, such as "1234 5678"
 }
 
-func (b ByCards) found(_ context.Context, cfg node.Config) error {
+func (b ByCards) found(ctx context.Context, cfg node.Config) error {
 	cards := make([]*membership.Card, len(b.Cards))
 	for i, text := range b.Cards {
 		var err error
@@ -118,14 +121,15 @@ func (b ByCards) found(_ context.Context, cfg node.Config) error {
 			return fmt.Errorf("card %d: %w", i+1, err)
 		}
 	}
-	return cfg.Found(b.Name, b.Network, cards)
+	return cfg.Found(ctx, node.Founding{Name: b.Name, Network: b.Network, Terms: (*node.Terms)(b.Bitcoin)}, cards)
 }
 
 func (n NewCode) found(ctx context.Context, cfg node.Config) error {
 	if n.Show == nil || n.Confirm == nil {
 		return errors.New("NewCode needs Show and Confirm")
 	}
-	return node.Founder{Config: cfg, Confirm: n.Confirm.ask}.Start(ctx, n.Name, n.Network, n.Founders, n.Show)
+	founding := node.Founding{Name: n.Name, Network: n.Network, Terms: (*node.Terms)(n.Bitcoin)}
+	return node.Founder{Config: cfg, Confirm: n.Confirm.ask}.Start(ctx, founding, n.Founders, n.Show)
 }
 
 func (b ByCode) found(ctx context.Context, cfg node.Config) error {
@@ -136,7 +140,11 @@ func (b ByCode) found(ctx context.Context, cfg node.Config) error {
 }
 
 func (c Confirm) ask(ctx context.Context, charter *membership.Charter, check string) (bool, error) {
-	s := Summary{Name: charter.Name, Network: charter.Network, Check: check}
+	terms, err := node.TermsOf(charter.Modules)
+	if err != nil {
+		return false, err
+	}
+	s := Summary{Name: charter.Name, Network: charter.Network, Bitcoin: (*Terms)(terms), Check: check}
 	for _, card := range charter.Founders {
 		s.Founders = append(s.Founders, card.Name)
 	}

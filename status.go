@@ -5,8 +5,10 @@ import (
 	"iter"
 	"time"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -28,6 +30,10 @@ type Status struct {
 
 	// Changing is true while the keys are being handed to the next committee. Signing goes on meanwhile.
 	Changing bool
+
+	// Height and Block name the newest Bitcoin block that the federation has read. They are zero without [Terms].
+	Height bitcoin.Height
+	Block  chainhash.Hash
 
 	// Waits explains everything that has not happened yet.
 	Waits []Wait
@@ -51,6 +57,7 @@ type Peer struct {
 	ID        peer.ID
 	Connected bool // whether messages reach it, directly or through other members
 	Departing bool // whether it goes at the next change
+	Paused    bool // whether it votes for no spend and signs none
 }
 
 // A Wait explains why something has not happened yet.
@@ -87,9 +94,8 @@ func (m *Member) Ready(ctx context.Context) error { return m.node.Ready(ctx) }
 
 func newStatus(s daemon.Status) Status {
 	newPeer := func(p daemon.Peer) Peer {
-		return Peer{Name: p.Card.Name, ID: peer.ID(p.ID), Connected: p.Connected, Departing: p.Departing}
+		return Peer{p.Card.Name, peer.ID(p.ID), p.Connected, p.Departing, p.Paused}
 	}
-	newWait := func(w daemon.Wait) Wait { return Wait{Reason: w.Reason, Until: w.Until, Members: w.Names} }
 	return Status{
 		Federation: s.Committee.Federation.String(),
 		Name:       s.Name,
@@ -100,15 +106,19 @@ func newStatus(s daemon.Status) Status {
 		Members:    protocols.Map(s.Members, newPeer),
 		Applicants: protocols.Map(s.Applicants, newPeer),
 		Changing:   s.Target != nil,
+		Height:     s.Height,
+		Block:      s.Block,
 		Waits:      protocols.Map(s.Waits, newWait),
 	}
 }
+
+func newWait(w daemon.Wait) Wait { return Wait{Reason: w.Reason, Until: w.Until, Members: w.Names} }
 
 // An Event is something that has happened at a member.
 type Event struct {
 	Time time.Time
 
-	// Value is an event of one of Config.Modules, or of the packages replica, membership, keys and signer. It can also
+	// Value is an event of one of Config.Modules, or of the packages replica, membership and modules/*. It can also
 	// be an *evidence.Evidence that proves cheating, which is also saved in the folder "evidence" of Config.Dir. These
 	// types are not part of the stable API. Do not modify the value.
 	Value any

@@ -3,17 +3,23 @@ package frostfed
 import (
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
 // A Validator is your own check of a request to sign. It also sees the requests of its own member. It returns nil to
 // approve, [Later] to be asked again, or any other error to refuse. The error's text is sent to the proposer.
+//
+// Only with [Config.ValidateSpends] is it also asked about spends of the federation's own coins. The text of such an
+// error stays at this member.
 //
 // Calls run concurrently, and ctx ends when the answer is no longer needed. The same request can come again, for
 // example after a restart. A validator that hangs or panics delays only its own member's approval.
@@ -26,17 +32,17 @@ type laterError string
 
 func (e laterError) Error() string { return string(e) }
 
-// A Request asks for a signature. Everything in it was chosen by the proposer, which may be dishonest.
+// A Request asks for a signature or a spend. Everything in it was chosen by the proposer, which may be dishonest.
 type Request struct {
-	ID       string // 64 hexadecimal digits, the same at all members
-	Proposer string // name of the member that asks
-	Key      string // name of the key
+	ID       string // 64 hexadecimal digits, or the number of a spend's proposal; the same at all members
+	Proposer string // name of the member that asks; empty for a sweep or a payday
+	Key      string // name of the key; empty for a spend
 
 	// Kind tells which method the proposer has called. Always check it: a raw hash can be the sighash of a transaction
 	// that you would refuse as a PSBT.
 	Kind Kind
 
-	// Message is what is signed, for all kinds but KindPSBT.
+	// Message is what is signed, for KindRaw and KindMessage.
 	Message []byte
 
 	// PublicKey is the key that the signature of Message verifies under, after derivation and tweak. Path is the
@@ -48,10 +54,13 @@ type Request struct {
 	PSBT  *psbt.Packet
 	Slots []bitcoin.Slot
 
-	// Context holds the bytes that the proposer gave to [WithContext]. They are not signed.
+	// Spend describes a KindSpend, and is nil for all other kinds.
+	Spend *Spend
+
+	// Context holds the bytes that the proposer gave to [WithContext] or as [Order.Context]. They are not signed.
 	Context []byte
 
-	// Deadline is the time from which no honest member signs the request.
+	// Deadline is the time from which no honest member signs the request. It is zero for a spend.
 	Deadline time.Time
 }
 
@@ -63,7 +72,30 @@ const (
 	KindRaw     Kind = "raw"     // Key.Sign, or the key's crypto.Signer
 	KindMessage Kind = "message" // Key.SignMessage
 	KindPSBT    Kind = "psbt"    // Key.SignPSBT
+	KindSpend   Kind = "spend"   // a spend of the federation's own coins; only with Config.ValidateSpends
 )
+
+// A Spend says what would leave the federation's wallet. It is within this member's [Limits].
+type Spend struct {
+	// Kind is "payout" for [Wallet.Pay], and "psbt" for a transaction that a member has composed. The federation itself
+	// proposes a "sweep", which moves coins to its newest key, and a "payday", which pays a pool's miners. Refusing
+	// sweeps leaves coins at keys that former members know. [Config.WalletModules] can add further kinds.
+	Kind string
+
+	Reference string
+
+	// Payees lists all outputs that leave, without change. An output of a PSBT may have no address.
+	Payees []Payee
+
+	// Rest is the address that gets all that is left in the wallet, or empty. It is not among the payees.
+	Rest string
+
+	// Fee is exact for a PSBT, an estimate for a sweep or a payday, and 0 for a payout, whose fee follows the market.
+	Fee bitcoin.Sat
+
+	// Tx is the unsigned transaction of a PSBT, and nil for all other kinds.
+	Tx *wire.MsgTx
+}
 
 // adapt returns the validator in the daemon's terms.
 func (validate Validator) adapt() daemon.Validator {
@@ -107,4 +139,36 @@ func newRequest(v signer.Validate, proposer string) (r Request, err error) {
 		r.PSBT, err = payload.Packet()
 	}
 	return r, err
+}
+
+// adaptToSpends returns the validator in the daemon's terms. A nil validator refuses every spend.
+func (validate Validator) adaptToSpends() daemon.SpendValidator {
+	return func(ctx context.Context, v approval.Validate, proposer string, network bitcoin.Network) approval.Verdict {
+		err := errors.New("this member has no validator")
+		if validate != nil {
+			err = validate(ctx, Request{
+				ID: strconv.FormatUint(uint64(v.Request), 10), Proposer: proposer, Kind: KindSpend,
+				Spend: newSpend(v.Spend, network), Context: v.Spend.Context,
+			})
+		}
+		switch {
+		case err == nil:
+			return approval.Verdict{Vote: approval.Approve}
+		case errors.As(err, new(laterError)):
+			return approval.Verdict{Vote: approval.Later, Reason: err.Error()}
+		}
+		return approval.Verdict{Vote: approval.Refuse, Reason: err.Error()}
+	}
+}
+
+func newSpend(s approval.Spend, network bitcoin.Network) *Spend {
+	address := func(script []byte) string {
+		text, _ := bitcoin.EncodeAddress(network, script) // it is empty for a script without an address
+		return text
+	}
+	spend := &Spend{Kind: s.Kind, Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee, Tx: s.Tx}
+	for _, payee := range s.Payees {
+		spend.Payees = append(spend.Payees, Payee{address(payee.Script), payee.Amount})
+	}
+	return spend
 }

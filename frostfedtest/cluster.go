@@ -6,6 +6,12 @@
 //	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(myValidator))
 //	signature, err := c.Key("orders").Sign(t.Context(), hash)
 //
+// With [WithBitcoin] the federation holds coins on a regtest chain, on which the test mines:
+//
+//	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin())
+//	c.Fund(1_000_000)
+//	payout := c.Pay(frostfed.Order{Reference: "week 47", Payees: payees})
+//
 // The members are called "member1", "member2" and so on. The methods of a [Cluster] end the test if they fail, so they
 // must be called from the test's own goroutine. [Run] gives a cluster to a program that is not a test.
 package frostfedtest
@@ -21,6 +27,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/keystore"
 )
 
@@ -29,22 +36,16 @@ const timeout = 2 * time.Minute
 
 // A Cluster is a federation on the regtest network. It stops when its test ends.
 type Cluster struct {
-	t       owner
-	dir     string
-	options []Option
+	settings
+	t   owner
+	dir string
+
+	faucet faucet
+	funded int // how many addresses Fund has reserved
 
 	created int                         // how many members have been created
 	names   []string                    // the current members, oldest first
 	running map[string]*frostfed.Member // by name
-}
-
-// An Option changes the configuration of the member with a name. It is called each time that the cluster needs the
-// configuration, so it can make fresh modules for each start.
-type Option func(name string, cfg *frostfed.Config)
-
-// WithValidator gives all members the same validator. Without this option, they approve every request.
-func WithValidator(validator frostfed.Validator) Option {
-	return func(_ string, cfg *frostfed.Config) { cfg.Validator = validator }
 }
 
 // NewCluster founds a federation of n members, and returns once they are ready.
@@ -55,19 +56,31 @@ func NewCluster(t testing.TB, n int, options ...Option) *Cluster {
 
 func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: dir, options: options, running: make(map[string]*frostfed.Member)}
+	c := &Cluster{t: t, dir: dir, running: make(map[string]*frostfed.Member)}
+	for _, option := range options {
+		option(&c.settings)
+	}
+	if c.terms != nil {
+		c.startChain() // first, so that the chain is closed after the members
+	}
 	t.Cleanup(c.close)
-	founding := frostfed.ByCards{Name: "test", Network: "regtest"}
+	founding := frostfed.ByCards{Name: "test", Network: "regtest", Bitcoin: c.terms}
 	for range n {
 		name, card := c.create()
 		c.names = append(c.names, name)
 		founding.Cards = append(founding.Cards, card)
 	}
 	for _, name := range c.names {
+		if c.terms != nil {
+			c.awaitNode(name)
+		}
 		c.check("found as "+name, frostfed.Found(t.Context(), c.Config(name), founding))
 		c.Start(name)
 	}
 	c.Settle()
+	if c.terms != nil {
+		c.Sync()
+	}
 	return c
 }
 
@@ -83,8 +96,14 @@ func (c *Cluster) Config(name string) frostfed.Config {
 	for _, m := range c.Members() {
 		cfg.Seeds = append(cfg.Seeds, m.Addrs()...)
 	}
-	for _, option := range c.options {
-		option(name, &cfg)
+	if c.chain != nil {
+		cfg.Chain = c.chain.Backend(name)
+		if _, announces := cfg.Chain.(chain.Notifier); !announces {
+			cfg.ChainPoll = chainPoll
+		}
+	}
+	for _, change := range c.configure {
+		change(name, &cfg)
 	}
 	return cfg
 }

@@ -65,12 +65,13 @@ var layers = map[string]layer{
 	"internal/core":      {pure: true, imports: pureCore},
 	"internal/archive":   {pure: true, imports: pureCore},
 	"internal/daemon":    {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
-	"internal/node":      {imports: pureCore + shell + "internal/core internal/daemon p2p/..."},
+	"internal/node": {imports: pureCore + shell +
+		"bitcoin/chain internal/chainnode internal/core internal/daemon p2p/... pool/..."},
 	"internal/api": {imports: pureCore + shell + "internal/archive " +
 		"internal/core internal/daemon internal/node api/..."},
 	".": {imports: pureCore + shell +
-		"internal/api internal/core internal/daemon internal/node api/... p2p"},
-	"frostfedtest": {imports: ". protocols/module " + shell},
+		"bitcoin/chain internal/api internal/archive internal/core internal/daemon internal/node api/... p2p pool"},
+	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
 	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
 
 	// Only the command and the tests may use the old core.

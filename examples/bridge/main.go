@@ -111,7 +111,7 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		}
 		say("The real withdrawal %v was mined in block %s.", tx.TxHash(), block)
 		return nil
-	}, func(name string, cfg *frostfed.Config) { cfg.Validator = validator(books.of(name)) })
+	}, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) { cfg.Validator = validator(books.of(name)) }))
 }
 
 func main() {

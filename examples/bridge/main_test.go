@@ -75,7 +75,7 @@ func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
 
 func TestValidators(t *testing.T) {
 	var books books
-	c := frostfedtest.NewCluster(t, 4, func(name string, cfg *frostfed.Config) {
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		validate := validator(books.of(name))
 		cfg.Validator = func(ctx context.Context, r frostfed.Request) error {
 			err := validate(ctx, r)
@@ -84,7 +84,7 @@ func TestValidators(t *testing.T) {
 			}
 			return err
 		}
-	})
+	}))
 	key := c.Key("bridge")
 	tree := must(newTree(key.PublicKey(), schnorr.SerializePubKey(unspendable)))
 	d := deposit{tree: tree, outpoint: wire.OutPoint{Index: 1}, output: wire.NewTxOut(50_000, scriptOf(tree))}

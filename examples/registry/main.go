@@ -126,7 +126,7 @@ func run(ctx context.Context, out io.Writer) error {
 		}
 		say("%s has joined, and reads alice=%s.", newcomer, value)
 		return nil
-	}, all.install)
+	}, frostfedtest.WithConfig(all.install))
 }
 
 func main() {

@@ -38,7 +38,7 @@ func TestStateSurvivesARestartAndReachesANewMember(t *testing.T) {
 
 func TestOneOfSeveralSimultaneousClaimsWinsAtEveryMember(t *testing.T) {
 	ctx, all := patient(t), make(registries)
-	c := frostfedtest.NewCluster(t, 4, all.install)
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(all.install))
 	winners := make(chan string, 4)
 	var wg sync.WaitGroup
 	for _, name := range c.Names() {

@@ -32,10 +32,10 @@ func newFederation(t *testing.T) federation {
 	must(t, "make the data folders", err)
 	t.Cleanup(func() { must(t, "remove the data folders", os.RemoveAll(root)) })
 
-	return federation{frostfedtest.NewCluster(t, 4, func(name string, cfg *frostfed.Config) {
+	return federation{frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.Dir, cfg.ServeAPI, cfg.Validator = filepath.Join(root, name), true, validate
 		cfg.Modules = []module.Instance{{Module: notes{}, Reactor: notes{}}}
-	})}
+	}))}
 }
 
 func (f federation) client(name string) frostfedv2connect.MemberServiceClient {

@@ -45,7 +45,7 @@ type asker func(ctx context.Context, question []byte) ([]byte, error)
 
 // Start hosts a meeting of the given number of founders, and calls show with the code that the others need. It returns
 // once all founders have stored the charter, or at most 30 seconds after this founder has stored it.
-func (f Founder) Start(ctx context.Context, name, network string, founders int, show func(code string)) error {
+func (f Founder) Start(ctx context.Context, p Founding, founders int, show func(code string)) error {
 	keys, card, err := f.prepare()
 	if err != nil {
 		return err
@@ -59,8 +59,8 @@ func (f Founder) Start(ctx context.Context, name, network string, founders int, 
 	code := meetingCode{Code: founding.Code{Host: hostID.Fingerprint()}}
 	rand.Read(code.Password[:])
 	secret := code.Secret()
-	plan := membership.Plan{Name: name, Network: network, Founders: founders}
-	if plan.Modules, err = f.moduleSpecs(); err != nil {
+	plan := membership.Plan{Name: p.Name, Network: p.Network, Founders: founders}
+	if plan.Modules, err = f.moduleSpecs(ctx, p); err != nil {
 		return err
 	}
 	meeting, err := founding.NewMeeting(hostID, self, plan, secret)
@@ -256,6 +256,9 @@ func (f Founder) takeStep(ctx context.Context, founder *founding.Founder, card *
 	switch charter, check := founder.Charter(); {
 	case founder.Step() == founding.Looking:
 		if err := f.checkModules(founder.Plan().Modules); err != nil {
+			return err
+		}
+		if err := f.Bitcoin.checkBirthday(ctx, founder.Plan()); err != nil {
 			return err
 		}
 		founder.Enter(card)

@@ -37,6 +37,7 @@ type Config struct {
 	Log        *slog.Logger // nil: no log
 	Validator  daemon.Validator
 	Modules    []module.Instance
+	Bitcoin    Bitcoin
 	Restored   bool
 }
 
@@ -48,6 +49,9 @@ type Node struct {
 
 	db      *store.Store
 	history sync.WaitGroup // the goroutine of followHistory
+
+	// disconnect ends the calls to the Bitcoin node, for which the daemon's Close would wait.
+	disconnect context.CancelFunc
 
 	closeOnce sync.Once
 	closeErr  error
@@ -121,7 +125,7 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 	if err != nil {
 		return nil, err
 	}
-	return daemon.New(daemon.Config{
+	dc := daemon.Config{
 		Core: core.Config{
 			Charter:      n.Charter,
 			Keys:         keys,
@@ -138,7 +142,13 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 		Name:         card.Name,
 		Validator:    cfg.Validator,
 		SaveEvidence: cfg.Dir.saveEvidence,
-	})
+	}
+	var lifetime context.Context
+	lifetime, n.disconnect = context.WithCancel(context.Background())
+	if err := cfg.Bitcoin.connect(lifetime, n.Charter, &dc); err != nil {
+		return nil, err
+	}
+	return daemon.New(dc)
 }
 
 func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*p2p.Host, error) {
@@ -177,6 +187,9 @@ func isUnusable(addr string) bool {
 // Close stops the daemon, then the network, and then releases the database. Later calls return the same result.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
+		if n.disconnect != nil {
+			n.disconnect()
+		}
 		if n.Daemon != nil {
 			n.Daemon.Close()
 			n.history.Wait()

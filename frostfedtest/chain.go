@@ -1,0 +1,225 @@
+package frostfedtest
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/internal/repeat"
+)
+
+// A Chain is a regtest network that a cluster can mine on. Implement it to run a cluster on real Bitcoin nodes; see
+// [WithChain].
+type Chain interface {
+	// Backend returns the node of the member with a name. For the empty name it returns the node that mines.
+	Backend(member string) chain.Backend
+
+	// Mine adds blocks with the transactions in the mempool of the node that mines. Their coinbases pay to a script.
+	Mine(blocks int, payTo []byte) ([]chainhash.Hash, error)
+}
+
+// embeddedChain is a chain inside the process, which all members share.
+type embeddedChain struct{ *regtest.Chain }
+
+func (c embeddedChain) Backend(string) chain.Backend { return c.Chain }
+
+const (
+	// coinbaseMaturity is the number of blocks after which a coinbase can be spent.
+	coinbaseMaturity = 100
+
+	// safeDepth is the depth from which a federation spends a deposit.
+	safeDepth = 6
+
+	// chainPoll is frostfed.Config.ChainPoll for a chain that does not announce its blocks.
+	chainPoll = 100 * time.Millisecond
+
+	// faucetRate is the fee rate of the faucet's transactions: 10 sat/vB.
+	faucetRate = 10 * bitcoin.MinFeeRate
+
+	// pollInterval is the pause between two questions to a node.
+	pollInterval = 10 * time.Millisecond
+)
+
+// The cluster mines to a P2WSH output that anybody can spend, and pays from there.
+var (
+	faucetWitness = []byte{txscript.OP_TRUE}
+	faucetHash    = sha256.Sum256(faucetWitness)
+	faucetScript  = append([]byte{txscript.OP_0, txscript.OP_DATA_32}, faucetHash[:]...)
+)
+
+// A faucet is the one output from which a cluster pays. Each payment replaces it by its change.
+type faucet struct {
+	outPoint wire.OutPoint
+	value    bitcoin.Sat
+}
+
+// startChain opens the embedded chain unless the test has its own chain, and mines until the faucet can pay.
+func (c *Cluster) startChain() {
+	c.t.Helper()
+	if c.chain == nil {
+		embedded, err := regtest.Open("")
+		c.check("open the chain", err)
+		c.t.Cleanup(func() {
+			if err := embedded.Close(); err != nil {
+				c.t.Errorf("frostfedtest: close the chain: %v", err)
+			}
+		})
+		c.chain = embeddedChain{embedded}
+	}
+	hashes, err := c.chain.Mine(coinbaseMaturity+1, faucetScript)
+	c.check("mine the faucet's coins", err)
+	block, err := c.chain.Backend("").Block(c.t.Context(), hashes[0])
+	c.check("read the faucet's block", err)
+	tip, err := c.miner().Tip(c.t.Context())
+	c.check("ask for the tip", err)
+	c.terms.Birthday = bitcoin.Height(tip.Height - coinbaseMaturity + 1)
+	coinbase := block.Transactions[0]
+	c.faucet = faucet{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
+}
+
+// awaitNode waits until the node of a member has the block that the node that mines has as its tip.
+func (c *Cluster) awaitNode(name string) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	want, err := c.miner().Tip(ctx)
+	c.check("ask for the tip", err)
+	for node := c.chain.Backend(name); ; {
+		tip, err := node.Tip(ctx)
+		if err = errors.Join(err, node.Ready(ctx)); err == nil && tip == want {
+			return
+		}
+		if !repeat.Pause(ctx, pollInterval) {
+			c.t.Fatalf("frostfedtest: the node of %s is at block %d, not at %d (error: %v)",
+				name, tip.Height, want.Height, err)
+		}
+	}
+}
+
+// Regtest returns the embedded chain, on which a test can also reorganise blocks and choose a coinbase's outputs. Call
+// [Cluster.Sync] afterwards. A cluster with [WithChain] has no embedded chain.
+func (c *Cluster) Regtest() *regtest.Chain {
+	c.t.Helper()
+	embedded, ok := c.chain.(embeddedChain)
+	if !ok {
+		c.t.Fatalf("frostfedtest: the cluster has no embedded chain")
+	}
+	return embedded.Chain
+}
+
+// miner returns the node that mines.
+func (c *Cluster) miner() chain.Backend {
+	c.t.Helper()
+	if c.chain == nil {
+		c.t.Fatalf("frostfedtest: the cluster has no chain; use WithBitcoin")
+	}
+	return c.chain.Backend("")
+}
+
+// Send puts a payment to an address into the mempool, and returns its output. The cluster has 50 BTC to send.
+func (c *Cluster) Send(address string, amount bitcoin.Sat) wire.OutPoint {
+	c.t.Helper()
+	miner := c.miner()
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	c.check("send to "+address, err)
+	tx := wire.NewMsgTx(2)
+	tx.AddTxIn(wire.NewTxIn(&c.faucet.outPoint, nil, wire.TxWitness{faucetWitness}))
+	tx.AddTxOut(wire.NewTxOut(int64(amount), script))
+	tx.AddTxOut(wire.NewTxOut(0, faucetScript))
+	change := c.faucet.value - amount - faucetRate.Fee(bitcoin.Weight(4*tx.SerializeSize()))
+	if change <= 0 {
+		c.t.Fatalf("frostfedtest: cannot send %v: the faucet has %v", amount, c.faucet.value)
+	}
+	tx.TxOut[1].Value = int64(change)
+	c.check(fmt.Sprintf("send %v to %s", amount, address), miner.Submit(c.t.Context(), tx))
+	c.faucet = faucet{wire.OutPoint{Hash: tx.TxHash(), Index: 1}, change}
+	return wire.OutPoint{Hash: tx.TxHash()}
+}
+
+// Fund pays an amount to a new address of the federation, and mines until the federation can spend it.
+func (c *Cluster) Fund(amount bitcoin.Sat) wire.OutPoint {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	c.funded++
+	address, err := c.oldest().Wallet().Address(ctx, fmt.Sprint("funding ", c.funded))
+	c.check("reserve an address", err)
+	output := c.Send(address, amount)
+	c.Mine(safeDepth)
+	return output
+}
+
+// Mine adds blocks, and waits until all running members have read them.
+func (c *Cluster) Mine(blocks int) []chainhash.Hash {
+	c.t.Helper()
+	c.miner()
+	hashes, err := c.chain.Mine(blocks, faucetScript)
+	c.check("mine", err)
+	c.Sync()
+	return hashes
+}
+
+// Sync waits until all running members have read the chain up to its tip. That needs a threshold of running members.
+func (c *Cluster) Sync() {
+	c.t.Helper()
+	tip, err := c.miner().Tip(c.t.Context())
+	c.check("ask for the tip", err)
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Block == tip.Hash })
+		return err
+	})
+}
+
+// AwaitBroadcast waits until the federation has unconfirmed payments, and the members have sent the newest transaction
+// of each to the node that mines. It returns these transactions. The next block will hold them.
+func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
+	c.t.Helper()
+	miner, member := c.miner(), c.oldest()
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	isMissing := func(tx *wire.MsgTx) bool {
+		spent, err := miner.Output(ctx, tx.TxIn[0].PreviousOutPoint)
+		return err != nil || spent.Spender == nil || *spent.Spender != tx.TxHash()
+	}
+	for {
+		txs, err := member.Wallet().Unconfirmed(c.t.Context())
+		c.check("list the unconfirmed payments", err)
+		if len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
+			return txs
+		}
+		if !repeat.Pause(ctx, pollInterval) {
+			status, _ := member.Status(c.t.Context()) // it only adds detail
+			c.t.Fatalf("frostfedtest: wait for the broadcast of %d payments: %v (waits: %v)",
+				len(txs), ctx.Err(), status.Waits)
+		}
+	}
+}
+
+// Pay has all members approve an order, and mines until the payout is confirmed. The federation must have the coins.
+func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
+	c.t.Helper()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Wallet().Pay(ctx, order)
+		return err
+	})
+	for {
+		payout, err := c.oldest().Wallet().Payout(c.t.Context(), order.Reference)
+		c.check("read the payout", err)
+		if payout.State != frostfed.PayoutQueued && payout.State != frostfed.PayoutPaying {
+			return payout
+		}
+		c.AwaitBroadcast()
+		c.Mine(1)
+	}
+}

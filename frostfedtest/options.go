@@ -1,0 +1,47 @@
+package frostfedtest
+
+import "github.com/frostfed/frostfed"
+
+// margin is frostfed.Terms.Margin. Each member derives that many addresses for each key, which takes time.
+const margin = 64
+
+// An Option changes how a cluster is founded, or how its members are configured.
+type Option func(*settings)
+
+// settings holds what the options have chosen.
+type settings struct {
+	configure []func(name string, cfg *frostfed.Config)
+
+	// terms is nil unless the federation holds bitcoin. chain is nil for the embedded chain, until that is open.
+	terms *frostfed.Terms
+	chain Chain
+}
+
+// WithConfig changes the configuration of the member with a name. The function is called each time that the cluster
+// needs the configuration, so it can make fresh modules for each start.
+func WithConfig(change func(name string, cfg *frostfed.Config)) Option {
+	return func(s *settings) { s.configure = append(s.configure, change) }
+}
+
+// WithValidator gives all members the same validator. Without this option, they approve every request to sign.
+func WithValidator(validator frostfed.Validator) Option {
+	return WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = validator })
+}
+
+// WithBitcoin founds a federation that holds bitcoin, on a regtest chain inside the process. Blocks come only when the
+// test asks for them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].
+func WithBitcoin() Option {
+	return func(s *settings) {
+		if s.terms == nil {
+			s.terms = &frostfed.Terms{Margin: margin}
+		}
+	}
+}
+
+// WithChain is [WithBitcoin] on the test's own regtest network, such as one Bitcoin Core node for each member.
+func WithChain(chain Chain) Option {
+	return func(s *settings) {
+		WithBitcoin()(s)
+		s.chain = chain
+	}
+}

@@ -1,0 +1,236 @@
+package frostfed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A Wallet is one member's access to the bitcoin that its federation holds. It is safe for concurrent use. In a
+// federation that was founded without [Terms], all methods return [ErrNoBitcoin].
+type Wallet struct{ node *node.Node }
+
+// Wallet returns the federation's wallet. [Member.Client] has what its methods leave out, such as UTXOs, PSBTs,
+// pauses and the cancellation of payouts.
+func (m *Member) Wallet() Wallet { return Wallet{m.node} }
+
+// Address returns this member's receiving address for a label of 1 to 64 bytes, such as the number of an invoice. The
+// first call reserves the address in the log. All members can read the label, and [Wallet.History] shows it with each
+// payment. The address keeps working through all changes of members, until operators retire its key.
+func (w Wallet) Address(ctx context.Context, label string) (string, error) {
+	if label == "" || len(label) > treasury.MaxToken {
+		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxToken, len(label))
+	}
+	address, err := w.node.NewAddress(ctx, label, label)
+	return address.Text, err
+}
+
+// A Balance describes the coins from which payouts are paid. Bonds and a pool's coins are not among them. Spendable,
+// Immature and Reserved add up to the value of the unspent outputs in the blocks up to Height.
+type Balance struct {
+	Height    bitcoin.Height
+	Spendable bitcoin.Sat // in outputs that are deep enough, and that no payment holds
+	Immature  bitcoin.Sat // in deposits that are less than 6 deep, and coinbases that are less than 100 deep
+	Reserved  bitcoin.Sat // in the inputs of unconfirmed payments, including their change
+	Queued    bitcoin.Sat // what accepted payouts will pay, as far as no transaction pays it yet
+}
+
+// Balance returns the balance at the newest block that the federation has read.
+func (w Wallet) Balance(ctx context.Context) (Balance, error) {
+	b, err := w.node.Balance(ctx)
+	return Balance{b.Height, b.Confirmed, b.Immature, b.Reserved, b.Queued}, err
+}
+
+// An Order asks the federation to pay.
+type Order struct {
+	// Reference names the payout for ever, in 1 to 64 printable ASCII characters. A reference is paid at most once.
+	Reference string
+
+	// Payees holds up to 3,225 different addresses. Each gets its exact amount, because the federation pays the fee.
+	Payees []Payee
+
+	// Rest is an address that gets all that is left, or empty.
+	Rest string
+
+	// LastHeight is the last block at which the payment may begin. Zero means that the payout never expires.
+	LastHeight bitcoin.Height
+
+	// Context passes up to 16 KiB to the validators as [Request.Context].
+	Context []byte
+}
+
+// A Payee is an amount for an address.
+type Payee struct {
+	Address string
+	Amount  bitcoin.Sat
+}
+
+// Pay is this member's approval of an order. It returns when t members have approved, and the payout is queued. The
+// federation then pays as soon as it has the coins, and bumps the fee until a block takes the transaction.
+//
+// A member with [Config.ValidateSpends] approves whatever its validator approves, so among such members one call is
+// enough. Every other member approves only by calling Pay with an equal order. [Config.Limits] apply in both cases.
+//
+// It is always safe to repeat the call: if the order was accepted before, Pay returns its status. The error wraps
+// [ErrReferenceUsed] if the reference names something else, and [ErrRefused] if the members have voted no.
+func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
+	list, err := order.list(w.node.Charter.Network)
+	if err != nil {
+		return Payout{}, err
+	}
+	payout, err := w.node.Pay(ctx, list, order.LastHeight, order.Context)
+	return newPayout(payout), err
+}
+
+func (o Order) list(networkName string) (list bitcoin.PayoutList, _ error) {
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return list, err
+	}
+	if o.Reference == "" {
+		return list, fmt.Errorf("%w: the order has no reference", bitcoin.ErrFormat)
+	}
+	payees := make([]bitcoin.Payee, len(o.Payees))
+	for i, payee := range o.Payees {
+		payees[i].Amount = payee.Amount
+		if payees[i].Script, err = bitcoin.ParseDefinedAddress(network, payee.Address); err != nil {
+			return list, fmt.Errorf("payee %d: %w", i+1, err)
+		}
+	}
+	var rest []byte
+	if o.Rest != "" {
+		if rest, err = bitcoin.ParseDefinedAddress(network, o.Rest); err != nil {
+			return list, fmt.Errorf("the rest: %w", err)
+		}
+	}
+	return bitcoin.NewPayoutListWithRest(network, o.Reference, payees, rest)
+}
+
+// A Payout is the status of an order that the members have accepted.
+type Payout struct {
+	Reference string
+	State     PayoutState
+
+	// TxIDs lists the transactions that pay the order; a large order needs several. Each fee bump changes a txid, so
+	// rely on a txid only when the payout is confirmed.
+	TxIDs []chainhash.Hash
+
+	// Waits explains what keeps the payout from being confirmed.
+	Waits []Wait
+}
+
+// A PayoutState tells how far a payout has come.
+type PayoutState string
+
+// The states of a payout. A reorganisation can undo PayoutConfirmed. All later states are final.
+const (
+	PayoutQueued     PayoutState = "queued"      // no transaction exists yet
+	PayoutPaying     PayoutState = "paying"      // a transaction exists, and some payee is not yet in a block
+	PayoutConfirmed  PayoutState = "confirmed"   // all payees are in blocks
+	PayoutPaid       PayoutState = "paid"        // these blocks are 100 deep
+	PayoutPartlyPaid PayoutState = "partly_paid" // operators have dropped the payout after some payees were paid
+	PayoutCancelled  PayoutState = "cancelled"   // operators have dropped the payout, and nobody was paid
+	PayoutExpired    PayoutState = "expired"     // Order.LastHeight has passed; the reference is free again
+)
+
+// Payout returns the status of the payout with a reference, or [ErrUnknownPayout].
+func (w Wallet) Payout(ctx context.Context, reference string) (Payout, error) {
+	payout, err := w.node.Payout(ctx, reference)
+	return newPayout(payout), err
+}
+
+// Await waits until the payout with a reference exists and meets a condition, and returns its status. If ctx ends or
+// the member stops first, it returns the last status together with the error.
+func (w Wallet) Await(ctx context.Context, reference string, condition func(Payout) bool) (Payout, error) {
+	var last daemon.Payout
+	for {
+		var err error
+		last, err = w.node.NextPayout(ctx, reference, last)
+		if payout := newPayout(last); err != nil || condition(payout) {
+			return payout, err
+		}
+	}
+}
+
+func newPayout(p daemon.Payout) Payout {
+	if p.Number == 0 {
+		return Payout{}
+	}
+	payout := Payout{Reference: p.Reference, State: PayoutState(p.State.String())}
+	payout.Waits = protocols.Map(p.Waits, newWait)
+	for _, part := range p.Parts {
+		if part.State != treasury.Cancelled && !slices.Contains(payout.TxIDs, part.TxID) {
+			payout.TxIDs = append(payout.TxIDs, part.TxID)
+		}
+	}
+	return payout
+}
+
+// Unconfirmed returns the newest transaction of each payment that waits for a block, including sweeps, bond transitions
+// and paydays. It has its signatures if this member has them. The members broadcast these transactions by themselves.
+func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
+	payments, err := w.node.UnconfirmedPayments(ctx)
+	var txs []*wire.MsgTx
+	for _, p := range payments {
+		if p.Tx != nil && p.Tx.TxHash() == p.Newest().TxID {
+			txs = append(txs, p.Tx.Copy())
+		} else {
+			txs = append(txs, p.Newest().Tx.Copy())
+		}
+	}
+	return txs, err
+}
+
+// A Movement is one row of the ledger. Rows are only ever appended: a reorganisation adds a row with the opposite
+// amounts. For each account, In - Out - Fee adds up to the value of its unspent outputs. Change is neither in nor out.
+type Movement struct {
+	Number  uint64 // counts from 1; other members may number their rows differently
+	Account string // "treasury", "bonds", "hub", or the name of one of Config.WalletModules
+
+	// Kind is a word such as "deposit", "payout", "sweep" or "payday". A member that has joined, or was offline for
+	// long, has a row of the kind "opening_balance" in place of the rows that it has missed.
+	Kind string
+
+	In, Out, Fee bitcoin.Sat // negative in a reversal, and never otherwise
+	Reversal     bool
+
+	TxID   chainhash.Hash
+	Height bitcoin.Height
+	Time   time.Time // of the block; zero if it is not known
+
+	Address   string   // that a deposit has paid
+	Reference string   // of a payout, or the label of that address
+	Approvers []string // names of the members that have voted for a spend
+}
+
+// History returns up to 1,000 rows of this member's ledger that follow the row with a number, oldest first. Begin with
+// 0, and continue with the last [Movement.Number] until the result is empty.
+func (w Wallet) History(ctx context.Context, after uint64) ([]Movement, error) {
+	page, err := w.node.Ledger(ctx, archive.LedgerQuery{After: after})
+	return protocols.Map(page.Items, func(r daemon.LedgerRow) Movement {
+		m := Movement{
+			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,
+			Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,
+			Reference: cmp.Or(r.Reference, r.Label), Approvers: slices.Clone(r.Names),
+		}
+		if r.IsReversal {
+			m.In, m.Out, m.Fee = -m.In, -m.Out, -m.Fee
+		}
+		if r.Time != 0 {
+			m.Time = time.Unix(r.Time, 0)
+		}
+		return m
+	}), err
+}

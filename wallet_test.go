@@ -1,0 +1,260 @@
+package frostfed_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/approval"
+)
+
+// stranger returns the P2WPKH address of somebody outside the federation.
+func stranger(name string) string {
+	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash(name)[:20]...))
+	return address
+}
+
+func order(reference string, amount bitcoin.Sat) frostfed.Order {
+	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: stranger("payee"), Amount: amount}}}
+}
+
+// paidTo returns what the transactions of a payout have paid to an address, according to the chain.
+func paidTo(t *testing.T, c *frostfedtest.Cluster, payout frostfed.Payout, address string) (paid bitcoin.Sat) {
+	t.Helper()
+	for _, txid := range payout.TxIDs {
+		for index := range uint32(8) {
+			out, err := c.Regtest().Output(t.Context(), wire.OutPoint{Hash: txid, Index: index})
+			if text, _ := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript); err == nil && text == address {
+				paid += bitcoin.Sat(out.Value)
+			}
+		}
+	}
+	return paid
+}
+
+func history(t *testing.T, m *frostfed.Member) (all []frostfed.Movement) {
+	t.Helper()
+	for {
+		page, err := m.Wallet().History(t.Context(), uint64(len(all)))
+		must(t, "History", err)
+		if len(page) == 0 {
+			return all
+		}
+		all = append(all, page...)
+	}
+}
+
+// wantBalance checks that the ledger and the balance of each running member agree with an amount.
+func wantBalance(t *testing.T, c *frostfedtest.Cluster, when string, want bitcoin.Sat) {
+	t.Helper()
+	for i, m := range c.Members() {
+		var sum bitcoin.Sat
+		for _, row := range history(t, m) {
+			if row.Account == "treasury" {
+				sum += row.In - row.Out - row.Fee
+			}
+		}
+		b, err := m.Wallet().Balance(t.Context())
+		must(t, "Balance", err)
+		if sum != want || b.Spendable+b.Immature+b.Reserved != want {
+			t.Fatalf("%s, member %d has a ledger of %v and the balance %+v, want %v", when, i+1, sum, b, want)
+		}
+	}
+}
+
+func hasWait(reason string) func([]frostfed.Wait) bool {
+	return func(waits []frostfed.Wait) bool {
+		return slices.ContainsFunc(waits, func(w frostfed.Wait) bool { return w.Reason == reason })
+	}
+}
+
+func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin())
+	w := c.Member("member1").Wallet()
+	address, err := w.Address(patient(t), "invoice 7")
+	must(t, "Address", err)
+	c.Send(address, 1_000_000)
+	c.Mine(6)
+	wantBalance(t, c, "after the deposit", 1_000_000)
+
+	payout := c.Pay(order("week 47", 300_000))
+	if got := paidTo(t, c, payout, stranger("payee")); payout.State != frostfed.PayoutConfirmed || got != 300_000 {
+		t.Fatalf("payout = %+v, and it has paid %v; want 300000 sat, confirmed", payout, got)
+	}
+
+	w = c.Restart("member1").Wallet()
+	if again, err := w.Address(patient(t), "invoice 7"); err != nil || again != address {
+		t.Errorf("Address with the same label after a restart = %q, %v; want %q", again, err, address)
+	}
+	again, err := w.Pay(patient(t), order("week 47", 300_000))
+	if err != nil || !slices.Equal(again.TxIDs, payout.TxIDs) {
+		t.Errorf("the same order again = %+v, %v; want the first payout %+v", again, err, payout)
+	}
+	_, err = w.Pay(patient(t), order("week 47", 300_001))
+	wantError(t, "another order with the same reference", err, frostfed.ErrReferenceUsed)
+
+	rows := history(t, c.Member("member1"))
+	if len(rows) != 2 {
+		t.Fatalf("ledger = %+v, want a deposit and a payout", rows)
+	}
+	if r := rows[0]; r.Kind != "deposit" || r.In != 1_000_000 || r.Address != address || r.Reference != "invoice 7" {
+		t.Errorf("first row = %+v, want the deposit to %s with its label", r, address)
+	}
+	if r := rows[1]; r.Kind != "payout" || r.Out != 300_000 || r.Fee <= 0 || r.Reference != "week 47" ||
+		r.TxID != payout.TxIDs[0] {
+		t.Errorf("second row = %+v, want the payout with its fee", r)
+	}
+	wantBalance(t, c, "after the payout", 700_000-rows[1].Fee)
+}
+
+func TestValidatorForSignerKeysNeverApprovesAPayout(t *testing.T) {
+	t.Parallel()
+	approveAll := func(_ context.Context, r frostfed.Request) error {
+		t.Errorf("the validator was asked about %+v", r)
+		return nil
+	}
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithValidator(approveAll))
+	c.Fund(1_000_000)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	result := make(chan error)
+	go func() {
+		_, err := c.Members()[0].Wallet().Pay(ctx, order("theft", 900_000))
+		result <- err
+	}()
+	waitsFor := func(reason string) func(frostfed.Status) bool {
+		return func(s frostfed.Status) bool { return hasWait(reason)(s.Waits) }
+	}
+	await(t, c.Member("member2"), "the payout waits for the operator", waitsFor(approval.WaitOperator))
+	await(t, c.Member("member1"), "the payout waits for votes", waitsFor("votes"))
+	cancel()
+	wantUnknown(t, "Pay by one member", <-result, context.Canceled)
+	_, err := c.Member("member2").Wallet().Payout(t.Context(), "theft")
+	wantError(t, "Payout", err, frostfed.ErrUnknownPayout)
+}
+
+func TestValidatorsDecidePayoutsWithinTheLimits(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	seen := make(map[string]frostfed.Request)
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+			cfg.ValidateSpends, cfg.Limits.Spend = true, 200_000
+			cfg.Validator = func(_ context.Context, r frostfed.Request) error {
+				mu.Lock()
+				defer mu.Unlock()
+				_, isKnown := seen[r.Spend.Reference]
+				switch seen[r.Spend.Reference] = r; {
+				case string(r.Context) != "order 1":
+					return errors.New("no such order")
+				case !isKnown:
+					return frostfed.Later("not seen yet")
+				}
+				return nil
+			}
+		}))
+	w := c.Member("member2").Wallet()
+
+	_, err := w.Pay(patient(t), order("large", 200_001))
+	wantError(t, "Pay above the limit", err, approval.ErrSpendLimit)
+	_, err = w.Pay(patient(t), order("forged", 100_000))
+	wantError(t, "Pay without an order", err, frostfed.ErrRefused)
+
+	good := order("good", 100_000)
+	good.Context = []byte("order 1")
+	payout, err := w.Pay(patient(t), good)
+	if err != nil || payout.State != frostfed.PayoutQueued || !hasWait("funds")(payout.Waits) {
+		t.Fatalf("Pay by one member = %+v, %v; want a payout that waits for funds", payout, err)
+	}
+	c.Fund(500_000)
+	c.AwaitBroadcast()
+	c.Mine(1)
+	isConfirmed := func(p frostfed.Payout) bool { return p.State == frostfed.PayoutConfirmed }
+	payout, err = w.Await(patient(t), "good", isConfirmed)
+	must(t, "Await", err)
+	if got := paidTo(t, c, payout, stranger("payee")); got != 100_000 {
+		t.Errorf("the payee got %v, want 100000 sat", got)
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	if _, ok := seen["large"]; ok {
+		t.Error("the validator was asked about a payout above the limit")
+	}
+	r := seen["good"]
+	if r.Kind != frostfed.KindSpend || r.Proposer != "member2" || r.Key != "" || r.Message != nil || r.PSBT != nil ||
+		r.Spend.Kind != "payout" || !slices.Equal(r.Spend.Payees, good.Payees) {
+		t.Errorf("the validator saw %+v with %+v, want the payout of member2 and nothing of a signer key", r, r.Spend)
+	}
+}
+
+func TestLedgerRebuildsTheBalanceUnderReorganisations(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	// replace puts empty blocks in the place of the newest blocks. Their transactions return to the mempool.
+	replace := func(depth int32) {
+		t.Helper()
+		tip, err := c.Regtest().Tip(t.Context())
+		must(t, "Tip", err)
+		first, err := c.Regtest().BlockHashAt(t.Context(), tip.Height-depth+1)
+		must(t, "BlockHashAt", err)
+		must(t, "Invalidate", c.Regtest().Invalidate(first))
+		for range depth + 1 {
+			_, err := c.Regtest().MineTxs([]byte{0x51})
+			must(t, "MineTxs", err)
+		}
+		c.Sync()
+	}
+	c.Fund(1_000_000)
+	c.Fund(500_000)
+	replace(6)
+	wantBalance(t, c, "without the second deposit", 1_000_000)
+	c.Mine(6)
+	wantBalance(t, c, "with the second deposit again", 1_500_000)
+
+	c.Pay(order("rent", 400_000))
+	replace(1)
+	wantBalance(t, c, "without the payout", 1_500_000)
+	c.Restart("member1") // it applies all entries again
+	c.Mine(1)
+	rows := history(t, c.Member("member1"))
+	wantBalance(t, c, "with the payout again", 1_100_000-rows[len(rows)-1].Fee)
+
+	var got []string
+	for _, r := range rows {
+		got = append(got, fmt.Sprint(r.Kind, " ", int64(r.In-r.Out)))
+	}
+	want := []string{
+		"deposit 1000000", "deposit 500000", "deposit -500000", "deposit 500000",
+		"payout -400000", "payout 400000", "payout -400000",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("ledger = %q, want %q", got, want)
+	}
+}
+
+func TestFirstAddressIsSweptAfterAChangeOfMembers(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	first, err := c.Member("member1").Wallet().Address(patient(t), "first")
+	must(t, "Address", err)
+	newcomer := c.Member(c.Add())
+	c.Send(first, 1_000_000)
+	c.Mine(6)
+	c.AwaitBroadcast()
+	c.Mine(1)
+	rows := history(t, newcomer)
+	if len(rows) != 2 || rows[0].Reference != "first" || rows[1].Kind != "sweep" || rows[1].Out != 0 {
+		t.Fatalf("the newcomer's ledger = %+v, want the deposit and a sweep", rows)
+	}
+	wantBalance(t, c, "after the sweep", 1_000_000-rows[1].Fee)
+}
