@@ -52,6 +52,8 @@ var layers = map[string]layer{
 		"modules/approval modules/blobmap modules/chain modules/wallet bitcoin"},
 	"modules/bonds": {pure: true, imports: application + "modules/blobmap modules/chain modules/keys modules/wallet " +
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
+	"modules/hub": {pure: true, imports: application +
+		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
 
 	"p2p": {imports: "p2p/... protocols internal/repeat"},

@@ -1,0 +1,24 @@
+// Package hub is the module that holds a mining pool's rewards and pays them to the miners.
+//
+// The [Module] keeps a table of owners for each UTXO of the pool. Money moves through these states:
+//
+//	            t equal tables              payday            payment
+//	undecided -----------------> provisional ------+--> page ---------> miners
+//	                               |   ^           |
+//	                               +---+           +--> carry --> the next payday
+//	                            correction
+//
+// The [Reactor] is one member's part. It computes the table of each reward from its own pool node's weights, and
+// reviews each payday with its own policy. It also signs a last will for every UTXO, and publishes tables, wills and a
+// signed statement as static files. If the federation disappears, anybody who has those files can pay the miners.
+//
+// Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions. The hub
+// uses nothing of the other modules that a third party's module could not use.
+//
+// The rules P1 to P20 are in docs/spec/hub.md.
+//
+// This package is a building block of package frostfed, and its API may change.
+package hub
+
+// Name identifies the module in the log, and the pool's account in the ledger.
+const Name = "hub"

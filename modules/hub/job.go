@@ -1,0 +1,64 @@
+package hub
+
+import (
+	"strconv"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// jobs connects running jobs to the functions that take their results.
+type jobs struct {
+	started uint64
+	running map[string]func(now protocols.Time, result any)
+}
+
+// startJob asks the driver to call run, which must touch neither the reactor nor the module. done gets the result on
+// the event loop.
+func startJob[T any](j *jobs, out *module.Effects, run func() T, done func(now protocols.Time, result T)) {
+	if j.running == nil {
+		j.running = make(map[string]func(protocols.Time, any))
+	}
+	j.started++
+	id := strconv.FormatUint(j.started, 10)
+	j.running[id] = func(now protocols.Time, result any) {
+		value, _ := result.(T) // A nil error is no T.
+		done(now, value)
+	}
+	out.Work = append(out.Work, protocols.Job{ID: id, Run: func() any { return run() }})
+}
+
+func (j *jobs) finish(now protocols.Time, job module.JobDone) {
+	if done, ok := j.running[job.ID]; ok {
+		delete(j.running, job.ID)
+		done(now, job.Result)
+	}
+}
+
+// publishRetry is the time after which a failed call of the Publisher is repeated.
+const publishRetry protocols.Time = 10_000
+
+// A publication is the progress of writing some files.
+type publication struct {
+	isRunning, isDone bool
+
+	// err is the result of the last try, and retryAt is when the next may start.
+	err     error
+	retryAt protocols.Time
+}
+
+// advance starts a job that calls publish, unless a job runs, has succeeded or has just failed. It returns when it must
+// be called again.
+func (p *publication) advance(j *jobs, now protocols.Time, out *module.Effects, publish func() error) protocols.Time {
+	switch {
+	case p.isRunning || p.isDone:
+	case now < p.retryAt:
+		return p.retryAt
+	default:
+		p.isRunning = true
+		startJob(j, out, publish, func(now protocols.Time, err error) {
+			*p = publication{isDone: err == nil, err: err, retryAt: now + publishRetry}
+		})
+	}
+	return protocols.Never
+}

@@ -1,0 +1,145 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// poolPath leads from each treasury key to its address for the pool.
+var poolPath = bitcoin.Path{Branch: bitcoin.Pool}
+
+// A poolKey is one generation of the pool's address.
+type poolKey struct {
+	treasury [33]byte
+
+	// output is the Taproot output key at poolPath.
+	output [32]byte
+
+	// signature is the certificate by the generation before. It is zero until the log has it, and in generation 0.
+	signature [64]byte
+}
+
+func (k *poolKey) form(c *codec.Codec) { c.Fixed(k.treasury[:], k.output[:], k.signature[:]) }
+
+func (k poolKey) script() []byte {
+	return append([]byte{txscript.OP_1, txscript.OP_DATA_32}, k.output[:]...)
+}
+
+// followKey adds a generation when the chain has a new treasury key (P19).
+func (m *Module) followKey() {
+	key, ok := m.chain.CurrentKey()
+	if !ok || len(m.keys) > 0 && m.keys[len(m.keys)-1].treasury == key.PublicKey() {
+		return
+	}
+	if derived, err := key.Derive(poolPath); err == nil { // It fails with probability 2^-127.
+		m.keys = append(m.keys, poolKey{treasury: key.PublicKey(), output: derived.OutputKey})
+		m.changed = true
+	}
+}
+
+// certified returns the number of generations that the key chain leads to.
+func (m *Module) certified() int {
+	if len(m.endorsements) < m.founders.Threshold() {
+		return 0
+	}
+	n := 1
+	for n < len(m.keys) && m.keys[n].signature != [64]byte{} {
+		n++
+	}
+	return n
+}
+
+// hasEndorsed reports whether the state has the endorsement of a founder.
+func (m *Module) hasEndorsed(founder module.MemberID) bool {
+	identity, _ := founder.Identity()
+	return slices.ContainsFunc(m.endorsements, func(e pool.Endorsement) bool {
+		return string(e.Identity[:]) == string(identity)
+	})
+}
+
+// owesEndorsement reports whether a member is a founder whose endorsement the key chain still needs.
+func (m *Module) owesEndorsement(id module.MemberID) bool {
+	return len(m.keys) > 0 && m.certified() == 0 && m.founders.Has(id) && !m.hasEndorsed(id)
+}
+
+func (m *Module) applyEndorsement(env module.Env, from module.MemberID, s *endorsement) error {
+	identity, ok := from.Identity()
+	if !ok || !m.owesEndorsement(from) {
+		return nil
+	}
+	e := pool.Endorsement{Identity: [32]byte(identity), Signature: s.signature}
+	if !e.Valid(m.federation(), m.keys[0].output) {
+		return fmt.Errorf("hub: endorsement: %w", module.ErrForged)
+	}
+	m.endorsements = append(m.endorsements, e)
+	m.announceAddress(env)
+	return nil
+}
+
+func (m *Module) applyCertificate(env module.Env, s *certificate) error {
+	if s.generation == 0 || s.generation != m.certified() || s.generation >= len(m.keys) {
+		return nil // Every member sends the same certificate.
+	}
+	key := &m.keys[s.generation]
+	c := pool.Certificate{Key: key.output, Signature: s.signature}
+	if !c.Valid(m.federation(), uint32(s.generation), m.keys[s.generation-1].output) {
+		return fmt.Errorf("hub: certificate: %w", module.ErrForged)
+	}
+	key.signature = s.signature
+	m.announceAddress(env)
+	return nil
+}
+
+func (m *Module) announceAddress(env module.Env) {
+	if address, ok := m.Address(); ok {
+		env.Emit(AddressCertified{Address: address})
+		m.changed = true
+	}
+}
+
+func (m *Module) federation() pool.Hash { return pool.Hash(m.founders.Federation) }
+
+// Address returns the address that the pool's blocks should pay: the newest that the key chain leads to. It returns
+// false until the founders have endorsed the first address. Older addresses work until their keys are retired.
+func (m *Module) Address() (string, bool) {
+	n := m.certified()
+	if n == 0 {
+		return "", false
+	}
+	address, err := bitcoin.EncodeAddress(m.chain.Network(), m.keys[n-1].script())
+	return address, err == nil
+}
+
+// KeyChain returns the proof that leads from the federation's ID to [Module.Address], and false if that has none.
+func (m *Module) KeyChain() (*pool.KeyChain, bool) {
+	n := m.certified()
+	if n == 0 {
+		return nil, false
+	}
+	chain := &pool.KeyChain{
+		Charter: slices.Clone(m.charter), First: m.keys[0].output, Endorsements: slices.Clone(m.endorsements),
+	}
+	for _, key := range m.keys[1:n] {
+		chain.Certificates = append(chain.Certificates, pool.Certificate{Key: key.output, Signature: key.signature})
+	}
+	return chain, true
+}
+
+// InUse implements keys.User. A key is in use until it has certified its successor, or the key chain would end there.
+func (m *Module) InUse(key keys.Key) error {
+	for _, k := range m.keys[max(0, m.certified()-1):] {
+		if string(k.treasury[:]) == string(key.Public) {
+			return errors.New("it has not certified the pool's next address yet")
+		}
+	}
+	return nil
+}

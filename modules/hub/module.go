@@ -1,0 +1,291 @@
+package hub
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/blobmap"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Charter is what this module needs of the founding document. *membership.Charter implements it.
+type Charter interface {
+	// Bytes returns the binary form, whose hash is the federation's ID.
+	Bytes() []byte
+
+	// Committee returns the founders.
+	Committee() module.Committee
+}
+
+// Keys is what this module needs from the module that makes the keys. *keys.Module implements it.
+type Keys interface {
+	// AddUser lets a module veto the retirement of keys.
+	AddUser(user keys.User)
+}
+
+// Module is the replicated state of a pool's accounts. It must come after the wallet in the list of modules.
+type Module struct {
+	params   Params
+	charter  []byte
+	founders module.Committee
+	chain    *chain.Module
+	wallet   *wallet.Module
+
+	state
+
+	records     *blobmap.Map[record]     // by keyOf its outpoint
+	rewards     *blobmap.Map[reward]     // by keyOf its outpoint
+	paydays     *blobmap.Map[payday]     // by paydayKey
+	assignments *blobmap.Map[Assignment] // by name
+	tables      tableStore
+
+	// splits is the cache of [Module.split]. It is no part of the state, and no result depends on it.
+	splits map[module.RequestID]*pool.Payday
+}
+
+var _ interface {
+	module.Module
+	module.Switcher
+	module.BlobCache
+	keys.User
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds directly.
+type state struct {
+	// keys holds every generation of the pool's address, oldest first. Payments send their outputs to the last.
+	keys []poolKey
+
+	// endorsements holds the founders' signatures on keys[0], and never more than their threshold.
+	endorsements []pool.Endorsement
+
+	// draft is the open draft of a payday, or 0. No other draft is made before the height nextPayday.
+	draft      module.RequestID
+	nextPayday bitcoin.Height
+
+	// skipped is why the last try to draft a payday has failed, if it has.
+	skipped skip
+
+	// queued is what [Module.Queued] returns.
+	queued bitcoin.Sat
+
+	heading heading
+
+	// changed is true if something has happened in this entry that EndEntry must look at. blocked is true if the wallet
+	// refused new payments when EndEntry last looked. revision counts how often EndEntry has looked.
+	changed, blocked bool
+	revision         uint64
+}
+
+func (s *state) form(c *codec.Codec) {
+	codec.List(c, 2, &s.keys, func(k *poolKey) { k.form(c) })
+	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
+	codec.Int(c, 8, &s.draft)
+	codec.Int(c, 4, &s.nextPayday)
+	codec.Int(c, 1, &s.skipped)
+	codec.Int(c, 8, &s.queued)
+	s.heading.form(c)
+	c.Bool(&s.changed)
+	c.Bool(&s.blocked)
+	codec.Int(c, 8, &s.revision)
+}
+
+// New returns the module of a pool that has had no reward, and registers it with the modules below. params must pass
+// [Params.Validate].
+func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
+	m := &Module{
+		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
+		records: newMap((*record).form), rewards: newMap((*reward).form), paydays: newMap((*payday).form),
+		assignments: newMap((*Assignment).form), tables: tableStore{blobmap.New(chunk.encode, decodeChunk)},
+		splits: make(map[module.RequestID]*pool.Payday),
+	}
+	keys.AddUser(m)
+	chain.WatchBranch(Name, poolPath.Branch, 1)
+	chain.AddObserver(observer{m})
+	wallet.AddOwner(Name, owner{m})
+	return m
+}
+
+func newMap[V any](form func(*V, *codec.Codec)) *blobmap.Map[V] {
+	return blobmap.New(
+		func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(&v, c) }) },
+		func(raw []byte) (v V, err error) {
+			err = codec.Parse(raw, func(c *codec.Codec) { form(&v, c) })
+			return v, err
+		})
+}
+
+// Name returns "hub".
+func (m *Module) Name() string { return Name }
+
+// Params returns the settings that the charter holds.
+func (m *Module) Params() Params { return m.params }
+
+// Apply stores a member's report about a reward, or a signature for the key chain.
+func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
+	switch s := decode(statement).(type) {
+	case *reportStatement:
+		return m.applyReport(from, s)
+	case *endorsement:
+		return m.applyEndorsement(env, from, s)
+	case *certificate:
+		return m.applyCertificate(env, s)
+	}
+	return ErrMalformed
+}
+
+// decodeProposal returns the body of a proposal, or nil if the body is malformed or belongs to another kind.
+func decodeProposal(p module.Proposal) message {
+	switch body := decode(p.Body); body.(type) {
+	case *credit, *renewal:
+		if p.Kind == module.Finding {
+			return body
+		}
+	case *assignRequest, *paydayDraft:
+		if p.Kind == module.Request {
+			return body
+		}
+	}
+	return nil
+}
+
+// Check returns an error if a proposal cannot take effect now.
+func (m *Module) Check(_ module.View, p module.Proposal) error {
+	err := ErrMalformed
+	switch body := decodeProposal(p).(type) {
+	case *credit:
+		_, err = m.checkCredit(body)
+	case *renewal:
+		_, err = m.checkRenewal(body.utxo)
+	case *assignRequest:
+		err = m.checkAssign(body.Assignment)
+	case *paydayDraft:
+		_, _, err = m.checkPayday(p)
+	}
+	return err
+}
+
+// Decide stores a chunk of a table, begins a renewal or a payday, or assigns an address to a name.
+func (m *Module) Decide(env module.Env, p module.Proposal) error {
+	switch body := decodeProposal(p).(type) {
+	case *credit:
+		return m.decideCredit(env, body)
+	case *renewal:
+		return m.decideRenewal(env, body.utxo)
+	case *assignRequest:
+		return m.decideAssign(env, body.Assignment)
+	case *paydayDraft:
+		return m.decidePayday(env, p)
+	}
+	return ErrMalformed
+}
+
+// EndEntry pays pages, drafts the payday and begins a new statement. It looks at the records only after a block or a
+// decision has changed something, so other entries cost nothing.
+func (m *Module) EndEntry(env module.Env) {
+	m.followKey()
+	if m.draft != 0 && !env.IsOpen(m.draft) {
+		m.draft, m.changed = 0, true
+	}
+	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
+	if !m.changed && (!m.blocked || isBlocked()) {
+		return
+	}
+	m.payPages(env)
+	m.blocked = isBlocked()
+	m.draftPayday(env)
+	m.collect()
+	m.updateHeading()
+	m.changed = false
+	m.revision++
+}
+
+// Switch forgets the reports of departed members.
+func (m *Module) Switch(env module.Env) {
+	hasDeparted := func(r Report) bool { return !env.Committee().Has(r.Member) }
+	for _, w := range m.rewards.All() {
+		if slices.ContainsFunc(w.reports, hasDeparted) {
+			w.reports = slices.DeleteFunc(slices.Clone(w.reports), hasDeparted)
+			m.putReward(w)
+		}
+	}
+}
+
+// A blobMap is a blobmap.Map with any type of value.
+type blobMap interface {
+	Store(env module.Env)
+	Blobs() []module.Hash
+	Restore(blobs []module.Hash)
+	Load(view module.View) error
+}
+
+const numMaps = 5
+
+func (m *Module) maps() [numMaps]blobMap {
+	return [...]blobMap{m.records, m.rewards, m.paydays, m.assignments, m.tables}
+}
+
+// Store writes what has changed in this entry into blobs.
+func (m *Module) Store(env module.Env) {
+	for _, b := range m.maps() {
+		b.Store(env)
+	}
+}
+
+// Blobs returns the blobs that hold the tables and all that grows with the number of UTXOs.
+func (m *Module) Blobs() (hashes []module.Hash) {
+	for _, b := range m.maps() {
+		hashes = append(hashes, b.Blobs()...)
+	}
+	return hashes
+}
+
+type snapshot struct {
+	state
+	blobs [numMaps][]module.Hash
+}
+
+func (s *snapshot) form(c *codec.Codec) {
+	s.state.form(c)
+	for i := range s.blobs {
+		formHashes(c, &s.blobs[i])
+	}
+}
+
+// Snapshot returns the state without the content of its blobs.
+func (m *Module) Snapshot() []byte {
+	s := snapshot{state: m.state}
+	for i, b := range m.maps() {
+		s.blobs[i] = b.Blobs()
+	}
+	return codec.Write(s.form)
+}
+
+// Restore replaces the state by a snapshot. Load must follow.
+func (m *Module) Restore(raw []byte) error {
+	var s snapshot
+	if err := codec.Parse(raw, s.form); err != nil {
+		return fmt.Errorf("hub: snapshot: %w", err)
+	}
+	m.state = s.state
+	clear(m.splits)
+	for i, b := range m.maps() {
+		b.Restore(s.blobs[i])
+	}
+	return nil
+}
+
+// Load reads the blobs of a restored snapshot.
+func (m *Module) Load(view module.View) error {
+	for _, b := range m.maps() {
+		if err := b.Load(view); err != nil {
+			return fmt.Errorf("hub: %w", err)
+		}
+	}
+	return nil
+}

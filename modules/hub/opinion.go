@@ -1,0 +1,260 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A pool node often learns of a block a moment after the Bitcoin node. So after each block a failed question is
+// repeated a few times, first after firstRetry and then after twice as long each time.
+const (
+	firstRetry protocols.Time = 2000
+	maxRetries                = 6
+)
+
+// An opinion is this member's view of the next table of one reward.
+type opinion struct {
+	reward   wire.OutPoint
+	revision int
+
+	// answer is nil until the first job has ended.
+	answer *answer
+
+	// isOperators is true if the operator has given the answer. The pool node is then not asked.
+	isOperators bool
+
+	// askAt is when the next job starts, or protocols.Never. retries counts the failures since the last block.
+	askAt    protocols.Time
+	retries  int
+	isAsking bool
+}
+
+// An answer is a table that is ready for the log, or why there is none.
+type answer struct {
+	table module.Hash
+
+	// findings holds the credit for each chunk, by the chunk's ID.
+	findings map[module.Hash][]byte
+
+	problem Problem
+	err     error
+}
+
+// newAnswer cuts a table into findings.
+func newAnswer(reward wire.OutPoint, revision int, table pool.Table) *answer {
+	chunks := make(map[module.Hash][]byte)
+	id := cut(table, func(id module.Hash, _ chunk, encoded []byte) { chunks[id] = encoded })
+	a := &answer{table: id, findings: make(map[module.Hash][]byte)}
+	if id == noTable {
+		chunks[noTable] = nil
+	}
+	for chunk, encoded := range chunks {
+		a.findings[chunk] = encode(&credit{reward, revision, id, encoded})
+	}
+	return a
+}
+
+func (r *Reactor) findOpinion(reward wire.OutPoint) (int, bool) {
+	return slices.BinarySearchFunc(r.opinions, reward, func(o *opinion, op wire.OutPoint) int {
+		return bitcoin.CompareOutPoints(o.reward, op)
+	})
+}
+
+// current returns the reward of an opinion, and false if the state has moved on.
+func (r *Reactor) current(o *opinion) (reward, bool) {
+	w, err := r.state.openReward(o.reward)
+	return w, err == nil && w.revision == o.revision
+}
+
+// updateOpinions drops the opinions that the state has overtaken, and adds one for each undecided coinbase output.
+// After a new block the pool node is asked again, because it may have caught up or been repaired (P5).
+func (r *Reactor) updateOpinions(now protocols.Time, isNewBlock bool) {
+	r.opinions = slices.DeleteFunc(r.opinions, func(o *opinion) bool { _, ok := r.current(o); return !ok })
+	for _, w := range r.state.rewards.All() {
+		if _, err := r.state.openReward(w.outPoint); err != nil || !w.isAutomatic() {
+			continue
+		}
+		if i, found := r.findOpinion(w.outPoint); !found {
+			r.opinions = slices.Insert(r.opinions, i, &opinion{reward: w.outPoint, askAt: now})
+		} else if isNewBlock {
+			r.opinions[i].askAt, r.opinions[i].retries = now, 0
+		}
+	}
+}
+
+// advanceOpinions asks the pool node about the rewards whose time has come.
+func (r *Reactor) advanceOpinions(now protocols.Time, out *module.Effects) protocols.Time {
+	deadline := protocols.Never
+	for _, o := range r.opinions {
+		w, ok := r.current(o)
+		switch {
+		case !ok || !w.isAutomatic() || o.isOperators || o.isAsking:
+		case now < o.askAt:
+			deadline = min(deadline, o.askAt)
+		default:
+			o.isAsking, o.askAt = true, protocols.Never
+			startJob(&r.jobs, out, r.newQuestion(w).ask, o.take)
+		}
+	}
+	return deadline
+}
+
+// take stores the result of a job.
+func (o *opinion) take(now protocols.Time, a *answer) {
+	o.answer, o.isAsking = a, false
+	if (a.problem == ProblemSource || a.problem == ProblemBlock) && o.retries < maxRetries {
+		o.askAt = min(o.askAt, now+firstRetry<<o.retries)
+		o.retries++
+	}
+}
+
+// A question holds all that a job needs to compute the first table of a reward.
+type question struct {
+	cfg    ReactorConfig
+	reward reward
+	terms  pool.Reward // without the coinbase's outputs
+}
+
+func (r *Reactor) newQuestion(w reward) question {
+	return question{cfg: r.cfg, reward: w, terms: pool.Reward{
+		Network: r.state.chain.Network(), Height: w.height, Index: w.outPoint.Index,
+		Hub: protocols.Map(r.state.keys, poolKey.script), Cut: r.state.params.Cut,
+	}}
+}
+
+// ask computes the table from the pool node's weights, and checks it against the block's own coinbase (P2, P3).
+func (q question) ask() *answer {
+	if q.cfg.Source == nil {
+		return &answer{problem: ProblemNoSource}
+	}
+	shares, err := q.cfg.Source.Shares(q.reward.block)
+	if err != nil {
+		return &answer{problem: ProblemSource, err: err}
+	}
+	block, err := q.cfg.Node.Block(q.reward.block)
+	if err == nil && (len(block.Transactions) == 0 || block.Transactions[0].TxHash() != q.reward.outPoint.Hash) {
+		err = errors.New("the block that the node gave has another coinbase")
+	}
+	if err != nil {
+		return &answer{problem: ProblemBlock, err: err}
+	}
+	q.terms.Outputs = block.Transactions[0].TxOut
+	table, err := q.terms.Credit(shares)
+	var mismatch *pool.MismatchError
+	switch {
+	case errors.As(err, &mismatch):
+		return &answer{problem: ProblemMismatch, err: err}
+	case err != nil:
+		return &answer{problem: ProblemShares, err: err}
+	case len(table) > q.cfg.MaxAccounts:
+		return &answer{problem: ProblemTooLarge, err: tooLarge(table, q.cfg.MaxAccounts)}
+	}
+	return newAnswer(q.reward.outPoint, q.reward.revision, table)
+}
+
+func tooLarge(table pool.Table, limit int) error {
+	return fmt.Errorf("%w: the table has %d accounts, and this member allows %d", ErrLimit, len(table), limit)
+}
+
+// Correct makes this member vote for a table as the next revision of a reward, in place of any other table (P6). The
+// table takes effect when the operators of a threshold of members have given the same table. It must add up to
+// [Reward.Value]; its heights are ignored. An empty table removes the present table.
+//
+// The member forgets the table when any table is decided for the reward, and when it restarts. The error wraps
+// ErrFinal, ErrLimit, ErrStale or pool.ErrTable. The driver must call Advance afterwards.
+func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
+	w, err := r.state.openReward(reward)
+	if err != nil {
+		return err
+	}
+	if err := table.Validate(); err != nil {
+		return err
+	}
+	if sum := table.Sum(); sum != w.value && sum != 0 {
+		return fmt.Errorf("%w: it adds up to %v, and the reward is %v", pool.ErrTable, sum, w.value)
+	}
+	if len(table) > r.cfg.MaxAccounts {
+		return tooLarge(table, r.cfg.MaxAccounts)
+	}
+	table = slices.Clone(table)
+	for i := range table {
+		table[i].Credited = w.height
+	}
+	a := newAnswer(reward, w.revision, table)
+	if a.table == w.table {
+		return fmt.Errorf("%w: this would not change the reward's table", ErrStale)
+	}
+	r.setOpinion(&opinion{reward: reward, revision: w.revision, answer: a, isOperators: true})
+	return nil
+}
+
+// WithdrawCorrection takes back this member's vote for a table that was given to [Reactor.Correct]. The driver must
+// call Advance afterwards.
+func (r *Reactor) WithdrawCorrection(reward wire.OutPoint) {
+	if i, found := r.findOpinion(reward); found && r.opinions[i].isOperators {
+		r.setOpinion(&opinion{reward: reward, revision: r.opinions[i].revision})
+	}
+}
+
+func (r *Reactor) setOpinion(o *opinion) {
+	if i, found := r.findOpinion(o.reward); found {
+		r.opinions[i] = o
+	} else {
+		r.opinions = slices.Insert(r.opinions, i, o)
+	}
+	r.isDirty = true
+}
+
+// Problem returns why this member has no table for an undecided coinbase output, or nil. If the weights contradict the
+// coinbase, the error is a *pool.MismatchError, whose table an operator can still give to [Reactor.Correct].
+func (r *Reactor) Problem(reward wire.OutPoint) error {
+	i, found := r.findOpinion(reward)
+	if !found || r.opinions[i].answer == nil {
+		return nil
+	}
+	return r.opinions[i].answer.err
+}
+
+// credits returns the next chunk of each table that this member wants. Votes for chunks are expensive to keep, so a
+// table waits until the reports show that it can reach the threshold (P5).
+func (r *Reactor) credits(threshold int) (findings [][]byte) {
+	for _, o := range r.opinions {
+		w, ok := r.current(o)
+		if !ok || o.answer == nil || o.answer.problem != NoProblem {
+			continue
+		}
+		agrees := func(report Report) bool { return report.Problem == NoProblem && report.Table == o.answer.table }
+		if protocols.Count(w.reports, agrees) < threshold {
+			continue
+		}
+		next := o.answer.table
+		if w.upload.table == next {
+			next = w.upload.next
+		}
+		findings = append(findings, o.answer.findings[next])
+	}
+	return findings
+}
+
+// reports returns the statements that tell the other members what this member wants.
+func (r *Reactor) reports(self module.MemberID) (statements [][]byte) {
+	for _, o := range r.opinions {
+		w, ok := r.current(o)
+		if !ok || o.answer == nil {
+			continue
+		}
+		if !slices.Contains(w.reports, Report{Member: self, Problem: o.answer.problem, Table: o.answer.table}) {
+			report := reportStatement{o.reward, o.revision, o.answer.table, o.answer.problem}
+			statements = append(statements, encode(&report))
+		}
+	}
+	return statements
+}

@@ -1,0 +1,67 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// Params are the settings that all members share. The charter holds them. Begin with [DefaultParams].
+type Params struct {
+	// PaydayEvery is the least number of blocks between two paydays.
+	PaydayEvery uint16
+
+	// RenewAfter is the age in blocks at which a UTXO is renewed. It must be less than Terms.WillDelay.
+	RenewAfter uint16
+
+	// Terms holds the lock times of wills.
+	Terms pool.Terms
+
+	// Cut is the part of each reward that the federation takes for its costs. The zero value takes nothing.
+	Cut pool.Cut
+}
+
+// DefaultParams returns the settings for mainnet: a payday each day, a renewal after two weeks, and wills that open
+// after four weeks.
+func DefaultParams() Params {
+	return Params{PaydayEvery: 144, RenewAfter: 2016, Terms: pool.DefaultTerms()}
+}
+
+// Validate returns an error if a period is 0, if a will would open before its renewal, or if the cut is impossible.
+func (p Params) Validate() error {
+	switch {
+	case p.PaydayEvery == 0 || p.RenewAfter == 0:
+		return errors.New("hub: the periods of paydays and renewals must be at least one block")
+	case p.RenewAfter >= p.Terms.WillDelay:
+		return fmt.Errorf("hub: wills open after %d blocks, so renewals must come earlier", p.Terms.WillDelay)
+	case p.Cut.BasisPoints > 10_000:
+		return errors.New("hub: the federation's cut is above 100 %")
+	}
+	if p.Cut.BasisPoints > 0 || len(p.Cut.Script) > 0 {
+		if _, err := bitcoin.TypeOf(p.Cut.Script); err != nil {
+			return fmt.Errorf("hub: the federation's cut: %w", err)
+		}
+	}
+	return p.Terms.Validate()
+}
+
+// Encode returns the bytes that the charter holds.
+func (p Params) Encode() []byte { return codec.Write(p.form) }
+
+// DecodeParams reads what Encode wrote, and validates the result.
+func DecodeParams(raw []byte) (Params, error) {
+	var p Params
+	if err := codec.Parse(raw, p.form); err != nil {
+		return Params{}, fmt.Errorf("hub: parameters: %w", err)
+	}
+	return p, p.Validate()
+}
+
+func (p *Params) form(c *codec.Codec) {
+	codec.Int(c, 2, &p.PaydayEvery, &p.RenewAfter, &p.Terms.WillDelay, &p.Terms.RungDelay, &p.Cut.BasisPoints)
+	codec.Int(c, 4, &p.Terms.IdleAfter)
+	codec.Bytes(c, 1, &p.Cut.Script)
+}

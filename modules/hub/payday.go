@@ -1,0 +1,218 @@
+package hub
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A payday is a draft or a decided payday. Its pages and its carry follow from its inputs' tables; see [Module.split].
+// It is kept until its fan-out has ended and no output of the fan-out has a record.
+type payday struct {
+	request module.RequestID
+
+	// paydayDraft names the payees with their balances before any fee.
+	paydayDraft
+
+	// inputs holds the UTXOs, oldest first, and tables holds the table that each had at the time of the draft.
+	inputs []wire.OutPoint
+	tables []module.Hash
+
+	// assignments holds the assignments at the time of the draft.
+	assignments []Assignment
+
+	// payment is the fan-out, and approvers are the members that voted for it. Both are zero in a draft.
+	payment   wallet.PaymentID
+	approvers []module.MemberID
+}
+
+func (p *payday) form(c *codec.Codec) {
+	codec.Int(c, 8, &p.request)
+	p.paydayDraft.form(c)
+	formOutPoints(c, &p.inputs)
+	formHashes(c, &p.tables)
+	codec.List(c, 2, &p.assignments, func(a *Assignment) { a.form(c) })
+	codec.Int(c, 8, &p.payment)
+	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
+}
+
+func paydayKey(id module.RequestID) string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
+
+func (m *Module) payday(id module.RequestID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
+
+// A skip is why the last day had no payday although it had inputs.
+type skip uint8
+
+const (
+	notSkipped skip = iota
+	skipNoPayees
+	skipOverhead
+)
+
+// draftPayday withdraws a draft that is void or a day old, and opens the next draft when it is due (P8).
+func (m *Module) draftPayday(env module.Env) {
+	now := m.chain.MaxHeight()
+	if p, ok := m.payday(m.draft); ok && (now >= m.nextPayday || m.checkInputs(p) != nil) {
+		env.Withdraw(m.draft)
+		env.Emit(PaydayVoided{Request: m.draft})
+		m.draft, m.nextPayday = 0, now
+	}
+	if now < m.nextPayday || m.blocked {
+		return
+	}
+	p := payday{paydayDraft: paydayDraft{height: now}}
+	for _, r := range m.paydayInputs() {
+		p.inputs, p.tables = append(p.inputs, r.outPoint), append(p.tables, r.table)
+	}
+	if len(p.inputs) == 0 {
+		return
+	}
+	p.assignments = m.Assignments()
+	m.nextPayday, m.skipped = now+bitcoin.Height(m.params.PaydayEvery), notSkipped
+	rate, _ := m.chain.FeeRate()
+	plan, err := pool.PlanPayday(m.assignedUTXOs(p, p.inputs), rate, now, m.params.Terms)
+	if err != nil {
+		if m.skipped = skipNoPayees; errors.Is(err, pool.ErrOverhead) {
+			m.skipped = skipOverhead
+		}
+		return
+	}
+	payees := plan.Payees()
+	p.payees, p.count, p.amount = m.tables.put(payees), len(payees), payees.Sum()
+	p.request = env.Draft(encode(&p.paydayDraft))
+	m.draft = p.request
+	m.paydays.Set(paydayKey(p.request), p)
+	m.splits[p.request] = plan
+	env.Emit(PaydayDrafted{Payday: p.export()})
+}
+
+// paydayInputs returns the oldest spendable UTXOs that are provisional or carry.
+func (m *Module) paydayInputs() (inputs []record) {
+	coins := m.wallet.Spendable(Name)
+	slices.SortStableFunc(coins, func(a, b chain.Output) int { return cmp.Compare(a.Height, b.Height) })
+	for _, coin := range coins {
+		r, _ := m.record(coin.OutPoint)
+		if (r.state == pool.Provisional || r.state == pool.Carry) && len(inputs) < pool.MaxPaydayInputs {
+			inputs = append(inputs, r)
+		}
+	}
+	return inputs
+}
+
+// checkInputs returns an error if an input of a draft is no longer free, or has another table.
+func (m *Module) checkInputs(p payday) error {
+	for i, op := range p.inputs {
+		coin, exists := m.chain.Output(op)
+		if r, _ := m.record(op); !exists || !m.wallet.IsFree(coin) || r.table != p.tables[i] {
+			return fmt.Errorf("%w: input %v of the payday has changed", ErrStale, op)
+		}
+	}
+	return nil
+}
+
+// assignedUTXOs returns some inputs of a payday with their tables, after the payday's assignments.
+func (m *Module) assignedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
+	utxos := make([]pool.UTXO, len(inputs))
+	for i, op := range inputs {
+		r, _ := m.record(op)
+		utxos[i] = r.withTable(assign(m.tables.get(p.tables[slices.Index(p.inputs, op)]), p.assignments))
+	}
+	return utxos
+}
+
+// split returns the pages and the carry of a payday that spends some or all of its inputs. That merges all their
+// tables, so the result is cached.
+func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
+	isSame := func(u pool.UTXO, op wire.OutPoint) bool { return u.OutPoint == op }
+	if plan := m.splits[p.request]; plan != nil && slices.EqualFunc(plan.Inputs, inputs, isSame) {
+		return plan, nil
+	}
+	plan, err := pool.RebuildPayday(m.assignedUTXOs(p, inputs), m.tables.get(p.payees))
+	if err == nil {
+		m.splits[p.request] = plan
+	}
+	return plan, err
+}
+
+// checkPayday returns the open draft with the first attempt of its fan-out.
+func (m *Module) checkPayday(proposal module.Proposal) (payday, wallet.Attempt, error) {
+	p, ok := m.payday(m.draft)
+	if !ok || proposal.Author != "" || proposal.ID != m.draft {
+		return p, wallet.Attempt{}, fmt.Errorf("%w: only the module drafts paydays", ErrStale)
+	}
+	if err := m.checkInputs(p); err != nil {
+		return p, wallet.Attempt{}, err
+	}
+	first, err := m.firstAttempt(note{kind: fanOut, payday: p.request}, p.inputs)
+	return p, first, err
+}
+
+// decidePayday credits the inputs for good, and begins the fan-out (P9).
+func (m *Module) decidePayday(env module.Env, proposal module.Proposal) error {
+	p, first, err := m.checkPayday(proposal)
+	if err != nil {
+		return err
+	}
+	if p.payment, err = m.begin(env, first); err != nil {
+		return err
+	}
+	p.approvers = slices.Clone(proposal.Voters)
+	m.paydays.Set(paydayKey(p.request), p)
+	for _, op := range p.inputs {
+		r, _ := m.record(op)
+		m.finalise(r.reward)
+	}
+	m.draft, m.nextPayday = 0, m.chain.MaxHeight()+bitcoin.Height(m.params.PaydayEvery)
+	env.Emit(PaydayDecided{Payday: p.export(), Payment: p.payment})
+	return nil
+}
+
+// payPages begins a payment for each page that is in a block, and counts what is decided and has no such payment yet
+// (P10).
+func (m *Module) payPages(env module.Env) {
+	m.queued = 0
+	for _, r := range m.records.All() {
+		coin, exists := m.unspent(r.outPoint)
+		if _, isReserved := m.wallet.ReservedBy(r.outPoint); r.state != pool.Page || !exists || isReserved {
+			continue
+		}
+		first, err := m.pageAttempt(r, coin)
+		if err == nil {
+			_, err = m.begin(env, first)
+		}
+		if err != nil { // The reactor shows the reason.
+			m.queued += r.value
+		}
+	}
+	unconfirmed := make(map[module.RequestID]bool)
+	for _, payment := range m.wallet.Unconfirmed(Name) {
+		if n := noteOf(payment.Newest()); n.kind == fanOut {
+			p, _ := m.payday(n.payday)
+			m.queued += p.amount
+			unconfirmed[n.payday] = true
+		}
+	}
+	maps.DeleteFunc(m.splits, func(id module.RequestID, _ *pool.Payday) bool {
+		return id != m.draft && !unconfirmed[id]
+	})
+}
+
+// pageAttempt returns the first attempt to pay a page, or why the page must wait.
+func (m *Module) pageAttempt(r record, coin chain.Output) (wallet.Attempt, error) {
+	if !m.wallet.IsMature(coin) {
+		return wallet.Attempt{}, wallet.ErrImmature
+	}
+	return m.firstAttempt(note{kind: page, payday: r.payday}, []wire.OutPoint{r.outPoint})
+}

@@ -1,0 +1,202 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The kinds of this module's entries in the ledger. The reference of a fan-out and of its pages is "payday/N", where N
+// is the number of the request.
+const (
+	KindFanOut  = "payday_fan_out"
+	KindPage    = "payday"
+	KindRenewal = "renewal"
+	KindWill    = "will"
+)
+
+// A paymentKind tells which of the pool's three payments an attempt belongs to.
+type paymentKind uint8
+
+const (
+	fanOut paymentKind = iota + 1
+	page
+	renew
+)
+
+// A note is what the wallet keeps for this module with each attempt.
+type note struct {
+	kind   paymentKind
+	payday module.RequestID // 0 for a renewal and for the page of a will
+}
+
+func (n *note) form(c *codec.Codec) {
+	codec.Int(c, 1, &n.kind)
+	codec.Int(c, 8, &n.payday)
+}
+
+func noteOf(a wallet.Attempt) (n note) {
+	codec.Read(a.Note, n.form) // Only attempt writes notes.
+	return n
+}
+
+// terms returns how the wallet treats a payment. Nothing leaves by a renewal, so no pause holds it back (P13).
+func (n note) terms() wallet.Terms { return wallet.Terms{Owner: Name, Exempt: n.kind == renew} }
+
+func outPointsOf(inputs []wallet.Input) []wire.OutPoint {
+	list := make([]wire.OutPoint, len(inputs))
+	for i, in := range inputs {
+		list[i] = in.OutPoint
+	}
+	return list
+}
+
+// plan returns the payment with these inputs, whose fee is still open. script receives what stays in the pool.
+func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Payment, error) {
+	r, _ := m.record(inputs[0])
+	switch n.kind {
+	case page:
+		return pool.PayPage(r.withTable(m.tables.get(r.table)))
+	case renew:
+		return pool.Renew(r.withTable(nil), script) // The transaction does not depend on the owners.
+	case fanOut:
+	}
+	p, _ := m.payday(n.payday)
+	split, err := m.split(p, inputs)
+	if err != nil {
+		return nil, err
+	}
+	return split.FanOut(script), nil
+}
+
+// attempt returns the transaction with these inputs at the fee of a quote. It changes no state.
+func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wallet.Attempt, error) {
+	if len(m.keys) == 0 || len(inputs) == 0 {
+		return wallet.Attempt{}, errors.New("hub: the payment has no input, or the pool has no address")
+	}
+	current := m.keys[len(m.keys)-1]
+	plan, err := m.plan(n, inputs, current.script())
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	weight := plan.Weight()
+	fee, err := quote.Fee(weight, plan.Budget())
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	tx, err := plan.Build(m.wallet.Version(weight), fee)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.form)}
+	for _, op := range inputs {
+		coin, _ := m.chain.Output(op)
+		in, err := m.wallet.Input(coin)
+		if err != nil {
+			return wallet.Attempt{}, err
+		}
+		a.Inputs = append(a.Inputs, in)
+	}
+	if n.kind != page {
+		a.Change = []chain.Watch{{Script: current.script(), Owner: Name, Key: current.treasury, Path: poolPath}}
+	}
+	return a, nil
+}
+
+// firstAttempt returns an attempt with which the wallet will begin a payment.
+func (m *Module) firstAttempt(n note, inputs []wire.OutPoint) (wallet.Attempt, error) {
+	if err := m.wallet.CanBegin(n.terms()); err != nil {
+		return wallet.Attempt{}, err
+	}
+	quote, err := m.wallet.Quote()
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	first, err := m.attempt(n, inputs, quote)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	return first, m.wallet.CheckBegin(n.terms(), first)
+}
+
+// begin opens a payment with the result of firstAttempt.
+func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, error) {
+	id, err := m.wallet.Begin(env, noteOf(first).terms(), first)
+	if err != nil {
+		return 0, err
+	}
+	p, _ := m.wallet.Payment(id)
+	m.recordAttempt(p)
+	return id, nil
+}
+
+// recordAttempt gives records to the outputs of a payment's newest attempt. From now on the statement lists these
+// outputs, and members sign their wills (P15).
+func (m *Module) recordAttempt(p wallet.Payment) {
+	a := p.Newest()
+	switch n := noteOf(a); n.kind {
+	case page:
+	case renew:
+		m.recordRenewal(a)
+	case fanOut:
+		plan := must(m.plan(n, outPointsOf(a.Inputs), a.Change[0].Script))
+		template := record{key: a.Change[0].Key, parent: p.Conflict, payday: n.payday}
+		m.addOutputs(must(plan.Build(a.Tx.Version, a.Fee())), template)
+	}
+	m.changed = true
+}
+
+// must unwraps the result of a computation that has succeeded before with the same arguments. If it failed now, an
+// output would be left without owners, so stopping every member is the lesser harm.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(fmt.Sprintf("hub: a repeated computation has failed: %v", err))
+	}
+	return value
+}
+
+// An owner is the module as the wallet sees it.
+type owner struct{ *Module }
+
+// Bump changes nothing but the fee, and the address if the pool has a new key (P11).
+func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return m.attempt(noteOf(p.Newest()), outPointsOf(p.Newest().Inputs), quote)
+}
+
+// Rebuild returns a fan-out of those inputs of the payday that are left (P12). The other payments have one input, and
+// are never rebuilt.
+func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return m.attempt(noteOf(p.Newest()), outPointsOf(m.wallet.Remaining(p.Attempts[0])), quote)
+}
+
+func (m owner) Attempted(_ module.Env, p wallet.Payment) { m.recordAttempt(p) }
+func (m owner) Confirmed(module.Env, wallet.Payment)     { m.changed = true }
+func (m owner) Unconfirmed(module.Env, wallet.Payment)   { m.changed = true }
+func (m owner) Ended(module.Env, wallet.Payment)         { m.changed = true }
+
+func (m owner) Describe(p wallet.Payment) []wallet.Memo {
+	n := noteOf(p.Mined())
+	memo := wallet.Memo{Kind: map[paymentKind]string{fanOut: KindFanOut, page: KindPage, renew: KindRenewal}[n.kind]}
+	if n.payday != 0 {
+		decided, _ := m.payday(n.payday)
+		memo.Reference, memo.Request, memo.Approvers = reference(n.payday), n.payday, slices.Clone(decided.approvers)
+	}
+	return []wallet.Memo{memo}
+}
+
+func reference(payday module.RequestID) string { return fmt.Sprintf("payday/%d", payday) }
+
+// afterRenewal returns a table less a fee that a renewal of its UTXO has paid.
+func afterRenewal(table pool.Table, fee bitcoin.Sat) pool.Table {
+	plan := must(pool.Renew(pool.UTXO{Value: table.Sum(), Table: table}, nil))
+	return must(plan.Build(bitcoin.TxVersion, fee)).Outputs[0].Owners
+}

@@ -1,0 +1,250 @@
+package hub
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The defaults of a ReactorConfig.
+const (
+	DefaultMaxAccounts                 = 2_000_000
+	DefaultPublishDelay protocols.Time = 60_000
+)
+
+// maxRenewalFindings is the number of renewals that a member votes for at once. More follow when these are decided.
+const maxRenewalFindings = 32
+
+// A Source is one member's pool node. It is called only in jobs, so it must be safe for concurrent use, and every call
+// must return within a bounded time.
+type Source interface {
+	// Shares returns how the pool divides the reward of a block. After an error the reactor asks again a few times, and
+	// then with each block. The error's text is shown to the operator, and to nobody else.
+	Shares(block chainhash.Hash) (pool.Shares, error)
+}
+
+// A Publisher is one member's public folder. It is called only in jobs, so it must be safe for concurrent use, and
+// every call must return within a bounded time.
+type Publisher interface {
+	// Publish writes files in their order, and returns nil once readers can fetch all of them. It replaces the file
+	// pool.LatestName, and may keep any other file that exists. After an error the reactor tries again.
+	Publish(files []pool.File) error
+
+	// Retain lists the files and folders that the newest statement needs. The publisher may delete all others, but only
+	// after a period of grace, such as a week: mirrors may still be copying them, and a Publish may be running. Nothing
+	// depends on the result, so the publisher reports its own failures.
+	Retain(names []string)
+}
+
+// A Node gives blocks. Every chain.Node is a Node. It is called only in jobs.
+type Node interface {
+	Block(hash chainhash.Hash) (*wire.MsgBlock, error)
+}
+
+// ChainReactor is what this reactor needs of the chain's. *chain.Reactor implements it.
+type ChainReactor interface {
+	// Ready returns an error unless this member's node is synced and the state has read nearly all its blocks.
+	Ready() error
+}
+
+// ReactorConfig configures one member's [Reactor]. All fields up to Sign are required.
+type ReactorConfig struct {
+	// Chain, Wallet and Approval are the same member's other reactors.
+	Chain    ChainReactor
+	Wallet   *wallet.Reactor
+	Approval *approval.Reactor
+
+	Node      Node
+	Publisher Publisher
+
+	// Sign signs with the member's identity key. A founder uses it once, to endorse the pool's first address.
+	Sign func(preimage []byte) ([64]byte, error)
+
+	// Source is nil if the member has no pool node. It then votes only for tables that its operator gives it.
+	Source Source
+
+	// MaxAccounts is the size of the largest table that the member votes for. Zero means DefaultMaxAccounts.
+	MaxAccounts int
+
+	// PublishDelay is how long the wills of a transaction's outputs are public before the member signs the transaction.
+	// Keepers must poll more often. Zero means DefaultPublishDelay.
+	PublishDelay protocols.Time
+}
+
+// A Reactor is one member's part in the pool. It stores nothing: after a start it computes all wills again, and gets
+// their signatures from the other members or signs again with them.
+type Reactor struct {
+	state *Module
+	cfg   ReactorConfig
+
+	jobs   jobs
+	signer signer
+
+	// revision is the module's revision when Advance last read the state, and tip is the chain's tip at that time.
+	revision uint64
+	tip      chainhash.Hash
+
+	// opinions holds this member's next table for each reward that it has a say on, ordered by outpoint.
+	opinions []*opinion
+
+	// listing is the module's listing, and dossiers has an entry for each element of the listing that has a table.
+	listing  []listed
+	dossiers map[wire.OutPoint]*dossier
+
+	// renewals holds the UTXOs that this member holds to be due.
+	renewals []wire.OutPoint
+
+	edition edition
+
+	// endorsement is this member's statement for the key chain, or why it could not sign that.
+	endorsement    []byte
+	endorsementErr error
+
+	// spend describes the draft with the number spendOf.
+	spend   approval.Spend
+	spendOf module.RequestID
+
+	// isDirty is true if an input has arrived since the last Advance, and deadline is what that Advance returned.
+	isDirty  bool
+	deadline protocols.Time
+}
+
+var _ interface {
+	module.Reactor
+	module.Timer
+	module.Service
+	module.Signer
+	module.Describer
+	module.Waiter
+} = (*Reactor)(nil)
+
+// NewReactor returns one member's reactor for a module, and registers it with the reactors of the wallet and of the
+// approval.
+func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
+	if cfg.MaxAccounts == 0 {
+		cfg.MaxAccounts = DefaultMaxAccounts
+	}
+	if cfg.PublishDelay == 0 {
+		cfg.PublishDelay = DefaultPublishDelay
+	}
+	r := &Reactor{state: state, cfg: cfg, signer: newSigner(), isDirty: true}
+	cfg.Wallet.SetHold(Name, r.hold)
+	cfg.Approval.AddQueue(state.Queued)
+	return r
+}
+
+// Start does nothing, because the reactor has no records.
+func (r *Reactor) Start([]protocols.Record) error { return nil }
+
+// Handle takes the result of a job. The reactor exchanges no messages.
+func (r *Reactor) Handle(local module.Local, input module.Input) (out module.Effects) {
+	if done, ok := input.(module.JobDone); ok {
+		r.jobs.finish(local.Now(), done)
+		r.isDirty = true
+	}
+	return out
+}
+
+// Advance starts the jobs that are due. It does nothing unless the state has changed, an input has arrived or its
+// deadline has come.
+func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
+	now := local.Now()
+	if r.revision != r.state.revision {
+		r.readState(now)
+	} else if !r.isDirty && now < r.deadline {
+		return out, false, r.deadline
+	}
+	r.isDirty = false
+	r.endorse(local.Self())
+	r.deadline = min(r.advanceOpinions(now, &out), r.advanceDossiers(now, &out), r.advanceEdition(now, &out))
+	r.listTasks()
+	r.findRenewals()
+	return out, true, r.deadline
+}
+
+func (r *Reactor) readState(now protocols.Time) {
+	_, tip := r.state.chain.Tip()
+	r.updateOpinions(now, tip != r.tip)
+	r.revision, r.tip, r.listing = r.state.revision, tip, r.state.listing()
+	r.updateDossiers()
+}
+
+// findRenewals notes the UTXOs that are due for a renewal. A UTXO waits until this member knows whether it has a will.
+func (r *Reactor) findRenewals() {
+	r.renewals = nil
+	for _, l := range r.listing {
+		if d := r.dossiers[l.outPoint]; r.state.isDue(l.record, d != nil && d.will != pool.Hash{}) {
+			r.renewals = append(r.renewals, l.outPoint)
+		}
+	}
+}
+
+// Desired returns this member's reports and signatures that the state lacks. Its findings are the renewals that are
+// due, and the next chunk of each table that it wants.
+func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+	statements = slices.Concat(r.keyChainStatements(local.Self()), r.reports(local.Self()))
+	if len(r.renewals) > 0 && r.cfg.Chain.Ready() == nil {
+		for _, op := range r.renewals {
+			if len(findings) == maxRenewalFindings {
+				break
+			}
+			if _, err := r.state.checkRenewal(op); err == nil {
+				findings = append(findings, encode(&renewal{op}))
+			}
+		}
+	}
+	return statements, append(findings, r.credits(local.Committee().Threshold())...)
+}
+
+// Tick counts this member's votes for paydays against its daily limit.
+func (r *Reactor) Tick(local module.Local) protocols.Time {
+	r.cfg.Approval.CountVotes(local, r.spendOfDraft)
+	return protocols.Never
+}
+
+// Review puts a payday to this member's limits and validator (P9). It leaves an assignment to the operator.
+func (r *Reactor) Review(local module.Local, request module.Proposal) error {
+	if spend, ok := r.spendOfDraft(request); ok {
+		return r.cfg.Approval.ReviewSpend(local, request, spend)
+	}
+	return module.ErrUndecided
+}
+
+// spendOfDraft returns the rows of the open draft. All fees come out of the payees' balances, so the rows add up to all
+// that leaves, and the spend has no fee of its own.
+func (r *Reactor) spendOfDraft(request module.Proposal) (approval.Spend, bool) {
+	if request.ID == 0 || request.ID != r.state.draft {
+		return approval.Spend{}, false
+	}
+	if r.spendOf != request.ID {
+		r.spendOf, r.spend = request.ID, approval.Spend{Kind: approval.KindPayday, Reference: reference(request.ID)}
+		for _, a := range r.state.Payees(request.ID) {
+			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})
+		}
+	}
+	return r.spend, true
+}
+
+// Describe returns one line about a request.
+func (r *Reactor) Describe(request []byte) string {
+	switch body := decode(request).(type) {
+	case *paydayDraft:
+		return fmt.Sprintf("pay %v to %d miners, as drafted at block %d", body.amount, body.count, body.height)
+	case *assignRequest:
+		if len(body.Script) == 0 {
+			return fmt.Sprintf("take back the address of the miner %+q", body.Name)
+		}
+		address := pool.ScriptAccount(body.Script).Text(r.state.chain.Network())
+		return fmt.Sprintf("pay the credit of the miner %+q to %s", body.Name, address)
+	}
+	return ErrMalformed.Error()
+}

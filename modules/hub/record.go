@@ -1,0 +1,162 @@
+package hub
+
+import (
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A record says who owns an output of the pool if that output exists. Whether it exists is the chain's business, so a
+// reorganisation changes no record (P17). An output gets its record when the state first learns of its transaction:
+// from a block, as an attempt, or as part of a will that has begun.
+type record struct {
+	outPoint wire.OutPoint
+	value    bitcoin.Sat
+	key      [33]byte // the treasury key
+	script   []byte
+	state    pool.State
+
+	// table adds up to value. It is noTable exactly if the state is pool.Undecided.
+	table module.Hash
+
+	// replaced holds the tables that corrections have replaced. Their wills can still confirm.
+	replaced []module.Hash
+
+	// reward is the payment to the pool whose money this output still is, and fees holds what each renewal since has
+	// cost. Both are zero once the money is credited.
+	reward wire.OutPoint
+	fees   []bitcoin.Sat
+
+	// parent is an input of the output's transaction that decides whether that transaction can still confirm. It is
+	// zero for a payment to the pool.
+	parent wire.OutPoint
+
+	// keepUntil is the height up to which a reorganisation can bring the output back, after another has removed it.
+	keepUntil bitcoin.Height
+
+	// payday is the request whose fan-out created the output, or 0.
+	payday module.RequestID
+
+	// willSpends holds the transactions that spend the output in a will whose trunk has been in a block.
+	willSpends []willSpend
+}
+
+// A willSpend is one transaction of a will.
+type willSpend struct {
+	txid chainhash.Hash
+	fee  bitcoin.Sat
+}
+
+func (r *record) form(c *codec.Codec) {
+	for _, op := range []*wire.OutPoint{&r.outPoint, &r.reward, &r.parent} {
+		bitcoin.FormOutPoint(c, op)
+	}
+	codec.Int(c, 8, &r.value)
+	c.Fixed(r.key[:], r.table[:])
+	codec.Bytes(c, 1, &r.script)
+	codec.Int(c, 1, &r.state)
+	formHashes(c, &r.replaced)
+	codec.List(c, 4, &r.fees, func(fee *bitcoin.Sat) { codec.Int(c, 8, fee) })
+	codec.Int(c, 4, &r.keepUntil)
+	codec.Int(c, 8, &r.payday)
+	codec.List(c, 4, &r.willSpends, func(s *willSpend) {
+		c.Fixed(s.txid[:])
+		codec.Int(c, 8, &s.fee)
+	})
+}
+
+// withTable returns the output as package pool sees it.
+func (r record) withTable(table pool.Table) pool.UTXO {
+	return pool.UTXO{OutPoint: r.outPoint, Value: r.value, Script: r.script, Table: table}
+}
+
+func (m *Module) record(op wire.OutPoint) (record, bool) { return m.records.Get(keyOf(op)) }
+
+func (m *Module) putRecord(r record) {
+	m.records.Set(keyOf(r.outPoint), r)
+	m.changed = true
+}
+
+// unspent returns an output if a block has created it and no block has spent it.
+func (m *Module) unspent(op wire.OutPoint) (chain.Output, bool) {
+	output, ok := m.chain.Output(op)
+	return output, ok && !output.IsSpent()
+}
+
+// addOutputs gives records to the pool's outputs of a fan-out or of a will's transaction. template holds the fields
+// that these records share.
+func (m *Module) addOutputs(tx *pool.Transaction, template record) {
+	txid := tx.Tx.TxHash()
+	for i, out := range tx.Outputs {
+		r := template
+		switch out.Kind {
+		case pool.OutputPayee, pool.OutputAnchor:
+			continue
+		case pool.OutputPage:
+			r.state = pool.Page
+		case pool.OutputCarry, pool.OutputRenewed, pool.OutputBranch:
+			r.state = pool.Carry
+		}
+		r.outPoint = wire.OutPoint{Hash: txid, Index: uint32(i)}
+		if _, known := m.record(r.outPoint); !known {
+			r.value, r.script = bitcoin.Sat(tx.Tx.TxOut[i].Value), tx.Tx.TxOut[i].PkScript
+			r.table = m.tables.put(out.Owners)
+			m.putRecord(r)
+		}
+	}
+}
+
+// isNeeded reports whether an output exists, can still come to exist, or is an input of an open payment.
+func (m *Module) isNeeded(r record) bool {
+	_, isTracked := m.chain.Output(r.outPoint)
+	_, hasParent := m.record(r.parent)
+	_, isReserved := m.wallet.ReservedBy(r.outPoint)
+	return isTracked || hasParent || isReserved || m.chain.MaxHeight() < r.keepUntil
+}
+
+// collect deletes the records, rewards, paydays and tables that cannot matter any more (P17).
+func (m *Module) collect() {
+	var tables []module.Hash
+	paydays := map[module.RequestID]bool{m.draft: true}
+	for key, r := range m.records.All() {
+		if !m.isNeeded(r) {
+			m.records.Delete(key)
+			m.leaveReward(r)
+			continue
+		}
+		tables = append(append(tables, r.table), r.replaced...)
+		paydays[r.payday] = true
+	}
+	for key, p := range m.paydays.All() {
+		if _, isOpen := m.wallet.Payment(p.payment); isOpen || paydays[p.request] {
+			tables = append(tables, p.payees)
+		} else {
+			m.paydays.Delete(key)
+		}
+	}
+	for _, w := range m.rewards.All() {
+		tables = append(tables, w.upload.table)
+	}
+	m.tables.retain(tables)
+}
+
+// leaveReward takes a deleted record out of its reward. The reward goes with its last record.
+func (m *Module) leaveReward(r record) {
+	w, ok := m.reward(r.reward)
+	if !ok {
+		return
+	}
+	w.outputs = slices.DeleteFunc(slices.Clone(w.outputs), func(op wire.OutPoint) bool { return op == r.outPoint })
+	if len(w.outputs) == 0 {
+		m.rewards.Delete(keyOf(w.outPoint))
+	} else {
+		m.putReward(w)
+	}
+}

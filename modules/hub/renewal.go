@@ -1,0 +1,73 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var errRenewalTooExpensive = errors.New("hub: a renewal would cost more than 1 % of the UTXO")
+
+// isDue reports whether a free UTXO should be renewed (P13). hasWill is false if its table is too small for a will.
+func (m *Module) isDue(r record, hasWill bool) bool {
+	coin, exists := m.chain.Output(r.outPoint)
+	if !exists || r.state == pool.Page || !m.wallet.IsFree(coin) {
+		return false
+	}
+	isOld := m.chain.MaxHeight() >= coin.Height+bitcoin.Height(m.params.RenewAfter)
+	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury
+	return len(r.replaced) > 0 || isOld && (hasWill || isAtOlderKey)
+}
+
+// checkRenewal returns the first attempt of a renewal. It takes every table to have a will, because only the reactors
+// compute wills.
+func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
+	r, known := m.record(op)
+	if !known || !m.isDue(r, r.table != noTable) {
+		return wallet.Attempt{}, fmt.Errorf("%w: %v", ErrNotDue, op)
+	}
+	if rate, _ := m.chain.FeeRate(); !pool.WorthRenewing(r.value, rate) {
+		return wallet.Attempt{}, errRenewalTooExpensive
+	}
+	return m.firstAttempt(note{kind: renew}, []wire.OutPoint{op})
+}
+
+func (m *Module) decideRenewal(env module.Env, op wire.OutPoint) error {
+	first, err := m.checkRenewal(op)
+	if err != nil {
+		return err
+	}
+	id, err := m.begin(env, first)
+	if err == nil {
+		env.Emit(RenewalBegun{UTXO: op, Payment: id})
+	}
+	return err
+}
+
+// recordRenewal gives the output of a renewal the state and the owners of its input, less the fee.
+func (m *Module) recordRenewal(a wallet.Attempt) {
+	old, _ := m.record(a.Inputs[0].OutPoint)
+	r := record{
+		outPoint: wire.OutPoint{Hash: a.TxID}, value: old.value - a.Fee(), state: old.state, parent: old.outPoint,
+		key: a.Change[0].Key, script: a.Change[0].Script,
+	}
+	if _, known := m.record(r.outPoint); known {
+		return
+	}
+	if old.table != noTable {
+		r.table = m.tables.put(afterRenewal(m.tables.get(old.table), a.Fee()))
+	}
+	if w, ok := m.reward(old.reward); ok {
+		r.reward, r.fees = old.reward, append(slices.Clip(old.fees), a.Fee())
+		w.outputs = append(slices.Clip(w.outputs), r.outPoint)
+		m.putReward(w)
+	}
+	m.putRecord(r)
+}

@@ -1,0 +1,134 @@
+package hub
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	tagTask = "frostfed/v1/hub/signing task"
+
+	// maxTaskSize is the number of signatures in one task. A larger will has several tasks.
+	maxTaskSize = 4096
+)
+
+// A signer holds the signing tasks of wills, the statement and the key chain, and their results.
+type signer struct {
+	// wanted holds the tasks that the reactor needs at present, whether they are signed or not.
+	wanted []module.SigningTask
+
+	// signatures holds the results of wanted tasks.
+	signatures map[module.Hash][][]byte
+}
+
+func newSigner() signer { return signer{signatures: make(map[module.Hash][][]byte)} }
+
+// newTasks returns the tasks that sign messages with the pool's address under a treasury key. Jobs may call it.
+func newTasks(key bitcoin.Key, messages ...[32]byte) (tasks []module.SigningTask, _ error) {
+	derived, err := key.Derive(poolPath)
+	if err != nil {
+		return nil, err
+	}
+	public := key.PublicKey()
+	for part := range slices.Chunk(messages, maxTaskSize) {
+		task, content := module.SigningTask{Key: public[:]}, slices.Clone(public[:])
+		for _, message := range part {
+			item := module.SigningItem{Message: message[:], Tweaks: derived.Tweaks, XOnly: derived.XOnly}
+			task.Items, content = append(task.Items, item), append(content, message[:]...)
+		}
+		task.ID = module.Sum(tagTask, content)
+		tasks = append(tasks, task)
+	}
+	return tasks, nil
+}
+
+// has reports whether all these tasks are signed.
+func (s *signer) has(tasks []module.SigningTask) bool {
+	return !slices.ContainsFunc(tasks, func(task module.SigningTask) bool { return s.signatures[task.ID] == nil })
+}
+
+// get returns the signatures of signed tasks, in the order of their messages.
+func (s *signer) get(tasks []module.SigningTask) (all [][64]byte) {
+	for _, task := range tasks {
+		for _, signature := range s.signatures[task.ID] {
+			all = append(all, [64]byte(signature))
+		}
+	}
+	return all
+}
+
+// listTasks collects the tasks that are wanted, and forgets the signatures of all other tasks.
+func (r *Reactor) listTasks() {
+	wanted := slices.Concat(r.certificateTasks(), r.edition.tasks)
+	for _, l := range r.listing {
+		if d := r.dossiers[l.outPoint]; d != nil {
+			wanted = append(wanted, d.tasks...)
+		}
+	}
+	isWanted := make(map[module.Hash]bool, len(wanted))
+	for _, task := range wanted {
+		isWanted[task.ID] = true
+	}
+	maps.DeleteFunc(r.signer.signatures, func(id module.Hash, _ [][]byte) bool { return !isWanted[id] })
+	r.signer.wanted = wanted
+}
+
+// Signing returns the wills, the statement and the certificate that are not signed yet. No pause holds them back (P14).
+func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
+	for _, task := range r.signer.wanted {
+		if r.signer.signatures[task.ID] == nil {
+			tasks = append(tasks, task)
+		}
+	}
+	return tasks
+}
+
+// Signed takes the signatures of a task.
+func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (out module.Effects) {
+	r.signer.signatures[task], r.isDirty = signatures, true
+	return out
+}
+
+// Signatures returns the signatures of a task that is still wanted, or nil.
+func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signer.signatures[task] }
+
+// certificateTasks returns the task that certifies the next generation of the key chain, if one is missing (P19).
+func (r *Reactor) certificateTasks() []module.SigningTask {
+	m, next := r.state, r.state.certified()
+	if next == 0 || next == len(m.keys) {
+		return nil
+	}
+	previous, isLive := m.chain.Key(m.keys[next-1].treasury)
+	if !isLive {
+		return nil // InUse prevents this.
+	}
+	tasks, _ := newTasks(previous, pool.KeyMessage(m.federation(), uint32(next), m.keys[next].output))
+	return tasks // The state has derived the same path, so there is no error.
+}
+
+// endorse signs the pool's first key, if this member is a founder that the key chain still needs.
+func (r *Reactor) endorse(self module.MemberID) {
+	if r.endorsement != nil || !r.state.owesEndorsement(self) {
+		return
+	}
+	message := pool.KeyMessage(r.state.federation(), 0, r.state.keys[0].output)
+	signature, err := r.cfg.Sign(message[:])
+	if r.endorsementErr = err; err == nil {
+		r.endorsement = encode(&endorsement{signature})
+	}
+}
+
+// keyChainStatements returns the signatures for the key chain that this member has and the state lacks.
+func (r *Reactor) keyChainStatements(self module.MemberID) (statements [][]byte) {
+	if r.endorsement != nil && r.state.owesEndorsement(self) {
+		statements = append(statements, r.endorsement)
+	}
+	if signatures := r.signer.get(r.certificateTasks()); len(signatures) > 0 {
+		statements = append(statements, encode(&certificate{r.state.certified(), signatures[0]}))
+	}
+	return statements
+}

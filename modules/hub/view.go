@@ -1,0 +1,162 @@
+package hub
+
+import (
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A UTXO is an unspent output of the pool.
+type UTXO struct {
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Script   []byte
+	Height   bitcoin.Height
+	State    pool.State
+
+	// Reward names the money of an undecided or provisional UTXO for [Reactor.Correct]. It differs from OutPoint after
+	// a renewal, and is zero once the money is credited.
+	Reward wire.OutPoint
+
+	// Payment is the open payment that spends the UTXO, or 0.
+	Payment wallet.PaymentID
+}
+
+// UTXOs returns all UTXOs of the pool, ordered by outpoint.
+func (m *Module) UTXOs() (list []UTXO) {
+	for _, l := range m.listing() {
+		if l.height > 0 {
+			p, _ := m.wallet.ReservedBy(l.outPoint)
+			list = append(list, UTXO{l.outPoint, l.value, slices.Clone(l.script), l.height, l.state, l.reward, p.ID})
+		}
+	}
+	return list
+}
+
+// Table returns a copy of the table of an output of the pool. It is empty if the output is undecided or unknown.
+func (m *Module) Table(op wire.OutPoint) pool.Table {
+	r, _ := m.record(op)
+	return m.tables.get(r.table)
+}
+
+// A Reward is a payment to the pool whose table can still be given, replaced or removed.
+type Reward struct {
+	// OutPoint, Value and Height are those of the payment, even if its money has been renewed since.
+	OutPoint wire.OutPoint
+	Value    bitcoin.Sat
+	Height   bitcoin.Height
+
+	// Block is the block whose coinbase made the payment. It is zero for any other payment.
+	Block chainhash.Hash
+
+	// Revision is the number of tables that have been decided. Table identifies the newest, and is zero while the
+	// reward is undecided.
+	Revision int
+	Table    module.Hash
+
+	// Reports holds what members have said about the next table.
+	Reports []Report
+}
+
+// Rewards returns the rewards whose tables can still change, ordered by outpoint.
+func (m *Module) Rewards() (list []Reward) {
+	for _, w := range m.rewards.All() {
+		if _, err := m.openReward(w.outPoint); err == nil {
+			reports := slices.Clone(w.reports)
+			list = append(list, Reward{w.outPoint, w.value, w.height, w.block, w.revision, w.table, reports})
+		}
+	}
+	return list
+}
+
+// A Balance is what one account owns in the pool's UTXOs. Fees that are still to be paid are not subtracted.
+type Balance struct {
+	// Provisional is the account's part of rewards whose tables operators can still correct.
+	Provisional bitcoin.Sat
+
+	// Credited belongs to the account for good, and waits for a payday.
+	Credited bitcoin.Sat
+
+	// InFlight is being paid: a payday has been decided, and its page is in no block yet.
+	InFlight bitcoin.Sat
+
+	// Undecided is the value of all UTXOs without a table. The account may own any part of it, so nobody can say that
+	// all is paid unless this is 0.
+	Undecided bitcoin.Sat
+}
+
+// Balance returns the balance of an account (P20). Its time grows with the number of UTXOs, and hardly with the number
+// of accounts.
+func (m *Module) Balance(id pool.AccountID) (b Balance) {
+	for _, r := range m.records.All() {
+		if _, exists := m.unspent(r.outPoint); !exists {
+			continue
+		}
+		amount := m.tables.find(r.table, id).Amount
+		switch {
+		case r.state == pool.Undecided:
+			b.Undecided += r.value
+		case r.state == pool.Provisional:
+			b.Provisional += amount
+		case r.state == pool.Page || m.isPayee(id, r.outPoint):
+			b.InFlight += amount
+		default:
+			b.Credited += amount
+		}
+	}
+	return b
+}
+
+// isPayee reports whether an unconfirmed fan-out spends a UTXO and pays an account.
+func (m *Module) isPayee(id pool.AccountID, op wire.OutPoint) bool {
+	payment, ok := m.wallet.ReservedBy(op)
+	if !ok || !payment.State.IsUnconfirmed() {
+		return false
+	}
+	p, _ := m.payday(noteOf(payment.Newest()).payday)
+	if script := assignedScript(p.assignments, id); script != nil {
+		id = pool.ScriptAccount(script)
+	}
+	return m.tables.find(p.payees, id).Amount > 0
+}
+
+// A Payday is the summary of a draft or of a decided payday.
+type Payday struct {
+	Request module.RequestID
+
+	// Height is the height at which the payday was drafted.
+	Height bitcoin.Height
+	Inputs []wire.OutPoint
+
+	// Payees is the number of accounts that are paid. Amount is the sum of their balances, which includes all fees.
+	Payees int
+	Amount bitcoin.Sat
+}
+
+func (p payday) export() Payday {
+	return Payday{p.request, p.height, slices.Clone(p.inputs), p.count, p.amount}
+}
+
+// Draft returns the payday that waits for votes, if there is one.
+func (m *Module) Draft() (Payday, bool) {
+	p, ok := m.payday(m.draft)
+	return p.export(), ok
+}
+
+// Payees returns a copy of the rows of the draft or of a recent payday: each payee with its balance before fees.
+func (m *Module) Payees(request module.RequestID) pool.Table {
+	p, _ := m.payday(request)
+	return m.tables.get(p.payees)
+}
+
+// NextPayday returns the height from which the next payday is drafted, as soon as a UTXO with a table is spendable.
+func (m *Module) NextPayday() bitcoin.Height { return m.nextPayday }
+
+// Queued returns what decided paydays will pay and the wallet does not count yet, because their pages have not begun.
+func (m *Module) Queued() bitcoin.Sat { return m.queued }

@@ -1,0 +1,182 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors for statements and proposals that the module refuses. A bad table is refused with pool.ErrTable.
+var (
+	ErrMalformed = errors.New("hub: malformed statement or proposal")
+	ErrStale     = errors.New("hub: it is about another state")
+	ErrFinal     = errors.New("hub: no such reward, or its table can no longer change")
+	ErrNotDue    = errors.New("hub: the UTXO is not due for a renewal")
+	ErrLimit     = errors.New("hub: a limit is reached")
+)
+
+// The first byte of each statement, finding and request.
+const (
+	opReport  byte = iota + 1 // statement
+	opEndorse                 // statement
+	opCertify                 // statement
+	opCredit                  // finding
+	opRenew                   // finding
+	opAssign                  // request
+	opPayday                  // draft
+)
+
+// A message is the body of a statement, a finding or a request.
+type message interface{ form(c *codec.Codec) }
+
+func encode(m message) []byte { return codec.Write(m.form) }
+
+// decode returns a pointer to one of the types below, or nil if the bytes are malformed.
+func decode(raw []byte) message {
+	if len(raw) == 0 {
+		return nil
+	}
+	var m message
+	switch raw[0] {
+	case opReport:
+		m = new(reportStatement)
+	case opEndorse:
+		m = new(endorsement)
+	case opCertify:
+		m = new(certificate)
+	case opCredit:
+		m = new(credit)
+	case opRenew:
+		m = new(renewal)
+	case opAssign:
+		m = new(assignRequest)
+	case opPayday:
+		m = new(paydayDraft)
+	}
+	if m == nil || !codec.Read(raw, m.form) {
+		return nil
+	}
+	return m
+}
+
+// A reportStatement tells which table its author wants for a reward, or why the author has none (P5).
+type reportStatement struct {
+	reward   wire.OutPoint
+	revision int
+	table    module.Hash
+	problem  Problem
+}
+
+func (s *reportStatement) form(c *codec.Codec) {
+	c.Const(opReport)
+	bitcoin.FormOutPoint(c, &s.reward)
+	codec.Int(c, 1, &s.revision)
+	c.Fixed(s.table[:])
+	codec.Int(c, 1, &s.problem)
+	c.Check(s.problem <= ProblemTooLarge)
+}
+
+// An endorsement is a founder's signature on the pool's first key (P19).
+type endorsement struct{ signature [64]byte }
+
+func (e *endorsement) form(c *codec.Codec) {
+	c.Const(opEndorse)
+	c.Fixed(e.signature[:])
+}
+
+// A certificate is the signature on a later key of the pool by the key before it (P19).
+type certificate struct {
+	generation int
+	signature  [64]byte
+}
+
+func (s *certificate) form(c *codec.Codec) {
+	c.Const(opCertify)
+	codec.Int(c, 2, &s.generation)
+	c.Fixed(s.signature[:])
+}
+
+// A credit is the finding for one chunk of a reward's next table (P4). To remove a table, it has no table and no chunk.
+type credit struct {
+	reward   wire.OutPoint
+	revision int
+	table    module.Hash
+	chunk    []byte
+}
+
+func (f *credit) form(c *codec.Codec) {
+	c.Const(opCredit)
+	bitcoin.FormOutPoint(c, &f.reward)
+	codec.Int(c, 1, &f.revision)
+	c.Fixed(f.table[:])
+	c.Rest(&f.chunk)
+	c.Check(len(f.chunk) <= maxChunkSize && (f.table == noTable) == (len(f.chunk) == 0))
+}
+
+// A renewal is the finding that a UTXO should move to the pool's current address (P13).
+type renewal struct{ utxo wire.OutPoint }
+
+func (f *renewal) form(c *codec.Codec) {
+	c.Const(opRenew)
+	bitcoin.FormOutPoint(c, &f.utxo)
+}
+
+// An assignRequest asks to give an address to a name (P7).
+type assignRequest struct{ Assignment }
+
+func (r *assignRequest) form(c *codec.Codec) {
+	c.Const(opAssign)
+	r.Assignment.form(c)
+}
+
+// AssignRequest encodes the only request that members can open: to pay the credit of a name that is no address to a
+// script, from the next payday on. The name may have a worker suffix. An empty script takes an assignment back.
+func AssignRequest(network bitcoin.Network, name string, script []byte) ([]byte, error) {
+	name, isName := pool.ParseAccount(network, name).Name()
+	if !isName {
+		return nil, fmt.Errorf("%w: an address cannot be assigned to another address", ErrMalformed)
+	}
+	request := &assignRequest{Assignment{Name: name, Script: script}}
+	if err := request.validate(network); err != nil {
+		return nil, err
+	}
+	return encode(request), nil
+}
+
+// A paydayDraft is the body of a payday's request. It is a summary; the state holds the rows.
+type paydayDraft struct {
+	height bitcoin.Height
+	payees module.Hash
+	count  int
+	amount bitcoin.Sat
+}
+
+func (d *paydayDraft) form(c *codec.Codec) {
+	c.Const(opPayday)
+	codec.Int(c, 4, &d.height)
+	c.Fixed(d.payees[:])
+	codec.Int(c, 4, &d.count)
+	codec.Int(c, 8, &d.amount)
+}
+
+// keyOf returns the key of an outpoint in a blobmap.Map.
+func keyOf(op wire.OutPoint) string {
+	return string(codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &op) }))
+}
+
+func formOutPoints(c *codec.Codec, list *[]wire.OutPoint) {
+	codec.List(c, 4, list, func(op *wire.OutPoint) { bitcoin.FormOutPoint(c, op) })
+}
+
+func formHashes(c *codec.Codec, list *[]module.Hash) {
+	codec.List(c, 4, list, func(hash *module.Hash) { c.Fixed(hash[:]) })
+}
+
+// noOutPoint stands for no output.
+var noOutPoint wire.OutPoint
