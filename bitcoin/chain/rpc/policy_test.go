@@ -22,7 +22,8 @@ func TestRelayPolicyTellsWhichNodesEnforceTRUC(t *testing.T) {
 		c := fakeNode(t, map[string]string{
 			"getnetworkinfo": test.software, "getmempoolinfo": test.mempool, "estimatesmartfee": `{}`,
 		})
-		if got, err := c.RelayPolicy(t.Context(), 3); err != nil || got != (chain.RelayPolicy{EnforcesTRUC: test.want}) {
+		got, err := c.RelayPolicy(t.Context(), 3)
+		if err != nil || got != (chain.RelayPolicy{EnforcesTRUC: test.want}) {
 			t.Errorf("%s: policy = %+v, %v, want EnforcesTRUC %v and no estimate", test.name, got, err, test.want)
 		}
 	}
@@ -44,7 +45,7 @@ func TestEstimateIsAtLeastTheFloorOfTheMempool(t *testing.T) {
 			"getmempoolinfo":   `{"minrelaytxfee":0.00001,"mempoolminfee":` + test.floor + `}`,
 		})
 		if got, err := c.RelayPolicy(t.Context(), 3); err != nil || got.FeeRate != test.want {
-			t.Errorf("estimate %s, floor %s: rate = %v, %v, want %v", test.estimate, test.floor, got.FeeRate, err, test.want)
+			t.Errorf("%+v: rate = %v, %v", test, got.FeeRate, err)
 		}
 	}
 }
