@@ -42,7 +42,7 @@ func (p *partialBlock) partsOf(block chainhash.Hash) []module.Hash {
 	return p.parts
 }
 
-// preparePart checks the next part of a large block (C4). The first part of a competing block replaces all parts.
+// preparePart checks the next part of a large block (C9). The first part of a competing block replaces all parts.
 func (m *Module) preparePart(view module.View, f finding) (action, error) {
 	parts := m.partial.partsOf(f.block)
 	if f.part != len(parts) {

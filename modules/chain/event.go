@@ -14,7 +14,7 @@ type Extended struct {
 	Hash   chainhash.Hash
 }
 
-// Rewound reports that a reorganisation has disconnected the blocks above Height, up to and including From (C5).
+// Rewound reports that a reorganisation has disconnected the blocks above Height, up to and including From (C11).
 type Rewound struct {
 	From, Height bitcoin.Height
 	Hash         chainhash.Hash
@@ -28,7 +28,7 @@ type OutputsIgnored struct {
 	Total  bitcoin.Sat
 }
 
-// ImportEnded reports the members' answer to the import of one output (C9).
+// ImportEnded reports the members' answer to the import of one output (C4).
 type ImportEnded struct {
 	OutPoint wire.OutPoint
 

@@ -47,7 +47,7 @@ func (s *state) findReport(member module.MemberID) (int, bool) {
 }
 
 // FeeRate returns the market's fee rate, which is at most FeeMax. It returns false until a threshold of members have
-// reported. From then on it changes only with a block (C6).
+// reported. From then on it changes only with a block (C5).
 func (m *Module) FeeRate() (bitcoin.SatPerKWU, bool) { return m.fees.rate, m.fees.rate != 0 }
 
 // FeeMax returns the highest fee rate that a threshold of members allow. It is 0 while FeeRate returns false.
@@ -78,7 +78,7 @@ func (m *Module) Switch(env module.Env) {
 	m.reports = slices.DeleteFunc(m.reports, func(r memberReport) bool { return !env.Committee().Has(r.member) })
 }
 
-// setFees puts the members' reports into force, if there is a threshold of them (C6, C7).
+// setFees puts the members' reports into force, if there is a threshold of them (C5, C7).
 func (s *state) setFees(committee module.Committee) {
 	t := committee.Threshold()
 	if len(s.reports) < t {

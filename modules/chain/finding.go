@@ -16,8 +16,8 @@ const (
 	// maxPayload is the number of bytes that a finding has for filtered blocks. The rest is room for its other fields.
 	maxPayload = module.MaxBlobSize - 1<<10
 
-	// maxParts bounds the parts of one block. A block has at most 111,111 outputs, of 9 bytes each, and at most 32,258
-	// outputs that pay an address. In a filtered block an output takes less than 400 bytes, even with its own watch.
+	// maxParts bounds the parts of one block. A block has at most 32,258 outputs that pay an address. In a filtered
+	// block an output takes less than 400 bytes, even with a watch of its own.
 	maxParts = 32
 )
 
@@ -25,9 +25,9 @@ type findingKind uint8
 
 const (
 	kindBlocks findingKind = iota + 1 // the next blocks (C2)
-	kindPart                          // a part of a next block that is larger than maxPayload (C4)
-	kindRewind                        // the blocks above fork are not in the best chain (C5)
-	kindFound                         // the answer to an import (C9)
+	kindPart                          // a part of a next block that is larger than maxPayload (C9)
+	kindRewind                        // the blocks above fork are not in the best chain (C11)
+	kindFound                         // the answer to an import (C4)
 )
 
 // A finding is what a member has read from its node. Its kind tells which fields it has.

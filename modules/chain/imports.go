@@ -35,7 +35,7 @@ func formImports(c *codec.Codec, imports *[]Import) {
 	c.Check(len(*imports) > 0)
 }
 
-// ImportRequest encodes this module's only request: to track 1 to MaxImports outputs of earlier blocks (C9).
+// ImportRequest encodes this module's only request: to track 1 to MaxImports outputs of earlier blocks (C4).
 func ImportRequest(imports []Import) []byte {
 	return codec.Write(func(c *codec.Codec) { formImports(c, &imports) })
 }
@@ -66,7 +66,7 @@ func (p *pendingImport) form(c *codec.Codec) {
 
 // RequestImport asks the members whether an output is unspent and has the script of w. If so, the state tracks it and
 // calls [Observer.Imported]. Whatever they answer, the script is watched from then on, so an output that confirms later
-// is tracked too (C9).
+// is tracked too (C4).
 //
 // It does nothing if the same import is pending, or if the script is longer than MaxScriptSize. The caller must bound
 // the number of its pending imports.

@@ -43,7 +43,7 @@ type Observer interface {
 	// outputs that were imported from it, and no longer lists outputs that were forgotten.
 	Disconnected(env module.Env, b *Block)
 
-	// Imported is called for a UTXO of an earlier block that the state has begun to track (C9).
+	// Imported is called for a UTXO of an earlier block that the state has begun to track (C4).
 	Imported(env module.Env, output Output)
 
 	// Forgotten is called with the UTXOs that the state has dropped because their key was retired (C10).

@@ -17,7 +17,7 @@ const (
 	// SafeDepth is the depth from which the federation relies on a transaction of somebody else.
 	SafeDepth = 6
 
-	// FinalDepth is the depth from which the state never disconnects a block (C5).
+	// FinalDepth is the depth from which the state never disconnects a block (C11).
 	FinalDepth = 100
 )
 

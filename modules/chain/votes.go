@@ -43,16 +43,17 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 		if rate != 0 {
 			rate = clampRate(rate)
 		}
-		// A mempool's floor drifts all the time. A small change waits for a block, when the member sends a command anyway.
-		if isLarge := max(rate-last.rate, last.rate-rate) > last.rate/8; isLarge || r.node.Height > r.state.tip().height {
+		// A mempool's floor drifts all the time. A small change waits for a block, which costs a command anyway.
+		isLarge := max(rate-last.rate, last.rate-rate) > last.rate/8
+		if isLarge || r.node.Height > r.state.tip().height {
 			next.rate = rate
 		}
 	}
 	return next, next != last
 }
 
-// rewinds returns the votes to disconnect blocks that the node has replaced (C5). The second vote removes only the tip.
-// It unites members whose nodes have left the state's chain at different blocks.
+// rewinds returns the votes to disconnect blocks that the node has replaced (C11). The second vote removes only the
+// tip. It unites members whose nodes have left the state's chain at different blocks.
 func (r *Reactor) rewinds() []finding {
 	fork, tip := r.fork(), r.state.tip()
 	if fork == nil || fork.height == r.state.headers[0].height {
@@ -67,7 +68,7 @@ func (r *Reactor) rewinds() []finding {
 	return findings
 }
 
-// nextBlocks returns the votes for the blocks above the tip (C2, C4). A batch comes first, and the first decision voids
+// nextBlocks returns the votes for the blocks above the tip (C2, C9). A batch comes first, and the first decision voids
 // the other vote. The single block unites members whose nodes have different tips.
 func (r *Reactor) nextBlocks() []finding {
 	if r.ahead == nil || len(r.ahead.blocks) == 0 {
@@ -93,7 +94,7 @@ func (r *Reactor) nextBlocks() []finding {
 	return []finding{batch, single}
 }
 
-// currentAnswers returns the answers to imports that the state still waits for (C9).
+// currentAnswers returns the answers to imports that the state still waits for (C4).
 func (r *Reactor) currentAnswers() []finding {
 	var current []finding
 	for _, answer := range r.answers {

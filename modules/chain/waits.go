@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxLead is the number of blocks by which a member's node may be ahead of the state while the member spends (C11).
+// maxLead is the number of blocks by which a member's node may be ahead of the state while the member spends (C6).
 const maxLead = 2
 
 // The reasons for which this module waits.
@@ -27,7 +27,7 @@ const (
 var ErrNotReady = errors.New("the chain is not up to date")
 
 // Ready returns nil if this member may vote for a spend or sign one: its node is synced, has replaced no block of the
-// state, and is at most two blocks ahead of the state (C11). Otherwise the error says what the member waits for.
+// state, and is at most two blocks ahead of the state (C6). Otherwise the error says what the member waits for.
 func (r *Reactor) Ready() error {
 	if r.isNodeUsable() && r.fork() == nil && r.node.Height <= r.state.tip().height+maxLead {
 		return nil
@@ -55,10 +55,10 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 		progress := cmp.Or(r.node.Progress, fmt.Sprintf("it is at block %d", r.node.Height))
 		return wait(WaitNode, "this member's Bitcoin node has synced: %s", progress)
 	case fork != nil && fork.height == r.state.headers[0].height:
-		return wait(WaitDeepFork, "this member's Bitcoin node returns to the chain with the final block %v at height %d",
+		return wait(WaitDeepFork, "this member's Bitcoin node has the final block %v at height %d again",
 			fork.hash, fork.height)
 	case fork != nil:
-		return wait(WaitFork, "enough members' nodes replace block %d as this member's has, or it returns to that block",
+		return wait(WaitFork, "enough members' Bitcoin nodes agree on block %d, which this member's has replaced",
 			fork.height)
 	case r.node.Height > tip.height && r.failure != nil:
 		return wait(WaitNode, "this member's Bitcoin node delivers the next block: %v", r.failure)
