@@ -7,7 +7,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -16,8 +18,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// ErrNoNode is returned by [New] if the federation holds bitcoin and the member has no Bitcoin node.
-var ErrNoNode = errors.New("the federation holds bitcoin, so each member needs a Bitcoin node")
+// Errors that [New] returns if the configuration lacks something that the charter's modules need.
+var (
+	ErrNoNode      = errors.New("the federation holds bitcoin, so each member needs a Bitcoin node")
+	ErrNoPublisher = errors.New("the federation runs a pool, so each member needs a folder for the public files")
+)
 
 // BitcoinConfig holds one member's own settings for a federation that holds bitcoin.
 type BitcoinConfig struct {
@@ -30,8 +35,19 @@ type BitcoinConfig struct {
 	Limits       approval.Limits
 	HasValidator bool
 
+	// Pool is used only if the charter lists the module hub.
+	Pool PoolConfig
+
 	// Modules returns the application's modules that build on the wallet, in their initial state. It may be nil.
 	Modules func(*Bitcoin) []module.Instance
+}
+
+// PoolConfig holds one member's own settings for a mining pool. They are described in hub.ReactorConfig.
+type PoolConfig struct {
+	Source       hub.Source
+	Publisher    hub.Publisher // required
+	MaxAccounts  int
+	PublishDelay protocols.Time
 }
 
 // Bitcoin holds the modules for money with this member's reactors. The fields never change.
@@ -48,6 +64,14 @@ type Bitcoin struct {
 
 	Treasury        *treasury.Module
 	TreasuryReactor *treasury.Reactor
+
+	// Bonds and BondsReactor are nil unless the charter lists the module bonds.
+	Bonds        *bonds.Module
+	BondsReactor *bonds.Reactor
+
+	// Hub and HubReactor are nil unless the charter lists the module hub.
+	Hub        *hub.Module
+	HubReactor *hub.Reactor
 }
 
 // BitcoinModules returns the modules that the charter of a federation with bitcoin lists after [BuiltinModules]. Bonds,
@@ -97,11 +121,47 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 		{Module: approval.Module{}, Reactor: b.Approval},
 		{Module: b.Treasury, Reactor: b.TreasuryReactor},
 	}
+	for _, optional := range []func(*Bitcoin) ([]module.Instance, error){c.bondsModule, c.hubModule} {
+		added, err := optional(b)
+		if err != nil {
+			return nil, err
+		}
+		instances = append(instances, added...)
+	}
 	if cfg.Modules != nil {
 		instances = append(instances, cfg.Modules(b)...)
 	}
 	c.Bitcoin = b
 	return instances, nil
+}
+
+// bondsModule creates the module bonds if the charter lists it.
+func (c *Core) bondsModule(b *Bitcoin) ([]module.Instance, error) {
+	params, ok, err := paramsOf(c.cfg.Charter, bonds.Name, bonds.DecodeParams)
+	if !ok || err != nil {
+		return nil, err
+	}
+	b.Bonds = bonds.New(c.cfg.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, params)
+	b.BondsReactor = bonds.NewReactor(b.Bonds, bonds.ReactorConfig{Chain: b.ChainReactor, Host: &c.cfg.Keys.Host})
+	return []module.Instance{{Module: b.Bonds, Reactor: b.BondsReactor}}, nil
+}
+
+// hubModule creates the module hub if the charter lists it.
+func (c *Core) hubModule(b *Bitcoin) ([]module.Instance, error) {
+	params, ok, err := paramsOf(c.cfg.Charter, hub.Name, hub.DecodeParams)
+	if !ok || err != nil {
+		return nil, err
+	}
+	pool := c.cfg.Bitcoin.Pool
+	if pool.Publisher == nil {
+		return nil, ErrNoPublisher
+	}
+	b.Hub = hub.New(c.cfg.Charter, c.Keys, b.Chain, b.Wallet, params)
+	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
+		Chain: b.ChainReactor, Wallet: b.WalletReactor, Approval: b.Approval, Node: c.cfg.Bitcoin.Node, Sign: c.sign,
+		Source: pool.Source, Publisher: pool.Publisher, MaxAccounts: pool.MaxAccounts, PublishDelay: pool.PublishDelay,
+	})
+	return []module.Instance{{Module: b.Hub, Reactor: b.HubReactor}}, nil
 }
 
 // paramsOf returns the settings of a module, or false if the charter does not list that module.

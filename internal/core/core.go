@@ -140,6 +140,7 @@ func (c *Core) builtinModules() []module.Instance {
 	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{HostSecret: c.cfg.Keys.Host.Secret, Sign: c.sign})
 	c.membershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
 		Owing:    c.keysReactor.Owing,
+		IsSynced: func() bool { return c.Bitcoin == nil || c.Bitcoin.ChainReactor.Ready() == nil },
 		Timeouts: c.cfg.Tuning.Timeouts,
 	})
 	c.Signer = signer.NewReactor(signer.Config{Keys: c.Keys, HasValidator: c.cfg.HasValidator})
