@@ -219,6 +219,9 @@ func (m *Module) conditions() conditions {
 
 // put stores a new or changed payout, and has it reported at the end of the entry.
 func (m *Module) put(p *payout) {
+	if p.hasEnded() {
+		p.approvers = nil
+	}
 	m.book.put(p)
 	m.entry.changed[p.number] = true
 }

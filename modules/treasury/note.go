@@ -1,6 +1,7 @@
 package treasury
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -38,12 +39,17 @@ type share struct {
 	amount bitcoin.Sat
 }
 
+// shareSize is the size in bytes of an encoded share.
+const shareSize = 8 + 2 + 2 + 8
+
+func (s *share) form(c *codec.Codec) {
+	codec.Int(c, 8, &s.number)
+	s.span.form(c)
+	codec.Int(c, 8, &s.amount)
+}
+
 func (n *note) form(c *codec.Codec) {
-	codec.List(c, 2, &n.shares, func(s *share) {
-		codec.Number(c, &s.number)
-		s.span.form(c)
-		codec.Number(c, &s.amount)
-	})
+	codec.List(c, 2, &n.shares, func(s *share) { s.form(c) })
 	c.Bool(&n.isSweep)
 	codec.Int(c, 4, &n.change)
 	c.Bool(&n.split)
@@ -61,13 +67,16 @@ func noteOf(a wallet.Attempt) (n note) {
 	return n
 }
 
-// find returns the share that pays a part of a payout.
-func (n note) find(number uint64, part Part) (share, bool) {
-	i := slices.IndexFunc(n.shares, func(s share) bool { return s.number == number && s.from == part.From })
-	if i < 0 {
-		return share{}, false
+// findShare returns the share with which an attempt pays a part of a payout. It decodes only that share, because each
+// of the hundreds of payouts in a batch asks for its share.
+func findShare(a wallet.Attempt, number uint64, part Part) (s share, ok bool) {
+	count := int(binary.BigEndian.Uint16(a.Note))
+	for raw := range slices.Chunk(a.Note[2:][:count*shareSize], shareSize) {
+		if binary.BigEndian.Uint64(raw) == number && codec.Read(raw, s.form) && s.from == part.From {
+			return s, true
+		}
 	}
-	return n.shares[i], true
+	return share{}, false
 }
 
 // payoutsOf returns the numbers of the payouts that any attempt of a payment pays, in ascending order.

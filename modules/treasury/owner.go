@@ -41,15 +41,11 @@ func (m *Module) touch(p wallet.Payment) {
 
 // Ended closes the parts of a payment (T5). The attempt that has settled, if any, says which of them are paid.
 func (o owner) Ended(_ module.Env, payment wallet.Payment) {
-	var settled note
-	if payment.State == wallet.Settled {
-		settled = noteOf(payment.Mined())
-	}
 	for _, number := range payoutsOf(payment) {
 		p := o.m.book.get(number).clone()
 		parts, queued := p.parts[:0], p.queued
 		for _, part := range slices.Clone(p.parts) {
-			share, isPaid := settled.find(number, part)
+			share, isPaid := settledShare(payment, number, part)
 			switch {
 			case part.Payment != payment.ID:
 			case isPaid:
@@ -68,6 +64,14 @@ func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 		p.setQueued(o.m.book.list(number), queued)
 		o.m.put(p)
 	}
+}
+
+// settledShare returns the share that has paid a part, if the payment is settled and has paid it.
+func settledShare(payment wallet.Payment, number uint64, part Part) (share, bool) {
+	if payment.State != wallet.Settled {
+		return share{}, false
+	}
+	return findShare(payment.Mined(), number, part)
 }
 
 // Describe gives the ledger one memo for each part.

@@ -23,7 +23,8 @@ type payout struct {
 	hasRest    bool
 	lastHeight bitcoin.Height
 
-	// approvers are the voters of a list's request, for the ledger.
+	// approvers are the voters of a list's request, for the ledger. They are forgotten when the payout has ended,
+	// because they would triple the size of a record that is kept for ever.
 	approvers []module.MemberID
 
 	// fixedRows is the number of rows that have an amount. The rest, if there is one, is the row after them.

@@ -187,14 +187,14 @@ func (m *Module) status(p *payout) Payout {
 func (m *Module) openPart(number uint64, part Part) Part {
 	payment, _ := m.wallet.Payment(part.Payment)
 	if payment.State == wallet.Confirmed {
-		if share, ok := noteOf(payment.Mined()).find(number, part); ok {
+		if share, ok := findShare(payment.Mined(), number, part); ok {
 			part.State, part.Amount = Confirmed, share.amount
 			part.TxID, part.Height = payment.Mined().TxID, payment.Height
 			return part
 		}
 	}
 	for _, attempt := range slices.Backward(payment.Attempts) {
-		if share, ok := noteOf(attempt).find(number, part); ok {
+		if share, ok := findShare(attempt, number, part); ok {
 			part.Amount, part.TxID = share.amount, attempt.TxID
 			break
 		}

@@ -94,7 +94,7 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 			payment.Height+wallet.FinalDepth-1, payment.Mined().TxID)
 	}
 	wait := payment.Wait
-	if _, isPaid := noteOf(payment.Newest()).find(p.number, part); !isPaid && payment.State == wallet.Pending {
+	if _, isPaid := findShare(payment.Newest(), p.number, part); !isPaid && payment.State == wallet.Pending {
 		return waitUntil(WaitReplaced, "a block takes these rows, or %v in their place, which waits until %s",
 			payment.Newest().TxID, wait.Until)
 	} else if isPaid && p.dropped {
