@@ -50,6 +50,10 @@ type options struct {
 	verifyScripts bool
 }
 
+func always(vote approval.Vote) func(approval.Validate) approval.Vote {
+	return func(approval.Validate) approval.Vote { return vote }
+}
+
 // A world is a federation on a market.
 type world struct {
 	*moduletest.Cluster[*node]
@@ -160,7 +164,8 @@ func (w *world) fund(values ...bitcoin.Sat) *wire.MsgTx {
 
 func (w *world) fundAt(script []byte, values ...bitcoin.Sat) *wire.MsgTx {
 	w.t.Helper()
-	tx := w.market.PayMany(protocols.Map(values, func(v bitcoin.Sat) *wire.TxOut { return market.Output(script, v) })...)
+	output := func(value bitcoin.Sat) *wire.TxOut { return market.Output(script, value) }
+	tx := w.market.PayMany(protocols.Map(values, output)...)
 	w.mine(wallet.DepositDepth)
 	return tx
 }

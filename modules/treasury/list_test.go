@@ -257,7 +257,7 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 
 // TestOlderKeysAreSpentFirstAndChangeIsSplit checks rule T4.
 func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
-	w := newWorld(t, options{verifyScripts: true, validate: func(approval.Validate) approval.Vote { return approval.Later }})
+	w := newWorld(t, options{verifyScripts: true, validate: always(approval.Later)})
 	old := w.fund(btc / 2)
 	w.Rotate()
 	w.fund(btc)
@@ -383,8 +383,7 @@ func TestNothingBeginsAfterAnUnknownSpend(t *testing.T) {
 
 // TestRefusedListIsNotPaidWhenTheLimitIsLifted checks rule V2 with real payouts.
 func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
-	approve := func(approval.Validate) approval.Vote { return approval.Approve }
-	w := newWorld(t, options{limits: approval.Limits{Payee: 60_000}, validate: approve})
+	w := newWorld(t, options{limits: approval.Limits{Payee: 60_000}, validate: always(approval.Approve)})
 	w.fund(btc)
 	whole, half := list("whole", 100_000), list("half", 50_000)
 	spend, _ := w.node().treasury.Spend(request(whole))
@@ -409,8 +408,7 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 
 // TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock checks rule V3 with real payouts, and the wait of rule T12.
 func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
-	approve := func(approval.Validate) approval.Vote { return approval.Approve }
-	w := newWorld(t, options{limits: approval.Limits{Daily: 1_000_000}, validate: approve})
+	w := newWorld(t, options{limits: approval.Limits{Daily: 1_000_000}, validate: always(approval.Approve)})
 	w.Members[0].Open(treasury.Name, request(list("first", 600_000)))
 	second := w.Members[0].Open(treasury.Name, request(list("second", 600_000)))
 	for _, next := range []func(){
@@ -421,7 +419,8 @@ func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
 		func() { w.mine(1) },
 	} {
 		waits := w.node().reactor.Waits(w.Members[0].Local(treasury.Name))
-		if !second.IsOpen() || waits[0].Reason != treasury.WaitVotes || !strings.Contains(waits[0].Until, "144 blocks") {
+		if !second.IsOpen() || waits[0].Reason != treasury.WaitVotes ||
+			!strings.Contains(waits[0].Until, "144 blocks") {
 			t.Fatalf("at height %d the second list has the outcome %q and waits for %v, want the daily limit",
 				w.market.Height(), second.Outcome, waits)
 		}

@@ -1,0 +1,134 @@
+package treasury_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/test/moduletest"
+)
+
+// TestConcurrentCallersEachLearnTheirAddress checks rule T9: members may even use the same token in one entry.
+func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
+	w := newWorld(t, options{})
+	label := func(m *member, token string) string { return fmt.Sprint("user ", token, " of ", m.Index) }
+	submitAll := func() {
+		for _, token := range []string{"x", "y"} {
+			for _, m := range w.Members {
+				_ = m.Submit(treasury.Name, must(treasury.ReserveStatement(token, label(m, token))))
+			}
+		}
+	}
+	w.Together(submitAll)
+	w.Members[1].LoseDisk()
+	w.Together(submitAll)
+
+	seen := make(map[string]bool)
+	for _, m := range w.Members {
+		for _, token := range []string{"x", "y"} {
+			a, ok := m.App.treasury.Reservation(m.ID, token)
+			if !ok || seen[a.Text] || a.Label != label(m, token) ||
+				!slices.Equal(scriptOf(a), w.script(bitcoin.Receive, a.Index)) {
+				t.Errorf("member %d has %+v for the token %q, want an address of its own with its label",
+					m.Index, a, token)
+			}
+			seen[a.Text] = true
+		}
+	}
+	events, all := moduletest.Only[treasury.Reserved](w.Events), slices.Collect(w.node().treasury.Addresses(0))
+	if len(events) != 8 || len(all) != 8 {
+		t.Errorf("there are %d events and %d addresses after each statement came twice, want 8", len(events), len(all))
+	}
+	err := w.Members[0].Submit(treasury.Name, must(treasury.ReserveStatement("x", "somebody else")))
+	if !errors.Is(err, treasury.ErrTokenUsed) {
+		t.Errorf("the same token with another label: %v, want ErrTokenUsed", err)
+	}
+}
+
+// TestLabelsCannotSteerATerminal checks rule T9.
+func TestLabelsCannotSteerATerminal(t *testing.T) {
+	w := newWorld(t, options{})
+	for _, label := range []string{"a\x1b[2J", "a\nb", "\u202eabc", "\xff", strings.Repeat("a", treasury.MaxLabel+1)} {
+		statement := append([]byte{1, 1, 't', byte(len(label))}, label...)
+		if err := w.Members[0].Submit(treasury.Name, statement); !errors.Is(err, treasury.ErrMalformed) {
+			t.Errorf("the label %q: %v, want ErrMalformed", label, err)
+		}
+	}
+	if err := w.Members[0].Submit(treasury.Name, append([]byte{1, 1, 't', 4}, "Zoë"...)); err != nil {
+		t.Errorf("a name as the label: %v", err)
+	}
+}
+
+// TestMemberCannotUseUpTheAddressesOfOthers checks rule T10: each member has its share of the watched addresses.
+func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
+	w := newWorld(t, options{})
+	for round := range 3 {
+		var last treasury.Address
+		for _, m := range w.Members {
+			for range margin / len(w.Members) {
+				last = must(w.reserve(m))
+			}
+			if _, err := w.reserve(m); !errors.Is(err, treasury.ErrQuota) {
+				t.Fatalf("round %d: an address beyond the member's share: %v, want ErrQuota", round, err)
+			}
+		}
+		// Even the last address is watched before the very next block.
+		w.market.Pay(scriptOf(last), 10_000)
+		w.mine(1)
+		if a, _ := w.node().treasury.Address(last.Index); len(w.coins()) != round+1 || a.PaidAt != w.market.Height() {
+			t.Fatalf("round %d: the treasury has %d coins, and the paid address is %+v", round, len(w.coins()), a)
+		}
+	}
+}
+
+// TestUnpaidAddressesDoNotRefillWithTime checks rule T10: one member cannot grow the watched range for ever.
+func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	watch := func(quota treasury.Quota) []byte { return must(treasury.WatchRequest(quota)) }
+	w.wantRefusal(watch(treasury.Quota{Lookahead: margin - 1, Unpaid: 5000}), treasury.ErrWatch)
+	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid}))
+	m := w.Members[0]
+	for range treasury.DefaultUnpaid / 50 {
+		w.Unchecked = true
+		w.Together(func() {
+			for range 50 {
+				_, _ = w.reserve(m)
+			}
+		})
+		w.mine(1)
+	}
+	w.Unchecked = false
+	wantQuota := func(when string, want error) {
+		t.Helper()
+		if _, err := w.reserve(m); !errors.Is(err, want) {
+			t.Fatalf("a further address %s: %v, want %v", when, err, want)
+		}
+	}
+	w.mine(200)
+	wantQuota("after 200 blocks", treasury.ErrQuota)
+	if got := w.node().chain.Watched(bitcoin.Receive); got != treasury.DefaultUnpaid+100 {
+		t.Errorf("%d addresses are watched, want the unpaid addresses and the lookahead", got)
+	}
+
+	payment := w.market.Pay(w.script(bitcoin.Receive, 7), 10_000)
+	w.mine(1)
+	if err := w.market.Reorg(1, w.market.DoubleSpend(payment.Hash)); err != nil {
+		t.Fatal(err)
+	}
+	w.sync()
+	wantQuota("after a payment was double-spent", treasury.ErrQuota)
+	w.fundAt(w.script(bitcoin.Receive, 7), 10_000, 10_000)
+	wantQuota("after a payment", nil)
+	wantQuota("after two payments to one address", treasury.ErrQuota)
+	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid + 1}))
+	wantQuota("after Watch", nil)
+
+	if _, err := treasury.WatchRequest(treasury.Quota{Lookahead: chain.MaxMargin + 1}); err == nil {
+		t.Error("WatchRequest accepts a lookahead above the chain's limit")
+	}
+}

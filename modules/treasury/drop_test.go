@@ -1,0 +1,106 @@
+package treasury_test
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// TestDroppedPayoutIsNeverPaid checks rule T8: not even an older request with the same list brings it back.
+func TestDroppedPayoutIsNeverPaid(t *testing.T) {
+	w := newWorld(t, options{})
+	l := list("a", 50_000)
+	twin := w.Members[1].Open(treasury.Name, request(l))
+	w.Members[1].Vote(twin, true)
+	w.Members[2].Vote(twin, true)
+	w.pay(l)
+	w.drop("a")
+	w.Members[3].Vote(twin, true)
+	w.fund(btc)
+	w.mine(1)
+	w.wantState("a", treasury.Cancelled)
+	w.wantUnpaid(l)
+	w.wantRefusal(request(l), treasury.ErrReferenceUsed)
+	w.wantRefusal(must(treasury.DropRequest("a")), treasury.ErrTooLate)
+	w.wantRefusal(must(treasury.DropRequest("b")), treasury.ErrUnknown)
+}
+
+// TestDropIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
+func TestDropIsLeftToOperators(t *testing.T) {
+	w := newWorld(t, options{validate: always(approval.Approve)})
+	w.pay(list("a", 50_000))
+	if r := w.Members[3].Open(treasury.Name, must(treasury.DropRequest("a"))); !r.IsOpen() || len(r.Yes) > 0 {
+		t.Errorf("Drop has the outcome %q and the votes %v, want no vote without an operator", r.Outcome, r.Yes)
+	}
+}
+
+// TestDropRacesAPaymentAndSparesItsOtherPayouts checks rule T8, for both ends of the race.
+func TestDropRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
+	for _, originalWins := range []bool{false, true} {
+		w := newWorld(t, options{verifyScripts: true})
+		dropped, kept := w.pay(list("dropped", 50_000)), w.pay(list("kept", 60_000))
+		w.fund(btc)
+		w.drop("dropped")
+		w.wantWait("dropped", treasury.WaitReplaced, "")
+		if originalWins {
+			w.mineTx(w.payment("dropped").Attempts[0].Tx)
+		}
+		w.mine(1)
+		w.wantPaid(kept)
+		w.mine(wallet.FinalDepth + 2)
+		w.wantState("kept", treasury.Paid)
+		w.wantPaid(kept)
+		if originalWins {
+			w.wantState("dropped", treasury.Paid)
+			w.wantPaid(dropped)
+		} else {
+			w.wantState("dropped", treasury.Cancelled)
+			w.wantUnpaid(dropped)
+		}
+	}
+}
+
+// TestDropOfALargeListPaysOnlyTheConfirmedParts checks rule T8.
+func TestDropOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	l := w.pay(list("a", repeat(10_000, 1000)...))
+	w.mine(1)
+	w.drop("a")
+	w.mine(wallet.FinalDepth + 1)
+	p := w.wantState("a", treasury.PartlyPaid)
+	paid, unpaid := l, l
+	paid.Payees, unpaid.Payees = l.Payees[:p.Parts[0].To], l.Payees[p.Parts[0].To:]
+	w.wantPaid(paid)
+	w.wantUnpaid(unpaid)
+	if len(p.Parts) != 3 || p.Parts[0].State != treasury.Paid || p.Parts[2].State != treasury.Cancelled {
+		t.Errorf("parts = %+v, want one that is paid and two that are cancelled", p.Parts)
+	}
+}
+
+// TestDropReachesAPartThatAReorganisationUnconfirms checks rule T8.
+func TestDropReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	w.pay(list("single", 50_000))
+	w.mine(1)
+	w.wantRefusal(must(treasury.DropRequest("single")), treasury.ErrTooLate)
+
+	l := w.pay(list("a", repeat(10_000, 700)...))
+	w.mine(1)
+	w.drop("a")
+	if err := w.market.Reorg(1); err != nil {
+		t.Fatal(err)
+	}
+	w.sync()
+	for _, p := range w.node().wallet.Unconfirmed(treasury.Name) {
+		if p.State == wallet.Pending {
+			w.mineTx(p.Newest().Tx)
+		}
+	}
+	w.mine(wallet.FinalDepth)
+	w.wantState("a", treasury.Cancelled)
+	w.wantUnpaid(l)
+}

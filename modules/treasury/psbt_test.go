@@ -1,0 +1,199 @@
+package treasury_test
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// compose returns a PSBT that spends a coin of one bitcoin. It pays 50,000 sat to a payee, and has change.
+func (w *world) compose(coin wire.OutPoint, payee string, fee bitcoin.Sat) *psbt.Packet {
+	tx := wire.NewMsgTx(2)
+	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin, Sequence: wallet.Sequence})
+	tx.AddTxOut(market.Output(market.Script(payee), 50_000))
+	tx.AddTxOut(market.Output(w.script(bitcoin.Change, treasury.ChangeAddresses+1), btc-50_000-fee))
+	return must(psbt.NewFromUnsignedTx(tx))
+}
+
+// addForeignInput adds a stranger's finalized input, whose value goes to the first output.
+func (w *world) addForeignInput(packet *psbt.Packet) {
+	coin := w.market.Fund(20_000)
+	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin.OutPoint, Sequence: wallet.Sequence})
+	packet.UnsignedTx.TxOut[0].Value += int64(coin.Value)
+	packet.Inputs = append(packet.Inputs, psbt.PInput{
+		WitnessUtxo: market.Output(coin.Script, coin.Value), FinalScriptWitness: []byte{2, 1, 7, 2, 8, 9},
+	})
+}
+
+func psbtRequest(reference string, packet *psbt.Packet) []byte {
+	var raw bytes.Buffer
+	if err := packet.Serialize(&raw); err != nil {
+		panic(err)
+	}
+	return must(treasury.PSBTRequest(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
+}
+
+func (w *world) wantReceived(payee string, want bitcoin.Sat) {
+	w.t.Helper()
+	if got := w.market.Balance(market.Script(payee)); got != want {
+		w.t.Fatalf("%s has received %v, want %v", payee, got, want)
+	}
+}
+
+// TestPSBTIsSignedAsItIs checks rule T7, with a stranger's input and real signatures.
+func TestPSBTIsSignedAsItIs(t *testing.T) {
+	var asked approval.Spend
+	w := newWorld(t, options{verifyScripts: true, validate: func(question approval.Validate) approval.Vote {
+		asked = question.Spend
+		return approval.Approve
+	}})
+	w.fund(btc)
+	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	w.addForeignInput(packet)
+	txid := packet.UnsignedTx.TxHash()
+	w.Members[1].Open(treasury.Name, psbtRequest("", packet))
+	if len(asked.Payees) != 1 || asked.Leaving() != 71_000 || asked.Fee != 1000 || asked.Tx.TxHash() != txid {
+		t.Errorf("the validator saw %+v, want the transaction, its one payee and its fee", asked)
+	}
+	w.wantWait(txid.String(), wallet.WaitUnconfirmed, "cannot be bumped")
+	w.wantRefusal(psbtRequest("", packet), treasury.ErrDuplicate)
+	w.wantRefusal(psbtRequest("another name", packet), treasury.ErrPSBT)
+	w.mine(wallet.FinalDepth)
+	w.wantReceived("alice", 70_000)
+	if p := w.wantState(txid.String(), treasury.Paid); p.Parts[0].TxID != txid {
+		t.Errorf("the PSBT was paid by %v, want its own txid %v", p.Parts[0].TxID, txid)
+	}
+	if got := w.node().treasury.Balance().Confirmed; got != btc-51_000 {
+		t.Errorf("balance = %v, want the change of %v", got, btc-51_000)
+	}
+}
+
+// TestUnsafePSBTIsRefused checks rule T7: the txid must be final, and the PSBT must tell the truth about our coins.
+func TestUnsafePSBTIsRefused(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	reserved := w.coins()[0].OutPoint
+	w.pay(list("a", 50_000))
+	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(99), Floor: 250, Estimate: 500})
+	free := wire.OutPoint{Hash: w.fund(btc).TxHash()}
+	immature := w.market.Pay(w.script(bitcoin.Receive, 0), btc)
+	w.mine(1)
+	understated := market.Output(w.script(bitcoin.Receive, 0), btc-1)
+	for name, spoil := range map[string]func(*psbt.Packet){
+		"nothing":               func(*psbt.Packet) {},
+		"another sighash type":  func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone },
+		"a false amount":        func(p *psbt.Packet) { p.Inputs[0].WitnessUtxo = understated },
+		"a coin of a payout":    func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = reserved },
+		"an immature coin":      func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = immature },
+		"an unsigned stranger":  func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = nil },
+		"a cut witness":         func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = []byte{2, 1, 7} },
+		"a signature script":    func(p *psbt.Packet) { p.Inputs[1].FinalScriptSig = []byte{1, 1} },
+		"an unknown prevout":    func(p *psbt.Packet) { p.Inputs[1].WitnessUtxo = nil },
+		"a fee above fee_max":   func(p *psbt.Packet) { p.UnsignedTx.TxOut[1].Value = 1000 },
+		"more out than in":      func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].Value += 2000 },
+		"a negative output":     func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].Value = -1 },
+		"a non-standard output": func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].PkScript = []byte{txscript.OP_TRUE} },
+	} {
+		packet := w.compose(free, "alice", 1000)
+		w.addForeignInput(packet)
+		spoil(packet)
+		err := w.Members[0].Check(treasury.Name, module.Request, psbtRequest("p", packet))
+		if name == "nothing" && err != nil || name != "nothing" && !errors.Is(err, treasury.ErrPSBT) {
+			t.Errorf("a PSBT with %s wrong: %v", name, err)
+		}
+	}
+}
+
+// TestPSBTOutputToAnOlderKeyIsAPayee checks rule T7: limits and validators see what former members could take.
+func TestPSBTOutputToAnOlderKeyIsAPayee(t *testing.T) {
+	w := newWorld(t, options{validate: always(approval.Later)})
+	w.fund(btc)
+	body := psbtRequest("p", w.compose(w.coins()[0].OutPoint, "alice", 1000))
+	before, _ := w.node().treasury.Spend(body)
+	w.Rotate()
+	if after, _ := w.node().treasury.Spend(body); before.Leaving() != 51_000 || after.Leaving() != btc {
+		t.Errorf("%v leave before the change of key and %v after it, want 51000 sat and the whole coin",
+			before.Leaving(), after.Leaving())
+	}
+}
+
+// TestLaterPSBTIsTheNextAttempt checks rule T7: whichever transaction confirms, only its reference is paid.
+func TestLaterPSBTIsTheNextAttempt(t *testing.T) {
+	for _, winner := range []int{0, 1, 2} {
+		w := newWorld(t, options{})
+		w.fund(btc)
+		coin := w.coins()[0].OutPoint
+		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(coin, "alice", 200)))
+		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(coin, "alice", 2000)))
+		w.MustDecide(treasury.Name, psbtRequest("b", w.compose(coin, "bob", 4000)))
+		w.wantWait("a", treasury.WaitReplaced, "")
+		attempt := w.payment("a").Attempts[winner]
+		w.mineTx(attempt.Tx)
+		w.mine(wallet.FinalDepth)
+
+		paid, cancelled := "a", "b"
+		if winner == 2 {
+			paid, cancelled = "b", "a"
+		}
+		w.wantState(cancelled, treasury.Cancelled)
+		if p := w.wantState(paid, treasury.Paid); p.Parts[0].TxID != attempt.TxID {
+			t.Errorf("attempt %d has settled, and the status is %+v", winner, p)
+		}
+		other := wire.OutPoint{Hash: w.fund(btc).TxHash()}
+		w.wantRefusal(psbtRequest(paid, w.compose(other, "carol", 500)), treasury.ErrReferenceUsed)
+	}
+}
+
+// TestLockedPSBTKeepsItsCoinUntilItIsDropped checks rules T7 and T8: the cancellation follows the market.
+func TestLockedPSBTKeepsItsCoinUntilItIsDropped(t *testing.T) {
+	w := newWorld(t, options{verifyScripts: true})
+	w.fund(btc)
+	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	packet.UnsignedTx.LockTime = 2_000_000_000
+	w.MustDecide(treasury.Name, psbtRequest("locked", packet))
+	waiting := w.pay(list("waiting", 60_000))
+	w.step(3)
+	w.wantWait("waiting", treasury.WaitCoinsBusy, "payment 1")
+
+	w.drop("locked")
+	w.setRate(20)
+	w.stepUntilConfirmed("waiting", 5)
+	w.wantPaid(waiting)
+	w.wantWait("locked", treasury.WaitReplaced, "final")
+	w.mine(wallet.FinalDepth)
+	w.wantState("locked", treasury.Cancelled)
+	w.wantReceived("alice", 0)
+	if entries := w.ledger(treasury.KindCancel); len(entries) != 1 || entries[0].Out != 0 {
+		t.Errorf("cancellations in the ledger = %+v, want one that only pays a fee", entries)
+	}
+}
+
+func TestRequestsAreDescribedInOneLine(t *testing.T) {
+	w := newWorld(t, options{validate: always(approval.Later)})
+	w.fund(btc)
+	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	described := func(body []byte, want string) {
+		if got := w.node().reactor.Describe(body); !strings.Contains(got, want) {
+			t.Errorf("description = %q, want %q in it", got, want)
+		}
+	}
+	described(request(list("a", 1000, 2000)), `pay 3000 sat to 2 payees as "a"`)
+	described(request(listWithRest("a")), "pay ALL THAT IS LEFT to "+market.Address("rest"))
+	described(psbtRequest("p", packet), "50000 sat to "+market.Address("alice")+" and a fee of 1000 sat")
+	described(must(treasury.DropRequest("a")), `drop the payout "a"`)
+	described(must(treasury.WatchRequest(treasury.Quota{Lookahead: 50, Unpaid: 2000})), "50 addresses ahead")
+	w.Rotate()
+	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 coins")
+}

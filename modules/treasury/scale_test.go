@@ -1,0 +1,157 @@
+package treasury_test
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// payMany lets the members accept payouts of one row in one entry. Their references are "name 0", "name 1" and so on.
+func (w *world) payMany(name string, count int) {
+	w.Together(func() {
+		for i := range count {
+			w.pay(list(fmt.Sprint(name, " ", i), 10_000))
+		}
+		w.Events = nil
+	})
+}
+
+// TestPaidReferencesAreKeptForEver checks rule T6: neither later payouts nor new members push a reference out.
+func TestPaidReferencesAreKeptForEver(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(repeat(btc, 10)...)
+	first := w.pay(list("first", 50_000))
+	w.Unchecked = true
+	rounds := 4
+	if *full {
+		rounds = 9
+	}
+	for round := range rounds {
+		w.payMany(fmt.Sprint("round ", round), 1000)
+		w.mine(1)
+	}
+	w.mine(wallet.FinalDepth)
+	w.Unchecked = false
+	newcomer := w.Admit()
+	w.Members[0].LoseDisk()
+	for _, m := range []*member{w.Members[0], newcomer} {
+		count := 0
+		for p := range m.App.treasury.Payouts(1) {
+			if p.State == treasury.Paid {
+				count++
+			}
+		}
+		if count != 1+rounds*1000 {
+			t.Errorf("member %d knows %d paid payouts, want %d", m.Index, count, 1+rounds*1000)
+		}
+	}
+	w.wantRefusal(request(first), treasury.ErrDuplicate)
+	w.wantPaid(first)
+	if size := len(w.Snapshot(treasury.Name)); size > 3000 {
+		t.Errorf("the snapshot has %d bytes, want at most 3000, because ended payouts move into volumes", size)
+	}
+}
+
+// TestNoNumberOfUnsettledPayoutsHoldsUpTheNext checks rules T6 and T12: there is no silent limit.
+func TestNoNumberOfUnsettledPayoutsHoldsUpTheNext(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.Unchecked = true
+	w.payMany("a", 1000)
+	w.payMany("b", 100)
+	waits := w.node().reactor.Waits(w.Members[0].Local(treasury.Name))
+	if len(waits) != 1 || waits[0].Reason != treasury.WaitFunds || !strings.Contains(waits[0].Until, "1099 more") {
+		t.Fatalf("waits = %v, want one wait for funds that counts all payouts", waits)
+	}
+	w.fund(repeat(btc, 5)...)
+	w.mine(1)
+	w.wantState("b 99", treasury.Confirmed)
+	next := w.pay(list("next", 50_000))
+	w.mine(1)
+	w.wantPaid(next)
+}
+
+// TestLimitOfUnconfirmedPaymentsIsNamed checks rule T12.
+func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.Unchecked = true
+	w.fund(repeat(1000, wallet.MaxUnconfirmed+10)...)
+	for _, m := range w.Members {
+		m.HoldsJobs = true // The payments need no signatures yet.
+	}
+	for i := range wallet.MaxUnconfirmed + 1 {
+		w.pay(list(fmt.Sprint(i), 600))
+	}
+	last := fmt.Sprint(wallet.MaxUnconfirmed)
+	w.wantWait(last, treasury.WaitCoinsBusy, "256 unconfirmed payments")
+	for _, m := range w.Members {
+		m.HoldsJobs = false
+	}
+	w.Settle()
+	w.stepUntilConfirmed(last, 2)
+}
+
+func processorTime() time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		panic(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// BenchmarkPayout measures one payout in a federation of two, from its decision to the block that confirms it. The
+// figure covers both members, all modules and the market. Run it with -benchtime 50x, so that the payouts that it adds
+// do not outweigh the history.
+func BenchmarkPayout(b *testing.B) {
+	unsettled := func(payments, payouts int) func(*world) {
+		return func(w *world) {
+			for i := range payments {
+				if w.payMany(fmt.Sprint("earlier ", i), payouts); i%(1+payments/40) == 0 {
+					w.mine(1)
+				}
+			}
+		}
+	}
+	for _, c := range []struct {
+		name    string
+		history func(*world)
+	}{
+		{"10 unsettled", unsettled(10, 1)},
+		{"5000 unsettled in batches", unsettled(40, 125)},
+		{"5000 unsettled alone", unsettled(5000, 1)},
+		{"5000 without funds", func(w *world) {
+			for i := range 5000 {
+				w.pay(list(fmt.Sprint("large ", i), 1000*btc))
+			}
+		}},
+		{"ten years of 30 a day", func(w *world) {
+			for week := range 520 {
+				w.payMany(fmt.Sprint("week ", week), 210)
+				if w.mine(1); week%52 == 51 {
+					w.mine(wallet.FinalDepth)
+				}
+			}
+		}},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			w := newWorld(b, options{founders: 2})
+			w.Unchecked = true
+			w.fund(repeat(btc, 150)...)
+			c.history(w)
+			w.mine(1)
+			count, start := 0, processorTime()
+			for ; b.Loop(); count++ {
+				reference := fmt.Sprint(count)
+				w.pay(list(reference, 10_000))
+				w.mine(1)
+				w.wantState(reference, treasury.Confirmed)
+			}
+			b.ReportMetric(float64((processorTime()-start).Microseconds())/float64(count), "cpu-µs/op")
+			b.ReportMetric(float64(len(w.Snapshot(treasury.Name))), "snapshot-B")
+		})
+	}
+}

@@ -1,0 +1,205 @@
+package treasury_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+func (w *world) wantAllAtCurrentKey(count int) {
+	w.t.Helper()
+	key, coins := must(currentKey(w)), w.coins()
+	if len(coins) != count || slices.ContainsFunc(coins, func(coin chain.Output) bool { return coin.Key != key }) {
+		w.t.Fatalf("the treasury has the coins %+v, want %d, all at the current key", coins, count)
+	}
+}
+
+// TestFirstAddressIsSweptAfterManyChangesOfMembers checks rules T9 and T11: no address expires.
+func TestFirstAddressIsSweptAfterManyChangesOfMembers(t *testing.T) {
+	w := newWorld(t, options{verifyScripts: true})
+	first := must(w.reserve(w.Members[0]))
+	for _, founder := range slices.Clone(w.Members) {
+		w.Unchecked = !*full
+		w.Admit()
+		w.Remove(founder)
+		founder.Stop()
+		w.Rotate()
+		w.mine(10)
+	}
+	w.Unchecked = false
+	if keys := w.node().chain.TreasuryKeys(); len(keys) != 13 {
+		t.Fatalf("the federation has had %d keys, want 13", len(keys))
+	}
+	w.fundAt(scriptOf(first), btc)
+	w.mine(1)
+	w.wantAllAtCurrentKey(1)
+	if e := w.ledger(treasury.KindSweep); len(e) != 1 || e[0].In != 0 || e[0].Out != 0 || e[0].Fee > 300 {
+		t.Errorf("sweeps in the ledger = %+v, want one that only pays a small fee", e)
+	}
+}
+
+// TestLatePaymentSurvivesALostDiskAndADeadMember checks rules T9 and T11: no timer gives up an address or a coin.
+func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
+	w := newWorld(t, options{verifyScripts: true})
+	address := must(w.reserve(w.Members[0]))
+	w.Rotate()
+	w.Members[0].LoseDisk()
+	w.Members[3].Stop()
+	w.mine(345)
+	w.fundAt(scriptOf(address), 90_000_000)
+	w.mine(200)
+	w.wantAllAtCurrentKey(1)
+	l := w.pay(list("a", 89_000_000))
+	w.mine(1)
+	w.wantPaid(l)
+}
+
+// TestOneMemberCannotBurnFees checks rule T11: a member can neither propose a sweep nor get a transfer approved by
+// rule.
+func TestOneMemberCannotBurnFees(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc, btc)
+	faulty, coin := w.Members[3], w.coins()[0].OutPoint
+	sweep := append(append([]byte{byte(treasury.Sweep), 1}, coin.Hash[:]...), 0, 0, 0, byte(coin.Index))
+	if r, err := treasury.ParseRequest(sweep); err != nil || !slices.Equal(r.Coins, outpoints(w.coins()[:1])) {
+		t.Fatalf("the forged sweep decodes to %+v, %v", r, err)
+	}
+	w.wantRefusal(sweep, treasury.ErrMalformed)
+
+	toItself := w.compose(coin, "", 20_000)
+	toItself.UnsignedTx.TxOut[0].PkScript = w.script(bitcoin.Change, 0)
+	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
+	for _, body := range [][]byte{
+		psbtRequest("", toItself), request(must(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))),
+	} {
+		r := faulty.Open(treasury.Name, body)
+		if faulty.Vote(r, true); !r.IsOpen() || len(r.Yes) != 1 {
+			t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote",
+				len(r.Yes), r.Err)
+		}
+	}
+	w.step(3)
+	if got := w.node().treasury.Balance().Confirmed; got != 2*btc {
+		t.Errorf("balance = %v, want all of %v", got, 2*btc)
+	}
+}
+
+// TestDustIsNotSwept checks rule T11: strangers cannot make the federation pay for sweeps.
+func TestDustIsNotSwept(t *testing.T) {
+	w := newWorld(t, options{})
+	old, worthwhile := w.script(bitcoin.Receive, 0), wallet.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
+	w.Rotate()
+	w.fund(btc, btc)
+	w.fundAt(old, repeat(worthwhile-1, treasury.ManyCoins+50)...)
+	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
+		t.Fatalf("the module has drafted %d sweeps of dust, want none", len(drafts))
+	}
+	// The dust is spent first, but must not keep the large coins from paying.
+	l := w.pay(list("a", btc/2))
+	w.mine(1)
+	w.wantPaid(l)
+
+	w.fundAt(old, worthwhile)
+	w.step(3)
+	if sweeps := w.ledger(treasury.KindSweep); len(sweeps) != 1 || sweeps[0].Fee > worthwhile/4 {
+		t.Errorf("sweeps = %+v, want one sweep that costs at most a quarter of its coin", sweeps)
+	}
+}
+
+// TestRefusedSweepIsNotRepeatedForADay checks rule T11.
+func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
+	w := newWorld(t, options{limits: approval.Limits{Fee: 100}})
+	w.fund(btc)
+	w.Rotate()
+	w.mine(treasury.SweepPause - 1)
+	drafts := w.Requests(treasury.Name)
+	if len(drafts) != 1 || drafts[0].Outcome != replica.Refused {
+		t.Fatalf("there are %d drafts, want one draft that the fee limit has refused", len(drafts))
+	}
+	for _, m := range w.Members {
+		if err := m.App.policy.SetLimits(approval.Limits{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.step(2)
+	w.wantAllAtCurrentKey(1)
+}
+
+// TestDraftHoldsNoCoins checks rule T11: payouts go on while a sweep waits for votes.
+func TestDraftHoldsNoCoins(t *testing.T) {
+	w := newWorld(t, options{validate: always(approval.Later)})
+	w.fund(btc, btc/2)
+	w.Rotate()
+	w.pay(list("a", 50_000))
+	w.Approve(w.Drafts(treasury.Name)[0])
+	if sweep, _ := w.node().wallet.Payment(2); len(sweep.Attempts) != 1 || len(sweep.Newest().Inputs) != 1 {
+		t.Fatalf("the sweep is %+v, want it to spend the coin that is still free", sweep)
+	}
+	w.mine(1)
+	w.wantAllAtCurrentKey(3)
+
+	w.Rotate()
+	draft := w.Drafts(treasury.Name)[0]
+	w.pay(listWithRest("all"))
+	if draft.Outcome != replica.Withdrawn {
+		t.Errorf("a draft whose coins are all gone has the outcome %q, want it withdrawn", draft.Outcome)
+	}
+}
+
+// TestSweepNeverPaysMoreThanAQuarter checks rule T11.
+func TestSweepNeverPaysMoreThanAQuarter(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(10_000)
+	w.Rotate()
+	w.setRate(100)
+	w.step(6)
+	if sweep, _ := w.node().wallet.Payment(1); sweep.Newest().Fee() != 2500 {
+		t.Errorf("the sweep of 10000 sat pays %v in a fee spike, want a quarter", sweep.Newest().Fee())
+	}
+}
+
+// TestManySmallCoinsPayALargeList checks rules T3 and T11: sweeps consolidate until each row fits into a transaction.
+func TestManySmallCoinsPayALargeList(t *testing.T) {
+	count := 320
+	if *full {
+		count = 2000
+	}
+	for _, l := range []bitcoin.PayoutList{list("a", bitcoin.Sat(count)*700, 10_000), listWithRest("a")} {
+		vote := approval.Later
+		w := newWorld(t, options{founders: 2, validate: func(approval.Validate) approval.Vote { return vote }})
+		w.fund(repeat(1000, count)...) // too small for a routine sweep
+		w.pay(l)
+		w.wantWait("a", treasury.WaitCoinsBusy, "approve the sweep")
+		vote = approval.Approve
+		w.Run(1000)
+		blocks := w.stepUntilConfirmed("a", 4)
+		w.wantPaid(l)
+		if rest := w.market.Balance(market.Script("rest")); l.Rest != nil && len(w.coins()) > 0 {
+			t.Errorf("the rest got %v, and %d coins are left, want none", rest, len(w.coins()))
+		}
+		t.Logf("%d coins: %d sweeps and %d blocks", count, len(w.ledger(treasury.KindSweep)), blocks)
+	}
+}
+
+// TestSmallestOfManyCoinsAreConsolidated checks rule T11.
+func TestSmallestOfManyCoinsAreConsolidated(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(repeat(20_000, treasury.ManyCoins)...)
+	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
+		t.Fatalf("%d coins have led to a sweep", treasury.ManyCoins)
+	}
+	large := w.fund(btc)
+	w.step(3)
+	coins := w.coins()
+	if want := treasury.ManyCoins + 2 - treasury.MaxInputs; len(coins) != want ||
+		!slices.ContainsFunc(coins, func(coin chain.Output) bool { return coin.OutPoint.Hash == large.TxHash() }) {
+		t.Errorf("%d coins are left, want %d with the large coin among them", len(coins), want)
+	}
+}
