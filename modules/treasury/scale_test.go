@@ -105,7 +105,8 @@ func processorTime() time.Duration {
 
 // BenchmarkPayout measures one payout in a federation of two, from its decision to the block that confirms it. The
 // figure covers both members, all modules and the market. Run it with -benchtime 50x, so that the payouts that it adds
-// do not outweigh the history.
+// do not outweigh the history. The ten years have the payouts of that time, in far fewer blocks: the treasury keeps
+// nothing for a block.
 func BenchmarkPayout(b *testing.B) {
 	unsettled := func(payments, payouts int) func(*world) {
 		return func(w *world) {
