@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/drive"
@@ -63,7 +65,7 @@ type Network interface {
 	SetMembers([]p2p.Member) error
 }
 
-// Config holds the parts of a daemon. Only the validators and NewTips may be nil.
+// Config holds the parts of a daemon. Only the validators, NewTips and SaveClaims may be nil.
 type Config struct {
 	Core    core.Config
 	Records []protocols.Record // all that Store holds
@@ -81,6 +83,9 @@ type Config struct {
 
 	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
 	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
+
+	// SaveClaims durably stores the outputs that this member can spend alone, as of a height. Only bonds need it.
+	SaveClaims func(bitcoin.Height, []bond.UTXO) error
 }
 
 // A Daemon is a running member.
@@ -97,7 +102,7 @@ type Daemon struct {
 	stop  context.CancelCauseFunc
 	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
 	calls chan *call
-	hub   hub
+	feed  feed
 
 	// After Run, only the loop uses the fields below.
 	network Network
@@ -115,6 +120,9 @@ type Daemon struct {
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
+
+	// claimsAreStale is true if this member's claims may have changed since SaveClaims was last called.
+	claimsAreStale bool
 }
 
 // New restores a member from its records. The member does nothing until Run is called.
@@ -270,6 +278,9 @@ func (d *Daemon) settle() ([]module.Event, error) {
 	batch := d.batch
 	d.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, d.archive.Observe(time.Now().UnixMilli(), batch.Out)...)
+	if err := d.saveClaims(batch.Out); err != nil {
+		return nil, err
+	}
 	err := drive.Driver[module.Event]{
 		Commit: d.cfg.Store.Write,
 		Send:   func(m protocols.Envelope) { d.network.Send(m.To, m.Protocol, m.Body) }, // the core sends again

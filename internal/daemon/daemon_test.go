@@ -329,7 +329,7 @@ func TestExpiredRequestInterruptsItsValidators(t *testing.T) {
 }
 
 func TestSlowSubscriberLearnsHowManyEventsItLost(t *testing.T) {
-	var h hub
+	var h feed
 	events := h.subscribe()
 	for i := range subscriberBuffer + 3 {
 		h.publish(i)

@@ -50,7 +50,7 @@ func (d *Daemon) handle(event module.Event) {
 	}
 	if !d.isReplaying {
 		d.log(event)
-		d.hub.publish(event)
+		d.feed.publish(event)
 	}
 }
 
@@ -65,7 +65,7 @@ func (d *Daemon) saveEvidence(e *evidence.Evidence) {
 			d.cfg.Log.Error("cannot save a proof of cheating", "err", err)
 			return
 		}
-		d.hub.publish(verdict)
+		d.feed.publish(verdict)
 	})
 }
 

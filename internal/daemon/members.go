@@ -13,6 +13,15 @@ import (
 // Admit approves the admission of a card's owner, and waits for the decision. Unless replaces is empty, the applicant
 // takes the place of the member with that name.
 func (d *Daemon) Admit(ctx context.Context, card *membership.Card, replaces string) error {
+	return d.admit(ctx, card, replaces, func(_ turn, replaced module.MemberID) ([]byte, error) {
+		return membership.AdmitRequest(card, replaced), nil
+	})
+}
+
+// admit is Admit with a function that makes the request. It is called only while the node has not been admitted.
+func (d *Daemon) admit(
+	ctx context.Context, card *membership.Card, replaces string, request func(turn, module.MemberID) ([]byte, error),
+) error {
 	var replaced module.MemberID
 	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
 		if replaces != "" && replaced == "" {
@@ -25,7 +34,7 @@ func (d *Daemon) Admit(ctx context.Context, card *membership.Card, replaces stri
 		n, isAdmitted := t.activeNode(card.NodeID())
 		switch {
 		case !isAdmitted:
-			return membership.AdmitRequest(card, replaced), nil
+			return request(t, replaced)
 		case n.Departing:
 			return nil, fmt.Errorf("%s: %w", n.Card.Name, membership.ErrDeparting)
 		case replaced != "" && n.Replaces != replaced && t.isStaying(replaced):

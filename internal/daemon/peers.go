@@ -163,7 +163,7 @@ func (d *Daemon) noteFault(fault protocols.Fault) {
 	if d.faults[key]++; d.faults[key] == 1 {
 		d.cfg.Log.Warn("a peer has violated the protocol; further faults of this kind are only counted",
 			"peer", d.name(fault.Culprit), "kind", fault.Kind, "detail", fault.Detail, "proof", fault.Proof != nil)
-		d.hub.publish(fault)
+		d.feed.publish(fault)
 	}
 }
 

@@ -26,51 +26,51 @@ type Event struct {
 // Subscribe returns the events that happen from now on. The channel is closed when ctx ends or the daemon stops. The
 // daemon never waits for a subscriber.
 func (d *Daemon) Subscribe(ctx context.Context) <-chan Event {
-	events := d.hub.subscribe()
+	events := d.feed.subscribe()
 	go func() {
 		select {
 		case <-ctx.Done():
 		case <-d.ctx.Done():
 		}
-		d.hub.unsubscribe(events)
+		d.feed.unsubscribe(events)
 	}()
 	return events
 }
 
-// A hub hands events to subscribers. The zero value is ready for use.
-type hub struct {
+// A feed hands events to subscribers. The zero value is ready for use.
+type feed struct {
 	mu   sync.Mutex
 	lost map[chan Event]int // for each subscriber, the events lost since it last received an event
 }
 
-func (h *hub) subscribe() chan Event {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.lost == nil {
-		h.lost = make(map[chan Event]int)
+func (f *feed) subscribe() chan Event {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.lost == nil {
+		f.lost = make(map[chan Event]int)
 	}
 	events := make(chan Event, subscriberBuffer)
-	h.lost[events] = 0
+	f.lost[events] = 0
 	return events
 }
 
-func (h *hub) unsubscribe(events chan Event) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	delete(h.lost, events)
+func (f *feed) unsubscribe(events chan Event) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.lost, events)
 	close(events)
 }
 
-func (h *hub) publish(value module.Event) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (f *feed) publish(value module.Event) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	now := time.Now()
-	for events, lost := range h.lost {
+	for events, lost := range f.lost {
 		select {
 		case events <- Event{Time: now, Value: value, Lost: lost}:
-			h.lost[events] = 0
+			f.lost[events] = 0
 		default:
-			h.lost[events]++
+			f.lost[events]++
 		}
 	}
 }
