@@ -50,6 +50,9 @@ type Config struct {
 	// Limits bound the spends that this member approves.
 	Limits Limits
 
+	// Pool is used if the federation runs a mining pool.
+	Pool PoolConfig
+
 	// Logger receives the member's log. Nil means no log.
 	Logger *slog.Logger
 

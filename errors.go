@@ -5,6 +5,7 @@ import (
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/p2p"
@@ -45,6 +46,15 @@ var (
 	ErrReferenceUsed = treasury.ErrReferenceUsed // the reference names another payout, or a cancelled payout
 	ErrUnknownPayout = daemon.ErrUnknownPayout   // the members have accepted no payout with that reference
 	ErrAddressQuota  = treasury.ErrQuota         // this member has reserved too many addresses in this block, or unpaid
+)
+
+// Errors about bonds and the pool.
+var (
+	ErrNoBonds       = daemon.ErrNoBonds     // the federation was founded without Terms.Bonds
+	ErrNoPool        = daemon.ErrNoPool      // the federation was founded without Terms.Pool
+	ErrDeposit       = bonds.ErrDeposit      // the output is not the newcomer's deposit, or not deep enough
+	ErrNothingToExit = node.ErrNothingToExit // no deposit, bond or refund of the member is unspent
+	ErrTooEarly      = node.ErrTooEarly      // the output has not reached its delay
 )
 
 // Reasons why a member has stopped; see [Member.Err].

@@ -115,23 +115,29 @@ func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 }
 
 // Admit approves the owner of a card as a new member, and waits for the decision. The newcomer is then an applicant.
-// It becomes a member as soon as it and all staying members have been online together.
-func (m *Member) Admit(ctx context.Context, card Card) error { return m.admit(ctx, card, "") }
+// It becomes a member as soon as it and all staying members have been online together. With bonds, see
+// [WithDeposit].
+func (m *Member) Admit(ctx context.Context, card Card, opts ...AdmitOption) error {
+	return m.admit(ctx, card, "", opts)
+}
 
 // Replace is [Member.Admit] for a newcomer that takes the place of the member with a name. That member stays until the
 // newcomer enters, but need not be online. Let a replacement complete before you approve the next: a change has room
 // for few newcomers, and needs every member whose replacement is left waiting.
-func (m *Member) Replace(ctx context.Context, name string, card Card) error {
+func (m *Member) Replace(ctx context.Context, name string, card Card, opts ...AdmitOption) error {
 	if name == "" {
 		return ErrUnknownMember
 	}
-	return m.admit(ctx, card, name)
+	return m.admit(ctx, card, name, opts)
 }
 
-func (m *Member) admit(ctx context.Context, card Card, replaces string) error {
+func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []AdmitOption) error {
 	parsed, err := membership.ParseCard(string(card))
 	if err != nil {
 		return err
+	}
+	if len(opts) > 0 {
+		return m.node.AdmitWithDeposit(ctx, parsed, replaces, opts[len(opts)-1].deposit)
 	}
 	return m.node.Admit(ctx, parsed, replaces)
 }

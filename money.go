@@ -5,10 +5,13 @@ import (
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -22,6 +25,13 @@ type Terms struct {
 	// Margin is the number of unused addresses that the members watch. Each of n members can reserve Margin/n addresses
 	// between two blocks. Zero means 1,000.
 	Margin uint32
+
+	// Bonds makes each member lock bitcoin, or is nil. Begin with bonds.DefaultParams.
+	Bonds *bonds.Params
+
+	// Pool makes the federation hold a mining pool's rewards and pay its miners, or is nil. Begin with
+	// hub.DefaultParams.
+	Pool *hub.Params
 }
 
 // Limits are what this member allows to leave the federation, whatever its validator or a call of [Wallet.Pay] says.
@@ -47,6 +57,9 @@ type WalletModule struct {
 
 // Modules holds the modules that a [WalletModule] builds on, and this member's reactors for them.
 type Modules struct {
+	Charter *membership.Charter
+	Node    chain.Node // call it only in jobs
+
 	Keys          *keys.Module
 	Chain         *chain.Module
 	ChainReactor  *chain.Reactor
@@ -58,7 +71,7 @@ type Modules struct {
 func (c Config) bitcoin() node.Bitcoin {
 	l := c.Limits
 	b := node.Bitcoin{
-		Chain: c.Chain, Poll: c.ChainPoll, FeeMax: c.FeeMax, AllowedPayees: l.Allowed,
+		Chain: c.Chain, Poll: c.ChainPoll, FeeMax: c.FeeMax, AllowedPayees: l.Allowed, Pool: node.Pool(c.Pool),
 		Limits:  approval.Limits{Payee: l.Payee, Spend: l.Spend, Daily: l.Daily, Fee: l.Fee},
 		Modules: protocols.Map(c.WalletModules, WalletModule.adapt),
 	}
@@ -71,8 +84,8 @@ func (c Config) bitcoin() node.Bitcoin {
 func (m WalletModule) adapt() node.WalletModule {
 	adapted := node.WalletModule{Name: m.Name, Version: m.Version}
 	if m.New != nil {
-		adapted.New = func(b *core.Bitcoin) module.Instance {
-			return m.New(Modules{b.Keys, b.Chain, b.ChainReactor, b.Wallet, b.WalletReactor, b.Approval})
+		adapted.New = func(charter *membership.Charter, n chain.Node, b *core.Bitcoin) module.Instance {
+			return m.New(Modules{charter, n, b.Keys, b.Chain, b.ChainReactor, b.Wallet, b.WalletReactor, b.Approval})
 		}
 	}
 	return adapted

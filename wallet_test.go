@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
@@ -26,10 +27,10 @@ func order(reference string, amount bitcoin.Sat) frostfed.Order {
 	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: stranger("payee"), Amount: amount}}}
 }
 
-// paidTo returns what the transactions of a payout have paid to an address, according to the chain.
-func paidTo(t *testing.T, c *frostfedtest.Cluster, payout frostfed.Payout, address string) (paid bitcoin.Sat) {
+// paidBy returns what transactions have paid to an address, according to the chain.
+func paidBy(t *testing.T, c *frostfedtest.Cluster, address string, txids ...chainhash.Hash) (paid bitcoin.Sat) {
 	t.Helper()
-	for _, txid := range payout.TxIDs {
+	for _, txid := range txids {
 		for index := range uint32(8) {
 			out, err := c.Regtest().Output(t.Context(), wire.OutPoint{Hash: txid, Index: index})
 			if text, _ := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript); err == nil && text == address {
@@ -40,24 +41,12 @@ func paidTo(t *testing.T, c *frostfedtest.Cluster, payout frostfed.Payout, addre
 	return paid
 }
 
-func history(t *testing.T, m *frostfed.Member) (all []frostfed.Movement) {
-	t.Helper()
-	for {
-		page, err := m.Wallet().History(t.Context(), uint64(len(all)))
-		must(t, "History", err)
-		if len(page) == 0 {
-			return all
-		}
-		all = append(all, page...)
-	}
-}
-
 // wantBalance checks that the ledger and the balance of each running member agree with an amount.
 func wantBalance(t *testing.T, c *frostfedtest.Cluster, when string, want bitcoin.Sat) {
 	t.Helper()
 	for i, m := range c.Members() {
 		var sum bitcoin.Sat
-		for _, row := range history(t, m) {
+		for _, row := range c.History(m) {
 			if row.Account == "treasury" {
 				sum += row.In - row.Out - row.Fee
 			}
@@ -87,7 +76,8 @@ func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
 	wantBalance(t, c, "after the deposit", 1_000_000)
 
 	payout := c.Pay(order("week 47", 300_000))
-	if got := paidTo(t, c, payout, stranger("payee")); payout.State != frostfed.PayoutConfirmed || got != 300_000 {
+	got := paidBy(t, c, stranger("payee"), payout.TxIDs...)
+	if payout.State != frostfed.PayoutConfirmed || got != 300_000 {
 		t.Fatalf("payout = %+v, and it has paid %v; want 300000 sat, confirmed", payout, got)
 	}
 
@@ -102,7 +92,7 @@ func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
 	_, err = w.Pay(patient(t), order("week 47", 300_001))
 	wantError(t, "another order with the same reference", err, frostfed.ErrReferenceUsed)
 
-	rows := history(t, c.Member("member1"))
+	rows := c.History(c.Member("member1"))
 	if len(rows) != 2 {
 		t.Fatalf("ledger = %+v, want a deposit and a payout", rows)
 	}
@@ -110,8 +100,8 @@ func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
 		t.Errorf("first row = %+v, want the deposit to %s with its label", r, address)
 	}
 	if r := rows[1]; r.Kind != "payout" || r.Out != 300_000 || r.Fee <= 0 || r.Reference != "week 47" ||
-		r.TxID != payout.TxIDs[0] {
-		t.Errorf("second row = %+v, want the payout with its fee", r)
+		r.TxID != payout.TxIDs[0] || len(r.Approvers) < 3 || !slices.Contains(c.Names(), r.Approvers[0]) {
+		t.Errorf("second row = %+v, want the payout with its fee and the names of its approvers", r)
 	}
 	wantBalance(t, c, "after the payout", 700_000-rows[1].Fee)
 }
@@ -181,7 +171,7 @@ func TestValidatorsDecidePayoutsWithinTheLimits(t *testing.T) {
 	isConfirmed := func(p frostfed.Payout) bool { return p.State == frostfed.PayoutConfirmed }
 	payout, err = w.Await(patient(t), "good", isConfirmed)
 	must(t, "Await", err)
-	if got := paidTo(t, c, payout, stranger("payee")); got != 100_000 {
+	if got := paidBy(t, c, stranger("payee"), payout.TxIDs...); got != 100_000 {
 		t.Errorf("the payee got %v, want 100000 sat", got)
 	}
 
@@ -226,7 +216,7 @@ func TestLedgerRebuildsTheBalanceUnderReorganisations(t *testing.T) {
 	wantBalance(t, c, "without the payout", 1_500_000)
 	c.Restart("member1") // it applies all entries again
 	c.Mine(1)
-	rows := history(t, c.Member("member1"))
+	rows := c.History(c.Member("member1"))
 	wantBalance(t, c, "with the payout again", 1_100_000-rows[len(rows)-1].Fee)
 
 	var got []string
@@ -252,7 +242,7 @@ func TestFirstAddressIsSweptAfterAChangeOfMembers(t *testing.T) {
 	c.Mine(6)
 	c.AwaitBroadcast()
 	c.Mine(1)
-	rows := history(t, newcomer)
+	rows := c.History(newcomer)
 	if len(rows) != 2 || rows[0].Reference != "first" || rows[1].Kind != "sweep" || rows[1].Out != 0 {
 		t.Fatalf("the newcomer's ledger = %+v, want the deposit and a sweep", rows)
 	}

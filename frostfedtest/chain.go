@@ -41,6 +41,9 @@ const (
 	// safeDepth is the depth from which a federation spends a deposit.
 	safeDepth = 6
 
+	// maxUnconfirmed is the length of a chain of unconfirmed payments that every node accepts.
+	maxUnconfirmed = 20
+
 	// chainPoll is frostfed.Config.ChainPoll for a chain that does not announce its blocks.
 	chainPoll = 100 * time.Millisecond
 
@@ -221,5 +224,18 @@ func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
 		}
 		c.AwaitBroadcast()
 		c.Mine(1)
+	}
+}
+
+// History returns the whole ledger of a member.
+func (c *Cluster) History(m *frostfed.Member) (rows []frostfed.Movement) {
+	c.t.Helper()
+	for {
+		page, err := m.Wallet().History(c.t.Context(), uint64(len(rows)))
+		c.check("read the ledger", err)
+		if len(page) == 0 {
+			return rows
+		}
+		rows = append(rows, page...)
 	}
 }

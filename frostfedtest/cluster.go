@@ -81,6 +81,9 @@ func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 	if c.terms != nil {
 		c.Sync()
 	}
+	if c.hasBonds() {
+		c.lockFoundersBonds()
+	}
 	return c
 }
 
@@ -101,6 +104,9 @@ func (c *Cluster) Config(name string) frostfed.Config {
 		if _, announces := cfg.Chain.(chain.Notifier); !announces {
 			cfg.ChainPoll = chainPoll
 		}
+	}
+	if c.pool != nil {
+		cfg.Pool = frostfed.PoolConfig{Shares: c.pool.shares, PublishDelay: time.Millisecond}
 	}
 	for _, change := range c.configure {
 		change(name, &cfg)
@@ -172,9 +178,12 @@ func (c *Cluster) Key(name string, opts ...frostfed.KeyOption) *frostfed.Key {
 func (c *Cluster) Add() string {
 	c.t.Helper()
 	name, card := c.apply()
-	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	c.admit(name, func(ctx context.Context, m *frostfed.Member, options ...frostfed.AdmitOption) error {
+		return m.Admit(ctx, card, options...)
+	})
 	c.names = append(c.names, name)
 	c.Settle()
+	c.confirmTransition()
 	return name
 }
 
@@ -183,7 +192,9 @@ func (c *Cluster) Add() string {
 func (c *Cluster) Replace(old string) string {
 	c.t.Helper()
 	name, card := c.apply()
-	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Replace(ctx, old, card) })
+	c.admit(name, func(ctx context.Context, m *frostfed.Member, options ...frostfed.AdmitOption) error {
+		return m.Replace(ctx, old, card, options...)
+	})
 	c.names = append(c.names, name)
 	c.dismiss(old)
 	return name
@@ -261,6 +272,7 @@ func (c *Cluster) dismiss(name string) {
 	if c.running[name] != nil {
 		c.Stop(name)
 	}
+	c.confirmTransition()
 }
 
 func (c *Cluster) oldest() *frostfed.Member {

@@ -1,6 +1,13 @@
 package frostfedtest
 
-import "github.com/frostfed/frostfed"
+import (
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+)
 
 // margin is frostfed.Terms.Margin. Each member derives that many addresses for each key, which takes time.
 const margin = 64
@@ -15,6 +22,9 @@ type settings struct {
 	// terms is nil unless the federation holds bitcoin. chain is nil for the embedded chain, until that is open.
 	terms *frostfed.Terms
 	chain Chain
+
+	// pool is nil unless the federation runs a pool.
+	pool *poolNode
 }
 
 // WithConfig changes the configuration of the member with a name. The function is called each time that the cluster
@@ -43,5 +53,23 @@ func WithChain(chain Chain) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
 		s.chain = chain
+	}
+}
+
+// WithBonds is [WithBitcoin] for a federation whose members lock bonds, such as bonds.DefaultParams(1_000_000). The
+// cluster pays all deposits. [NewCluster] and each change of members mine until the bonds match the committee.
+func WithBonds(terms bonds.Params) Option {
+	return func(s *settings) {
+		WithBitcoin()(s)
+		s.terms.Bonds = &terms
+	}
+}
+
+// WithPool is [WithBitcoin] for a federation that holds a mining pool's rewards, such as with hub.DefaultParams(). Its
+// members wait only a millisecond after they have published a will. See [Cluster.MineReward].
+func WithPool(terms hub.Params) Option {
+	return func(s *settings) {
+		WithBitcoin()(s)
+		s.terms.Pool, s.pool = &terms, &poolNode{blocks: make(map[chainhash.Hash]pool.Shares)}
 	}
 }

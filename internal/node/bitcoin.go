@@ -14,7 +14,9 @@ import (
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -29,7 +31,7 @@ var (
 )
 
 // moneyModules names the modules that package core creates if a charter lists them.
-var moneyModules = []string{chain.Name, wallet.Name, approval.Name, treasury.Name}
+var moneyModules = []string{chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name}
 
 // Bitcoin holds a member's own settings for a federation that holds bitcoin. Package frostfed documents the fields.
 type Bitcoin struct {
@@ -42,6 +44,7 @@ type Bitcoin struct {
 	AllowedPayees []string
 
 	Validator daemon.SpendValidator
+	Pool      Pool
 	Modules   []WalletModule
 }
 
@@ -49,13 +52,15 @@ type Bitcoin struct {
 type WalletModule struct {
 	Name    string
 	Version uint32
-	New     func(*core.Bitcoin) module.Instance
+	New     func(*membership.Charter, chain.Node, *core.Bitcoin) module.Instance
 }
 
 // Terms are what the founders of a federation that holds bitcoin agree on. Package frostfed documents the fields.
 type Terms struct {
 	Birthday bitcoin.Height
 	Margin   uint32
+	Bonds    *bonds.Params
+	Pool     *hub.Params
 }
 
 // TermsOf returns the terms in a charter's list of modules, or nil if the federation holds no bitcoin.
@@ -64,7 +69,14 @@ func TermsOf(specs []membership.ModuleSpec) (*Terms, error) {
 	if params == nil {
 		return nil, err
 	}
-	return &Terms{Birthday: params.Birthday, Margin: params.Margin}, nil
+	terms := &Terms{Birthday: params.Birthday, Margin: params.Margin}
+	if terms.Bonds, err = paramsOf(specs, bonds.Name, bonds.DecodeParams); err != nil {
+		return nil, err
+	}
+	if terms.Pool, err = paramsOf(specs, hub.Name, hub.DecodeParams); err != nil {
+		return nil, err
+	}
+	return terms, nil
 }
 
 // paramsOf returns the settings of a module, or nil if the list lacks that module.
@@ -87,6 +99,15 @@ func (b Bitcoin) specs(ctx context.Context, network string, terms Terms) ([]memb
 		return nil, err
 	}
 	specs := core.BitcoinModules(params)
+	if terms.Bonds != nil {
+		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: terms.Bonds.Encode()})
+	}
+	if terms.Pool != nil {
+		if err := terms.Pool.Validate(); err != nil { // first, because an overlong script has no encoding
+			return nil, err
+		}
+		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: terms.Pool.Encode()})
+	}
 	_, err = TermsOf(specs) // so that no charter is written that Open would refuse
 	return specs, err
 }
@@ -143,10 +164,12 @@ func (b Bitcoin) checkBirthday(ctx context.Context, plan membership.Plan) error 
 
 // connect completes the daemon's configuration for a federation that holds bitcoin, and does nothing for any other
 // federation. The calls to the Bitcoin node end with ctx.
-func (b Bitcoin) connect(ctx context.Context, charter *membership.Charter, cfg *daemon.Config) error {
-	if terms, err := TermsOf(charter.Modules); terms == nil {
+func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *daemon.Config) error {
+	terms, err := TermsOf(charter.Modules)
+	if terms == nil {
 		return err
 	}
+	b := c.Bitcoin
 	if b.Chain == nil {
 		return ErrNoChain
 	}
@@ -166,16 +189,25 @@ func (b Bitcoin) connect(ctx context.Context, charter *membership.Charter, cfg *
 	node := chainnode.New(ctx, b.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
 	context.AfterFunc(ctx, unsubscribe)
-	cfg.NewTips, cfg.SpendValidator = newTips, b.Validator
+	cfg.NewTips, cfg.SpendValidator, cfg.SaveClaims = newTips, b.Validator, c.Dir.saveClaims
 	cfg.Core.Bitcoin = &core.BitcoinConfig{
 		Node:         node,
 		FeeMax:       b.FeeMax,
-		Poll:         protocols.Time((b.Poll + time.Millisecond - 1).Milliseconds()),
+		Poll:         milliseconds(b.Poll),
 		Limits:       b.Limits,
 		HasValidator: b.Validator != nil,
 		Modules: func(below *core.Bitcoin) []module.Instance {
-			return protocols.Map(b.Modules, func(m WalletModule) module.Instance { return m.New(below) })
+			create := func(m WalletModule) module.Instance { return m.New(charter, node, below) }
+			return protocols.Map(b.Modules, create)
 		},
 	}
-	return nil
+	if terms.Pool != nil {
+		cfg.Core.Bitcoin.Pool, err = b.Pool.config(ctx, c.Dir, c.Log)
+	}
+	return err
+}
+
+// milliseconds rounds up, because zero selects a default.
+func milliseconds(d time.Duration) protocols.Time {
+	return protocols.Time((d + time.Millisecond - 1).Milliseconds())
 }

@@ -27,6 +27,9 @@ const (
 	charterFile    = "charter.toml"
 	invitationFile = "invitation.txt"
 	startedFile    = "started.txt"
+	claimsFile     = "claims.bin"
+	publicDir      = "public"
+	unneededFile   = "unneeded.json"
 )
 
 // maxFileSize bounds the text files of a data folder. The largest is an invitation to 128 members.

@@ -10,5 +10,8 @@
 //	started.txt      a mark that the member has run, by which Open notices a lost database
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
 //	evidence/*.pem   proofs of cheating, which anybody can verify
+//	claims.bin       with bonds: the outputs that the member can spend alone, for Exit; it holds no secret
+//	public/          with a pool: its statements, tables and wills, unless another folder is configured
+//	unneeded.json    with a pool: the public files that wait for their deletion
 //	api.sock         the socket of the API, while a member serves it
 package node

@@ -46,6 +46,7 @@ type Node struct {
 	*daemon.Daemon
 	Host    *p2p.Host
 	Charter *membership.Charter
+	Card    *membership.Card
 
 	db      *store.Store
 	history sync.WaitGroup // the goroutine of followHistory
@@ -71,6 +72,9 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n := new(Node)
 	if n.Charter, err = cfg.Dir.Charter(); err != nil {
+		return nil, err
+	}
+	if n.Card, err = cfg.Dir.Card(); err != nil {
 		return nil, err
 	}
 	if err := cfg.checkModules(n.Charter.Modules); err != nil {
@@ -117,10 +121,6 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 }
 
 func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*daemon.Daemon, error) {
-	card, err := cfg.Dir.Card()
-	if err != nil {
-		return nil, err
-	}
 	records, err := n.db.Load()
 	if err != nil {
 		return nil, err
@@ -139,13 +139,13 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 		Records:      records,
 		Store:        recordStore{n.db},
 		Log:          cfg.Log,
-		Name:         card.Name,
+		Name:         n.Card.Name,
 		Validator:    cfg.Validator,
 		SaveEvidence: cfg.Dir.saveEvidence,
 	}
 	var lifetime context.Context
 	lifetime, n.disconnect = context.WithCancel(context.Background())
-	if err := cfg.Bitcoin.connect(lifetime, n.Charter, &dc); err != nil {
+	if err := cfg.connect(lifetime, n.Charter, &dc); err != nil {
 		return nil, err
 	}
 	return daemon.New(dc)
@@ -223,7 +223,18 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > membership.MaxInvitationAddrSize })
 	cards := protocols.Map(status.Members, func(p daemon.Peer) *membership.Card { return p.Card })
 	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
-	return membership.NewInvitation(n.Charter, status.Committee.Number, cards, addrs)
+	invitation, err := membership.NewInvitation(n.Charter, status.Committee.Number, cards, addrs)
+	if err != nil {
+		return nil, err
+	}
+	// With bonds, the invitation names the key under which the newcomer pays its deposit.
+	deposit, err := n.DepositAddress(ctx, n.Card)
+	if errors.Is(err, daemon.ErrNoBonds) {
+		return invitation, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return invitation.WithTreasury(deposit.Lock.Key), nil
 }
 
 // recordStore is the part of a database that the daemon uses.

@@ -1,0 +1,62 @@
+package frostfedtest
+
+import (
+	"context"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/modules/bonds"
+)
+
+func (c *Cluster) hasBonds() bool { return c.terms != nil && c.terms.Bonds != nil }
+
+// deposit puts the deposit of a running node into the mempool.
+func (c *Cluster) deposit(name string) wire.OutPoint {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	deposit, err := c.Member(name).DepositAddress(ctx)
+	c.check("ask for the deposit address of "+name, err)
+	return c.Send(deposit.Address, deposit.Amount)
+}
+
+// lockFoundersBonds pays the founders' deposits, and mines until they have become bonds.
+func (c *Cluster) lockFoundersBonds() {
+	c.t.Helper()
+	for i, name := range c.names {
+		if c.deposit(name); (i+1)%maxUnconfirmed == 0 {
+			c.Mine(1)
+		}
+	}
+	c.Mine(safeDepth)
+	c.confirmTransition()
+}
+
+// admit has all members approve a newcomer, by a call of approve. With bonds, it first pays the newcomer's deposit, and
+// afterwards mines until the bond is locked.
+func (c *Cluster) admit(name string, approve func(context.Context, *frostfed.Member, ...frostfed.AdmitOption) error) {
+	c.t.Helper()
+	var options []frostfed.AdmitOption
+	if c.hasBonds() {
+		options = append(options, frostfed.WithDeposit(c.deposit(name)))
+		c.Mine(safeDepth)
+	}
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return approve(ctx, m, options...) })
+	c.confirmTransition()
+}
+
+// confirmTransition mines until the transition that is due is deep enough for the next. Without bonds it does nothing.
+func (c *Cluster) confirmTransition() {
+	c.t.Helper()
+	if !c.hasBonds() {
+		return
+	}
+	isTransition := func(row frostfed.Movement) bool { return row.Kind == bonds.KindTransition }
+	for seen := len(c.History(c.oldest())); !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition); {
+		c.AwaitBroadcast()
+		c.Mine(1)
+	}
+	c.Mine(safeDepth - 1)
+}

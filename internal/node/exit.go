@@ -1,0 +1,243 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/chainnode"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+// maxClaimsSize bounds the file of claims. Each attempt of a transition adds less than 200 bytes.
+const maxClaimsSize = 16 << 20
+
+// claims reads the file of claims: the height of the state's tip in 4 bytes, and then the result of bond.EncodeUTXOs.
+// The height is 0 if there is no file.
+func (d Dir) claims() (bitcoin.Height, []bond.UTXO, error) {
+	raw, err := durable.Read(d.path(claimsFile), maxClaimsSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil, nil
+	} else if err != nil {
+		return 0, nil, err
+	}
+	if len(raw) < 4 {
+		return 0, nil, fmt.Errorf("%s is damaged", d.path(claimsFile))
+	}
+	claims, err := bond.DecodeUTXOs(raw[4:])
+	if err != nil {
+		return 0, nil, fmt.Errorf("%s is damaged: %w", d.path(claimsFile), err)
+	}
+	return bitcoin.Height(binary.BigEndian.Uint32(raw)), claims, nil
+}
+
+// saveClaims adds claims to the file. It removes none, because a restored database knows less than the file.
+func (d Dir) saveClaims(height bitcoin.Height, claims []bond.UTXO) error {
+	_, all, err := d.claims()
+	if err != nil {
+		return err
+	}
+	for _, claim := range claims {
+		if !slices.Contains(all, claim) {
+			all = append(all, claim)
+		}
+	}
+	raw := append(binary.BigEndian.AppendUint32(nil, uint32(height)), bond.EncodeUTXOs(all)...)
+	return durable.Replace(d.path(claimsFile), raw, 0o600)
+}
+
+// An ExitOrder says where a member's bond goes. Package frostfed documents the fields.
+type ExitOrder struct {
+	To      string
+	FeeRate bitcoin.SatPerKWU
+	Outputs []wire.OutPoint
+	Claims  []bond.UTXO
+}
+
+// An ExitTx spends one deposit, bond or refund. Package frostfed documents the fields.
+type ExitTx struct {
+	Tx        *wire.MsgTx
+	ValidFrom bitcoin.Height
+	Err       error
+}
+
+// Errors of Exit.
+var (
+	ErrNothingToExit = errors.New("the Bitcoin node shows no unspent deposit, bond or refund of this member")
+	ErrTooEarly      = errors.New("the output has not reached its delay")
+)
+
+// Exit signs a transaction for each unspent deposit, bond and refund of the member, and sends those that are valid. It
+// needs neither the database nor another member, and is safe beside a running member.
+func (c Config) Exit(ctx context.Context, order ExitOrder) ([]ExitTx, error) {
+	charter, err := c.Dir.Charter()
+	if err != nil {
+		return nil, err
+	}
+	federation, err := bonds.FederationOf(charter)
+	if err != nil {
+		return nil, err
+	}
+	to, err := bitcoin.ParseDefinedAddress(federation.Network, order.To)
+	if err != nil {
+		return nil, err
+	}
+	if c.Bitcoin.Chain == nil {
+		return nil, ErrNoChain
+	}
+	keys, err := c.Dir.Keys(c.Passphrase)
+	if err != nil {
+		return nil, err
+	}
+	owner := keys.Bond.Public()
+	s := &claimSearch{
+		node:       chainnode.New(ctx, c.Bitcoin.Chain, federation.Network),
+		federation: federation,
+		owner:      [32]byte(owner[1:]),
+	}
+	if err := s.run(c.Dir, order); err != nil {
+		return nil, err
+	}
+	if order.FeeRate == 0 {
+		if order.FeeRate = s.status.FeeRate; order.FeeRate == 0 {
+			return nil, fmt.Errorf("%w: the Bitcoin node has no estimate, so name a rate", bitcoin.ErrFeeRate)
+		}
+	}
+
+	var exits []ExitTx
+	for _, claim := range s.found { // all are signed first, so that an error sends nothing
+		exit, err := bond.NewExit(claim.UTXO, to, order.FeeRate)
+		var tx *wire.MsgTx
+		if err == nil {
+			tx, err = exit.Sign(&keys.Bond, random())
+		}
+		if err != nil && !errors.Is(err, bond.ErrExit) { // dust that a stranger has sent must not stop the other exits
+			return nil, err
+		}
+		exits = append(exits, ExitTx{Tx: tx, ValidFrom: claim.height + bitcoin.Height(claim.Lock.Delay), Err: err})
+	}
+	for i := range exits {
+		switch exit := &exits[i]; {
+		case exit.Err != nil:
+		case exit.ValidFrom > s.status.Height+1:
+			exit.Err = fmt.Errorf("%w: block %d is the first that can spend it", ErrTooEarly, exit.ValidFrom)
+		default:
+			exit.Err = s.node.Submit(exit.Tx)
+		}
+	}
+	return exits, nil
+}
+
+// A claimSearch finds the unspent outputs that a member can spend alone.
+type claimSearch struct {
+	node       chain.Node
+	federation *bond.Federation
+	owner      [32]byte
+
+	status chain.NodeStatus
+	found  []unspentClaim
+}
+
+type unspentClaim struct {
+	bond.UTXO
+	height bitcoin.Height
+}
+
+// run fills s.found, or returns an error.
+func (s *claimSearch) run(dir Dir, order ExitOrder) (err error) {
+	if s.status, err = s.node.Status(); err != nil {
+		return fmt.Errorf("ask the Bitcoin node: %w", err)
+	} else if !s.status.Synced {
+		return fmt.Errorf("the Bitcoin node is still syncing, at block %d", s.status.Height)
+	}
+	lastSeen, claims, err := dir.claims()
+	if err != nil {
+		return err
+	}
+	for _, claim := range slices.Concat(claims, order.Claims) {
+		if err := s.try(claim.OutPoint, claim.Lock); err != nil {
+			return err
+		}
+	}
+
+	locks := []bond.Lock{s.federation.RefundLock(s.owner)}
+	if invitation, err := dir.Invitation(); err != nil {
+		return err
+	} else if invitation != nil && invitation.Treasury != [33]byte{} {
+		locks = append(locks, s.federation.DepositLock(invitation.Treasury, s.owner))
+	}
+	for _, at := range order.Outputs {
+		if err := s.try(at, locks...); err != nil {
+			return err
+		}
+	}
+
+	if len(s.found) == 0 && len(claims) > 0 {
+		if err := s.scanForRefund(lastSeen - min(lastSeen, chain.FinalDepth)); err != nil {
+			return err
+		}
+	}
+	if len(s.found) == 0 {
+		return ErrNothingToExit
+	}
+	return nil
+}
+
+// try adds an output if it is unspent, and has one of the locks with this member as its owner.
+func (s *claimSearch) try(at wire.OutPoint, locks ...bond.Lock) error {
+	utxo, isUnspent, err := s.node.Unspent(at)
+	if err != nil {
+		return fmt.Errorf("look up %v: %w", at, err)
+	}
+	if !isUnspent || slices.ContainsFunc(s.found, func(c unspentClaim) bool { return c.OutPoint == at }) {
+		return nil
+	}
+	for _, lock := range locks {
+		output, err := lock.Output()
+		if err == nil && lock.Owner == s.owner && bytes.Equal(output.Script, utxo.Script) {
+			s.found = append(s.found, unspentClaim{bond.UTXO{OutPoint: at, Value: utxo.Value, Lock: lock}, utxo.Height})
+		}
+	}
+	return nil
+}
+
+// scanForRefund reads the blocks from a height on. A member is refunded after it has stopped following the log, so its
+// claims lack the refund. Anybody can pay the same script, so the scan does not stop at the first such output.
+func (s *claimSearch) scanForRefund(from bitcoin.Height) error {
+	lock := s.federation.RefundLock(s.owner)
+	refund, err := lock.Output()
+	if err != nil {
+		return err
+	}
+	for height := from; height <= s.status.Height; height++ {
+		var block *wire.MsgBlock
+		hash, err := s.node.BlockHash(height)
+		if err == nil {
+			block, err = s.node.Block(hash)
+		}
+		if err != nil {
+			return fmt.Errorf("search block %d for the refund: %w", height, err)
+		}
+		for _, tx := range block.Transactions {
+			for i, out := range tx.TxOut {
+				if !bytes.Equal(out.PkScript, refund.Script) {
+					continue
+				}
+				if err := s.try(wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}, lock); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

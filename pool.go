@@ -1,0 +1,34 @@
+package frostfed
+
+import (
+	"context"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/pool"
+)
+
+// PoolConfig holds one member's own settings for a federation with [Terms.Pool].
+type PoolConfig struct {
+	// Shares asks this member's own pool node how the reward of a block is divided. A reward is credited when t members
+	// have the same answer. After an error the member asks again, at the latest with the next block. ctx ends after 30
+	// seconds. If Shares is nil, the member votes only for tables that its operator gives it.
+	Shares func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
+
+	// Folder receives the pool's statements, tables and last wills, which hold no secret. Serve it with any web server
+	// or with keeper.Folder: the wills protect miners only if others have copied them. Empty means "public" in
+	// Config.Dir. Files appear atomically, and are deleted a week after the last statement that needs them.
+	Folder string
+
+	// MaxAccounts is the largest number of miners in a reward that this member votes for. Zero means 2,000,000.
+	MaxAccounts int
+
+	// PublishDelay is how long the wills of a transaction's outputs are in Folder before this member signs the
+	// transaction. Zero means one minute.
+	PublishDelay time.Duration
+}
+
+// PoolAddress returns the address that the pool's coinbases should pay, or [ErrNoPool]. It waits until the founding is
+// complete. Each change of members brings a new address, and older addresses work until operators retire their keys.
+func (m *Member) PoolAddress(ctx context.Context) (string, error) { return m.node.PoolAddress(ctx) }
