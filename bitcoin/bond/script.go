@@ -113,11 +113,14 @@ func (o Output) Descriptor() string {
 	return text
 }
 
-// A deriver derives outputs. It remembers the output of each lock without an owner, because all bonds of a transition
-// have the same internal key.
+// A deriver derives outputs and remembers them. It also remembers their internal keys, as the outputs of locks without
+// an owner, because all bonds of a transition have the same internal key.
 type deriver map[Lock]Output
 
 func (d deriver) output(l Lock) (Output, error) {
+	if o, ok := d[l]; ok {
+		return o, nil
+	}
 	o, err := d.internal(Lock{Network: l.Network, Key: l.Key, ChainCode: l.ChainCode, Path: l.Path})
 	if err != nil || l.Delay == 0 && l.Key != [33]byte{} {
 		return o, err
@@ -133,8 +136,11 @@ func (d deriver) output(l Lock) (Output, error) {
 	if err != nil {
 		return Output{}, fmt.Errorf("script of the owner: %w", err)
 	}
-	o.Derived, o.Control, err = o.WithLeaf(l.Network, o.Leaf)
-	return o, err
+	if o.Derived, o.Control, err = o.WithLeaf(l.Network, o.Leaf); err != nil {
+		return Output{}, err
+	}
+	d[l] = o
+	return o, nil
 }
 
 func (d deriver) internal(l Lock) (Output, error) {

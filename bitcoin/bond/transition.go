@@ -114,7 +114,7 @@ func (f *Federation) Outputs(s *State) []UTXO {
 }
 
 // Measure returns the fee reserve that a transition would leave without a fee, and the weight of its signed
-// transaction. It is much faster than [Federation.Build], and checks nothing.
+// transaction. It is much faster than [Builder.Build], and checks nothing.
 func (f *Federation) Measure(t Transition) (reserve bitcoin.Sat, weight bitcoin.Weight) {
 	inputs, outputs := f.Inputs(t), f.Outputs(&State{Descriptor: t.Descriptor})
 	outline := wire.MsgTx{TxIn: make([]*wire.TxIn, len(inputs))}
@@ -129,9 +129,26 @@ func (f *Federation) Measure(t Transition) (reserve bitcoin.Sat, weight bitcoin.
 	return reserve, bitcoin.SignedWeight(&outline)
 }
 
+// maxScripts is the number of scripts at which a Builder forgets all of them. The largest transition has fewer.
+const maxScripts = 1024
+
+// A Builder builds transitions. It remembers the scripts that it has derived, so that building a transition again takes
+// no elliptic curve arithmetic. It is not safe for concurrent use.
+type Builder struct {
+	federation *Federation
+	scripts    deriver
+}
+
+// NewBuilder returns a builder for the federation's transitions.
+func (f *Federation) NewBuilder() *Builder { return &Builder{f, make(deriver)} }
+
 // Build returns the unsigned transaction of a transition, and the scripts of its inputs in their order. The fee reserve
-// pays the fee. Errors wrap [ErrDescriptor] or [ErrTransition].
-func (f *Federation) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.MsgTx, []Output, error) {
+// pays the fee. The caller must not modify any script. Errors wrap [ErrDescriptor] or [ErrTransition].
+func (b *Builder) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.MsgTx, []Output, error) {
+	f := b.federation
+	if len(b.scripts) >= maxScripts {
+		clear(b.scripts)
+	}
 	var previous *Descriptor
 	if t.Previous != nil {
 		previous = t.Previous.Descriptor
@@ -148,10 +165,10 @@ func (f *Federation) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.
 		return nil, nil, fmt.Errorf("%w: a fee reserve of %v cannot pay a fee of %v", ErrTransition, reserve, fee)
 	}
 
-	tx, scripts := wire.NewMsgTx(version), make(deriver)
+	tx := wire.NewMsgTx(version)
 	var spent []Output
 	for _, in := range inputs {
-		script, err := scripts.output(in.Lock)
+		script, err := b.scripts.output(in.Lock)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%w: input %v: %w", ErrTransition, in.OutPoint, err)
 		}
@@ -159,7 +176,7 @@ func (f *Federation) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.
 		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: in.OutPoint, Sequence: wire.MaxTxInSequenceNum - 2}) // BIP 125
 	}
 	for _, out := range f.Outputs(&State{Descriptor: t.Descriptor, Reserve: reserve - fee}) {
-		script, err := scripts.output(out.Lock)
+		script, err := b.scripts.output(out.Lock)
 		if err != nil {
 			return nil, nil, descriptorErrorf("output %d: %w", out.OutPoint.Index, err)
 		}

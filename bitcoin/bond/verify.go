@@ -97,7 +97,7 @@ func (f *Federation) verifyTransition(previous *State, p *Proof, headers Headers
 	reserve, _ := f.Measure(t)
 	v := Verified{State: State{p.Descriptor, tx.TxHash(), bitcoin.Sat(tx.TxOut[0].Value)}, Height: p.Inclusion.Height}
 	v.Fee = reserve - v.Reserve
-	want, scripts, err := f.Build(t, tx.Version, v.Fee)
+	want, scripts, err := f.NewBuilder().Build(t, tx.Version, v.Fee)
 	if err != nil {
 		return Verified{}, err
 	}
@@ -110,7 +110,8 @@ func (f *Federation) verifyTransition(previous *State, p *Proof, headers Headers
 
 	v.Joined = slices.Clone(p.Descriptor.Bonds)
 	if previous != nil {
-		v.Joined = slices.DeleteFunc(v.Joined, func(b Bond) bool { return slices.Contains(previous.Descriptor.Bonds, b) })
+		isCarried := func(b Bond) bool { return slices.Contains(previous.Descriptor.Bonds, b) }
+		v.Joined = slices.DeleteFunc(v.Joined, isCarried)
 	}
 	v.Released, err = f.verifyExits(previous, p, headers)
 	return v, err

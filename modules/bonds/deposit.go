@@ -60,7 +60,8 @@ func (m *Module) MatchDeposit(card *membership.Card, at wire.OutPoint, utxo chai
 		return bond.Deposit{}, fmt.Errorf("%w: it is older than half its delay", ErrDeposit)
 	}
 	for _, key := range m.chain.TreasuryKeys() {
-		if address, err := depositAddress(m.federation, key, card); err == nil && bytes.Equal(address.Script, utxo.Script) {
+		address, err := depositAddress(m.federation, key, card)
+		if err == nil && bytes.Equal(address.Script, utxo.Script) {
 			return bond.Deposit{OutPoint: at, Key: key}, nil
 		}
 	}

@@ -93,7 +93,8 @@ func (m *Module) History() []Transition {
 			t.endorsements = m.endorsementsOf(r.Descriptor.Hash())
 		}
 		for _, released := range t.spec.Released() {
-			if height, ok := m.exits.Get(released.OutPoint.String()); ok && m.chain.Depth(height) >= bond.Confirmations {
+			height, ok := m.exits.Get(released.OutPoint.String())
+			if ok && m.chain.Depth(height) >= bond.Confirmations {
 				t.exits = append(t.exits, exit{released, height})
 			}
 		}

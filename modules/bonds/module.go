@@ -38,6 +38,7 @@ type Module struct {
 	federation *bond.Federation
 	founders   []module.MemberID // in the order of federation.Founders
 	params     Params
+	builder    *bond.Builder
 
 	keys   Keys
 	chain  *chain.Module
@@ -96,6 +97,7 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 		exits:        newMap(func(c *codec.Codec, height *bitcoin.Height) { codec.Int(c, 4, height) }),
 		endorsements: newMap(func(c *codec.Codec, e *bond.Endorsement) { e.Form(c) }),
 	}
+	m.builder = m.federation.NewBuilder()
 	for _, card := range charter.Founders {
 		m.accounts = append(m.accounts, &account{holder: holderOf(card)})
 	}

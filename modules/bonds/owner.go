@@ -51,7 +51,7 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	tx, scripts, err := m.federation.Build(t, m.wallet.Version(weight), fee)
+	tx, scripts, err := m.builder.Build(t, m.wallet.Version(weight), fee)
 	if err != nil {
 		return wallet.Attempt{}, fmt.Errorf("bonds: %w", err)
 	}

@@ -159,7 +159,8 @@ func (m *Module) awaitedMembers(committee module.Committee) (ids []module.Member
 	}
 	for _, id := range committee.Members {
 		isReplacement := func(a *account) bool { return a.replaces == id && isReady(a) }
-		if a := m.active(id); a != nil && !a.hasCause && !isReady(a) && !slices.ContainsFunc(m.accounts, isReplacement) {
+		a := m.active(id)
+		if a != nil && !a.hasCause && !isReady(a) && !slices.ContainsFunc(m.accounts, isReplacement) {
 			ids = append(ids, id)
 		}
 	}

@@ -1,0 +1,109 @@
+package bond_test
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/btcutil/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond, a deposit and a refund.
+func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
+	h, home := found(t), market.Script("home")
+	owner := holderOf(0).BondKey
+	locks := []bond.Lock{h.Outputs(h.last)[1].Lock, h.DepositLock(treasuryKey(1), owner), h.RefundLock(owner)}
+	for _, lock := range locks {
+		utxo := bond.UTXO{OutPoint: h.market.Pay(must(lock.Output()).Script, amount), Value: amount, Lock: lock}
+		exit := must(bond.NewExit(utxo, home, bitcoin.PerVByte(2)))
+		if _, err := exit.Sign(&keysOf(1).Bond, [32]byte{}); !errors.Is(err, bitcoin.ErrSignature) {
+			t.Errorf("exit with another key: error %v, want %v", err, bitcoin.ErrSignature)
+		}
+		tx := must(exit.Sign(&keysOf(0).Bond, [32]byte{}))
+		if got := exit.Weight().VBytes(); got != market.Size(tx) || tx.TxOut[0].Value != int64(amount)-2*got {
+			t.Errorf("exit of %d vB pays out %d, want %d vB at 2 sat/vB", got, tx.TxOut[0].Value, market.Size(tx))
+		}
+		h.market.Mine(int(lock.Delay) - 1)
+		if err := h.market.Submit(tx); !errors.Is(err, market.ErrSequenceLock) {
+			t.Errorf("exit before %d blocks: error %v, want %v", lock.Delay, err, market.ErrSequenceLock)
+		}
+		h.market.Mine(1)
+		if err := h.market.Submit(tx); err != nil {
+			t.Errorf("exit after %d blocks: %v", lock.Delay, err)
+		}
+		exit.Tx.TxIn[0].Sequence--
+		if _, err := exit.Sign(&keysOf(0).Bond, [32]byte{}); err == nil {
+			t.Errorf("the script accepts a sequence below its delay of %d", lock.Delay)
+		}
+	}
+	if _, err := bond.NewExit(h.Outputs(h.last)[0], home, bitcoin.PerVByte(2)); !errors.Is(err, bond.ErrExit) {
+		t.Errorf("exit of the state output: error %v, want %v", err, bond.ErrExit)
+	}
+	if _, err := bond.NewExit(h.Outputs(h.last)[1], home, bitcoin.MaxFeeRate); !errors.Is(err, bond.ErrExit) {
+		t.Errorf("exit that cannot pay its fee: error %v, want %v", err, bond.ErrExit)
+	}
+}
+
+// TestBitcoindWalletSignsTheExit checks rule B10 on a real node: its wallet computes our addresses from the output
+// descriptors, and signs the PSBT of an exit that the node accepts.
+func TestBitcoindWalletSignsTheExit(t *testing.T) {
+	node := kit.NewBitcoind(t)
+	node.Start(t, "")
+	call := func(result any, method string, params ...any) {
+		t.Helper()
+		if err := node.Call(t.Context(), result, method, params...); err != nil {
+			t.Fatalf("%s: %v", method, err)
+		}
+	}
+	outputs := live(t)
+	utxos := outputs.Outputs(outputs.last)
+	for _, utxo := range utxos {
+		output := must(utxo.Lock.Output())
+		var addresses []string
+		if call(&addresses, "deriveaddresses", output.Descriptor()); addresses[0] != output.Address {
+			t.Errorf("address of %s = %s, want %s", output.Descriptor(), addresses[0], output.Address)
+		}
+	}
+
+	output := must(utxos[1].Lock.Output())
+	var blocks []string
+	call(&blocks, "generatetoaddress", 1, output.Address)
+	call(new(any), "generatetoaddress", 100, market.Address("miner"))
+	coinbase := node.Block(t, blocks[0]).Transactions[0]
+	utxo := bond.UTXO{Value: bitcoin.Sat(coinbase.TxOut[0].Value), Lock: output.Lock}
+	utxo.OutPoint.Hash = coinbase.TxHash()
+
+	secret := keysOf(0).Bond.Secret()
+	private, _ := btcec.PrivKeyFromBytes(secret[:])
+	wif := must(btcutil.NewWIF(private, bitcoin.Regtest.Params(), true))
+	text, _, _ := strings.Cut(output.Descriptor(), "#")
+	text = must(bitcoin.WithChecksum(strings.Replace(text, hex.EncodeToString(output.Lock.Owner[:]), wif.String(), 1)))
+	call(new(any), "createwallet", "owner")
+	call(new(any), "importdescriptors", []any{map[string]any{"desc": text, "timestamp": "now"}})
+
+	exit := must(bond.NewExit(utxo, market.Script("home"), bitcoin.PerVByte(2)))
+	var signed struct{ PSBT string }
+	call(&signed, "walletprocesspsbt", base64.StdEncoding.EncodeToString(must(exit.PSBT())))
+	packet := must(bitcoin.DecodePSBT([]byte(signed.PSBT)))
+	var raw strings.Builder
+	if err := must(exit.FinishPSBT(packet)).Serialize(hex.NewEncoder(&raw)); err != nil {
+		t.Fatal(err)
+	}
+	call(new(any), "sendrawtransaction", raw.String())
+
+	utxo.OutPoint = wire.OutPoint{Hash: chainhash.Hash{1}}
+	other := must(bond.NewExit(utxo, market.Script("home"), bitcoin.PerVByte(2)))
+	if _, err := other.FinishPSBT(packet); !errors.Is(err, bond.ErrExit) {
+		t.Errorf("the PSBT of another output: error %v, want %v", err, bond.ErrExit)
+	}
+}

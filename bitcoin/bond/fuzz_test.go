@@ -1,0 +1,109 @@
+package bond_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// TestScriptsNeverChange pins one output of each kind. Money that lies at a script is lost if its derivation changes.
+func TestScriptsNeverChange(t *testing.T) {
+	f := &bond.Federation{ID: [32]byte{1}, Network: bitcoin.Regtest, Terms: terms}
+	b := bond.Bond{Holder: holderOf(0), Admission: 2, Value: amount, Deposit: bond.Deposit{Key: treasuryKey(1)}}
+	d := &bond.Descriptor{
+		Federation: f.ID, Number: 3, Previous: [32]byte{4}, Key: treasuryKey(2), Committee: 5,
+		Members: []bond.Holder{holderOf(1)}, Bonds: []bond.Bond{b},
+		Refunds: []bond.Refund{{Bond: b, Offence: bond.Fault}},
+	}
+	locks := []bond.Lock{f.DepositLock(d.Key, b.BondKey), f.DonationLock(d.Key)}
+	for _, output := range f.Outputs(&bond.State{Descriptor: d}) {
+		locks = append(locks, output.Lock)
+	}
+	got := fmt.Sprintf("endorsement %x\n", bond.EndorsementMessage(d.Hash()))
+	for i, name := range []string{"deposit", "donation", "state", "bond", "refund"} {
+		got += fmt.Sprintln(name, must(locks[i].Output()).Address)
+	}
+	const want = `endorsement e550d19a59cf654863b567664db98c7a1d01d12a9df002300303bc35f18c4950
+deposit bcrt1p5j9dveg07zmh2exwel7egdt497wjhcracxlk43399h9duk0qpfss5tckgw
+donation bcrt1psqfqfkptflypm05yr3n8y4fhg2e8f78d6hw850kv8chvv5zu8veqlwf0tk
+state bcrt1pklas50w500ya44g3flyv4nkn8ms6pvzr26hwhntk8ndy2uhr6zaseudh38
+bond bcrt1pd7l4qhqqh945p4rn8uhgrltyf4530cuhpd8u9fwrcwtqw2agtc4spzj7ws
+refund bcrt1pw74j6um2lfh0sqz0n4524x6sadwun98vfmrsx52yhg2hu9ux89uqm9r6xv
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+// FuzzProof replaces the last proof of a history. Whatever verifies must describe the true transition.
+func FuzzProof(f *testing.F) {
+	h := live(f)
+	f.Add(h.proofs[1].Bytes())
+	f.Add(h.proofs[0].Bytes())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		proof, err := bond.DecodeProof(raw)
+		if err != nil {
+			return
+		}
+		if !bytes.Equal(proof.Bytes(), raw) {
+			t.Fatalf("the proof %x has another encoding", raw)
+		}
+		verified, err := h.Verify([]*bond.Proof{h.proofs[0], proof}, h.header)
+		if err == nil && (proof.Descriptor.Hash() != h.last.Descriptor.Hash() || verified[1].Fee != fee) {
+			t.Errorf("a false proof verifies: %+v", verified[1])
+		}
+	})
+}
+
+func FuzzDescriptor(f *testing.F) {
+	h := live(f)
+	f.Add(h.next().Descriptor.Bytes())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		d, err := bond.DecodeDescriptor(raw)
+		if err != nil {
+			return
+		}
+		if !bytes.Equal(d.Bytes(), raw) {
+			t.Fatalf("the descriptor %x has another encoding", raw)
+		}
+		transition := bond.Transition{Previous: h.last, Descriptor: d}
+		tx, _, err := h.NewBuilder().Build(transition, 2, fee)
+		if err != nil {
+			return
+		}
+		var paid bitcoin.Sat
+		for _, in := range h.Inputs(transition) {
+			paid += in.Value
+		}
+		for _, out := range tx.TxOut {
+			paid -= bitcoin.Sat(out.Value)
+		}
+		if err := market.CheckStandard(tx); err != nil || paid != fee {
+			t.Errorf("the transition pays a fee of %v, want %v; standardness: %v", paid, fee, err)
+		}
+	})
+}
+
+func FuzzUTXOs(f *testing.F) {
+	h := live(f)
+	f.Add(bond.EncodeUTXOs(h.Outputs(h.last)))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		list, err := bond.DecodeUTXOs(raw)
+		if err != nil {
+			return
+		}
+		if !bytes.Equal(bond.EncodeUTXOs(list), raw) {
+			t.Fatalf("the list %x has another encoding", raw)
+		}
+		for _, utxo := range list {
+			exit, err := bond.NewExit(utxo, market.Script("home"), bitcoin.MinFeeRate)
+			if err == nil && bitcoin.Sat(exit.Tx.TxOut[0].Value) >= utxo.Value {
+				t.Errorf("the exit of %+v pays no fee", utxo)
+			}
+		}
+	})
+}

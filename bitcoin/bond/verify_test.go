@@ -1,0 +1,208 @@
+package bond_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// TestOutsiderFollowsTheHistory checks rules B2 and B7: headers and proofs show who joined, exited and was refunded,
+// and the fee reserve receives entry fees, fines and donations.
+func TestOutsiderFollowsTheHistory(t *testing.T) {
+	h := live(t)
+	verified, err := h.Verify(h.copies(), h.header)
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := verified[1]
+	if len(last.Joined) != 1 || last.Joined[0].Name != "node4" {
+		t.Errorf("joined = %+v, want node4", last.Joined)
+	}
+	if len(last.Released) != 1 || last.Released[0].Name != "node2" || !last.Released[0].HasExited {
+		t.Errorf("released = %+v, want the exit of node2", last.Released)
+	}
+	if want := 5*terms.EntryFee + amount/5 + 7000 - 2*fee; last.Reserve != want || last.Fee != fee {
+		t.Errorf("reserve and fee = %v and %v, want %v and %v", last.Reserve, last.Fee, want, fee)
+	}
+	refund := must(h.RefundLock(holderOf(3).BondKey).Output())
+	if got := h.market.Balance(refund.Script); got != amount-amount/5 {
+		t.Errorf("refund = %v, want %v", got, amount-amount/5)
+	}
+}
+
+// TestChangedProofsAreRefused checks rule B7: no part of a proof can be changed.
+func TestChangedProofsAreRefused(t *testing.T) {
+	h := live(t)
+	if index := h.proofs[1].Inclusion.Index; index != 4 {
+		t.Fatalf("the transition has index %d, want 4", index)
+	}
+	type proofs = []*bond.Proof
+	for name, test := range map[string]struct {
+		change func(proofs)
+		want   error
+	}{
+		"two endorsements":       {func(p proofs) { p[0].Endorsements = p[0].Endorsements[:2] }, bond.ErrProof},
+		"a repeated endorsement": {func(p proofs) { p[0].Endorsements[2] = p[0].Endorsements[0] }, bond.ErrProof},
+		"another endorser":       {func(p proofs) { p[0].Endorsements[2].Founder = 3 }, bond.ErrProof},
+		"an unknown endorser":    {func(p proofs) { p[0].Endorsements[2].Founder = 4 }, bond.ErrProof},
+		"another first key":      {func(p proofs) { p[0].Descriptor.Key = treasuryKey(2) }, bond.ErrProof},
+		"a later start":          {func(p proofs) { p[0] = p[1] }, bond.ErrProof},
+		"a repeated transition":  {func(p proofs) { p[1] = p[0] }, bond.ErrDescriptor},
+		"another member":         {func(p proofs) { p[1].Descriptor.Members[2] = holderOf(5) }, bond.ErrProof},
+		"a larger bond":          {func(p proofs) { p[1].Descriptor.Bonds[2].Value++ }, bond.ErrProof},
+		"another offence":        {func(p proofs) { p[1].Descriptor.Refunds[0].Offence-- }, bond.ErrTransition},
+		"a larger donation":      {func(p proofs) { p[1].Donations[0].Value++ }, bond.ErrProof},
+		"another donation key":   {func(p proofs) { p[1].Donations[0].Key = treasuryKey(2) }, bond.ErrProof},
+		"a repeated exit":        {func(p proofs) { p[1].Exits = append(p[1].Exits, p[1].Exits[0]) }, bond.ErrProof},
+		"a transition as exit":   {func(p proofs) { p[1].Exits[0] = p[1].Inclusion }, bond.ErrProof},
+		"another height":         {func(p proofs) { p[1].Inclusion.Height-- }, bond.ErrInclusion},
+		"another position":       {func(p proofs) { p[1].Inclusion.Index ^= 1 }, bond.ErrInclusion},
+		"a surplus index bit":    {func(p proofs) { p[1].Inclusion.Index += 1 << 20 }, bond.ErrInclusion},
+		"another witness":        {func(p proofs) { p[1].Inclusion.Tx[len(p[1].Inclusion.Tx)-5]++ }, bond.ErrInclusion},
+		"another coinbase":       {func(p proofs) { p[1].Inclusion.Coinbase[0]++ }, bond.ErrInclusion},
+
+		// The transition is the last of five transactions, so the tree repeats it (CVE-2012-2459).
+		"the repeated leaf": {func(p proofs) { p[1].Inclusion.Index = 5 }, bond.ErrInclusion},
+	} {
+		changed := h.copies()
+		test.change(changed)
+		if _, err := h.Verify(changed, h.header); !errors.Is(err, test.want) {
+			t.Errorf("proofs with %s: error %v, want %v", name, err, test.want)
+		}
+	}
+
+	shorter := func(height bitcoin.Height) (wire.BlockHeader, bool) {
+		header, ok := h.header(height)
+		return header, ok && height < h.market.Height()
+	}
+	if _, err := h.Verify(h.proofs, shorter); !errors.Is(err, bond.ErrInclusion) {
+		t.Errorf("five confirmations: error %v, want %v", err, bond.ErrInclusion)
+	}
+	if _, err := h.Verify(nil, h.header); !errors.Is(err, bond.ErrProof) {
+		t.Errorf("no proofs: error %v, want %v", err, bond.ErrProof)
+	}
+}
+
+// TestSignersCannotInventADeposit checks rule B7: signers that fund a bond from a coin of their own cannot pass that
+// coin off as the newcomer's deposit, not even with signatures that they have made for the false claim.
+func TestSignersCannotInventADeposit(t *testing.T) {
+	h := found(t)
+	next := h.next()
+	own := bond.UTXO{Value: terms.Deposit(), Lock: h.DonationLock(treasuryKey(1))}
+	own.OutPoint = h.pay(own.Lock, own.Value)
+	next.Descriptor.Bonds = append(next.Descriptor.Bonds, bond.Bond{
+		Holder: holderOf(4), Value: amount, Deposit: bond.Deposit{OutPoint: own.OutPoint, Key: treasuryKey(1)},
+	})
+	claimed := h.Inputs(next)
+	tx := h.sign(h.build(next), append(slices.Clone(claimed[:len(claimed)-1]), own))
+	proof := &bond.Proof{Descriptor: next.Descriptor, Inclusion: h.include(tx)}
+	if _, err := h.Verify(append(h.proofs, proof), h.header); !errors.Is(err, bitcoin.ErrSignature) {
+		t.Errorf("the mined signatures: error %v, want %v", err, bitcoin.ErrSignature)
+	}
+
+	block := h.market.BlockAt(proof.Inclusion.Height).Copy()
+	block.Transactions[proof.Inclusion.Index] = h.sign(tx.Copy(), claimed)
+	proof.Inclusion = must(bond.NewInclusion(block, proof.Inclusion.Height, own.OutPoint))
+	if _, err := h.Verify(append(h.proofs, proof), h.header); !errors.Is(err, bond.ErrInclusion) {
+		t.Errorf("signatures for the claim: error %v, want %v", err, bond.ErrInclusion)
+	}
+}
+
+// TestTheftIsNotAnExit checks rule B7: a bond that the treasury key has spent cannot be shown as its owner's exit.
+func TestTheftIsNotAnExit(t *testing.T) {
+	h := found(t)
+	h.market.Mine(int(terms.Delay))
+	stolen := h.Outputs(h.last)[4]
+	theft := must(bond.NewExit(stolen, market.Script("thief"), bitcoin.PerVByte(2))).Tx
+	theftProof := h.include(h.sign(theft, []bond.UTXO{stolen}))
+	next := h.next()
+	next.Descriptor.Bonds = next.Descriptor.Bonds[:3]
+	proof := h.confirm(next)
+	verified, err := h.Verify(h.proofs, h.header)
+	if err != nil || verified[1].Released[0].HasExited || verified[1].Released[0].OutPoint != stolen.OutPoint {
+		t.Fatalf("Verify = %+v, %v; want the bond released without an exit", verified, err)
+	}
+	proof.Exits = []*bond.Inclusion{theftProof}
+	if _, err := h.Verify(h.proofs, h.header); !errors.Is(err, bond.ErrProof) {
+		t.Errorf("the theft as an exit: error %v, want %v", err, bond.ErrProof)
+	}
+}
+
+// TestOldKeyCannotReturn checks rule B7: a later committee cannot claim the key of an earlier committee.
+func TestOldKeyCannotReturn(t *testing.T) {
+	h := live(t)
+	next := h.next()
+	next.Descriptor.Key, next.Descriptor.Committee = treasuryKey(1), 3
+	h.confirm(next)
+	if _, err := h.Verify(h.proofs, h.header); !errors.Is(err, bond.ErrDescriptor) {
+		t.Errorf("error %v, want %v", err, bond.ErrDescriptor)
+	}
+}
+
+// TestDescriptorMustFollowItsPredecessor checks rules B2 and B7.
+func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
+	h := found(t)
+	newcomer := h.deposit(4)
+	refund := func(d *bond.Descriptor, b bond.Bond) { d.Refunds = append(d.Refunds, bond.Refund{Bond: b}) }
+	for name, change := range map[string]func(d *bond.Descriptor){
+		"another federation":          func(d *bond.Descriptor) { d.Federation[0]++ },
+		"a gap":                       func(d *bond.Descriptor) { d.Number++ },
+		"another predecessor":         func(d *bond.Descriptor) { d.Previous[0]++ },
+		"no members":                  func(d *bond.Descriptor) { d.Members = nil },
+		"the key with other members":  func(d *bond.Descriptor) { d.Members = d.Members[:3] },
+		"the key with another number": func(d *bond.Descriptor) { d.Committee++ },
+		"a new key of that committee": func(d *bond.Descriptor) { d.Key = treasuryKey(2) },
+		"a key that is no point":      func(d *bond.Descriptor) { d.Key[0], d.Committee = 9, 2 },
+		"a small bond":                func(d *bond.Descriptor) { d.Bonds[0].Value-- },
+		"two bonds of one holder":     func(d *bond.Descriptor) { d.Bonds = append(d.Bonds, d.Bonds[0]) },
+		"an escape in a name":         func(d *bond.Descriptor) { d.Bonds[0].Name = "\x1b[2J" },
+		"a refund of a kept bond":     func(d *bond.Descriptor) { refund(d, d.Bonds[0]) },
+		"a refund of a deposit":       func(d *bond.Descriptor) { refund(d, newcomer) },
+		"a double refund": func(d *bond.Descriptor) {
+			refund(d, d.Bonds[0])
+			refund(d, d.Bonds[0])
+			d.Bonds = d.Bonds[1:]
+		},
+	} {
+		next := h.next()
+		change(next.Descriptor)
+		if _, _, err := h.NewBuilder().Build(next, 3, fee); !errors.Is(err, bond.ErrDescriptor) {
+			t.Errorf("descriptor with %s: error %v, want %v", name, err, bond.ErrDescriptor)
+		}
+	}
+
+	next := h.next()
+	if _, _, err := h.NewBuilder().Build(next, 3, h.last.Reserve-329); !errors.Is(err, bond.ErrTransition) {
+		t.Errorf("a fee that leaves dust: error %v, want %v", err, bond.ErrTransition)
+	}
+	twin := bond.Bond{Holder: holderOf(5), Value: amount, Deposit: newcomer.Deposit}
+	next.Descriptor.Bonds = append(next.Descriptor.Bonds, newcomer, twin)
+	if _, _, err := h.NewBuilder().Build(next, 3, fee); !errors.Is(err, bond.ErrTransition) {
+		t.Errorf("one deposit for two bonds: error %v, want %v", err, bond.ErrTransition)
+	}
+}
+
+func TestFinesRoundDownAndLeaveNoDust(t *testing.T) {
+	almostAll := bond.Terms{Fines: bond.Fines{Silence: 1, Fault: 9997}}
+	for _, test := range []struct {
+		offence     bond.Offence
+		value, want bitcoin.Sat
+	}{
+		{bond.NoOffence, amount, amount},
+		{bond.Silence, 19_999, 19_998},
+		{bond.Fault, 1_100_000, 330},
+		{bond.Fault, 1_000_000, 0},
+		{bond.Fault, bitcoin.MaxMoney, bitcoin.MaxMoney / 10_000 * 3},
+	} {
+		refund := bond.Refund{Bond: bond.Bond{Value: test.value}, Offence: test.offence}
+		if got := almostAll.Repayment(refund); got != test.want {
+			t.Errorf("repayment of %v for %v = %v, want %v", test.value, test.offence, got, test.want)
+		}
+	}
+}
