@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -35,11 +36,12 @@ func testParams() bonds.Params {
 
 // An app holds one member's modules.
 type app struct {
-	chain   *chain.Module
-	watcher *chain.Reactor
-	wallet  *wallet.Module
-	signer  *wallet.Reactor
-	bonds   *bonds.Module
+	chain    *chain.Module
+	watcher  *chain.Reactor
+	wallet   *wallet.Module
+	signer   *wallet.Reactor
+	treasury *treasury.Module
+	bonds    *bonds.Module
 }
 
 type member = moduletest.Member[*app]
@@ -61,26 +63,28 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 		f(&w.params)
 	}
 	w.node = w.market.NewNode()
-	height, hash := w.market.Tip()
+	_, genesis := w.market.Tip()
 	cfg := moduletest.Config{
 		Founders: founders, Modules: []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: w.params.Encode()}},
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
-		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{Birthday: height, BirthdayHash: hash})}
+		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: 1})}
 		a.watcher = chain.NewReactor(a.chain, chain.ReactorConfig{Node: w.node, Poll: protocols.Never})
 		a.wallet = wallet.New(base.Keys, a.chain)
 		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: a.watcher, Node: w.node})
+		a.treasury = treasury.New(a.chain, a.wallet)
 		a.bonds = bonds.New(base.Charter, base.Membership, base.Keys, a.chain, a.wallet, w.params)
 		reactor := bonds.NewReactor(a.bonds, bonds.ReactorConfig{Chain: a.watcher, Host: &base.Secrets.Host})
 		return a, []module.Instance{
-			{Module: a.chain, Reactor: a.watcher}, {Module: a.wallet, Reactor: a.signer},
-			{Module: a.bonds, Reactor: reactor},
+			{Module: a.chain, Reactor: a.watcher}, {Module: a.wallet, Reactor: a.signer}, {Module: a.treasury},
+			{Module: a.bonds, Reactor: reactor}, {Module: convicter{base.Membership}},
 		}
 	})
 	return w
 }
 
-// newBonded returns a federation whose first transition has enough confirmations.
+// newBonded returns a federation whose first transition has enough confirmations. Without -full it does not compare
+// the members' states after each entry, unless the test clears Unchecked.
 func newBonded(t testing.TB, founders int, change ...func(*bonds.Params)) *world {
 	t.Helper()
 	w := newWorld(t, founders, change...)
@@ -90,7 +94,6 @@ func newBonded(t testing.TB, founders int, change ...func(*bonds.Params)) *world
 	}
 	w.mine(6)
 	w.mine(6)
-	w.Unchecked = false
 	return w
 }
 
@@ -183,6 +186,18 @@ func (w *world) pending() *wire.MsgTx {
 	return txs[0]
 }
 
+// bump raises the market's fee rate to so many sat/vB, and returns the attempt that replaces the pending transition.
+func (w *world) bump(rate int64) *wire.MsgTx {
+	w.t.Helper()
+	replaced := w.pending().TxHash()
+	w.market.SetFeeRate(bitcoin.PerVByte(rate))
+	w.idle(wallet.BumpAge)
+	if w.pending().TxHash() == replaced {
+		w.t.Fatalf("transition %v was not replaced; waits: %v", replaced, w.Running()[0].Waits())
+	}
+	return w.pending()
+}
+
 func (w *world) wantNoTransition(when string) {
 	w.t.Helper()
 	if open := w.app().wallet.Unconfirmed(bonds.Name); len(open) > 0 {
@@ -236,7 +251,7 @@ func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.Msg
 	if len(claims) != 1 {
 		w.t.Fatalf("%v has %d unspent claims at %v, want 1", m, len(claims), path)
 	}
-	exit, err := bond.NewExit(claims[0], market.Script(m.String()), bitcoin.PerVByte(2))
+	exit, err := bond.NewExit(claims[0], market.Script(m.String()), w.market.Fees().Clearing)
 	w.must(err)
 	tx, err := exit.Sign(&m.Secrets.Bond, [32]byte{})
 	w.must(err)
@@ -280,19 +295,19 @@ func (w *world) verify(length int) []bond.Verified {
 		w.t.Fatalf("the state output of the last verified transition is spent at height %d", coin.SpentAt)
 	}
 
-	var booked bitcoin.Sat
+	booked := make(map[string]bitcoin.Sat)
 	for _, event := range w.Events {
 		switch e := event.(type) {
 		case wallet.Booked:
-			booked += e.Entry.Net()
+			booked[e.Entry.Account] += e.Entry.Net()
 		case wallet.Unbooked:
-			booked -= e.Entry.Net()
+			booked[e.Entry.Account] -= e.Entry.Net()
 		case wallet.UnknownSpendSeen:
 			w.t.Fatalf("the members have paused for %+v", e.Spend)
 		}
 	}
-	if balance := w.app().wallet.Balance(bonds.Name); booked != balance {
-		w.t.Fatalf("the ledger adds up to %v, want the balance of %v", booked, balance)
+	if balance := w.app().wallet.Balance(bonds.Name); booked[bonds.Name] != balance {
+		w.t.Fatalf("the ledger adds up to %v, want the balance of %v", booked[bonds.Name], balance)
 	}
 	return history
 }

@@ -171,6 +171,7 @@ func TestUnusableDepositsAreLeftAlone(t *testing.T) {
 // transition is rebuilt without it, and its owner stays outside until it pays again.
 func TestDoubleSpentDepositAdmitsNobody(t *testing.T) {
 	w := newBonded(t, 4)
+	w.Unchecked = false
 	cheat, deposit := w.apply()
 	w.mine(3)
 	w.wantStage(cheat, bonds.Locked, "before the reorganisation")

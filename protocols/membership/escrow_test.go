@@ -1,0 +1,84 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var errBadDeposit = errors.New("bad deposit")
+
+// A fakeEscrow lets everybody enter, and records what it is told.
+type fakeEscrow struct {
+	unbonded []module.MemberID
+	calls    []string
+}
+
+func (e *fakeEscrow) MayEnter(module.MemberID) bool      { return true }
+func (e *fakeEscrow) IsUnbonded(id module.MemberID) bool { return slices.Contains(e.unbonded, id) }
+
+func (e *fakeEscrow) CheckDeposit(deposit []byte) error {
+	if string(deposit) == "bad" {
+		return errBadDeposit
+	}
+	return nil
+}
+
+func (e *fakeEscrow) Admitted(n Node, deposit []byte) {
+	e.calls = append(e.calls, fmt.Sprintf("admitted %s with %s", n.Card.Name, deposit))
+}
+
+func (e *fakeEscrow) Removing(n Node, isFormer bool) {
+	e.calls = append(e.calls, fmt.Sprintf("removing %s %v %t", n.Card.Name, n.Causes, isFormer))
+}
+
+// TestEscrowLearnsOfDepositsAndCauses checks rules M2 and M3: only a federation with bonds accepts a deposit, and it
+// also accepts a proof against a former node.
+func TestEscrowLearnsOfDepositsAndCauses(t *testing.T) {
+	b, escrow := newBench(t, 4), new(fakeEscrow)
+	replacement := request(AdmitRequestWithDeposit(cardOf(4), idOf(3), []byte("coin")))
+	b.wantRefusal("a deposit without bonds", replacement, ErrMalformed)
+	b.m.SetGate(escrow)
+	b.wantRefusal("a bad deposit", request(AdmitRequestWithDeposit(cardOf(4), "", []byte("bad"))), errBadDeposit)
+	b.decide(replacement)
+	b.complete()
+	b.apply(0, b.proofAgainst(3).encode())
+	b.wantTarget()
+	b.leave(2)
+	want := []string{
+		"admitted node4 with coin",
+		"removing node3 [replaced] true",
+		"removing node3 [replaced cheated (equivocation)] true",
+		"removing node2 [left] false",
+	}
+	if !slices.Equal(escrow.calls, want) {
+		t.Errorf("calls = %q, want %q", escrow.calls, want)
+	}
+}
+
+// TestMissingDepositCountsOnlyWhileSynced checks rules M3 and B8: a member has a week for its deposit. A state that
+// lacks blocks blames nobody, and a deposit resets the count.
+func TestMissingDepositCountsOnlyWhileSynced(t *testing.T) {
+	b, escrow := newBench(t, 5), &fakeEscrow{unbonded: []module.MemberID{idOf(4)}}
+	b.m.SetGate(escrow)
+	b.wantRefusal("a time-out of a bonded member", b.overdue(3, Unbonded), ErrOutdated)
+	o, isSynced := newObserver(b, 1, 2, 3, 4), true
+	o.reactor.watchdog.isSynced = func() bool { return isSynced }
+	o.wait(6 * day)
+	isSynced = false
+	o.wait(30 * day)
+	isSynced = true
+	o.wait(day - 1)
+	o.wantFindings("just before a week with a synced state")
+	o.wait(1)
+	o.wantFindings("after a week", "node4 unbonded")
+
+	escrow.unbonded = nil
+	o.wantFindings("after a deposit")
+	escrow.unbonded = []module.MemberID{idOf(4)}
+	o.wait(6 * day)
+	o.wantFindings("six days after the next exit")
+}
