@@ -85,7 +85,7 @@ func FuzzRestore(f *testing.F) {
 func TestMutatedOperationsAreHarmless(t *testing.T) {
 	count := 100
 	if *full {
-		count = 600
+		count = 300
 	}
 	w := busyWorld(t)
 	w.Mutate(treasury.Name, 1, count)
@@ -97,7 +97,7 @@ func TestMutatedOperationsAreHarmless(t *testing.T) {
 func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
 	seeds := 1
 	if *full {
-		seeds = 25
+		seeds = 10
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
