@@ -55,6 +55,19 @@ func ParseDefinedAddress(network Network, s string) ([]byte, error) {
 	return script, nil
 }
 
+// DefinedScript is ParseDefinedAddress without the explanation, which takes far longer than the parsing. It is for long
+// lists of texts that strangers choose, such as the names of miners.
+func DefinedScript(network Network, s string) (script []byte, ok bool) {
+	script, networks, err := decodeAddress(s)
+	if err != nil || !slices.Contains(networks, network) {
+		return nil, false
+	}
+	if _, err := TypeOf(script); err != nil {
+		return nil, false
+	}
+	return script, true
+}
+
 // decodeAddress returns the script of an address and the networks on which it is valid; test networks share prefixes.
 // btcd's DecodeAddress is not used, because it refuses future witness versions, reads a version 1 program of 20 bytes
 // as version 0, and accepts public keys.

@@ -123,3 +123,17 @@ func TestSecretsInAListAreNotRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestDefinedScriptAgreesWithParseDefinedAddress(t *testing.T) {
+	for _, s := range []string{
+		"1BvBMSEYstWetqTFn5Au4m4GFg7xJaNVN2", "3J98t1WpEZ73CNmQviecrnyiWrnqRhWNLy",
+		"bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", "tb1qw508d6qejxtdg4y5r3zarvary0c5xw7kxpjzsx",
+		"bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7vqzk5jj0", "BC1SW50QGDZ25J",
+		"bc1pfeessrawgf", "rig1", "",
+	} {
+		want, err := ParseDefinedAddress(Mainnet, s)
+		if got, ok := DefinedScript(Mainnet, s); ok != (err == nil) || string(got) != string(want) {
+			t.Errorf("DefinedScript(%q) = %x, %v; want %x, since ParseDefinedAddress gives %v", s, got, ok, want, err)
+		}
+	}
+}

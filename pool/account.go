@@ -32,7 +32,7 @@ func ParseAccount(network bitcoin.Network, name string) AccountID {
 		hash := Hash(memberkey.Hash(tagLongName, []byte(name)))
 		return AccountID(namePrefix + name[:MaxNameSize-2*len(hash)] + hash.String())
 	}
-	if script, err := bitcoin.ParseDefinedAddress(network, name); err == nil {
+	if script, ok := bitcoin.DefinedScript(network, name); ok {
 		return ScriptAccount(script)
 	}
 	return AccountID(namePrefix + name)
