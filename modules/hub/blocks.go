@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -11,6 +12,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// maxAutomatic is the number of outputs of one coinbase that members ask their pool nodes about. Without a limit, any
+// miner could make them repeat thousands of questions with every block.
+const maxAutomatic = 4
+
 // An observer is the module as the chain sees it.
 type observer struct{ *Module }
 
@@ -18,11 +23,13 @@ type observer struct{ *Module }
 // wills have their records already.
 func (m observer) Connected(_ module.Env, b *chain.Block) {
 	for _, tx := range b.Txs {
-		var block chainhash.Hash
-		if tx.Coinbase {
-			block = b.Hash
-		}
-		for _, output := range tx.Creates {
+		outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chain.Output) bool { return o.Owner != Name })
+		slices.SortStableFunc(outputs, func(a, b chain.Output) int { return cmp.Compare(b.Value, a.Value) })
+		for i, output := range outputs {
+			var block chainhash.Hash
+			if tx.Coinbase && i < maxAutomatic {
+				block = b.Hash
+			}
 			m.receive(output, block)
 		}
 	}
@@ -64,21 +71,24 @@ func (m owner) Spent(env module.Env, _ *chain.Block, tx chain.Tx) (wallet.Explan
 
 // recognise finds a transaction among the wills that spend an output. The state stores no wills, because nearly all are
 // void within a day. It computes them again in the rare case that somebody else has spent the output.
-func (m *Module) recognise(r record, txid chainhash.Hash) (willSpend, bool) {
+//
+// A trunk does not name the owners, so it can belong to the wills of several tables. The rungs of all these wills can
+// then confirm. The pages get the owners of the newest table.
+func (m *Module) recognise(r record, txid chainhash.Hash) (spend willSpend, ok bool) {
 	if i := slices.IndexFunc(r.willSpends, func(s willSpend) bool { return s.txid == txid }); i >= 0 {
 		return r.willSpends[i], true
 	}
-	for _, table := range append([]module.Hash{r.table}, r.replaced...) {
+	for _, table := range slices.Backward(append(slices.Clip(r.replaced), r.table)) {
 		will, err := newWill(r.withTable(m.tables.get(table)), r.state, m.params.Terms)
 		if err != nil {
 			continue
 		}
 		if i, found := will.Find(txid); found {
 			m.recordWill(will, r.key)
-			return willSpend{txid, will.Txs[i].Fee}, true
+			spend, ok = willSpend{txid, will.Txs[i].Fee}, true
 		}
 	}
-	return willSpend{}, false
+	return spend, ok
 }
 
 // newWill returns the will of a UTXO in a state.

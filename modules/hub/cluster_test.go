@@ -527,3 +527,12 @@ func (w *world) wantExactAccounts() {
 }
 
 func count[E any](w *world) int { return len(moduletest.Only[E](w.Events)) }
+
+// reorg replaces the newest blocks by blocks that hold only these transactions.
+func (w *world) reorg(depth int, txs ...*wire.MsgTx) {
+	w.t.Helper()
+	if err := w.market.Reorg(depth, txs...); err != nil {
+		w.t.Fatalf("reorganisation: %v", err)
+	}
+	w.sync()
+}

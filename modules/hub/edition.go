@@ -16,8 +16,8 @@ type edition struct {
 	// err is why readers would refuse the statement of the state's heading, or nil.
 	err error
 
-	// sending is the signed statement of publication, or nil. covers holds the dossiers that it names. A newer statement
-	// waits for a running job, so that the pointer to the latest statement never goes back.
+	// sending is the signed statement of publication, or nil. covers holds the dossiers that it names. A newer
+	// statement waits for a running job, so that the pointer to the latest statement never goes back.
 	sending     *pool.Statement
 	covers      []*dossier
 	publication publication

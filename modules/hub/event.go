@@ -38,7 +38,7 @@ type PaydayDrafted struct{ Payday Payday }
 // PaydayVoided reports that the module has withdrawn a draft, because an input has changed or a day has passed.
 type PaydayVoided struct{ Request module.RequestID }
 
-// PaydayDecided reports that a payday's inputs are credited for good, and that its fan-out has begun.
+// PaydayDecided reports that a payday's inputs are finally credited, and that its fan-out has begun.
 type PaydayDecided struct {
 	Payday  Payday
 	Payment wallet.PaymentID

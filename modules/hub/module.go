@@ -189,9 +189,7 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 // decision has changed something, so other entries cost nothing.
 func (m *Module) EndEntry(env module.Env) {
 	m.followKey()
-	if m.draft != 0 && !env.IsOpen(m.draft) {
-		m.draft, m.changed = 0, true
-	}
+	m.changed = m.changed || m.draft != 0 && !env.IsOpen(m.draft)
 	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
 	if !m.changed && (!m.blocked || isBlocked()) {
 		return

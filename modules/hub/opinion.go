@@ -79,7 +79,7 @@ func (r *Reactor) current(o *opinion) (reward, bool) {
 func (r *Reactor) updateOpinions(now protocols.Time, isNewBlock bool) {
 	r.opinions = slices.DeleteFunc(r.opinions, func(o *opinion) bool { _, ok := r.current(o); return !ok })
 	for _, w := range r.state.rewards.All() {
-		if _, err := r.state.openReward(w.outPoint); err != nil || !w.isAutomatic() {
+		if !w.isAutomatic() || !r.state.isUnspent(w) {
 			continue
 		}
 		if i, found := r.findOpinion(w.outPoint); !found {

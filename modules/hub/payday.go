@@ -48,7 +48,9 @@ func (p *payday) form(c *codec.Codec) {
 	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
-func paydayKey(id module.RequestID) string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
+func paydayKey(id module.RequestID) string {
+	return string(binary.BigEndian.AppendUint64(nil, uint64(id)))
+}
 
 func (m *Module) payday(id module.RequestID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
 
@@ -64,10 +66,13 @@ const (
 // draftPayday withdraws a draft that is void or a day old, and opens the next draft when it is due (P8).
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
-	if p, ok := m.payday(m.draft); ok && (now >= m.nextPayday || m.checkInputs(p) != nil) {
+	switch p, ok := m.payday(m.draft); {
+	case ok && (now >= m.nextPayday || m.checkInputs(p) != nil):
 		env.Withdraw(m.draft)
 		env.Emit(PaydayVoided{Request: m.draft})
 		m.draft, m.nextPayday = 0, now
+	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
+		m.draft = 0
 	}
 	if now < m.nextPayday || m.blocked {
 		return
@@ -159,7 +164,7 @@ func (m *Module) checkPayday(proposal module.Proposal) (payday, wallet.Attempt, 
 	return p, first, err
 }
 
-// decidePayday credits the inputs for good, and begins the fan-out (P9).
+// decidePayday makes the inputs' tables final, and begins the fan-out (P9).
 func (m *Module) decidePayday(env module.Env, proposal module.Proposal) error {
 	p, first, err := m.checkPayday(proposal)
 	if err != nil {

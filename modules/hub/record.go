@@ -121,7 +121,7 @@ func (m *Module) isNeeded(r record) bool {
 	return isTracked || hasParent || isReserved || m.chain.MaxHeight() < r.keepUntil
 }
 
-// collect deletes the records, rewards, paydays and tables that cannot matter any more (P17).
+// collect deletes the records, rewards, paydays and tables that can no longer matter (P17).
 func (m *Module) collect() {
 	var tables []module.Hash
 	paydays := map[module.RequestID]bool{m.draft: true}

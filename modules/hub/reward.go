@@ -25,7 +25,7 @@ type reward struct {
 	value    bitcoin.Sat
 	height   bitcoin.Height
 
-	// block is the block whose coinbase made the payment. It is zero for any other payment.
+	// block is the block whose coinbase made the payment. It is zero if only operators can give a table.
 	block chainhash.Hash
 
 	// outputs holds the first output and the outputs of its renewals, as long as they have records. At most one of them
@@ -75,7 +75,8 @@ func (p Problem) String() string {
 	}[min(p, ProblemTooLarge)]
 }
 
-// A Report is one member's answer to the question of who owns a reward. It only informs operators, and is no vote.
+// A Report is one member's answer to the question of who owns a reward. It is no vote, and the state concludes nothing
+// from it.
 type Report struct {
 	Member  module.MemberID
 	Problem Problem
@@ -126,11 +127,16 @@ func (m *Module) receive(output chain.Output, block chainhash.Hash) {
 	}
 }
 
-// openReward returns a reward whose money is in a UTXO, so that it can get a table.
+// isUnspent reports whether the money of a reward is in a UTXO.
+func (m *Module) isUnspent(w reward) bool {
+	return slices.ContainsFunc(w.outputs, func(op wire.OutPoint) bool { _, ok := m.unspent(op); return ok })
+}
+
+// openReward returns a reward that can get a table.
 func (m *Module) openReward(op wire.OutPoint) (reward, error) {
 	w, _ := m.reward(op)
 	switch {
-	case !slices.ContainsFunc(w.outputs, func(op wire.OutPoint) bool { _, ok := m.unspent(op); return ok }):
+	case !m.isUnspent(w):
 		return w, fmt.Errorf("%w: %v", ErrFinal, op)
 	case w.revision >= MaxRevisions:
 		return w, fmt.Errorf("%w: reward %v has had %d tables", ErrLimit, op, w.revision)

@@ -52,7 +52,7 @@ type Reward struct {
 	Value    bitcoin.Sat
 	Height   bitcoin.Height
 
-	// Block is the block whose coinbase made the payment. It is zero for any other payment.
+	// Block is the block whose coinbase made the payment. It is zero if only operators can give a table.
 	Block chainhash.Hash
 
 	// Revision is the number of tables that have been decided. Table identifies the newest, and is zero while the
@@ -67,7 +67,7 @@ type Reward struct {
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
 func (m *Module) Rewards() (list []Reward) {
 	for _, w := range m.rewards.All() {
-		if _, err := m.openReward(w.outPoint); err == nil {
+		if m.isUnspent(w) {
 			reports := slices.Clone(w.reports)
 			list = append(list, Reward{w.outPoint, w.value, w.height, w.block, w.revision, w.table, reports})
 		}
@@ -80,7 +80,7 @@ type Balance struct {
 	// Provisional is the account's part of rewards whose tables operators can still correct.
 	Provisional bitcoin.Sat
 
-	// Credited belongs to the account for good, and waits for a payday.
+	// Credited belongs to the account permanently, and waits for a payday.
 	Credited bitcoin.Sat
 
 	// InFlight is being paid: a payday has been decided, and its page is in no block yet.

@@ -189,7 +189,8 @@ func (r *Reactor) fileWaits(local module.Local, l *waitList) {
 		switch d := r.dossiers[u.outPoint]; {
 		case d == nil:
 		case d.err != nil || d.publication.err != nil:
-			l.addf(WaitPublishing, self, "the files of %v are written: %v", u.outPoint, cmp.Or(d.err, d.publication.err))
+			err := cmp.Or(d.err, d.publication.err)
+			l.addf(WaitPublishing, self, "the files of %v are written: %v", u.outPoint, err)
 		case !d.isComputed() || !r.signer.has(d.tasks):
 			l.addf(WaitWills, nil, "%d members sign the will of %v", threshold, u.outPoint)
 		}

@@ -1,0 +1,75 @@
+package hub
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Credits returns the findings of a table in their order.
+func Credits(reward wire.OutPoint, revision int, table pool.Table) (findings [][]byte) {
+	var chunks [][]byte
+	id := cut(table, func(_ module.Hash, _ chunk, encoded []byte) { chunks = append(chunks, encoded) })
+	for _, encoded := range slices.Backward(chunks) {
+		findings = append(findings, encode(&credit{reward, revision, id, encoded}))
+	}
+	return findings
+}
+
+// Splice returns a credit with the chunk of another credit.
+func Splice(head, body []byte) []byte {
+	f := decode(head).(*credit)
+	f.chunk = decode(body).(*credit).chunk
+	return encode(f)
+}
+
+func RenewalFinding(utxo wire.OutPoint) []byte { return encode(&renewal{utxo}) }
+
+func CertificateStatement(generation int) []byte {
+	return encode(&certificate{generation, [64]byte{1}})
+}
+
+func ReportStatement(reward wire.OutPoint, table module.Hash) []byte {
+	return encode(&reportStatement{reward: reward, table: table})
+}
+
+// Items returns the number of items in all of the state's maps.
+func (m *Module) Items() int {
+	return m.records.Len() + m.rewards.Len() + m.paydays.Len() + m.tables.Len()
+}
+
+// Encodings returns the encoding of each item in the state's maps.
+func (m *Module) Encodings() (all [][]byte) {
+	for _, r := range m.records.All() {
+		all = append(all, codec.Write(r.form))
+	}
+	for _, w := range m.rewards.All() {
+		all = append(all, codec.Write(w.form))
+	}
+	for _, p := range m.paydays.All() {
+		all = append(all, codec.Write(p.form))
+	}
+	for _, c := range m.tables.All() {
+		all = append(all, c.encode())
+	}
+	return all
+}
+
+// IsCanonical reports whether each decoder that accepts some bytes encodes its result to the same bytes.
+func IsCanonical(data []byte) bool {
+	for _, value := range []message{new(record), new(reward), new(payday), new(Assignment), new(note)} {
+		if codec.Read(data, value.form) && !bytes.Equal(encode(value), data) {
+			return false
+		}
+	}
+	if c, err := decodeChunk(data); err == nil && !bytes.Equal(c.encode(), data) {
+		return false
+	}
+	m := decode(data)
+	return m == nil || bytes.Equal(encode(m), data)
+}

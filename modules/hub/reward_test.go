@@ -1,0 +1,382 @@
+package hub_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/moduletest"
+)
+
+// TestDonationCannotDisplaceCreditedMiners checks rule P1: a payment that is no coinbase stays undecided, whatever one
+// member says about it, and takes no part in a payday.
+func TestDonationCannotDisplaceCreditedMiners(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.reward(btc, weights{"alice": 99_999, "tiny": 1})
+	gift := w.market.Pay(w.script(), 1_000_000)
+	w.mine(1)
+	_, block := w.market.Tip()
+	w.tell(block, weights{"mallory": 1}.shares())
+	w.correct(gift, weights{"mallory": 1_000_000}.table(), 3)
+
+	w.skip(98)
+	w.mine(2)
+	w.wantState(gift, pool.Undecided)
+	w.wantUnpaid("mallory")
+	w.wantPaid("alice", 99_999_000, 1)
+	w.wantBalance("tiny", hub.Balance{Credited: 1000, Undecided: 1_000_000})
+	w.wantExactAccounts()
+
+	w.credited[gift] = weights{"bob": 1_000_000}.table()
+	w.correct(gift, w.credited[gift], 0, 1, 2)
+	w.skip(20)
+	w.mine(2)
+	w.wantPaid("bob", 1_000_000, 1)
+	w.wantExactAccounts()
+}
+
+// TestCoinbaseWithManyOutputsCausesFewQuestions checks rule P1.
+func TestCoinbaseWithManyOutputsCausesFewQuestions(t *testing.T) {
+	w := newWorld(t, setup{})
+	dust := slices.Repeat([]*wire.TxOut{market.Output(w.script(), 330)}, 50)
+	coinbase := w.market.MineReward(append(dust, market.Output(w.script(), btc))...)
+	_, block := w.market.Tip()
+	w.tell(block, weights{"alice": 1}.shares())
+	w.sync()
+	w.wantState(wire.OutPoint{Hash: coinbase.TxHash(), Index: 50}, pool.Provisional)
+	if got := w.sites[0].questions; got != 4 {
+		t.Fatalf("the pool node was asked %d times, want 4", got)
+	}
+}
+
+// TestWorkersAreAddedUpAndNamesKeepTheirCredit checks rule P2.
+func TestWorkersAreAddedUpAndNamesKeepTheirCredit(t *testing.T) {
+	params := testParams
+	params.Cut = pool.Cut{BasisPoints: 100, Script: market.Script("federation")}
+	w := newWorld(t, setup{params: params})
+	w.reward(btc, weights{"alice.rig1": 3, "alice.rig2": 3, "bob": 1, "Typo.rig": 3})
+	for name, want := range (weights{"alice": 59_400_000, "bob": 9_900_000, "Typo": 29_700_000, "federation": 1e6}) {
+		w.wantBalance(name, hub.Balance{Provisional: bitcoin.Sat(want)})
+	}
+	if got := moduletest.Only[hub.TableDecided](w.Events); len(got) != 1 || got[0].WithoutAddress != 29_700_000 {
+		t.Fatalf("events = %+v, want one that shows 29,700,000 sat without an address", got)
+	}
+}
+
+// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule P3: weights that contradict the coinbase get no vote, and the
+// status names the output.
+func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(49_000_000,
+		market.Output(market.Script("whale"), 49_000_000), market.Output(market.Script("operator"), 2_000_000))
+	shares := weights{"whale": 2, "alice": 1, "bob": 1}.shares()
+	w.tell(block, shares)
+	w.sync()
+	w.wantState(op, pool.Undecided)
+	var mismatch *pool.MismatchError
+	if err := w.Members[0].App.reactor.Problem(op); !errors.As(err, &mismatch) {
+		t.Fatalf("problem = %v, want a mismatch", err)
+	}
+	if until := w.wantWait(0, hub.WaitUndecided).Until; !strings.Contains(until, market.Address("operator")) {
+		t.Fatalf("the wait says %q, want the address of the unnamed fee", until)
+	}
+
+	shares.Fees = map[string]bitcoin.Sat{market.Address("operator"): 2_000_000}
+	w.tell(block, shares)
+	w.mine(1)
+	w.wantBalance("alice", hub.Balance{Provisional: 24_500_000})
+	w.wantBalance("whale", hub.Balance{})
+}
+
+// TestForgedCoinbaseGetsNoVote checks rule P3: the coinbase must have the txid that the state knows.
+func TestForgedCoinbaseGetsNoVote(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(btc)
+	w.read()
+	w.sites[0].node.Tamper = func(b *wire.MsgBlock) { b.Transactions[0].TxOut[0].Value++ }
+	w.tell(block, weights{"alice": 1}.shares(), 0, 1, 2)
+	w.sync()
+	w.wantState(op, pool.Undecided)
+	if err := w.Members[0].App.reactor.Problem(op); err == nil || !strings.Contains(err.Error(), "another coinbase") {
+		t.Fatalf("problem of the member whose node lies = %v, want another coinbase", err)
+	}
+}
+
+// longNames returns a table of one bitcoin that needs three chunks. All its rows carry the mark.
+func longNames(mark string) pool.Table {
+	accounts := make([]pool.Account, 6250)
+	for i := range accounts {
+		name := fmt.Sprintf("%06d%s%s", i, mark, strings.Repeat("x", 121))
+		accounts[i] = pool.Account{ID: pool.ParseAccount(bitcoin.Regtest, name), Amount: 16_000}
+	}
+	return pool.NewTable(accounts)
+}
+
+// TestChunksOfDifferentTablesCannotBeMixed checks rule P4: not even a threshold of votes can join the chunks of two
+// tables, repeat a chunk or leave one out.
+func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, _ := w.mineReward(btc)
+	w.read()
+	want := longNames("b")
+	a, b := hub.Credits(op, 0, longNames("a")), hub.Credits(op, 0, want)
+	if len(a) != 3 {
+		t.Fatalf("the table has %d chunks, want 3", len(a))
+	}
+	for i, step := range []struct {
+		finding []byte
+		want    error
+	}{
+		{a[1], hub.ErrStale}, {a[0], nil}, {a[0], hub.ErrStale}, {a[2], hub.ErrStale},
+		{b[1], hub.ErrStale}, {hub.Splice(a[1], b[1]), hub.ErrStale}, {a[1], nil},
+		{b[0], nil}, {a[2], hub.ErrStale}, {hub.Splice(b[1], a[1]), hub.ErrStale}, {b[1], nil},
+	} {
+		if err := w.Find(hub.Name, step.finding); !errors.Is(err, step.want) {
+			t.Fatalf("step %d: error = %v, want %v", i, err, step.want)
+		}
+		w.wantState(op, pool.Undecided)
+	}
+	if err := w.Find(hub.Name, b[2]); err != nil || !slices.Equal(w.hub().Table(op), want) {
+		t.Fatalf("the last chunk gave the error %v, or another table than the second", err)
+	}
+	if err := w.Find(hub.Name, a[0]); !errors.Is(err, hub.ErrStale) {
+		t.Fatalf("a chunk for the old revision gave %v, want ErrStale", err)
+	}
+}
+
+// TestTableMustAddUpToItsReward checks rule P4.
+func TestTableMustAddUpToItsReward(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, _ := w.mineReward(btc)
+	w.read()
+	for _, amount := range []uint64{1e8 - 1, 1e8 + 1} {
+		table := weights{"alice": amount}.table()
+		if err := w.Find(hub.Name, hub.Credits(op, 0, table)[0]); !errors.Is(err, pool.ErrTable) {
+			t.Errorf("a finding for %d sat gave %v, want ErrTable", amount, err)
+		}
+		if err := w.Members[0].App.reactor.Correct(op, table); !errors.Is(err, pool.ErrTable) {
+			t.Errorf("a correction to %d sat gave %v, want ErrTable", amount, err)
+		}
+	}
+}
+
+// TestLargeTableArrivesDespiteALiarAndARestart checks rules P4 and P5: members go on with the chunk that is missing.
+func TestLargeTableArrivesDespiteALiarAndARestart(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(btc)
+	w.read()
+	want, shares := longNames("a"), pool.Shares{Weights: make(map[string]uint64)}
+	for i, a := range want {
+		name, _ := a.ID.Name()
+		shares.Weights[name], want[i].Credited = 1, w.market.Height()
+	}
+	if err := w.Find(hub.Name, hub.Credits(op, 0, want)[0]); err != nil {
+		t.Fatal(err)
+	}
+	w.tell(block, shares, 0, 1, 2)
+	w.tell(block, weights{"mallory": 1}.shares(), 3)
+	w.Members[1].Restart()
+	w.sync()
+	if got := w.hub().Table(op); !slices.Equal(got, want) {
+		t.Fatalf("the table has %d rows, want the %d of the honest members", len(got), len(want))
+	}
+}
+
+// TestOnlyEqualTablesDecide checks rule P5: there is no median and no time-out, the status shows who wants what, and a
+// pool node is asked again with each block.
+func TestOnlyEqualTablesDecide(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(btc)
+	right := weights{"alice": 1, "bob": 1}.shares()
+	w.tell(block, right, 0, 1)
+	w.tell(block, weights{"alice": 1000, "bob": 1001}.shares(), 2)
+	w.skip(120)
+	w.Run(moduletest.Hour)
+	w.wantState(op, pool.Undecided)
+	wait := w.wantWait(0, hub.WaitUndecided)
+	if want := []module.MemberID{w.Members[2].ID, w.Members[3].ID}; !slices.Equal(wait.Members, want) ||
+		!strings.Contains(wait.Until, "2 of 4: wants table") ||
+		!strings.Contains(wait.Until, "1 of 4: got no weights") {
+		t.Fatalf("wait = %+v, want the members 2 and 3, and each answer", wait)
+	}
+	questions := w.sites[3].questions
+	if w.Run(moduletest.Hour); w.sites[3].questions != questions {
+		t.Fatalf("a pool node was asked again an hour after the last block")
+	}
+
+	w.tell(block, right, 2)
+	w.mine(1)
+	if got := w.hub().Table(op).Find(account("alice")).Amount; got != btc/2 {
+		t.Fatalf("alice owns %d sat after the third pool node has caught up, want half", got)
+	}
+}
+
+// TestLatePoolNodeIsAskedAgainBeforeTheNextBlock checks rule P5.
+func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(btc)
+	w.read()
+	w.tell(block, weights{"alice": 1}.shares())
+	w.Run(2 * moduletest.Second)
+	w.wantState(op, pool.Provisional)
+}
+
+// TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount checks rule P5.
+func TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount(t *testing.T) {
+	w := newWorld(t, setup{maxAccounts: 9})
+	op, block := w.mineReward(btc)
+	w.tell(block, equalMiners(10).shares())
+	w.sync()
+	w.wantState(op, pool.Undecided)
+	if until := w.wantWait(0, hub.WaitUndecided).Until; !strings.Contains(until, "10 accounts") {
+		t.Fatalf("the wait says %q, want the size of the table", until)
+	}
+}
+
+// TestReportsOfDepartedMembersGo checks rule P5.
+func TestReportsOfDepartedMembersGo(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, _ := w.mineReward(btc)
+	w.read()
+	w.Members[3].Stop()
+	w.Remove(w.Members[3])
+	if reports := w.hub().Rewards()[0].Reports; len(reports) != 3 {
+		t.Fatalf("reports about %v = %v, want those of the three members", op, reports)
+	}
+}
+
+// TestTableCanBeCorrectedUntilItsPayday checks rule P6: a threshold of operators replace and remove a table, and nobody
+// can once a payday is decided.
+func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
+	w := newWorld(t, setup{})
+	op := w.reward(btc, weights{"mallory": 1})
+	right := weights{"alice": 6e7, "bob": 4e7}.table()
+	w.correct(op, right, 0, 1)
+	w.wantBalance("mallory", hub.Balance{Provisional: btc})
+	w.wantWait(0, hub.WaitCorrection)
+
+	w.Members[1].App.reactor.WithdrawCorrection(op)
+	w.correct(op, right, 2)
+	w.wantBalance("mallory", hub.Balance{Provisional: btc})
+
+	w.correct(op, nil, 0, 1, 2)
+	w.mine(1) // The pool nodes still say that mallory owns all.
+	w.wantBalance("mallory", hub.Balance{Undecided: btc})
+
+	w.credited[op] = right
+	w.correct(op, right, 1, 2, 3)
+	w.wantBalance("alice", hub.Balance{Provisional: 6e7})
+	w.skip(98)
+	w.mine(3)
+	w.wantPaid("alice", 6e7, 1)
+	w.wantUnpaid("mallory")
+	w.wantExactAccounts()
+}
+
+// TestCreditedMoneyNeverChangesItsOwner checks rule P6: the decision of the payday is final, although no transaction is
+// in a block yet.
+func TestCreditedMoneyNeverChangesItsOwner(t *testing.T) {
+	w := newWorld(t, setup{})
+	op := w.reward(btc, weights{"alice": 1})
+	w.skip(99)
+	w.wantState(op, pool.Carry)
+	theft := weights{"mallory": 1e8}.table()
+	if err := w.Members[0].App.reactor.Correct(op, theft); !errors.Is(err, hub.ErrFinal) {
+		t.Errorf("Correct = %v, want ErrFinal", err)
+	}
+	if err := w.Find(hub.Name, hub.Credits(op, 1, theft)[0]); !errors.Is(err, hub.ErrFinal) {
+		t.Errorf("a finding with a threshold of votes gave %v, want ErrFinal", err)
+	}
+}
+
+// TestCorrectionSurvivesAReorganisedRenewal checks rules P6 and P17: a correction holds for the reward's money, in
+// whichever output that lies.
+func TestCorrectionSurvivesAReorganisedRenewal(t *testing.T) {
+	w := newWorld(t, setup{})
+	op := w.reward(btc, weights{"mallory": 1})
+	w.pause(0, 1)
+	w.correct(op, weights{"eve": 1e8}.table(), 0, 1, 2)
+	w.skip(99)
+	w.mine(1)
+	renewed := w.hub().UTXOs()[0]
+	if renewed.OutPoint == op || renewed.Reward != op || renewed.State != pool.Provisional {
+		t.Fatalf("UTXO = %+v, want a provisional renewal of %v", renewed, op)
+	}
+
+	w.credited[op] = weights{"alice": 1e8}.table()
+	w.correct(op, w.credited[op], 0, 1, 2)
+	w.wantBalance("alice", hub.Balance{Provisional: renewed.Value})
+	w.reorg(1)
+	w.wantBalance("alice", hub.Balance{Provisional: btc})
+
+	w.mine(2)
+	w.unpause()
+	w.mine(4)
+	w.wantPaid("alice", btc, 1)
+	w.wantExactAccounts()
+}
+
+// TestAssignedNameIsPaidFromTheNextPayday checks rule P7: a name delays nobody, and only operators give it an address.
+func TestAssignedNameIsPaidFromTheNextPayday(t *testing.T) {
+	w := newWorld(t, setup{})
+	op := w.reward(btc, weights{"alice": 3, "Typo": 1})
+	w.skip(99)
+	w.mine(2)
+	w.wantPaid("alice", 75e6, 1)
+	w.wantBalance("Typo", hub.Balance{Credited: 25e6})
+
+	request := w.Members[0].Open(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, "Typo.rig", market.Script("bob"))))
+	if !request.IsOpen() {
+		t.Fatalf("the request ended as %q with %v, want it to wait for the operators", request.Outcome, request.Err)
+	}
+	w.Approve(request)
+	w.skip(20)
+	w.wantBalance("Typo", hub.Balance{InFlight: 25e6})
+	w.MustDecide(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, "Typo", market.Script("mallory"))))
+	w.Members[0].Restart()
+	w.mine(2)
+	w.wantPaid("bob", 25e6, 1)
+	w.credited[op] = weights{"alice": 75e6, "bob": 25e6}.table()
+	w.wantExactAccounts()
+
+	if _, err := hub.AssignRequest(bitcoin.Regtest, market.Address("alice"), market.Script("mallory")); err == nil {
+		t.Fatal("an address was assigned to another address")
+	}
+}
+
+// TestOrphanedRewardIsOwedToNobody checks rule P17: a reward leaves balances and statement with its block, and the
+// state forgets it when it cannot return.
+func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.reward(btc, weights{"alice": 1})
+	w.reorg(1)
+	w.wantBalance("alice", hub.Balance{})
+	if report := w.check(0, "alice"); len(report.UTXOs) != 0 {
+		t.Fatalf("the statement lists %+v, want nothing", report.UTXOs)
+	}
+	w.skip(101)
+	if n := w.hub().Items(); n != 0 || count[hub.PaydayDrafted](w) != 0 {
+		t.Fatalf("the state has %d items, and %d paydays were drafted; want none", n, count[hub.PaydayDrafted](w))
+	}
+}
+
+// TestTableReturnsWithItsPayment checks rule P17.
+func TestTableReturnsWithItsPayment(t *testing.T) {
+	w := newWorld(t, setup{})
+	gift := w.market.Pay(w.script(), 1_000_000)
+	w.mine(1)
+	w.correct(gift, weights{"alice": 1_000_000}.table(), 0, 1, 2)
+	w.reorg(1)
+	w.wantBalance("alice", hub.Balance{})
+	w.mine(1)
+	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
+}
