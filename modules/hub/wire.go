@@ -149,6 +149,25 @@ func AssignRequest(network bitcoin.Network, name string, script []byte) ([]byte,
 	return encode(request), nil
 }
 
+// A Request is the content of a request to this module. Exactly one field is set.
+type Request struct {
+	Assign *Assignment
+
+	// Payday has neither its Request nor its Inputs, which only the state holds.
+	Payday *Payday
+}
+
+// ParseRequest decodes a request, or returns [ErrMalformed]. It does not check the request against the state.
+func ParseRequest(body []byte) (Request, error) {
+	switch m := decode(body).(type) {
+	case *assignRequest:
+		return Request{Assign: &m.Assignment}, nil
+	case *paydayDraft:
+		return Request{Payday: &Payday{Height: m.height, Payees: m.count, Amount: m.amount}}, nil
+	}
+	return Request{}, ErrMalformed
+}
+
 // A paydayDraft is the body of a payday's request. It is a summary; the state holds the rows.
 type paydayDraft struct {
 	height bitcoin.Height
