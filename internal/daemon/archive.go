@@ -23,6 +23,9 @@ type Opening struct {
 	Body      []byte
 
 	// Deadline and Approve are those of replica.OpenOptions. A repeated call cannot change them.
+	//
+	// For a spend, Approve casts no vote, so that this member's limits and validator apply. Each call then gives the
+	// approval of [Daemon.ApproveSpend], and does not wait for the vote.
 	Deadline int64
 	Approve  bool
 }
@@ -33,9 +36,14 @@ func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 	var proposal archive.Proposal
 	var receipt archive.Receipt
 	var stepErr error
+	backsSpend := o.Approve && d.core.Bitcoin != nil && isSpend(o.Module, o.Body)
 	err := d.await(ctx, func(t turn) (bool, error) {
-		if receipt, stepErr = d.advanceOpening(t, o, receipt.Ticket); stepErr == nil && receipt.Proposal != 0 {
+		receipt, stepErr = d.advanceOpening(t, o, backsSpend, receipt.Ticket)
+		if stepErr == nil && receipt.Proposal != 0 {
 			proposal, stepErr = d.proposal(receipt.Proposal)
+		}
+		if backsSpend && d.archive.IsOpen(proposal.ID) {
+			_ = t.approveSpend(proposal.ID) // it fails only if the replica has stopped, which stops the daemon too
 		}
 		return receipt.Proposal != 0, stepErr
 	})
@@ -46,7 +54,7 @@ func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 }
 
 // advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
-func (d *Daemon) advanceOpening(t turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
+func (d *Daemon) advanceOpening(t turn, o Opening, backsSpend bool, awaited replica.Ticket) (archive.Receipt, error) {
 	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
 		return archive.Receipt{}, c.Err
 	}
@@ -64,7 +72,12 @@ func (d *Daemon) advanceOpening(t turn, o Opening, awaited replica.Ticket) (arch
 		}
 		return receipt, nil
 	}
-	options := replica.OpenOptions{Deadline: o.Deadline, Approve: o.Approve, Key: receipt.Key()}
+	if backsSpend {
+		if err := t.checkLimits(o.Body); err != nil {
+			return receipt, err
+		}
+	}
+	options := replica.OpenOptions{Deadline: o.Deadline, Approve: o.Approve && !backsSpend, Key: receipt.Key()}
 	ticket, err := t.Replica.Open(t.now, o.Module, o.Body, options)
 	if err != nil {
 		return receipt, err

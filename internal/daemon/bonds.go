@@ -87,15 +87,29 @@ func (d *Daemon) AdmitWithDeposit(ctx context.Context, card *membership.Card, re
 	})
 }
 
+// VerifyDeposit returns the deposit that an admission can name, under the conditions of [Daemon.AdmitWithDeposit].
+func (d *Daemon) VerifyDeposit(ctx context.Context, card *membership.Card, at wire.OutPoint) (bond.Deposit, error) {
+	if !d.hasBonds() {
+		return bond.Deposit{}, ErrNoBonds
+	}
+	utxo, err := beside(ctx, d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
+	if err != nil {
+		return bond.Deposit{}, err
+	}
+	return queryBonds(ctx, d, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
+		return m.MatchDeposit(card, at, utxo)
+	})
+}
+
 func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
 	status, err := node.Status()
 	if err != nil {
-		return chain.UTXO{}, fmt.Errorf("ask the Bitcoin node: %w", err)
+		return chain.UTXO{}, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
 	}
 	utxo, isUnspent, err := node.Unspent(at)
 	switch depth := int(status.Height) - int(utxo.Height) + 1; {
 	case err != nil:
-		return utxo, fmt.Errorf("look up the deposit: %w", err)
+		return utxo, fmt.Errorf("look up the deposit: %w: %w", ErrBitcoinNode, err)
 	case !isUnspent:
 		return utxo, fmt.Errorf("%w: %v is spent, or in no block", bonds.ErrDeposit, at)
 	case depth < bond.Confirmations:
@@ -103,6 +117,9 @@ func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
 	}
 	return utxo, nil
 }
+
+// ErrBitcoinNode means that this member's Bitcoin node has not given what a call needs.
+var ErrBitcoinNode = errors.New("the Bitcoin node has failed")
 
 // beside runs a function that asks this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
 func beside[T any](ctx context.Context, d *Daemon, f func(chain.Node) (T, error)) (T, error) {
@@ -155,14 +172,27 @@ var ErrUnknownTransition = errors.New("unknown transition")
 // BondProof returns the proof of the transition with a number, which outsiders check with bond.Federation.Verify. It
 // reads blocks from this member's Bitcoin node.
 func (d *Daemon) BondProof(ctx context.Context, number uint32) (*bond.Proof, error) {
+	_, proof, err := d.ProvenTransition(ctx, number)
+	return proof, err
+}
+
+// ProvenTransition is [Daemon.BondProof], and also returns the transition.
+func (d *Daemon) ProvenTransition(ctx context.Context, number uint32) (bonds.Transition, *bond.Proof, error) {
 	page, err := d.Transitions(ctx, number, 1)
 	if err != nil {
-		return nil, err
+		return bonds.Transition{}, nil, err
 	}
 	if len(page.Items) == 0 {
-		return nil, fmt.Errorf("%w: %d", ErrUnknownTransition, number)
+		return bonds.Transition{}, nil, fmt.Errorf("%w: %d", ErrUnknownTransition, number)
 	}
-	return beside(ctx, d, func(node chain.Node) (*bond.Proof, error) { return page.Items[0].Prove(node) })
+	proof, err := beside(ctx, d, func(node chain.Node) (*bond.Proof, error) {
+		proof, err := page.Items[0].Prove(node)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
+		}
+		return proof, nil
+	})
+	return page.Items[0], proof, err
 }
 
 // Claims returns the outputs that the owner of a bond key can spend alone, or may come to; see [bonds.Module.Claims].

@@ -8,8 +8,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // ErrUnknownPayout means that the members have accepted no payout with a reference.
@@ -19,6 +19,12 @@ var ErrUnknownPayout = treasury.ErrUnknown
 type Payout struct {
 	treasury.Payout
 	Waits []Wait
+
+	// List is the payout's list until its state is final. It is nil for a PSBT. The caller must not modify it.
+	List *bitcoin.PayoutList
+
+	// Broadcasts holds the answer of this member's node for each of the Parts.
+	Broadcasts []wallet.Broadcast
 }
 
 // Pay approves a payout list, and returns its status once the members have accepted it. It first waits until this
@@ -34,7 +40,7 @@ func (d *Daemon) Pay(
 	if err != nil {
 		return Payout{}, err
 	}
-	return d.pay(ctx, request)
+	return d.PayRequest(ctx, request)
 }
 
 // PayPSBT is [Daemon.Pay] for a transaction that was composed elsewhere. An empty reference stands for its txid.
@@ -45,10 +51,11 @@ func (d *Daemon) PayPSBT(
 	if err != nil {
 		return Payout{}, err
 	}
-	return d.pay(ctx, request)
+	return d.PayRequest(ctx, request)
 }
 
-func (d *Daemon) pay(ctx context.Context, request []byte) (Payout, error) {
+// PayRequest is [Daemon.Pay] for the result of [treasury.PayoutRequest] or [treasury.PSBTRequest].
+func (d *Daemon) PayRequest(ctx context.Context, request []byte) (Payout, error) {
 	decoded, err := treasury.ParseRequest(request)
 	if err != nil {
 		return Payout{}, err
@@ -109,11 +116,22 @@ func (d *Daemon) Payouts(ctx context.Context, from uint64, limit int) (Page[Payo
 }
 
 func (d *Daemon) payout(t turn, p treasury.Payout) Payout {
-	var waits []module.Wait
-	if !p.State.IsFinal() { // the reference of an expired payout may name a later payout
-		waits = t.Bitcoin.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference)
+	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}
+	if p.State.IsFinal() { // the reference of an expired payout may name a later payout
+		return payout
 	}
-	return Payout{Payout: p, Waits: protocols.Map(waits, d.nameWait)}
+	b := t.Bitcoin
+	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), d.nameWait)
+	if list, ok := b.Treasury.List(p.Reference); ok && !p.IsPSBT {
+		payout.List = &list
+	}
+	for i, part := range p.Parts {
+		if part.State == treasury.Paying {
+			status, _ := b.WalletReactor.Status(t.local(wallet.Name), part.Payment)
+			payout.Broadcasts[i] = status.Broadcast
+		}
+	}
+	return payout
 }
 
 // Drop approves cancelling a payout as far as that is still possible, and waits for the decision. Rows that a

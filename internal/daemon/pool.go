@@ -21,6 +21,9 @@ var (
 	// ErrNoPool means that the charter does not list the module hub.
 	ErrNoPool = errors.New("the federation runs no pool")
 
+	// ErrUnknownUTXO means that the pool has no such UTXO.
+	ErrUnknownUTXO = errors.New("unknown UTXO of the pool")
+
 	// ErrOtherTable means that the members have decided another table for a reward.
 	ErrOtherTable = errors.New("the members have decided another table")
 )
@@ -109,6 +112,17 @@ func (d *Daemon) PoolTable(ctx context.Context, utxo wire.OutPoint) (pool.Table,
 	return queryPool(ctx, d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Table(utxo), nil })
 }
 
+// TableOf is [Daemon.PoolTable] for the first UTXO that matches, and fails with ErrUnknownUTXO if there is none.
+func (d *Daemon) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
+	return queryPool(ctx, d, func(_ turn, m *hub.Module) (pool.Table, error) {
+		utxos := m.UTXOs()
+		if i := slices.IndexFunc(utxos, matches); i >= 0 {
+			return m.Table(utxos[i].OutPoint), nil
+		}
+		return nil, ErrUnknownUTXO
+	})
+}
+
 // PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
 func (d *Daemon) PaydayPayees(ctx context.Context, request module.RequestID) (pool.Table, error) {
 	return queryPool(ctx, d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(request), nil })
@@ -173,12 +187,17 @@ func (d *Daemon) Correct(ctx context.Context, reward wire.OutPoint, table pool.T
 // WithdrawCorrection takes back this member's vote for a table that was given to [Daemon.Correct]. The table can still
 // be decided until the log holds this member's next command.
 func (d *Daemon) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
+	var isWithdrawn bool
 	_, err := queryPool(ctx, d, func(t turn, _ *hub.Module) (struct{}, error) {
 		return struct{}{}, t.callReactor(hub.Name, func() error {
 			t.Bitcoin.HubReactor.WithdrawCorrection(reward)
+			isWithdrawn = true
 			return nil
 		})
 	})
+	if isWithdrawn {
+		return nil // that needs no write, so it does not matter that ctx has ended since
+	}
 	return err
 }
 

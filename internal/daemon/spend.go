@@ -10,10 +10,65 @@ import (
 
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
+
+// A Review is this member's view of an open request.
+type Review struct {
+	IsOpen bool
+
+	// IsSpend is true for a request that is subject to this member's limits and validator. A spend of one of the
+	// application's modules is only recognised while it waits for them.
+	IsSpend bool
+
+	// Effect is what a PSBT or a sweep would take out of the treasury's present coins, or nil.
+	Effect *approval.Spend
+
+	// Wait tells why this member has not voted on a spend, or is zero.
+	Wait module.Wait
+}
+
+// Review returns this member's view of a request. It is zero if the request is not open.
+func (d *Daemon) Review(ctx context.Context, id module.RequestID) (Review, error) {
+	return query(ctx, d, func(t turn) (r Review, _ error) {
+		p, ok := d.archive.Get(id)
+		r.IsOpen = ok && p.Outcome == archive.Open
+		if !r.IsOpen || t.Bitcoin == nil {
+			return r, nil
+		}
+		r.Wait, r.IsSpend = t.Bitcoin.Approval.Wait(id)
+		r.IsSpend = r.IsSpend || isSpend(p.Module, p.Body)
+		if p.Module == treasury.Name {
+			if spend, ok := t.Bitcoin.Treasury.Spend(p.Body); ok && spend.Kind != treasury.KindPayout {
+				r.Effect = &spend
+			}
+		}
+		return r, nil
+	})
+}
+
+// isSpend reports whether a request is a payout list, a PSBT, a sweep or a payday.
+func isSpend(moduleName string, body []byte) bool {
+	switch moduleName {
+	case treasury.Name:
+		r, err := treasury.ParseRequest(body)
+		spends := []treasury.Action{treasury.PayList, treasury.PayPSBT, treasury.Sweep}
+		return err == nil && slices.Contains(spends, r.Action)
+	case hub.Name:
+		r, err := hub.ParseRequest(body)
+		return err == nil && r.Payday != nil
+	}
+	return false
+}
+
+// checkLimits returns the limit of this member that a request to the treasury exceeds on its own, or nil.
+func (t turn) checkLimits(request []byte) error {
+	spend, _ := t.Bitcoin.Treasury.Spend(request) // it fails only if the module refuses the request
+	return t.Bitcoin.Approval.Check(spend)
+}
 
 // ApproveSpend is the operator's approval of an open request that spends coins, and returns once the log holds this
 // member's vote. Unlike [Daemon.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
@@ -119,8 +174,7 @@ func (s *spending) step(t turn) (done bool, err error) {
 	case errors.Is(checkErr, treasury.ErrDuplicate):
 		return true, nil
 	case !s.hasActed:
-		spend, _ := t.Bitcoin.Treasury.Spend(s.request) // it fails only if Check has failed
-		if err := cmp.Or(checkErr, t.Bitcoin.Approval.Check(spend)); err != nil {
+		if err := cmp.Or(checkErr, t.checkLimits(s.request)); err != nil {
 			return true, err
 		}
 	case s.opening != nil:

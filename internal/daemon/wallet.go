@@ -125,6 +125,14 @@ func (d *Daemon) Ledger(ctx context.Context, q archive.LedgerQuery) (Page[Ledger
 	})
 }
 
+// AwaitLedger returns when this member's ledger has a row after the row with a number.
+func (d *Daemon) AwaitLedger(ctx context.Context, after uint64) error {
+	return d.await(ctx, func(t turn) (bool, error) {
+		rows, _ := d.archive.Ledger(archive.LedgerQuery{After: after, Limit: 1})
+		return len(rows) > 0, t.checkMoney()
+	})
+}
+
 // label returns the label of a reserved address. Addresses are numbered from 0 and never change, so the index only
 // needs those that are new.
 func (d *Daemon) label(address string) string {
@@ -186,6 +194,12 @@ type ChainStatus struct {
 
 	Pauses        []wallet.Pause
 	UnknownSpends []wallet.UnknownSpend
+
+	Quota treasury.Quota
+
+	// Keys holds the live treasury keys, oldest first. CurrentKey is zero until the founding is complete.
+	Keys       []bitcoin.Key
+	CurrentKey [33]byte
 }
 
 // ChainStatus returns the present status of the chain and the wallet.
@@ -195,7 +209,14 @@ func (d *Daemon) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		s := ChainStatus{
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
 			Held:   b.WalletReactor.MaySpend(t.local(wallet.Name)),
-			Pauses: b.Wallet.Pauses(), UnknownSpends: b.Wallet.UnknownSpends(),
+			Pauses: b.Wallet.Pauses(), UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
+		}
+		for _, public := range b.Chain.TreasuryKeys() {
+			key, _ := b.Chain.Key(public)
+			s.Keys = append(s.Keys, key)
+		}
+		if key, ok := b.Chain.CurrentKey(); ok {
+			s.CurrentKey = key.PublicKey()
 		}
 		s.Height, s.Hash = b.Chain.Tip()
 		s.FeeRate, _ = b.Chain.FeeRate()
