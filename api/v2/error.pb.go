@@ -57,6 +57,19 @@ const (
 	ErrorInfo_REASON_CANCELED ErrorInfo_Reason = 14
 	// INTERNAL. The member has a local problem, such as a file that it cannot read.
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
+	// FAILED_PRECONDITION. The federation was founded without bitcoin, bonds or a pool.
+	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
+	// ALREADY_EXISTS. The payout ID is taken. CreatePayout reports this only for another order or a cancelled payout.
+	ErrorInfo_REASON_PAYOUT_ID_USED ErrorInfo_Reason = 17
+	// FAILED_PRECONDITION. The limits or the validator of this member refuse the spend.
+	ErrorInfo_REASON_POLICY ErrorInfo_Reason = 18
+	// FAILED_PRECONDITION. The members have refused the proposal or chosen another table, or the proposal was
+	// withdrawn.
+	ErrorInfo_REASON_NOT_APPROVED ErrorInfo_Reason = 19
+	// FAILED_PRECONDITION. The output is not the node's deposit, or is spent, too small, too new or too old.
+	ErrorInfo_REASON_BAD_DEPOSIT ErrorInfo_Reason = 20
+	// UNAVAILABLE. This member's Bitcoin node has not given what the call needs.
+	ErrorInfo_REASON_BITCOIN_NODE ErrorInfo_Reason = 21
 )
 
 // Enum value maps for ErrorInfo_Reason.
@@ -78,6 +91,12 @@ var (
 		13: "REASON_TIMEOUT",
 		14: "REASON_CANCELED",
 		15: "REASON_INTERNAL",
+		16: "REASON_NOT_IN_CHARTER",
+		17: "REASON_PAYOUT_ID_USED",
+		18: "REASON_POLICY",
+		19: "REASON_NOT_APPROVED",
+		20: "REASON_BAD_DEPOSIT",
+		21: "REASON_BITCOIN_NODE",
 	}
 	ErrorInfo_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":       0,
@@ -96,6 +115,12 @@ var (
 		"REASON_TIMEOUT":           13,
 		"REASON_CANCELED":          14,
 		"REASON_INTERNAL":          15,
+		"REASON_NOT_IN_CHARTER":    16,
+		"REASON_PAYOUT_ID_USED":    17,
+		"REASON_POLICY":            18,
+		"REASON_NOT_APPROVED":      19,
+		"REASON_BAD_DEPOSIT":       20,
+		"REASON_BITCOIN_NODE":      21,
 	}
 )
 
@@ -203,13 +228,13 @@ var File_frostfed_v2_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v2/error.proto\x12\vfrostfed.v2\"\x8f\x04\n" +
+	"\x17frostfed/v2/error.proto\x12\vfrostfed.v2\"\xa2\x05\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v2.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\xfb\x02\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\x8e\x04\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -227,7 +252,13 @@ const file_frostfed_v2_error_proto_rawDesc = "" +
 	"\x0eREASON_STOPPED\x10\f\x12\x12\n" +
 	"\x0eREASON_TIMEOUT\x10\r\x12\x13\n" +
 	"\x0fREASON_CANCELED\x10\x0e\x12\x13\n" +
-	"\x0fREASON_INTERNAL\x10\x0fB0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
+	"\x0fREASON_INTERNAL\x10\x0f\x12\x19\n" +
+	"\x15REASON_NOT_IN_CHARTER\x10\x10\x12\x19\n" +
+	"\x15REASON_PAYOUT_ID_USED\x10\x11\x12\x11\n" +
+	"\rREASON_POLICY\x10\x12\x12\x17\n" +
+	"\x13REASON_NOT_APPROVED\x10\x13\x12\x16\n" +
+	"\x12REASON_BAD_DEPOSIT\x10\x14\x12\x17\n" +
+	"\x13REASON_BITCOIN_NODE\x10\x15B0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
 
 var (
 	file_frostfed_v2_error_proto_rawDescOnce sync.Once

@@ -66,6 +66,36 @@ const (
 	Event_TYPE_RELEASED Event_Type = 18
 	// This member has a problem that needs its operator.
 	Event_TYPE_PROBLEM Event_Type = 19
+	// The federation has read one or more blocks.
+	Event_TYPE_BLOCKS_READ Event_Type = 20
+	// A reorganisation has removed blocks.
+	Event_TYPE_CHAIN_REORGANISED Event_Type = 21
+	// The ledger has a new entry. StreamLedger sends the entries themselves.
+	Event_TYPE_LEDGER_CHANGED Event_Type = 22
+	// A member has reserved a receiving address.
+	Event_TYPE_ADDRESS_RESERVED Event_Type = 23
+	// A payout was accepted, or has changed.
+	Event_TYPE_PAYOUT_CHANGED Event_Type = 24
+	// A payment has a new transaction or a new state.
+	Event_TYPE_PAYMENT_CHANGED Event_Type = 25
+	// A member has paused, or has ended its pause.
+	Event_TYPE_PAUSE_CHANGED Event_Type = 26
+	// An unknown transaction has spent coins, so all members pause.
+	Event_TYPE_UNKNOWN_SPEND Event_Type = 27
+	// The operators have ended that pause.
+	Event_TYPE_SPENDING_RESUMED Event_Type = 28
+	// The members have looked up an output for an import.
+	Event_TYPE_IMPORT_ENDED Event_Type = 29
+	// Small payments were ignored during a flood. Operators can import them.
+	Event_TYPE_OUTPUTS_IGNORED Event_Type = 30
+	// A bond transition was built or has entered or left a block, or an owner has taken its bond.
+	Event_TYPE_BONDS_CHANGED Event_Type = 31
+	// A reward has got a table, or its table was replaced or removed.
+	Event_TYPE_REWARD_DECIDED Event_Type = 32
+	// The pool has a new address, a new assignment or a new statement.
+	Event_TYPE_POOL_CHANGED Event_Type = 33
+	// A block holds a transaction of a last will.
+	Event_TYPE_WILL_EXECUTED Event_Type = 34
 )
 
 // Enum value maps for Event_Type.
@@ -91,6 +121,21 @@ var (
 		17: "TYPE_EVIDENCE_SAVED",
 		18: "TYPE_RELEASED",
 		19: "TYPE_PROBLEM",
+		20: "TYPE_BLOCKS_READ",
+		21: "TYPE_CHAIN_REORGANISED",
+		22: "TYPE_LEDGER_CHANGED",
+		23: "TYPE_ADDRESS_RESERVED",
+		24: "TYPE_PAYOUT_CHANGED",
+		25: "TYPE_PAYMENT_CHANGED",
+		26: "TYPE_PAUSE_CHANGED",
+		27: "TYPE_UNKNOWN_SPEND",
+		28: "TYPE_SPENDING_RESUMED",
+		29: "TYPE_IMPORT_ENDED",
+		30: "TYPE_OUTPUTS_IGNORED",
+		31: "TYPE_BONDS_CHANGED",
+		32: "TYPE_REWARD_DECIDED",
+		33: "TYPE_POOL_CHANGED",
+		34: "TYPE_WILL_EXECUTED",
 	}
 	Event_Type_value = map[string]int32{
 		"TYPE_UNSPECIFIED":           0,
@@ -113,6 +158,21 @@ var (
 		"TYPE_EVIDENCE_SAVED":        17,
 		"TYPE_RELEASED":              18,
 		"TYPE_PROBLEM":               19,
+		"TYPE_BLOCKS_READ":           20,
+		"TYPE_CHAIN_REORGANISED":     21,
+		"TYPE_LEDGER_CHANGED":        22,
+		"TYPE_ADDRESS_RESERVED":      23,
+		"TYPE_PAYOUT_CHANGED":        24,
+		"TYPE_PAYMENT_CHANGED":       25,
+		"TYPE_PAUSE_CHANGED":         26,
+		"TYPE_UNKNOWN_SPEND":         27,
+		"TYPE_SPENDING_RESUMED":      28,
+		"TYPE_IMPORT_ENDED":          29,
+		"TYPE_OUTPUTS_IGNORED":       30,
+		"TYPE_BONDS_CHANGED":         31,
+		"TYPE_REWARD_DECIDED":        32,
+		"TYPE_POOL_CHANGED":          33,
+		"TYPE_WILL_EXECUTED":         34,
 	}
 )
 
@@ -148,7 +208,7 @@ type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The type of this event.
 	Type Event_Type `protobuf:"varint,1,opt,name=type,proto3,enum=frostfed.v2.Event_Type" json:"type,omitempty"`
-	// The name of the member, proposal, key, signing request or evidence that the event is about, if any.
+	// The name of the resource that the event is about, if any.
 	Resource string `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
 	// One line for people.
 	Description string `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
@@ -266,13 +326,13 @@ var File_frostfed_v2_event_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_event_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v2/event.proto\x12\vfrostfed.v2\x1a\x1fgoogle/protobuf/timestamp.proto\"\x98\x05\n" +
+	"\x17frostfed/v2/event.proto\x12\vfrostfed.v2\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8d\b\n" +
 	"\x05Event\x12+\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x17.frostfed.v2.Event.TypeR\x04type\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x129\n" +
 	"\n" +
-	"event_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\xe8\x03\n" +
+	"event_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\xdd\x06\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fTYPE_STARTED\x10\x01\x12\x0f\n" +
@@ -294,7 +354,22 @@ const file_frostfed_v2_event_proto_rawDesc = "" +
 	"\x1aTYPE_SIGNING_REQUEST_ENDED\x10\x10\x12\x17\n" +
 	"\x13TYPE_EVIDENCE_SAVED\x10\x11\x12\x11\n" +
 	"\rTYPE_RELEASED\x10\x12\x12\x10\n" +
-	"\fTYPE_PROBLEM\x10\x13\"-\n" +
+	"\fTYPE_PROBLEM\x10\x13\x12\x14\n" +
+	"\x10TYPE_BLOCKS_READ\x10\x14\x12\x1a\n" +
+	"\x16TYPE_CHAIN_REORGANISED\x10\x15\x12\x17\n" +
+	"\x13TYPE_LEDGER_CHANGED\x10\x16\x12\x19\n" +
+	"\x15TYPE_ADDRESS_RESERVED\x10\x17\x12\x17\n" +
+	"\x13TYPE_PAYOUT_CHANGED\x10\x18\x12\x18\n" +
+	"\x14TYPE_PAYMENT_CHANGED\x10\x19\x12\x16\n" +
+	"\x12TYPE_PAUSE_CHANGED\x10\x1a\x12\x16\n" +
+	"\x12TYPE_UNKNOWN_SPEND\x10\x1b\x12\x19\n" +
+	"\x15TYPE_SPENDING_RESUMED\x10\x1c\x12\x15\n" +
+	"\x11TYPE_IMPORT_ENDED\x10\x1d\x12\x18\n" +
+	"\x14TYPE_OUTPUTS_IGNORED\x10\x1e\x12\x16\n" +
+	"\x12TYPE_BONDS_CHANGED\x10\x1f\x12\x17\n" +
+	"\x13TYPE_REWARD_DECIDED\x10 \x12\x15\n" +
+	"\x11TYPE_POOL_CHANGED\x10!\x12\x16\n" +
+	"\x12TYPE_WILL_EXECUTED\x10\"\"-\n" +
 	"\x13StreamEventsRequest\x12\x16\n" +
 	"\x06filter\x18\x01 \x01(\tR\x06filterB0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
 

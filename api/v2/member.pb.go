@@ -170,6 +170,8 @@ const (
 	Member_CAUSE_VOTED_OUT Member_Cause = 5
 	// An applicant takes its place.
 	Member_CAUSE_REPLACED Member_Cause = 6
+	// It has no bond: it has not paid its deposit in time, or has taken its bond back.
+	Member_CAUSE_UNBONDED Member_Cause = 7
 )
 
 // Enum value maps for Member_Cause.
@@ -182,6 +184,7 @@ var (
 		4: "CAUSE_STALLED",
 		5: "CAUSE_VOTED_OUT",
 		6: "CAUSE_REPLACED",
+		7: "CAUSE_UNBONDED",
 	}
 	Member_Cause_value = map[string]int32{
 		"CAUSE_UNSPECIFIED": 0,
@@ -191,6 +194,7 @@ var (
 		"CAUSE_STALLED":     4,
 		"CAUSE_VOTED_OUT":   5,
 		"CAUSE_REPLACED":    6,
+		"CAUSE_UNBONDED":    7,
 	}
 )
 
@@ -738,7 +742,7 @@ var File_frostfed_v2_member_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_member_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v2/member.proto\x12\vfrostfed.v2\x1a\x1egoogle/protobuf/duration.proto\"\xdd\x05\n" +
+	"\x18frostfed/v2/member.proto\x12\vfrostfed.v2\x1a\x1egoogle/protobuf/duration.proto\"\xf1\x05\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12%\n" +
@@ -758,7 +762,7 @@ const file_frostfed_v2_member_proto_rawDesc = "" +
 	"\x13REACHABILITY_DIRECT\x10\x02\x12\x1a\n" +
 	"\x16REACHABILITY_FORWARDED\x10\x03\x12\x17\n" +
 	"\x13REACHABILITY_SILENT\x10\x04\x12\x1c\n" +
-	"\x18REACHABILITY_UNREACHABLE\x10\x05\"\x8f\x01\n" +
+	"\x18REACHABILITY_UNREACHABLE\x10\x05\"\xa3\x01\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -767,7 +771,8 @@ const file_frostfed_v2_member_proto_rawDesc = "" +
 	"\fCAUSE_SILENT\x10\x03\x12\x11\n" +
 	"\rCAUSE_STALLED\x10\x04\x12\x13\n" +
 	"\x0fCAUSE_VOTED_OUT\x10\x05\x12\x12\n" +
-	"\x0eCAUSE_REPLACED\x10\x06\"B\n" +
+	"\x0eCAUSE_REPLACED\x10\x06\x12\x12\n" +
+	"\x0eCAUSE_UNBONDED\x10\a\"B\n" +
 	"\tMemberRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\"&\n" +

@@ -159,7 +159,8 @@ type Proposal struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Whether and how the proposal has ended.
 	State Proposal_State `protobuf:"varint,2,opt,name=state,proto3,enum=frostfed.v2.Proposal_State" json:"state,omitempty"`
-	// The module that decides: "membership", "keys", "replica" for an upgrade, or a module of the application.
+	// The module that decides: "membership", "keys", "replica" for an upgrade, "chain", "wallet", "treasury", "hub", or a
+	// module of the application.
 	Module string `protobuf:"bytes,3,opt,name=module,proto3" json:"module,omitempty"`
 	// One line for people, if the module could describe the proposal when this member first saw it.
 	Description string `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
@@ -182,6 +183,10 @@ type Proposal struct {
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When this member saw the proposal end.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// For an open proposal of a PSBT or a sweep: its effect. It is unset if the coins are gone.
+	Spend *Proposal_Spend `protobuf:"bytes,14,opt,name=spend,proto3" json:"spend,omitempty"`
+	// For an open spend: why this member has not voted.
+	OwnWait *Wait `protobuf:"bytes,15,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
 	// Required: what is proposed.
 	//
 	// Types that are valid to be assigned to Change:
@@ -193,6 +198,15 @@ type Proposal struct {
 	//	*Proposal_RetireKey_
 	//	*Proposal_UpgradeModule_
 	//	*Proposal_ModuleRequest_
+	//	*Proposal_CreatePayout_
+	//	*Proposal_CancelPayout_
+	//	*Proposal_ResumeSpending_
+	//	*Proposal_AbandonPayment_
+	//	*Proposal_ImportOutputs_
+	//	*Proposal_RaiseAddressQuota
+	//	*Proposal_AssignMiner
+	//	*Proposal_Sweep_
+	//	*Proposal_Payday_
 	Change        isProposal_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -319,6 +333,20 @@ func (x *Proposal) GetEndTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Proposal) GetSpend() *Proposal_Spend {
+	if x != nil {
+		return x.Spend
+	}
+	return nil
+}
+
+func (x *Proposal) GetOwnWait() *Wait {
+	if x != nil {
+		return x.OwnWait
+	}
+	return nil
+}
+
 func (x *Proposal) GetChange() isProposal_Change {
 	if x != nil {
 		return x.Change
@@ -389,6 +417,87 @@ func (x *Proposal) GetModuleRequest() *Proposal_ModuleRequest {
 	return nil
 }
 
+func (x *Proposal) GetCreatePayout() *Proposal_CreatePayout {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_CreatePayout_); ok {
+			return x.CreatePayout
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetCancelPayout() *Proposal_CancelPayout {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_CancelPayout_); ok {
+			return x.CancelPayout
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetResumeSpending() *Proposal_ResumeSpending {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_ResumeSpending_); ok {
+			return x.ResumeSpending
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetAbandonPayment() *Proposal_AbandonPayment {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_AbandonPayment_); ok {
+			return x.AbandonPayment
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetImportOutputs() *Proposal_ImportOutputs {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_ImportOutputs_); ok {
+			return x.ImportOutputs
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetRaiseAddressQuota() *AddressQuota {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_RaiseAddressQuota); ok {
+			return x.RaiseAddressQuota
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetAssignMiner() *Assignment {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_AssignMiner); ok {
+			return x.AssignMiner
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetSweep() *Proposal_Sweep {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_Sweep_); ok {
+			return x.Sweep
+		}
+	}
+	return nil
+}
+
+func (x *Proposal) GetPayday() *Proposal_Payday {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_Payday_); ok {
+			return x.Payday
+		}
+	}
+	return nil
+}
+
 type isProposal_Change interface {
 	isProposal_Change()
 }
@@ -428,6 +537,51 @@ type Proposal_ModuleRequest_ struct {
 	ModuleRequest *Proposal_ModuleRequest `protobuf:"bytes,26,opt,name=module_request,json=moduleRequest,proto3,oneof"`
 }
 
+type Proposal_CreatePayout_ struct {
+	// Pay payees or a PSBT.
+	CreatePayout *Proposal_CreatePayout `protobuf:"bytes,27,opt,name=create_payout,json=createPayout,proto3,oneof"`
+}
+
+type Proposal_CancelPayout_ struct {
+	// Cancel a payout.
+	CancelPayout *Proposal_CancelPayout `protobuf:"bytes,28,opt,name=cancel_payout,json=cancelPayout,proto3,oneof"`
+}
+
+type Proposal_ResumeSpending_ struct {
+	// Resume after an unknown spend.
+	ResumeSpending *Proposal_ResumeSpending `protobuf:"bytes,29,opt,name=resume_spending,json=resumeSpending,proto3,oneof"`
+}
+
+type Proposal_AbandonPayment_ struct {
+	// Abandon a payment.
+	AbandonPayment *Proposal_AbandonPayment `protobuf:"bytes,30,opt,name=abandon_payment,json=abandonPayment,proto3,oneof"`
+}
+
+type Proposal_ImportOutputs_ struct {
+	// Import outputs.
+	ImportOutputs *Proposal_ImportOutputs `protobuf:"bytes,31,opt,name=import_outputs,json=importOutputs,proto3,oneof"`
+}
+
+type Proposal_RaiseAddressQuota struct {
+	// Raise the limits on receiving addresses to at least these values.
+	RaiseAddressQuota *AddressQuota `protobuf:"bytes,32,opt,name=raise_address_quota,json=raiseAddressQuota,proto3,oneof"`
+}
+
+type Proposal_AssignMiner struct {
+	// Give an address to a miner's name.
+	AssignMiner *Assignment `protobuf:"bytes,33,opt,name=assign_miner,json=assignMiner,proto3,oneof"`
+}
+
+type Proposal_Sweep_ struct {
+	// Output only: a sweep.
+	Sweep *Proposal_Sweep `protobuf:"bytes,34,opt,name=sweep,proto3,oneof"`
+}
+
+type Proposal_Payday_ struct {
+	// Output only: a payday.
+	Payday *Proposal_Payday `protobuf:"bytes,35,opt,name=payday,proto3,oneof"`
+}
+
 func (*Proposal_AdmitMember_) isProposal_Change() {}
 
 func (*Proposal_RemoveMember_) isProposal_Change() {}
@@ -442,6 +596,24 @@ func (*Proposal_UpgradeModule_) isProposal_Change() {}
 
 func (*Proposal_ModuleRequest_) isProposal_Change() {}
 
+func (*Proposal_CreatePayout_) isProposal_Change() {}
+
+func (*Proposal_CancelPayout_) isProposal_Change() {}
+
+func (*Proposal_ResumeSpending_) isProposal_Change() {}
+
+func (*Proposal_AbandonPayment_) isProposal_Change() {}
+
+func (*Proposal_ImportOutputs_) isProposal_Change() {}
+
+func (*Proposal_RaiseAddressQuota) isProposal_Change() {}
+
+func (*Proposal_AssignMiner) isProposal_Change() {}
+
+func (*Proposal_Sweep_) isProposal_Change() {}
+
+func (*Proposal_Payday_) isProposal_Change() {}
+
 // The request of CreateProposal.
 type CreateProposalRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -450,7 +622,8 @@ type CreateProposalRequest struct {
 	// An idempotency key of up to 128 bytes, such as a UUID. This member remembers it for seven days after the proposal
 	// has ended. If it is empty, the member chooses one.
 	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Leaves this member's vote to its module's policy or to VoteProposal. By default the author votes yes.
+	// Leaves this member's vote to its module's policy or to VoteProposal. By default the author votes yes; on a spend,
+	// it does so as soon as its limits, its pause and its validator allow that.
 	SkipVote      bool `protobuf:"varint,3,opt,name=skip_vote,json=skipVote,proto3" json:"skip_vote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -678,9 +851,12 @@ type VoteProposalRequest struct {
 	// Required: "proposals/{number}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Required: the vote.
-	Vote          Vote `protobuf:"varint,2,opt,name=vote,proto3,enum=frostfed.v2.Vote" json:"vote,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Vote Vote `protobuf:"varint,2,opt,name=vote,proto3,enum=frostfed.v2.Vote" json:"vote,omitempty"`
+	// Votes yes on a spend at once, whatever this member's limits, pause and validator say. Without it, VOTE_YES on a
+	// spend waits until they allow the vote, and fails if this member has voted no.
+	OverridePolicy bool `protobuf:"varint,3,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *VoteProposalRequest) Reset() {
@@ -725,6 +901,13 @@ func (x *VoteProposalRequest) GetVote() Vote {
 		return x.Vote
 	}
 	return Vote_VOTE_UNSPECIFIED
+}
+
+func (x *VoteProposalRequest) GetOverridePolicy() bool {
+	if x != nil {
+		return x.OverridePolicy
+	}
+	return false
 }
 
 // The request of WithdrawProposal.
@@ -834,7 +1017,10 @@ type Proposal_AdmitMember struct {
 	// Required: the newcomer's card in its text form.
 	Card string `protobuf:"bytes,1,opt,name=card,proto3" json:"card,omitempty"`
 	// "members/{peer ID}" of the member that leaves when the newcomer enters, or empty.
-	Replaces      string `protobuf:"bytes,2,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces string `protobuf:"bytes,2,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// With bonds: the deposit that the newcomer has paid, as VerifyDeposit returns it. Without it, the newcomer pays
+	// after its admission.
+	Deposit       *Deposit `protobuf:"bytes,3,opt,name=deposit,proto3" json:"deposit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -881,6 +1067,13 @@ func (x *Proposal_AdmitMember) GetReplaces() string {
 		return x.Replaces
 	}
 	return ""
+}
+
+func (x *Proposal_AdmitMember) GetDeposit() *Deposit {
+	if x != nil {
+		return x.Deposit
+	}
+	return nil
 }
 
 // Removes a member or an applicant.
@@ -1177,11 +1370,499 @@ func (x *Proposal_ModuleRequest) GetBody() []byte {
 	return nil
 }
 
+// Pays an order. It is a spend.
+type Proposal_CreatePayout struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: as in CreatePayoutRequest.
+	PayoutId string `protobuf:"bytes,1,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
+	// Required: the order.
+	Order         *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_CreatePayout) Reset() {
+	*x = Proposal_CreatePayout{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_CreatePayout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_CreatePayout) ProtoMessage() {}
+
+func (x *Proposal_CreatePayout) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_CreatePayout.ProtoReflect.Descriptor instead.
+func (*Proposal_CreatePayout) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 7}
+}
+
+func (x *Proposal_CreatePayout) GetPayoutId() string {
+	if x != nil {
+		return x.PayoutId
+	}
+	return ""
+}
+
+func (x *Proposal_CreatePayout) GetOrder() *Order {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+// Cancels a payout as far as that is still possible.
+type Proposal_CancelPayout struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: "payouts/{payout ID}".
+	Payout        string `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_CancelPayout) Reset() {
+	*x = Proposal_CancelPayout{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_CancelPayout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_CancelPayout) ProtoMessage() {}
+
+func (x *Proposal_CancelPayout) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_CancelPayout.ProtoReflect.Descriptor instead.
+func (*Proposal_CancelPayout) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 8}
+}
+
+func (x *Proposal_CancelPayout) GetPayout() string {
+	if x != nil {
+		return x.Payout
+	}
+	return ""
+}
+
+// Ends the pause that unknown spends have caused.
+type Proposal_ResumeSpending struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: the newest unknown spend. The change fails if another has followed.
+	Txid          string `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_ResumeSpending) Reset() {
+	*x = Proposal_ResumeSpending{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_ResumeSpending) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_ResumeSpending) ProtoMessage() {}
+
+func (x *Proposal_ResumeSpending) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_ResumeSpending.ProtoReflect.Descriptor instead.
+func (*Proposal_ResumeSpending) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 9}
+}
+
+func (x *Proposal_ResumeSpending) GetTxid() string {
+	if x != nil {
+		return x.Txid
+	}
+	return ""
+}
+
+// Gives up a payment in STATE_ORPHANED, so that its debts are paid afresh. If the lost input ever returns, both
+// payments can confirm.
+type Proposal_AbandonPayment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: "payments/{number}".
+	Payment       string `protobuf:"bytes,1,opt,name=payment,proto3" json:"payment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_AbandonPayment) Reset() {
+	*x = Proposal_AbandonPayment{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_AbandonPayment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_AbandonPayment) ProtoMessage() {}
+
+func (x *Proposal_AbandonPayment) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_AbandonPayment.ProtoReflect.Descriptor instead.
+func (*Proposal_AbandonPayment) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 10}
+}
+
+func (x *Proposal_AbandonPayment) GetPayment() string {
+	if x != nil {
+		return x.Payment
+	}
+	return ""
+}
+
+// Tracks unspent outputs that the federation has missed, because they were too small or their addresses were not
+// watched. After the approval, each member looks them up in its node.
+type Proposal_ImportOutputs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: 1 to 100 outputs.
+	Outputs       []*Proposal_ImportOutputs_Output `protobuf:"bytes,1,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_ImportOutputs) Reset() {
+	*x = Proposal_ImportOutputs{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_ImportOutputs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_ImportOutputs) ProtoMessage() {}
+
+func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_ImportOutputs.ProtoReflect.Descriptor instead.
+func (*Proposal_ImportOutputs) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 11}
+}
+
+func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+// Moves coins to the current key, and consolidates them. It is a spend, which only the treasury proposes.
+type Proposal_Sweep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The coins.
+	Outpoints     []string `protobuf:"bytes,1,rep,name=outpoints,proto3" json:"outpoints,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_Sweep) Reset() {
+	*x = Proposal_Sweep{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_Sweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_Sweep) ProtoMessage() {}
+
+func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_Sweep.ProtoReflect.Descriptor instead.
+func (*Proposal_Sweep) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 12}
+}
+
+func (x *Proposal_Sweep) GetOutpoints() []string {
+	if x != nil {
+		return x.Outpoints
+	}
+	return nil
+}
+
+// Pays the pool's miners. It is a spend, which only the pool proposes. ListTableRows lists the miners.
+type Proposal_Payday struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The height at which the payday was drafted.
+	Height int32 `protobuf:"varint,1,opt,name=height,proto3" json:"height,omitempty"`
+	// The number of miners that are paid.
+	PayeeCount int32 `protobuf:"varint,2,opt,name=payee_count,json=payeeCount,proto3" json:"payee_count,omitempty"`
+	// The sum of their balances, from which all fees are taken.
+	AmountSat     int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_Payday) Reset() {
+	*x = Proposal_Payday{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_Payday) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_Payday) ProtoMessage() {}
+
+func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_Payday.ProtoReflect.Descriptor instead.
+func (*Proposal_Payday) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 13}
+}
+
+func (x *Proposal_Payday) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *Proposal_Payday) GetPayeeCount() int32 {
+	if x != nil {
+		return x.PayeeCount
+	}
+	return 0
+}
+
+func (x *Proposal_Payday) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+// The effect of a PSBT or a sweep on the treasury's present coins, as the members' validators see it.
+type Proposal_Spend struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The outputs that leave. Change is not among them.
+	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
+	// The fee: exact for a PSBT, and an estimate for a sweep.
+	FeeSat int64 `protobuf:"varint,2,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
+	// The transaction of a PSBT.
+	Txid          string `protobuf:"bytes,3,opt,name=txid,proto3" json:"txid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_Spend) Reset() {
+	*x = Proposal_Spend{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_Spend) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_Spend) ProtoMessage() {}
+
+func (x *Proposal_Spend) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_Spend.ProtoReflect.Descriptor instead.
+func (*Proposal_Spend) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 14}
+}
+
+func (x *Proposal_Spend) GetPayees() []*Payee {
+	if x != nil {
+		return x.Payees
+	}
+	return nil
+}
+
+func (x *Proposal_Spend) GetFeeSat() int64 {
+	if x != nil {
+		return x.FeeSat
+	}
+	return 0
+}
+
+func (x *Proposal_Spend) GetTxid() string {
+	if x != nil {
+		return x.Txid
+	}
+	return ""
+}
+
+// An output and the address that it pays.
+type Proposal_ImportOutputs_Output struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: "{txid}:{index}".
+	Outpoint string `protobuf:"bytes,1,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
+	// Required: the key from which the address is derived, in 33 bytes.
+	TreasuryKey []byte `protobuf:"bytes,2,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
+	// The first step of the path: 0 for a receiving address, 1 for change, 5 for the pool.
+	Branch int32 `protobuf:"varint,3,opt,name=branch,proto3" json:"branch,omitempty"`
+	// The second step of the path.
+	Index         int32 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_ImportOutputs_Output) Reset() {
+	*x = Proposal_ImportOutputs_Output{}
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_ImportOutputs_Output) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_ImportOutputs_Output) ProtoMessage() {}
+
+func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v2_proposal_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_ImportOutputs_Output.ProtoReflect.Descriptor instead.
+func (*Proposal_ImportOutputs_Output) Descriptor() ([]byte, []int) {
+	return file_frostfed_v2_proposal_proto_rawDescGZIP(), []int{0, 11, 0}
+}
+
+func (x *Proposal_ImportOutputs_Output) GetOutpoint() string {
+	if x != nil {
+		return x.Outpoint
+	}
+	return ""
+}
+
+func (x *Proposal_ImportOutputs_Output) GetTreasuryKey() []byte {
+	if x != nil {
+		return x.TreasuryKey
+	}
+	return nil
+}
+
+func (x *Proposal_ImportOutputs_Output) GetBranch() int32 {
+	if x != nil {
+		return x.Branch
+	}
+	return 0
+}
+
+func (x *Proposal_ImportOutputs_Output) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 var File_frostfed_v2_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v2/proposal.proto\x12\vfrostfed.v2\x1a\x15frostfed/v2/key.proto\x1a\x18frostfed/v2/member.proto\x1a\x16frostfed/v2/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xca\f\n" +
+	"\x1afrostfed/v2/proposal.proto\x12\vfrostfed.v2\x1a\x16frostfed/v2/bond.proto\x1a\x15frostfed/v2/key.proto\x1a\x18frostfed/v2/member.proto\x1a\x18frostfed/v2/payout.proto\x1a\x16frostfed/v2/pool.proto\x1a\x16frostfed/v2/wait.proto\x1a\x18frostfed/v2/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe4\x17\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v2.Proposal.StateR\x05state\x12\x16\n" +
@@ -1200,7 +1881,9 @@ const file_frostfed_v2_proposal_proto_rawDesc = "" +
 	"createTime\x12;\n" +
 	"\vexpire_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x125\n" +
-	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12F\n" +
+	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x121\n" +
+	"\x05spend\x18\x0e \x01(\v2\x1b.frostfed.v2.Proposal.SpendR\x05spend\x12,\n" +
+	"\bown_wait\x18\x0f \x01(\v2\x11.frostfed.v2.WaitR\aownWait\x12F\n" +
 	"\fadmit_member\x18\x14 \x01(\v2!.frostfed.v2.Proposal.AdmitMemberH\x00R\vadmitMember\x12I\n" +
 	"\rremove_member\x18\x15 \x01(\v2\".frostfed.v2.Proposal.RemoveMemberH\x00R\fremoveMember\x12I\n" +
 	"\rrotate_shares\x18\x16 \x01(\v2\".frostfed.v2.Proposal.RotateSharesH\x00R\frotateShares\x12@\n" +
@@ -1209,10 +1892,20 @@ const file_frostfed_v2_proposal_proto_rawDesc = "" +
 	"\n" +
 	"retire_key\x18\x18 \x01(\v2\x1f.frostfed.v2.Proposal.RetireKeyH\x00R\tretireKey\x12L\n" +
 	"\x0eupgrade_module\x18\x19 \x01(\v2#.frostfed.v2.Proposal.UpgradeModuleH\x00R\rupgradeModule\x12L\n" +
-	"\x0emodule_request\x18\x1a \x01(\v2#.frostfed.v2.Proposal.ModuleRequestH\x00R\rmoduleRequest\x1a=\n" +
+	"\x0emodule_request\x18\x1a \x01(\v2#.frostfed.v2.Proposal.ModuleRequestH\x00R\rmoduleRequest\x12I\n" +
+	"\rcreate_payout\x18\x1b \x01(\v2\".frostfed.v2.Proposal.CreatePayoutH\x00R\fcreatePayout\x12I\n" +
+	"\rcancel_payout\x18\x1c \x01(\v2\".frostfed.v2.Proposal.CancelPayoutH\x00R\fcancelPayout\x12O\n" +
+	"\x0fresume_spending\x18\x1d \x01(\v2$.frostfed.v2.Proposal.ResumeSpendingH\x00R\x0eresumeSpending\x12O\n" +
+	"\x0fabandon_payment\x18\x1e \x01(\v2$.frostfed.v2.Proposal.AbandonPaymentH\x00R\x0eabandonPayment\x12L\n" +
+	"\x0eimport_outputs\x18\x1f \x01(\v2#.frostfed.v2.Proposal.ImportOutputsH\x00R\rimportOutputs\x12K\n" +
+	"\x13raise_address_quota\x18  \x01(\v2\x19.frostfed.v2.AddressQuotaH\x00R\x11raiseAddressQuota\x12<\n" +
+	"\fassign_miner\x18! \x01(\v2\x17.frostfed.v2.AssignmentH\x00R\vassignMiner\x123\n" +
+	"\x05sweep\x18\" \x01(\v2\x1b.frostfed.v2.Proposal.SweepH\x00R\x05sweep\x126\n" +
+	"\x06payday\x18# \x01(\v2\x1c.frostfed.v2.Proposal.PaydayH\x00R\x06payday\x1am\n" +
 	"\vAdmitMember\x12\x12\n" +
 	"\x04card\x18\x01 \x01(\tR\x04card\x12\x1a\n" +
-	"\breplaces\x18\x02 \x01(\tR\breplaces\x1a&\n" +
+	"\breplaces\x18\x02 \x01(\tR\breplaces\x12.\n" +
+	"\adeposit\x18\x03 \x01(\v2\x14.frostfed.v2.DepositR\adeposit\x1a&\n" +
 	"\fRemoveMember\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x1a\x0e\n" +
 	"\fRotateShares\x1aL\n" +
@@ -1226,7 +1919,35 @@ const file_frostfed_v2_proposal_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x1a;\n" +
 	"\rModuleRequest\x12\x16\n" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x12\n" +
-	"\x04body\x18\x02 \x01(\fR\x04body\"\xa3\x01\n" +
+	"\x04body\x18\x02 \x01(\fR\x04body\x1aU\n" +
+	"\fCreatePayout\x12\x1b\n" +
+	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12(\n" +
+	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v2.OrderR\x05order\x1a&\n" +
+	"\fCancelPayout\x12\x16\n" +
+	"\x06payout\x18\x01 \x01(\tR\x06payout\x1a$\n" +
+	"\x0eResumeSpending\x12\x12\n" +
+	"\x04txid\x18\x01 \x01(\tR\x04txid\x1a*\n" +
+	"\x0eAbandonPayment\x12\x18\n" +
+	"\apayment\x18\x01 \x01(\tR\apayment\x1a\xcc\x01\n" +
+	"\rImportOutputs\x12D\n" +
+	"\aoutputs\x18\x01 \x03(\v2*.frostfed.v2.Proposal.ImportOutputs.OutputR\aoutputs\x1au\n" +
+	"\x06Output\x12\x1a\n" +
+	"\boutpoint\x18\x01 \x01(\tR\boutpoint\x12!\n" +
+	"\ftreasury_key\x18\x02 \x01(\fR\vtreasuryKey\x12\x16\n" +
+	"\x06branch\x18\x03 \x01(\x05R\x06branch\x12\x14\n" +
+	"\x05index\x18\x04 \x01(\x05R\x05index\x1a%\n" +
+	"\x05Sweep\x12\x1c\n" +
+	"\toutpoints\x18\x01 \x03(\tR\toutpoints\x1a`\n" +
+	"\x06Payday\x12\x16\n" +
+	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1f\n" +
+	"\vpayee_count\x18\x02 \x01(\x05R\n" +
+	"payeeCount\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x1a`\n" +
+	"\x05Spend\x12*\n" +
+	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v2.PayeeR\x06payees\x12\x17\n" +
+	"\afee_sat\x18\x02 \x01(\x03R\x06feeSat\x12\x12\n" +
+	"\x04txid\x18\x03 \x01(\tR\x04txid\"\xa3\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1252,10 +1973,11 @@ const file_frostfed_v2_proposal_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\tR\x06filter\"t\n" +
 	"\x15ListProposalsResponse\x123\n" +
 	"\tproposals\x18\x01 \x03(\v2\x15.frostfed.v2.ProposalR\tproposals\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"P\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"y\n" +
 	"\x13VoteProposalRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
-	"\x04vote\x18\x02 \x01(\x0e2\x11.frostfed.v2.VoteR\x04vote\"-\n" +
+	"\x04vote\x18\x02 \x01(\x0e2\x11.frostfed.v2.VoteR\x04vote\x12'\n" +
+	"\x0foverride_policy\x18\x03 \x01(\bR\x0eoverridePolicy\"-\n" +
 	"\x17WithdrawProposalRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"^\n" +
 	"\x13WaitProposalRequest\x12\x12\n" +
@@ -1279,57 +2001,86 @@ func file_frostfed_v2_proposal_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v2_proposal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v2_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_frostfed_v2_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_frostfed_v2_proposal_proto_goTypes = []any{
-	(Vote)(0),                       // 0: frostfed.v2.Vote
-	(Proposal_State)(0),             // 1: frostfed.v2.Proposal.State
-	(*Proposal)(nil),                // 2: frostfed.v2.Proposal
-	(*CreateProposalRequest)(nil),   // 3: frostfed.v2.CreateProposalRequest
-	(*GetProposalRequest)(nil),      // 4: frostfed.v2.GetProposalRequest
-	(*ListProposalsRequest)(nil),    // 5: frostfed.v2.ListProposalsRequest
-	(*ListProposalsResponse)(nil),   // 6: frostfed.v2.ListProposalsResponse
-	(*VoteProposalRequest)(nil),     // 7: frostfed.v2.VoteProposalRequest
-	(*WithdrawProposalRequest)(nil), // 8: frostfed.v2.WithdrawProposalRequest
-	(*WaitProposalRequest)(nil),     // 9: frostfed.v2.WaitProposalRequest
-	(*Proposal_AdmitMember)(nil),    // 10: frostfed.v2.Proposal.AdmitMember
-	(*Proposal_RemoveMember)(nil),   // 11: frostfed.v2.Proposal.RemoveMember
-	(*Proposal_RotateShares)(nil),   // 12: frostfed.v2.Proposal.RotateShares
-	(*Proposal_CreateKey)(nil),      // 13: frostfed.v2.Proposal.CreateKey
-	(*Proposal_RetireKey)(nil),      // 14: frostfed.v2.Proposal.RetireKey
-	(*Proposal_UpgradeModule)(nil),  // 15: frostfed.v2.Proposal.UpgradeModule
-	(*Proposal_ModuleRequest)(nil),  // 16: frostfed.v2.Proposal.ModuleRequest
-	(*MemberRef)(nil),               // 17: frostfed.v2.MemberRef
-	(*Wait)(nil),                    // 18: frostfed.v2.Wait
-	(*timestamppb.Timestamp)(nil),   // 19: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 20: google.protobuf.Duration
-	(Suite)(0),                      // 21: frostfed.v2.Suite
+	(Vote)(0),                             // 0: frostfed.v2.Vote
+	(Proposal_State)(0),                   // 1: frostfed.v2.Proposal.State
+	(*Proposal)(nil),                      // 2: frostfed.v2.Proposal
+	(*CreateProposalRequest)(nil),         // 3: frostfed.v2.CreateProposalRequest
+	(*GetProposalRequest)(nil),            // 4: frostfed.v2.GetProposalRequest
+	(*ListProposalsRequest)(nil),          // 5: frostfed.v2.ListProposalsRequest
+	(*ListProposalsResponse)(nil),         // 6: frostfed.v2.ListProposalsResponse
+	(*VoteProposalRequest)(nil),           // 7: frostfed.v2.VoteProposalRequest
+	(*WithdrawProposalRequest)(nil),       // 8: frostfed.v2.WithdrawProposalRequest
+	(*WaitProposalRequest)(nil),           // 9: frostfed.v2.WaitProposalRequest
+	(*Proposal_AdmitMember)(nil),          // 10: frostfed.v2.Proposal.AdmitMember
+	(*Proposal_RemoveMember)(nil),         // 11: frostfed.v2.Proposal.RemoveMember
+	(*Proposal_RotateShares)(nil),         // 12: frostfed.v2.Proposal.RotateShares
+	(*Proposal_CreateKey)(nil),            // 13: frostfed.v2.Proposal.CreateKey
+	(*Proposal_RetireKey)(nil),            // 14: frostfed.v2.Proposal.RetireKey
+	(*Proposal_UpgradeModule)(nil),        // 15: frostfed.v2.Proposal.UpgradeModule
+	(*Proposal_ModuleRequest)(nil),        // 16: frostfed.v2.Proposal.ModuleRequest
+	(*Proposal_CreatePayout)(nil),         // 17: frostfed.v2.Proposal.CreatePayout
+	(*Proposal_CancelPayout)(nil),         // 18: frostfed.v2.Proposal.CancelPayout
+	(*Proposal_ResumeSpending)(nil),       // 19: frostfed.v2.Proposal.ResumeSpending
+	(*Proposal_AbandonPayment)(nil),       // 20: frostfed.v2.Proposal.AbandonPayment
+	(*Proposal_ImportOutputs)(nil),        // 21: frostfed.v2.Proposal.ImportOutputs
+	(*Proposal_Sweep)(nil),                // 22: frostfed.v2.Proposal.Sweep
+	(*Proposal_Payday)(nil),               // 23: frostfed.v2.Proposal.Payday
+	(*Proposal_Spend)(nil),                // 24: frostfed.v2.Proposal.Spend
+	(*Proposal_ImportOutputs_Output)(nil), // 25: frostfed.v2.Proposal.ImportOutputs.Output
+	(*MemberRef)(nil),                     // 26: frostfed.v2.MemberRef
+	(*Wait)(nil),                          // 27: frostfed.v2.Wait
+	(*timestamppb.Timestamp)(nil),         // 28: google.protobuf.Timestamp
+	(*AddressQuota)(nil),                  // 29: frostfed.v2.AddressQuota
+	(*Assignment)(nil),                    // 30: frostfed.v2.Assignment
+	(*durationpb.Duration)(nil),           // 31: google.protobuf.Duration
+	(*Deposit)(nil),                       // 32: frostfed.v2.Deposit
+	(Suite)(0),                            // 33: frostfed.v2.Suite
+	(*Order)(nil),                         // 34: frostfed.v2.Order
+	(*Payee)(nil),                         // 35: frostfed.v2.Payee
 }
 var file_frostfed_v2_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v2.Proposal.state:type_name -> frostfed.v2.Proposal.State
-	17, // 1: frostfed.v2.Proposal.author:type_name -> frostfed.v2.MemberRef
-	17, // 2: frostfed.v2.Proposal.yes_voters:type_name -> frostfed.v2.MemberRef
-	17, // 3: frostfed.v2.Proposal.no_voters:type_name -> frostfed.v2.MemberRef
-	18, // 4: frostfed.v2.Proposal.wait:type_name -> frostfed.v2.Wait
-	19, // 5: frostfed.v2.Proposal.create_time:type_name -> google.protobuf.Timestamp
-	19, // 6: frostfed.v2.Proposal.expire_time:type_name -> google.protobuf.Timestamp
-	19, // 7: frostfed.v2.Proposal.end_time:type_name -> google.protobuf.Timestamp
-	10, // 8: frostfed.v2.Proposal.admit_member:type_name -> frostfed.v2.Proposal.AdmitMember
-	11, // 9: frostfed.v2.Proposal.remove_member:type_name -> frostfed.v2.Proposal.RemoveMember
-	12, // 10: frostfed.v2.Proposal.rotate_shares:type_name -> frostfed.v2.Proposal.RotateShares
-	13, // 11: frostfed.v2.Proposal.create_key:type_name -> frostfed.v2.Proposal.CreateKey
-	14, // 12: frostfed.v2.Proposal.retire_key:type_name -> frostfed.v2.Proposal.RetireKey
-	15, // 13: frostfed.v2.Proposal.upgrade_module:type_name -> frostfed.v2.Proposal.UpgradeModule
-	16, // 14: frostfed.v2.Proposal.module_request:type_name -> frostfed.v2.Proposal.ModuleRequest
-	2,  // 15: frostfed.v2.CreateProposalRequest.proposal:type_name -> frostfed.v2.Proposal
-	2,  // 16: frostfed.v2.ListProposalsResponse.proposals:type_name -> frostfed.v2.Proposal
-	0,  // 17: frostfed.v2.VoteProposalRequest.vote:type_name -> frostfed.v2.Vote
-	20, // 18: frostfed.v2.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	21, // 19: frostfed.v2.Proposal.CreateKey.suite:type_name -> frostfed.v2.Suite
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	26, // 1: frostfed.v2.Proposal.author:type_name -> frostfed.v2.MemberRef
+	26, // 2: frostfed.v2.Proposal.yes_voters:type_name -> frostfed.v2.MemberRef
+	26, // 3: frostfed.v2.Proposal.no_voters:type_name -> frostfed.v2.MemberRef
+	27, // 4: frostfed.v2.Proposal.wait:type_name -> frostfed.v2.Wait
+	28, // 5: frostfed.v2.Proposal.create_time:type_name -> google.protobuf.Timestamp
+	28, // 6: frostfed.v2.Proposal.expire_time:type_name -> google.protobuf.Timestamp
+	28, // 7: frostfed.v2.Proposal.end_time:type_name -> google.protobuf.Timestamp
+	24, // 8: frostfed.v2.Proposal.spend:type_name -> frostfed.v2.Proposal.Spend
+	27, // 9: frostfed.v2.Proposal.own_wait:type_name -> frostfed.v2.Wait
+	10, // 10: frostfed.v2.Proposal.admit_member:type_name -> frostfed.v2.Proposal.AdmitMember
+	11, // 11: frostfed.v2.Proposal.remove_member:type_name -> frostfed.v2.Proposal.RemoveMember
+	12, // 12: frostfed.v2.Proposal.rotate_shares:type_name -> frostfed.v2.Proposal.RotateShares
+	13, // 13: frostfed.v2.Proposal.create_key:type_name -> frostfed.v2.Proposal.CreateKey
+	14, // 14: frostfed.v2.Proposal.retire_key:type_name -> frostfed.v2.Proposal.RetireKey
+	15, // 15: frostfed.v2.Proposal.upgrade_module:type_name -> frostfed.v2.Proposal.UpgradeModule
+	16, // 16: frostfed.v2.Proposal.module_request:type_name -> frostfed.v2.Proposal.ModuleRequest
+	17, // 17: frostfed.v2.Proposal.create_payout:type_name -> frostfed.v2.Proposal.CreatePayout
+	18, // 18: frostfed.v2.Proposal.cancel_payout:type_name -> frostfed.v2.Proposal.CancelPayout
+	19, // 19: frostfed.v2.Proposal.resume_spending:type_name -> frostfed.v2.Proposal.ResumeSpending
+	20, // 20: frostfed.v2.Proposal.abandon_payment:type_name -> frostfed.v2.Proposal.AbandonPayment
+	21, // 21: frostfed.v2.Proposal.import_outputs:type_name -> frostfed.v2.Proposal.ImportOutputs
+	29, // 22: frostfed.v2.Proposal.raise_address_quota:type_name -> frostfed.v2.AddressQuota
+	30, // 23: frostfed.v2.Proposal.assign_miner:type_name -> frostfed.v2.Assignment
+	22, // 24: frostfed.v2.Proposal.sweep:type_name -> frostfed.v2.Proposal.Sweep
+	23, // 25: frostfed.v2.Proposal.payday:type_name -> frostfed.v2.Proposal.Payday
+	2,  // 26: frostfed.v2.CreateProposalRequest.proposal:type_name -> frostfed.v2.Proposal
+	2,  // 27: frostfed.v2.ListProposalsResponse.proposals:type_name -> frostfed.v2.Proposal
+	0,  // 28: frostfed.v2.VoteProposalRequest.vote:type_name -> frostfed.v2.Vote
+	31, // 29: frostfed.v2.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	32, // 30: frostfed.v2.Proposal.AdmitMember.deposit:type_name -> frostfed.v2.Deposit
+	33, // 31: frostfed.v2.Proposal.CreateKey.suite:type_name -> frostfed.v2.Suite
+	34, // 32: frostfed.v2.Proposal.CreatePayout.order:type_name -> frostfed.v2.Order
+	25, // 33: frostfed.v2.Proposal.ImportOutputs.outputs:type_name -> frostfed.v2.Proposal.ImportOutputs.Output
+	35, // 34: frostfed.v2.Proposal.Spend.payees:type_name -> frostfed.v2.Payee
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v2_proposal_proto_init() }
@@ -1337,9 +2088,13 @@ func file_frostfed_v2_proposal_proto_init() {
 	if File_frostfed_v2_proposal_proto != nil {
 		return
 	}
+	file_frostfed_v2_bond_proto_init()
 	file_frostfed_v2_key_proto_init()
 	file_frostfed_v2_member_proto_init()
+	file_frostfed_v2_payout_proto_init()
+	file_frostfed_v2_pool_proto_init()
 	file_frostfed_v2_wait_proto_init()
+	file_frostfed_v2_wallet_proto_init()
 	file_frostfed_v2_proposal_proto_msgTypes[0].OneofWrappers = []any{
 		(*Proposal_AdmitMember_)(nil),
 		(*Proposal_RemoveMember_)(nil),
@@ -1348,6 +2103,15 @@ func file_frostfed_v2_proposal_proto_init() {
 		(*Proposal_RetireKey_)(nil),
 		(*Proposal_UpgradeModule_)(nil),
 		(*Proposal_ModuleRequest_)(nil),
+		(*Proposal_CreatePayout_)(nil),
+		(*Proposal_CancelPayout_)(nil),
+		(*Proposal_ResumeSpending_)(nil),
+		(*Proposal_AbandonPayment_)(nil),
+		(*Proposal_ImportOutputs_)(nil),
+		(*Proposal_RaiseAddressQuota)(nil),
+		(*Proposal_AssignMiner)(nil),
+		(*Proposal_Sweep_)(nil),
+		(*Proposal_Payday_)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1355,7 +2119,7 @@ func file_frostfed_v2_proposal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v2_proposal_proto_rawDesc), len(file_frostfed_v2_proposal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -24,7 +24,7 @@ var File_frostfed_v2_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v2/service.proto\x12\vfrostfed.v2\x1a\x17frostfed/v2/event.proto\x1a\x1afrostfed/v2/evidence.proto\x1a\x15frostfed/v2/key.proto\x1a\x18frostfed/v2/member.proto\x1a\x1afrostfed/v2/proposal.proto\x1a\x19frostfed/v2/signing.proto\x1a\x18frostfed/v2/status.proto2\x93\x0f\n" +
+	"\x19frostfed/v2/service.proto\x12\vfrostfed.v2\x1a\x16frostfed/v2/bond.proto\x1a\x17frostfed/v2/event.proto\x1a\x1afrostfed/v2/evidence.proto\x1a\x15frostfed/v2/key.proto\x1a\x18frostfed/v2/ledger.proto\x1a\x18frostfed/v2/member.proto\x1a\x18frostfed/v2/payout.proto\x1a\x16frostfed/v2/pool.proto\x1a\x1afrostfed/v2/proposal.proto\x1a\x19frostfed/v2/signing.proto\x1a\x18frostfed/v2/status.proto\x1a\x18frostfed/v2/wallet.proto2\xdc%\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v2.GetStatusRequest\x1a\x13.frostfed.v2.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v2.CheckHealthRequest\x1a .frostfed.v2.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -48,101 +48,268 @@ const file_frostfed_v2_service_proto_rawDesc = "" +
 	"\x12WaitSigningRequest\x12&.frostfed.v2.WaitSigningRequestRequest\x1a\x1b.frostfed.v2.SigningRequest\"\x03\x90\x02\x01\x12J\n" +
 	"\vGetEvidence\x12\x1f.frostfed.v2.GetEvidenceRequest\x1a\x15.frostfed.v2.Evidence\"\x03\x90\x02\x01\x12X\n" +
 	"\fListEvidence\x12 .frostfed.v2.ListEvidenceRequest\x1a!.frostfed.v2.ListEvidenceResponse\"\x03\x90\x02\x01\x12K\n" +
-	"\fStreamEvents\x12 .frostfed.v2.StreamEventsRequest\x1a\x12.frostfed.v2.Event\"\x03\x90\x02\x010\x01B0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
+	"\fStreamEvents\x12 .frostfed.v2.StreamEventsRequest\x1a\x12.frostfed.v2.Event\"\x03\x90\x02\x010\x01\x12G\n" +
+	"\n" +
+	"GetBalance\x12\x1e.frostfed.v2.GetBalanceRequest\x1a\x14.frostfed.v2.Balance\"\x03\x90\x02\x01\x12V\n" +
+	"\x0fGetWalletStatus\x12#.frostfed.v2.GetWalletStatusRequest\x1a\x19.frostfed.v2.WalletStatus\"\x03\x90\x02\x01\x12c\n" +
+	"\x16CreateReceivingAddress\x12*.frostfed.v2.CreateReceivingAddressRequest\x1a\x1d.frostfed.v2.ReceivingAddress\x12b\n" +
+	"\x13GetReceivingAddress\x12'.frostfed.v2.GetReceivingAddressRequest\x1a\x1d.frostfed.v2.ReceivingAddress\"\x03\x90\x02\x01\x12v\n" +
+	"\x16ListReceivingAddresses\x12*.frostfed.v2.ListReceivingAddressesRequest\x1a+.frostfed.v2.ListReceivingAddressesResponse\"\x03\x90\x02\x01\x12O\n" +
+	"\tListUtxos\x12\x1d.frostfed.v2.ListUtxosRequest\x1a\x1e.frostfed.v2.ListUtxosResponse\"\x03\x90\x02\x01\x12g\n" +
+	"\x11ListLedgerEntries\x12%.frostfed.v2.ListLedgerEntriesRequest\x1a&.frostfed.v2.ListLedgerEntriesResponse\"\x03\x90\x02\x01\x12Z\n" +
+	"\fStreamLedger\x12 .frostfed.v2.StreamLedgerRequest\x1a!.frostfed.v2.StreamLedgerResponse\"\x03\x90\x02\x010\x01\x12J\n" +
+	"\fCreatePayout\x12 .frostfed.v2.CreatePayoutRequest\x1a\x13.frostfed.v2.Payout\"\x03\x90\x02\x02\x12D\n" +
+	"\tGetPayout\x12\x1d.frostfed.v2.GetPayoutRequest\x1a\x13.frostfed.v2.Payout\"\x03\x90\x02\x01\x12U\n" +
+	"\vListPayouts\x12\x1f.frostfed.v2.ListPayoutsRequest\x1a .frostfed.v2.ListPayoutsResponse\"\x03\x90\x02\x01\x12F\n" +
+	"\n" +
+	"WaitPayout\x12\x1e.frostfed.v2.WaitPayoutRequest\x1a\x13.frostfed.v2.Payout\"\x03\x90\x02\x01\x12J\n" +
+	"\fCancelPayout\x12 .frostfed.v2.CancelPayoutRequest\x1a\x13.frostfed.v2.Payout\"\x03\x90\x02\x02\x12G\n" +
+	"\n" +
+	"GetPayment\x12\x1e.frostfed.v2.GetPaymentRequest\x1a\x14.frostfed.v2.Payment\"\x03\x90\x02\x01\x12X\n" +
+	"\fListPayments\x12 .frostfed.v2.ListPaymentsRequest\x1a!.frostfed.v2.ListPaymentsResponse\"\x03\x90\x02\x01\x12D\n" +
+	"\tGetLimits\x12\x1d.frostfed.v2.GetLimitsRequest\x1a\x13.frostfed.v2.Limits\"\x03\x90\x02\x01\x12D\n" +
+	"\tSetLimits\x12\x1d.frostfed.v2.SetLimitsRequest\x1a\x13.frostfed.v2.Limits\"\x03\x90\x02\x02\x12[\n" +
+	"\rPauseSpending\x12!.frostfed.v2.PauseSpendingRequest\x1a\".frostfed.v2.PauseSpendingResponse\"\x03\x90\x02\x02\x12a\n" +
+	"\x0fUnpauseSpending\x12#.frostfed.v2.UnpauseSpendingRequest\x1a$.frostfed.v2.UnpauseSpendingResponse\"\x03\x90\x02\x02\x12P\n" +
+	"\rGetBondStatus\x12!.frostfed.v2.GetBondStatusRequest\x1a\x17.frostfed.v2.BondStatus\"\x03\x90\x02\x01\x12O\n" +
+	"\tListBonds\x12\x1d.frostfed.v2.ListBondsRequest\x1a\x1e.frostfed.v2.ListBondsResponse\"\x03\x90\x02\x01\x12\\\n" +
+	"\x11GetDepositAddress\x12%.frostfed.v2.GetDepositAddressRequest\x1a\x1b.frostfed.v2.DepositAddress\"\x03\x90\x02\x01\x12M\n" +
+	"\rVerifyDeposit\x12!.frostfed.v2.VerifyDepositRequest\x1a\x14.frostfed.v2.Deposit\"\x03\x90\x02\x01\x12P\n" +
+	"\rGetTransition\x12!.frostfed.v2.GetTransitionRequest\x1a\x17.frostfed.v2.Transition\"\x03\x90\x02\x01\x12a\n" +
+	"\x0fListTransitions\x12#.frostfed.v2.ListTransitionsRequest\x1a$.frostfed.v2.ListTransitionsResponse\"\x03\x90\x02\x01\x12J\n" +
+	"\vGetExitData\x12\x1f.frostfed.v2.GetExitDataRequest\x1a\x15.frostfed.v2.ExitData\"\x03\x90\x02\x01\x12>\n" +
+	"\aGetPool\x12\x1b.frostfed.v2.GetPoolRequest\x1a\x11.frostfed.v2.Pool\"\x03\x90\x02\x01\x12A\n" +
+	"\bGetMiner\x12\x1c.frostfed.v2.GetMinerRequest\x1a\x12.frostfed.v2.Miner\"\x03\x90\x02\x01\x12[\n" +
+	"\rListPoolUtxos\x12!.frostfed.v2.ListPoolUtxosRequest\x1a\".frostfed.v2.ListPoolUtxosResponse\"\x03\x90\x02\x01\x12D\n" +
+	"\tGetReward\x12\x1d.frostfed.v2.GetRewardRequest\x1a\x13.frostfed.v2.Reward\"\x03\x90\x02\x01\x12U\n" +
+	"\vListRewards\x12\x1f.frostfed.v2.ListRewardsRequest\x1a .frostfed.v2.ListRewardsResponse\"\x03\x90\x02\x01\x12[\n" +
+	"\rListTableRows\x12!.frostfed.v2.ListTableRowsRequest\x1a\".frostfed.v2.ListTableRowsResponse\"\x03\x90\x02\x01\x12L\n" +
+	"\rCorrectReward\x12!.frostfed.v2.CorrectRewardRequest\x1a\x13.frostfed.v2.Reward\"\x03\x90\x02\x02\x12j\n" +
+	"\x12WithdrawCorrection\x12&.frostfed.v2.WithdrawCorrectionRequest\x1a'.frostfed.v2.WithdrawCorrectionResponse\"\x03\x90\x02\x02B0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
 
 var file_frostfed_v2_service_proto_goTypes = []any{
-	(*GetStatusRequest)(nil),            // 0: frostfed.v2.GetStatusRequest
-	(*CheckHealthRequest)(nil),          // 1: frostfed.v2.CheckHealthRequest
-	(*GetMemberRequest)(nil),            // 2: frostfed.v2.GetMemberRequest
-	(*ListMembersRequest)(nil),          // 3: frostfed.v2.ListMembersRequest
-	(*GetInvitationRequest)(nil),        // 4: frostfed.v2.GetInvitationRequest
-	(*LeaveRequest)(nil),                // 5: frostfed.v2.LeaveRequest
-	(*CreateProposalRequest)(nil),       // 6: frostfed.v2.CreateProposalRequest
-	(*GetProposalRequest)(nil),          // 7: frostfed.v2.GetProposalRequest
-	(*ListProposalsRequest)(nil),        // 8: frostfed.v2.ListProposalsRequest
-	(*VoteProposalRequest)(nil),         // 9: frostfed.v2.VoteProposalRequest
-	(*WithdrawProposalRequest)(nil),     // 10: frostfed.v2.WithdrawProposalRequest
-	(*WaitProposalRequest)(nil),         // 11: frostfed.v2.WaitProposalRequest
-	(*GetKeyRequest)(nil),               // 12: frostfed.v2.GetKeyRequest
-	(*ListKeysRequest)(nil),             // 13: frostfed.v2.ListKeysRequest
-	(*ListAddressesRequest)(nil),        // 14: frostfed.v2.ListAddressesRequest
-	(*CreateSigningRequestRequest)(nil), // 15: frostfed.v2.CreateSigningRequestRequest
-	(*GetSigningRequestRequest)(nil),    // 16: frostfed.v2.GetSigningRequestRequest
-	(*ListSigningRequestsRequest)(nil),  // 17: frostfed.v2.ListSigningRequestsRequest
-	(*CancelSigningRequestRequest)(nil), // 18: frostfed.v2.CancelSigningRequestRequest
-	(*WaitSigningRequestRequest)(nil),   // 19: frostfed.v2.WaitSigningRequestRequest
-	(*GetEvidenceRequest)(nil),          // 20: frostfed.v2.GetEvidenceRequest
-	(*ListEvidenceRequest)(nil),         // 21: frostfed.v2.ListEvidenceRequest
-	(*StreamEventsRequest)(nil),         // 22: frostfed.v2.StreamEventsRequest
-	(*Status)(nil),                      // 23: frostfed.v2.Status
-	(*CheckHealthResponse)(nil),         // 24: frostfed.v2.CheckHealthResponse
-	(*Member)(nil),                      // 25: frostfed.v2.Member
-	(*ListMembersResponse)(nil),         // 26: frostfed.v2.ListMembersResponse
-	(*Invitation)(nil),                  // 27: frostfed.v2.Invitation
-	(*LeaveResponse)(nil),               // 28: frostfed.v2.LeaveResponse
-	(*Proposal)(nil),                    // 29: frostfed.v2.Proposal
-	(*ListProposalsResponse)(nil),       // 30: frostfed.v2.ListProposalsResponse
-	(*Key)(nil),                         // 31: frostfed.v2.Key
-	(*ListKeysResponse)(nil),            // 32: frostfed.v2.ListKeysResponse
-	(*ListAddressesResponse)(nil),       // 33: frostfed.v2.ListAddressesResponse
-	(*SigningRequest)(nil),              // 34: frostfed.v2.SigningRequest
-	(*ListSigningRequestsResponse)(nil), // 35: frostfed.v2.ListSigningRequestsResponse
-	(*Evidence)(nil),                    // 36: frostfed.v2.Evidence
-	(*ListEvidenceResponse)(nil),        // 37: frostfed.v2.ListEvidenceResponse
-	(*Event)(nil),                       // 38: frostfed.v2.Event
+	(*GetStatusRequest)(nil),               // 0: frostfed.v2.GetStatusRequest
+	(*CheckHealthRequest)(nil),             // 1: frostfed.v2.CheckHealthRequest
+	(*GetMemberRequest)(nil),               // 2: frostfed.v2.GetMemberRequest
+	(*ListMembersRequest)(nil),             // 3: frostfed.v2.ListMembersRequest
+	(*GetInvitationRequest)(nil),           // 4: frostfed.v2.GetInvitationRequest
+	(*LeaveRequest)(nil),                   // 5: frostfed.v2.LeaveRequest
+	(*CreateProposalRequest)(nil),          // 6: frostfed.v2.CreateProposalRequest
+	(*GetProposalRequest)(nil),             // 7: frostfed.v2.GetProposalRequest
+	(*ListProposalsRequest)(nil),           // 8: frostfed.v2.ListProposalsRequest
+	(*VoteProposalRequest)(nil),            // 9: frostfed.v2.VoteProposalRequest
+	(*WithdrawProposalRequest)(nil),        // 10: frostfed.v2.WithdrawProposalRequest
+	(*WaitProposalRequest)(nil),            // 11: frostfed.v2.WaitProposalRequest
+	(*GetKeyRequest)(nil),                  // 12: frostfed.v2.GetKeyRequest
+	(*ListKeysRequest)(nil),                // 13: frostfed.v2.ListKeysRequest
+	(*ListAddressesRequest)(nil),           // 14: frostfed.v2.ListAddressesRequest
+	(*CreateSigningRequestRequest)(nil),    // 15: frostfed.v2.CreateSigningRequestRequest
+	(*GetSigningRequestRequest)(nil),       // 16: frostfed.v2.GetSigningRequestRequest
+	(*ListSigningRequestsRequest)(nil),     // 17: frostfed.v2.ListSigningRequestsRequest
+	(*CancelSigningRequestRequest)(nil),    // 18: frostfed.v2.CancelSigningRequestRequest
+	(*WaitSigningRequestRequest)(nil),      // 19: frostfed.v2.WaitSigningRequestRequest
+	(*GetEvidenceRequest)(nil),             // 20: frostfed.v2.GetEvidenceRequest
+	(*ListEvidenceRequest)(nil),            // 21: frostfed.v2.ListEvidenceRequest
+	(*StreamEventsRequest)(nil),            // 22: frostfed.v2.StreamEventsRequest
+	(*GetBalanceRequest)(nil),              // 23: frostfed.v2.GetBalanceRequest
+	(*GetWalletStatusRequest)(nil),         // 24: frostfed.v2.GetWalletStatusRequest
+	(*CreateReceivingAddressRequest)(nil),  // 25: frostfed.v2.CreateReceivingAddressRequest
+	(*GetReceivingAddressRequest)(nil),     // 26: frostfed.v2.GetReceivingAddressRequest
+	(*ListReceivingAddressesRequest)(nil),  // 27: frostfed.v2.ListReceivingAddressesRequest
+	(*ListUtxosRequest)(nil),               // 28: frostfed.v2.ListUtxosRequest
+	(*ListLedgerEntriesRequest)(nil),       // 29: frostfed.v2.ListLedgerEntriesRequest
+	(*StreamLedgerRequest)(nil),            // 30: frostfed.v2.StreamLedgerRequest
+	(*CreatePayoutRequest)(nil),            // 31: frostfed.v2.CreatePayoutRequest
+	(*GetPayoutRequest)(nil),               // 32: frostfed.v2.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),             // 33: frostfed.v2.ListPayoutsRequest
+	(*WaitPayoutRequest)(nil),              // 34: frostfed.v2.WaitPayoutRequest
+	(*CancelPayoutRequest)(nil),            // 35: frostfed.v2.CancelPayoutRequest
+	(*GetPaymentRequest)(nil),              // 36: frostfed.v2.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),            // 37: frostfed.v2.ListPaymentsRequest
+	(*GetLimitsRequest)(nil),               // 38: frostfed.v2.GetLimitsRequest
+	(*SetLimitsRequest)(nil),               // 39: frostfed.v2.SetLimitsRequest
+	(*PauseSpendingRequest)(nil),           // 40: frostfed.v2.PauseSpendingRequest
+	(*UnpauseSpendingRequest)(nil),         // 41: frostfed.v2.UnpauseSpendingRequest
+	(*GetBondStatusRequest)(nil),           // 42: frostfed.v2.GetBondStatusRequest
+	(*ListBondsRequest)(nil),               // 43: frostfed.v2.ListBondsRequest
+	(*GetDepositAddressRequest)(nil),       // 44: frostfed.v2.GetDepositAddressRequest
+	(*VerifyDepositRequest)(nil),           // 45: frostfed.v2.VerifyDepositRequest
+	(*GetTransitionRequest)(nil),           // 46: frostfed.v2.GetTransitionRequest
+	(*ListTransitionsRequest)(nil),         // 47: frostfed.v2.ListTransitionsRequest
+	(*GetExitDataRequest)(nil),             // 48: frostfed.v2.GetExitDataRequest
+	(*GetPoolRequest)(nil),                 // 49: frostfed.v2.GetPoolRequest
+	(*GetMinerRequest)(nil),                // 50: frostfed.v2.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),           // 51: frostfed.v2.ListPoolUtxosRequest
+	(*GetRewardRequest)(nil),               // 52: frostfed.v2.GetRewardRequest
+	(*ListRewardsRequest)(nil),             // 53: frostfed.v2.ListRewardsRequest
+	(*ListTableRowsRequest)(nil),           // 54: frostfed.v2.ListTableRowsRequest
+	(*CorrectRewardRequest)(nil),           // 55: frostfed.v2.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),      // 56: frostfed.v2.WithdrawCorrectionRequest
+	(*Status)(nil),                         // 57: frostfed.v2.Status
+	(*CheckHealthResponse)(nil),            // 58: frostfed.v2.CheckHealthResponse
+	(*Member)(nil),                         // 59: frostfed.v2.Member
+	(*ListMembersResponse)(nil),            // 60: frostfed.v2.ListMembersResponse
+	(*Invitation)(nil),                     // 61: frostfed.v2.Invitation
+	(*LeaveResponse)(nil),                  // 62: frostfed.v2.LeaveResponse
+	(*Proposal)(nil),                       // 63: frostfed.v2.Proposal
+	(*ListProposalsResponse)(nil),          // 64: frostfed.v2.ListProposalsResponse
+	(*Key)(nil),                            // 65: frostfed.v2.Key
+	(*ListKeysResponse)(nil),               // 66: frostfed.v2.ListKeysResponse
+	(*ListAddressesResponse)(nil),          // 67: frostfed.v2.ListAddressesResponse
+	(*SigningRequest)(nil),                 // 68: frostfed.v2.SigningRequest
+	(*ListSigningRequestsResponse)(nil),    // 69: frostfed.v2.ListSigningRequestsResponse
+	(*Evidence)(nil),                       // 70: frostfed.v2.Evidence
+	(*ListEvidenceResponse)(nil),           // 71: frostfed.v2.ListEvidenceResponse
+	(*Event)(nil),                          // 72: frostfed.v2.Event
+	(*Balance)(nil),                        // 73: frostfed.v2.Balance
+	(*WalletStatus)(nil),                   // 74: frostfed.v2.WalletStatus
+	(*ReceivingAddress)(nil),               // 75: frostfed.v2.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 76: frostfed.v2.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 77: frostfed.v2.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 78: frostfed.v2.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 79: frostfed.v2.StreamLedgerResponse
+	(*Payout)(nil),                         // 80: frostfed.v2.Payout
+	(*ListPayoutsResponse)(nil),            // 81: frostfed.v2.ListPayoutsResponse
+	(*Payment)(nil),                        // 82: frostfed.v2.Payment
+	(*ListPaymentsResponse)(nil),           // 83: frostfed.v2.ListPaymentsResponse
+	(*Limits)(nil),                         // 84: frostfed.v2.Limits
+	(*PauseSpendingResponse)(nil),          // 85: frostfed.v2.PauseSpendingResponse
+	(*UnpauseSpendingResponse)(nil),        // 86: frostfed.v2.UnpauseSpendingResponse
+	(*BondStatus)(nil),                     // 87: frostfed.v2.BondStatus
+	(*ListBondsResponse)(nil),              // 88: frostfed.v2.ListBondsResponse
+	(*DepositAddress)(nil),                 // 89: frostfed.v2.DepositAddress
+	(*Deposit)(nil),                        // 90: frostfed.v2.Deposit
+	(*Transition)(nil),                     // 91: frostfed.v2.Transition
+	(*ListTransitionsResponse)(nil),        // 92: frostfed.v2.ListTransitionsResponse
+	(*ExitData)(nil),                       // 93: frostfed.v2.ExitData
+	(*Pool)(nil),                           // 94: frostfed.v2.Pool
+	(*Miner)(nil),                          // 95: frostfed.v2.Miner
+	(*ListPoolUtxosResponse)(nil),          // 96: frostfed.v2.ListPoolUtxosResponse
+	(*Reward)(nil),                         // 97: frostfed.v2.Reward
+	(*ListRewardsResponse)(nil),            // 98: frostfed.v2.ListRewardsResponse
+	(*ListTableRowsResponse)(nil),          // 99: frostfed.v2.ListTableRowsResponse
+	(*WithdrawCorrectionResponse)(nil),     // 100: frostfed.v2.WithdrawCorrectionResponse
 }
 var file_frostfed_v2_service_proto_depIdxs = []int32{
-	0,  // 0: frostfed.v2.MemberService.GetStatus:input_type -> frostfed.v2.GetStatusRequest
-	1,  // 1: frostfed.v2.MemberService.CheckHealth:input_type -> frostfed.v2.CheckHealthRequest
-	2,  // 2: frostfed.v2.MemberService.GetMember:input_type -> frostfed.v2.GetMemberRequest
-	3,  // 3: frostfed.v2.MemberService.ListMembers:input_type -> frostfed.v2.ListMembersRequest
-	4,  // 4: frostfed.v2.MemberService.GetInvitation:input_type -> frostfed.v2.GetInvitationRequest
-	5,  // 5: frostfed.v2.MemberService.Leave:input_type -> frostfed.v2.LeaveRequest
-	6,  // 6: frostfed.v2.MemberService.CreateProposal:input_type -> frostfed.v2.CreateProposalRequest
-	7,  // 7: frostfed.v2.MemberService.GetProposal:input_type -> frostfed.v2.GetProposalRequest
-	8,  // 8: frostfed.v2.MemberService.ListProposals:input_type -> frostfed.v2.ListProposalsRequest
-	9,  // 9: frostfed.v2.MemberService.VoteProposal:input_type -> frostfed.v2.VoteProposalRequest
-	10, // 10: frostfed.v2.MemberService.WithdrawProposal:input_type -> frostfed.v2.WithdrawProposalRequest
-	11, // 11: frostfed.v2.MemberService.WaitProposal:input_type -> frostfed.v2.WaitProposalRequest
-	12, // 12: frostfed.v2.MemberService.GetKey:input_type -> frostfed.v2.GetKeyRequest
-	13, // 13: frostfed.v2.MemberService.ListKeys:input_type -> frostfed.v2.ListKeysRequest
-	14, // 14: frostfed.v2.MemberService.ListAddresses:input_type -> frostfed.v2.ListAddressesRequest
-	15, // 15: frostfed.v2.MemberService.CreateSigningRequest:input_type -> frostfed.v2.CreateSigningRequestRequest
-	16, // 16: frostfed.v2.MemberService.GetSigningRequest:input_type -> frostfed.v2.GetSigningRequestRequest
-	17, // 17: frostfed.v2.MemberService.ListSigningRequests:input_type -> frostfed.v2.ListSigningRequestsRequest
-	18, // 18: frostfed.v2.MemberService.CancelSigningRequest:input_type -> frostfed.v2.CancelSigningRequestRequest
-	19, // 19: frostfed.v2.MemberService.WaitSigningRequest:input_type -> frostfed.v2.WaitSigningRequestRequest
-	20, // 20: frostfed.v2.MemberService.GetEvidence:input_type -> frostfed.v2.GetEvidenceRequest
-	21, // 21: frostfed.v2.MemberService.ListEvidence:input_type -> frostfed.v2.ListEvidenceRequest
-	22, // 22: frostfed.v2.MemberService.StreamEvents:input_type -> frostfed.v2.StreamEventsRequest
-	23, // 23: frostfed.v2.MemberService.GetStatus:output_type -> frostfed.v2.Status
-	24, // 24: frostfed.v2.MemberService.CheckHealth:output_type -> frostfed.v2.CheckHealthResponse
-	25, // 25: frostfed.v2.MemberService.GetMember:output_type -> frostfed.v2.Member
-	26, // 26: frostfed.v2.MemberService.ListMembers:output_type -> frostfed.v2.ListMembersResponse
-	27, // 27: frostfed.v2.MemberService.GetInvitation:output_type -> frostfed.v2.Invitation
-	28, // 28: frostfed.v2.MemberService.Leave:output_type -> frostfed.v2.LeaveResponse
-	29, // 29: frostfed.v2.MemberService.CreateProposal:output_type -> frostfed.v2.Proposal
-	29, // 30: frostfed.v2.MemberService.GetProposal:output_type -> frostfed.v2.Proposal
-	30, // 31: frostfed.v2.MemberService.ListProposals:output_type -> frostfed.v2.ListProposalsResponse
-	29, // 32: frostfed.v2.MemberService.VoteProposal:output_type -> frostfed.v2.Proposal
-	29, // 33: frostfed.v2.MemberService.WithdrawProposal:output_type -> frostfed.v2.Proposal
-	29, // 34: frostfed.v2.MemberService.WaitProposal:output_type -> frostfed.v2.Proposal
-	31, // 35: frostfed.v2.MemberService.GetKey:output_type -> frostfed.v2.Key
-	32, // 36: frostfed.v2.MemberService.ListKeys:output_type -> frostfed.v2.ListKeysResponse
-	33, // 37: frostfed.v2.MemberService.ListAddresses:output_type -> frostfed.v2.ListAddressesResponse
-	34, // 38: frostfed.v2.MemberService.CreateSigningRequest:output_type -> frostfed.v2.SigningRequest
-	34, // 39: frostfed.v2.MemberService.GetSigningRequest:output_type -> frostfed.v2.SigningRequest
-	35, // 40: frostfed.v2.MemberService.ListSigningRequests:output_type -> frostfed.v2.ListSigningRequestsResponse
-	34, // 41: frostfed.v2.MemberService.CancelSigningRequest:output_type -> frostfed.v2.SigningRequest
-	34, // 42: frostfed.v2.MemberService.WaitSigningRequest:output_type -> frostfed.v2.SigningRequest
-	36, // 43: frostfed.v2.MemberService.GetEvidence:output_type -> frostfed.v2.Evidence
-	37, // 44: frostfed.v2.MemberService.ListEvidence:output_type -> frostfed.v2.ListEvidenceResponse
-	38, // 45: frostfed.v2.MemberService.StreamEvents:output_type -> frostfed.v2.Event
-	23, // [23:46] is the sub-list for method output_type
-	0,  // [0:23] is the sub-list for method input_type
-	0,  // [0:0] is the sub-list for extension type_name
-	0,  // [0:0] is the sub-list for extension extendee
-	0,  // [0:0] is the sub-list for field type_name
+	0,   // 0: frostfed.v2.MemberService.GetStatus:input_type -> frostfed.v2.GetStatusRequest
+	1,   // 1: frostfed.v2.MemberService.CheckHealth:input_type -> frostfed.v2.CheckHealthRequest
+	2,   // 2: frostfed.v2.MemberService.GetMember:input_type -> frostfed.v2.GetMemberRequest
+	3,   // 3: frostfed.v2.MemberService.ListMembers:input_type -> frostfed.v2.ListMembersRequest
+	4,   // 4: frostfed.v2.MemberService.GetInvitation:input_type -> frostfed.v2.GetInvitationRequest
+	5,   // 5: frostfed.v2.MemberService.Leave:input_type -> frostfed.v2.LeaveRequest
+	6,   // 6: frostfed.v2.MemberService.CreateProposal:input_type -> frostfed.v2.CreateProposalRequest
+	7,   // 7: frostfed.v2.MemberService.GetProposal:input_type -> frostfed.v2.GetProposalRequest
+	8,   // 8: frostfed.v2.MemberService.ListProposals:input_type -> frostfed.v2.ListProposalsRequest
+	9,   // 9: frostfed.v2.MemberService.VoteProposal:input_type -> frostfed.v2.VoteProposalRequest
+	10,  // 10: frostfed.v2.MemberService.WithdrawProposal:input_type -> frostfed.v2.WithdrawProposalRequest
+	11,  // 11: frostfed.v2.MemberService.WaitProposal:input_type -> frostfed.v2.WaitProposalRequest
+	12,  // 12: frostfed.v2.MemberService.GetKey:input_type -> frostfed.v2.GetKeyRequest
+	13,  // 13: frostfed.v2.MemberService.ListKeys:input_type -> frostfed.v2.ListKeysRequest
+	14,  // 14: frostfed.v2.MemberService.ListAddresses:input_type -> frostfed.v2.ListAddressesRequest
+	15,  // 15: frostfed.v2.MemberService.CreateSigningRequest:input_type -> frostfed.v2.CreateSigningRequestRequest
+	16,  // 16: frostfed.v2.MemberService.GetSigningRequest:input_type -> frostfed.v2.GetSigningRequestRequest
+	17,  // 17: frostfed.v2.MemberService.ListSigningRequests:input_type -> frostfed.v2.ListSigningRequestsRequest
+	18,  // 18: frostfed.v2.MemberService.CancelSigningRequest:input_type -> frostfed.v2.CancelSigningRequestRequest
+	19,  // 19: frostfed.v2.MemberService.WaitSigningRequest:input_type -> frostfed.v2.WaitSigningRequestRequest
+	20,  // 20: frostfed.v2.MemberService.GetEvidence:input_type -> frostfed.v2.GetEvidenceRequest
+	21,  // 21: frostfed.v2.MemberService.ListEvidence:input_type -> frostfed.v2.ListEvidenceRequest
+	22,  // 22: frostfed.v2.MemberService.StreamEvents:input_type -> frostfed.v2.StreamEventsRequest
+	23,  // 23: frostfed.v2.MemberService.GetBalance:input_type -> frostfed.v2.GetBalanceRequest
+	24,  // 24: frostfed.v2.MemberService.GetWalletStatus:input_type -> frostfed.v2.GetWalletStatusRequest
+	25,  // 25: frostfed.v2.MemberService.CreateReceivingAddress:input_type -> frostfed.v2.CreateReceivingAddressRequest
+	26,  // 26: frostfed.v2.MemberService.GetReceivingAddress:input_type -> frostfed.v2.GetReceivingAddressRequest
+	27,  // 27: frostfed.v2.MemberService.ListReceivingAddresses:input_type -> frostfed.v2.ListReceivingAddressesRequest
+	28,  // 28: frostfed.v2.MemberService.ListUtxos:input_type -> frostfed.v2.ListUtxosRequest
+	29,  // 29: frostfed.v2.MemberService.ListLedgerEntries:input_type -> frostfed.v2.ListLedgerEntriesRequest
+	30,  // 30: frostfed.v2.MemberService.StreamLedger:input_type -> frostfed.v2.StreamLedgerRequest
+	31,  // 31: frostfed.v2.MemberService.CreatePayout:input_type -> frostfed.v2.CreatePayoutRequest
+	32,  // 32: frostfed.v2.MemberService.GetPayout:input_type -> frostfed.v2.GetPayoutRequest
+	33,  // 33: frostfed.v2.MemberService.ListPayouts:input_type -> frostfed.v2.ListPayoutsRequest
+	34,  // 34: frostfed.v2.MemberService.WaitPayout:input_type -> frostfed.v2.WaitPayoutRequest
+	35,  // 35: frostfed.v2.MemberService.CancelPayout:input_type -> frostfed.v2.CancelPayoutRequest
+	36,  // 36: frostfed.v2.MemberService.GetPayment:input_type -> frostfed.v2.GetPaymentRequest
+	37,  // 37: frostfed.v2.MemberService.ListPayments:input_type -> frostfed.v2.ListPaymentsRequest
+	38,  // 38: frostfed.v2.MemberService.GetLimits:input_type -> frostfed.v2.GetLimitsRequest
+	39,  // 39: frostfed.v2.MemberService.SetLimits:input_type -> frostfed.v2.SetLimitsRequest
+	40,  // 40: frostfed.v2.MemberService.PauseSpending:input_type -> frostfed.v2.PauseSpendingRequest
+	41,  // 41: frostfed.v2.MemberService.UnpauseSpending:input_type -> frostfed.v2.UnpauseSpendingRequest
+	42,  // 42: frostfed.v2.MemberService.GetBondStatus:input_type -> frostfed.v2.GetBondStatusRequest
+	43,  // 43: frostfed.v2.MemberService.ListBonds:input_type -> frostfed.v2.ListBondsRequest
+	44,  // 44: frostfed.v2.MemberService.GetDepositAddress:input_type -> frostfed.v2.GetDepositAddressRequest
+	45,  // 45: frostfed.v2.MemberService.VerifyDeposit:input_type -> frostfed.v2.VerifyDepositRequest
+	46,  // 46: frostfed.v2.MemberService.GetTransition:input_type -> frostfed.v2.GetTransitionRequest
+	47,  // 47: frostfed.v2.MemberService.ListTransitions:input_type -> frostfed.v2.ListTransitionsRequest
+	48,  // 48: frostfed.v2.MemberService.GetExitData:input_type -> frostfed.v2.GetExitDataRequest
+	49,  // 49: frostfed.v2.MemberService.GetPool:input_type -> frostfed.v2.GetPoolRequest
+	50,  // 50: frostfed.v2.MemberService.GetMiner:input_type -> frostfed.v2.GetMinerRequest
+	51,  // 51: frostfed.v2.MemberService.ListPoolUtxos:input_type -> frostfed.v2.ListPoolUtxosRequest
+	52,  // 52: frostfed.v2.MemberService.GetReward:input_type -> frostfed.v2.GetRewardRequest
+	53,  // 53: frostfed.v2.MemberService.ListRewards:input_type -> frostfed.v2.ListRewardsRequest
+	54,  // 54: frostfed.v2.MemberService.ListTableRows:input_type -> frostfed.v2.ListTableRowsRequest
+	55,  // 55: frostfed.v2.MemberService.CorrectReward:input_type -> frostfed.v2.CorrectRewardRequest
+	56,  // 56: frostfed.v2.MemberService.WithdrawCorrection:input_type -> frostfed.v2.WithdrawCorrectionRequest
+	57,  // 57: frostfed.v2.MemberService.GetStatus:output_type -> frostfed.v2.Status
+	58,  // 58: frostfed.v2.MemberService.CheckHealth:output_type -> frostfed.v2.CheckHealthResponse
+	59,  // 59: frostfed.v2.MemberService.GetMember:output_type -> frostfed.v2.Member
+	60,  // 60: frostfed.v2.MemberService.ListMembers:output_type -> frostfed.v2.ListMembersResponse
+	61,  // 61: frostfed.v2.MemberService.GetInvitation:output_type -> frostfed.v2.Invitation
+	62,  // 62: frostfed.v2.MemberService.Leave:output_type -> frostfed.v2.LeaveResponse
+	63,  // 63: frostfed.v2.MemberService.CreateProposal:output_type -> frostfed.v2.Proposal
+	63,  // 64: frostfed.v2.MemberService.GetProposal:output_type -> frostfed.v2.Proposal
+	64,  // 65: frostfed.v2.MemberService.ListProposals:output_type -> frostfed.v2.ListProposalsResponse
+	63,  // 66: frostfed.v2.MemberService.VoteProposal:output_type -> frostfed.v2.Proposal
+	63,  // 67: frostfed.v2.MemberService.WithdrawProposal:output_type -> frostfed.v2.Proposal
+	63,  // 68: frostfed.v2.MemberService.WaitProposal:output_type -> frostfed.v2.Proposal
+	65,  // 69: frostfed.v2.MemberService.GetKey:output_type -> frostfed.v2.Key
+	66,  // 70: frostfed.v2.MemberService.ListKeys:output_type -> frostfed.v2.ListKeysResponse
+	67,  // 71: frostfed.v2.MemberService.ListAddresses:output_type -> frostfed.v2.ListAddressesResponse
+	68,  // 72: frostfed.v2.MemberService.CreateSigningRequest:output_type -> frostfed.v2.SigningRequest
+	68,  // 73: frostfed.v2.MemberService.GetSigningRequest:output_type -> frostfed.v2.SigningRequest
+	69,  // 74: frostfed.v2.MemberService.ListSigningRequests:output_type -> frostfed.v2.ListSigningRequestsResponse
+	68,  // 75: frostfed.v2.MemberService.CancelSigningRequest:output_type -> frostfed.v2.SigningRequest
+	68,  // 76: frostfed.v2.MemberService.WaitSigningRequest:output_type -> frostfed.v2.SigningRequest
+	70,  // 77: frostfed.v2.MemberService.GetEvidence:output_type -> frostfed.v2.Evidence
+	71,  // 78: frostfed.v2.MemberService.ListEvidence:output_type -> frostfed.v2.ListEvidenceResponse
+	72,  // 79: frostfed.v2.MemberService.StreamEvents:output_type -> frostfed.v2.Event
+	73,  // 80: frostfed.v2.MemberService.GetBalance:output_type -> frostfed.v2.Balance
+	74,  // 81: frostfed.v2.MemberService.GetWalletStatus:output_type -> frostfed.v2.WalletStatus
+	75,  // 82: frostfed.v2.MemberService.CreateReceivingAddress:output_type -> frostfed.v2.ReceivingAddress
+	75,  // 83: frostfed.v2.MemberService.GetReceivingAddress:output_type -> frostfed.v2.ReceivingAddress
+	76,  // 84: frostfed.v2.MemberService.ListReceivingAddresses:output_type -> frostfed.v2.ListReceivingAddressesResponse
+	77,  // 85: frostfed.v2.MemberService.ListUtxos:output_type -> frostfed.v2.ListUtxosResponse
+	78,  // 86: frostfed.v2.MemberService.ListLedgerEntries:output_type -> frostfed.v2.ListLedgerEntriesResponse
+	79,  // 87: frostfed.v2.MemberService.StreamLedger:output_type -> frostfed.v2.StreamLedgerResponse
+	80,  // 88: frostfed.v2.MemberService.CreatePayout:output_type -> frostfed.v2.Payout
+	80,  // 89: frostfed.v2.MemberService.GetPayout:output_type -> frostfed.v2.Payout
+	81,  // 90: frostfed.v2.MemberService.ListPayouts:output_type -> frostfed.v2.ListPayoutsResponse
+	80,  // 91: frostfed.v2.MemberService.WaitPayout:output_type -> frostfed.v2.Payout
+	80,  // 92: frostfed.v2.MemberService.CancelPayout:output_type -> frostfed.v2.Payout
+	82,  // 93: frostfed.v2.MemberService.GetPayment:output_type -> frostfed.v2.Payment
+	83,  // 94: frostfed.v2.MemberService.ListPayments:output_type -> frostfed.v2.ListPaymentsResponse
+	84,  // 95: frostfed.v2.MemberService.GetLimits:output_type -> frostfed.v2.Limits
+	84,  // 96: frostfed.v2.MemberService.SetLimits:output_type -> frostfed.v2.Limits
+	85,  // 97: frostfed.v2.MemberService.PauseSpending:output_type -> frostfed.v2.PauseSpendingResponse
+	86,  // 98: frostfed.v2.MemberService.UnpauseSpending:output_type -> frostfed.v2.UnpauseSpendingResponse
+	87,  // 99: frostfed.v2.MemberService.GetBondStatus:output_type -> frostfed.v2.BondStatus
+	88,  // 100: frostfed.v2.MemberService.ListBonds:output_type -> frostfed.v2.ListBondsResponse
+	89,  // 101: frostfed.v2.MemberService.GetDepositAddress:output_type -> frostfed.v2.DepositAddress
+	90,  // 102: frostfed.v2.MemberService.VerifyDeposit:output_type -> frostfed.v2.Deposit
+	91,  // 103: frostfed.v2.MemberService.GetTransition:output_type -> frostfed.v2.Transition
+	92,  // 104: frostfed.v2.MemberService.ListTransitions:output_type -> frostfed.v2.ListTransitionsResponse
+	93,  // 105: frostfed.v2.MemberService.GetExitData:output_type -> frostfed.v2.ExitData
+	94,  // 106: frostfed.v2.MemberService.GetPool:output_type -> frostfed.v2.Pool
+	95,  // 107: frostfed.v2.MemberService.GetMiner:output_type -> frostfed.v2.Miner
+	96,  // 108: frostfed.v2.MemberService.ListPoolUtxos:output_type -> frostfed.v2.ListPoolUtxosResponse
+	97,  // 109: frostfed.v2.MemberService.GetReward:output_type -> frostfed.v2.Reward
+	98,  // 110: frostfed.v2.MemberService.ListRewards:output_type -> frostfed.v2.ListRewardsResponse
+	99,  // 111: frostfed.v2.MemberService.ListTableRows:output_type -> frostfed.v2.ListTableRowsResponse
+	97,  // 112: frostfed.v2.MemberService.CorrectReward:output_type -> frostfed.v2.Reward
+	100, // 113: frostfed.v2.MemberService.WithdrawCorrection:output_type -> frostfed.v2.WithdrawCorrectionResponse
+	57,  // [57:114] is the sub-list for method output_type
+	0,   // [0:57] is the sub-list for method input_type
+	0,   // [0:0] is the sub-list for extension type_name
+	0,   // [0:0] is the sub-list for extension extendee
+	0,   // [0:0] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v2_service_proto_init() }
@@ -150,13 +317,18 @@ func file_frostfed_v2_service_proto_init() {
 	if File_frostfed_v2_service_proto != nil {
 		return
 	}
+	file_frostfed_v2_bond_proto_init()
 	file_frostfed_v2_event_proto_init()
 	file_frostfed_v2_evidence_proto_init()
 	file_frostfed_v2_key_proto_init()
+	file_frostfed_v2_ledger_proto_init()
 	file_frostfed_v2_member_proto_init()
+	file_frostfed_v2_payout_proto_init()
+	file_frostfed_v2_pool_proto_init()
 	file_frostfed_v2_proposal_proto_init()
 	file_frostfed_v2_signing_proto_init()
 	file_frostfed_v2_status_proto_init()
+	file_frostfed_v2_wallet_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

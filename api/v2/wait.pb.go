@@ -111,6 +111,78 @@ const (
 	Wait_REASON_SIGNER_LIMIT Wait_Reason = 41
 	// A change of members needs members whose replacements are in line. If they are offline, remove them.
 	Wait_REASON_REPLACED_MEMBER_NEEDED Wait_Reason = 42
+	// This member's Bitcoin node does not answer, or is syncing.
+	Wait_REASON_BITCOIN_NODE Wait_Reason = 43
+	// The federation has not read all blocks, or this member's node has not reached the tip.
+	Wait_REASON_CHAIN_BEHIND Wait_Reason = 44
+	// The federation has read blocks that this member's node lacks.
+	Wait_REASON_NODE_BEHIND Wait_Reason = 45
+	// This member's node has replaced blocks that the federation has read.
+	Wait_REASON_CHAIN_FORK Wait_Reason = 46
+	// This member's node has replaced a block that was 100 deep. The operators must act.
+	Wait_REASON_DEEP_REORGANISATION Wait_Reason = 47
+	// Fewer than t members have reported a fee rate.
+	Wait_REASON_FEE_REPORTS Wait_Reason = 48
+	// Members must look up an output in their nodes.
+	Wait_REASON_IMPORT Wait_Reason = 49
+	// Small payments are ignored, because the federation is flooded with outputs.
+	Wait_REASON_DUST_FLOOD Wait_Reason = 50
+	// A payment or its fee bump waits for members that may sign.
+	Wait_REASON_SIGNATURE Wait_Reason = 51
+	// A payment is signed, and no block has taken it.
+	Wait_REASON_UNCONFIRMED Wait_Reason = 52
+	// A fee bump is due, but a limit forbids it.
+	Wait_REASON_AT_LIMIT Wait_Reason = 53
+	// A reorganisation has removed an input of a payment.
+	Wait_REASON_REORGANISED Wait_Reason = 54
+	// All members pause after an unknown spend. The operators must act.
+	Wait_REASON_UNKNOWN_SPEND Wait_Reason = 55
+	// An account has so many unconfirmed payments that it can begin no more.
+	Wait_REASON_TOO_MANY_PAYMENTS Wait_Reason = 56
+	// This member does not vote on a spend, because of a pause, an unknown spend or its node.
+	Wait_REASON_SPENDING_HELD Wait_Reason = 57
+	// Other spends use up this member's daily limit.
+	Wait_REASON_DAILY_LIMIT Wait_Reason = 58
+	// This member's validator has not answered about a spend, or wants to be asked again later.
+	Wait_REASON_VALIDATOR Wait_Reason = 59
+	// This member has no validator for spends, so its operator must vote.
+	Wait_REASON_OPERATOR Wait_Reason = 60
+	// The treasury's coins do not cover a payout.
+	Wait_REASON_FUNDS Wait_Reason = 61
+	// Change must confirm, or a sweep must consolidate the coins.
+	Wait_REASON_COINS_BUSY Wait_Reason = 62
+	// A payout, a payday or a renewal is not worth its fee.
+	Wait_REASON_TOO_SMALL Wait_Reason = 63
+	// A transaction without a payout's rows has taken the place of the transaction that paid them.
+	Wait_REASON_REPLACED Wait_Reason = 64
+	// Nodes have neither a bond nor a deposit in a block.
+	Wait_REASON_DEPOSIT_MISSING Wait_Reason = 65
+	// Deposits are in a block, and have not become bonds yet.
+	Wait_REASON_DEPOSIT_PENDING Wait_Reason = 66
+	// A bond transition is due, and cannot begin yet.
+	Wait_REASON_TRANSITION_DUE Wait_Reason = 67
+	// The fee reserve of the bonds is low. Somebody must donate.
+	Wait_REASON_FEE_RESERVE_LOW Wait_Reason = 68
+	// An unknown transaction has spent the fee reserve, so there are no more bond transitions.
+	Wait_REASON_STATE_OUTPUT_SPENT Wait_Reason = 69
+	// Outsiders cannot verify the bonds, because too few founders have endorsed the first transition.
+	Wait_REASON_ENDORSEMENTS_MISSING Wait_Reason = 70
+	// A reward has no table.
+	Wait_REASON_UNDECIDED Wait_Reason = 71
+	// Too few operators have given the same new table.
+	Wait_REASON_CORRECTION Wait_Reason = 72
+	// A UTXO of the pool is not deep enough to be spent.
+	Wait_REASON_IMMATURE Wait_Reason = 73
+	// The next payday has not come.
+	Wait_REASON_PAYDAY Wait_Reason = 74
+	// The wallet begins no payments for the pool at present.
+	Wait_REASON_WALLET Wait_Reason = 75
+	// Members must sign last wills or the pool's statement.
+	Wait_REASON_WILLS Wait_Reason = 76
+	// This member cannot publish the pool's files.
+	Wait_REASON_PUBLISHING_FAILED Wait_Reason = 77
+	// The pool's newest address is not certified yet.
+	Wait_REASON_POOL_ADDRESS Wait_Reason = 78
 )
 
 // Enum value maps for Wait_Reason.
@@ -159,6 +231,42 @@ var (
 		40: "REASON_SIGNER_PROPOSER",
 		41: "REASON_SIGNER_LIMIT",
 		42: "REASON_REPLACED_MEMBER_NEEDED",
+		43: "REASON_BITCOIN_NODE",
+		44: "REASON_CHAIN_BEHIND",
+		45: "REASON_NODE_BEHIND",
+		46: "REASON_CHAIN_FORK",
+		47: "REASON_DEEP_REORGANISATION",
+		48: "REASON_FEE_REPORTS",
+		49: "REASON_IMPORT",
+		50: "REASON_DUST_FLOOD",
+		51: "REASON_SIGNATURE",
+		52: "REASON_UNCONFIRMED",
+		53: "REASON_AT_LIMIT",
+		54: "REASON_REORGANISED",
+		55: "REASON_UNKNOWN_SPEND",
+		56: "REASON_TOO_MANY_PAYMENTS",
+		57: "REASON_SPENDING_HELD",
+		58: "REASON_DAILY_LIMIT",
+		59: "REASON_VALIDATOR",
+		60: "REASON_OPERATOR",
+		61: "REASON_FUNDS",
+		62: "REASON_COINS_BUSY",
+		63: "REASON_TOO_SMALL",
+		64: "REASON_REPLACED",
+		65: "REASON_DEPOSIT_MISSING",
+		66: "REASON_DEPOSIT_PENDING",
+		67: "REASON_TRANSITION_DUE",
+		68: "REASON_FEE_RESERVE_LOW",
+		69: "REASON_STATE_OUTPUT_SPENT",
+		70: "REASON_ENDORSEMENTS_MISSING",
+		71: "REASON_UNDECIDED",
+		72: "REASON_CORRECTION",
+		73: "REASON_IMMATURE",
+		74: "REASON_PAYDAY",
+		75: "REASON_WALLET",
+		76: "REASON_WILLS",
+		77: "REASON_PUBLISHING_FAILED",
+		78: "REASON_POOL_ADDRESS",
 	}
 	Wait_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":            0,
@@ -204,6 +312,42 @@ var (
 		"REASON_SIGNER_PROPOSER":        40,
 		"REASON_SIGNER_LIMIT":           41,
 		"REASON_REPLACED_MEMBER_NEEDED": 42,
+		"REASON_BITCOIN_NODE":           43,
+		"REASON_CHAIN_BEHIND":           44,
+		"REASON_NODE_BEHIND":            45,
+		"REASON_CHAIN_FORK":             46,
+		"REASON_DEEP_REORGANISATION":    47,
+		"REASON_FEE_REPORTS":            48,
+		"REASON_IMPORT":                 49,
+		"REASON_DUST_FLOOD":             50,
+		"REASON_SIGNATURE":              51,
+		"REASON_UNCONFIRMED":            52,
+		"REASON_AT_LIMIT":               53,
+		"REASON_REORGANISED":            54,
+		"REASON_UNKNOWN_SPEND":          55,
+		"REASON_TOO_MANY_PAYMENTS":      56,
+		"REASON_SPENDING_HELD":          57,
+		"REASON_DAILY_LIMIT":            58,
+		"REASON_VALIDATOR":              59,
+		"REASON_OPERATOR":               60,
+		"REASON_FUNDS":                  61,
+		"REASON_COINS_BUSY":             62,
+		"REASON_TOO_SMALL":              63,
+		"REASON_REPLACED":               64,
+		"REASON_DEPOSIT_MISSING":        65,
+		"REASON_DEPOSIT_PENDING":        66,
+		"REASON_TRANSITION_DUE":         67,
+		"REASON_FEE_RESERVE_LOW":        68,
+		"REASON_STATE_OUTPUT_SPENT":     69,
+		"REASON_ENDORSEMENTS_MISSING":   70,
+		"REASON_UNDECIDED":              71,
+		"REASON_CORRECTION":             72,
+		"REASON_IMMATURE":               73,
+		"REASON_PAYDAY":                 74,
+		"REASON_WALLET":                 75,
+		"REASON_WILLS":                  76,
+		"REASON_PUBLISHING_FAILED":      77,
+		"REASON_POOL_ADDRESS":           78,
 	}
 )
 
@@ -311,12 +455,12 @@ var File_frostfed_v2_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v2_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v2/wait.proto\x12\vfrostfed.v2\x1a\x18frostfed/v2/member.proto\"\xe0\t\n" +
+	"\x16frostfed/v2/wait.proto\x12\vfrostfed.v2\x1a\x18frostfed/v2/member.proto\"\xc7\x10\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v2.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v2.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xab\b\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x92\x0f\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -361,7 +505,43 @@ const file_frostfed_v2_wait_proto_rawDesc = "" +
 	"\x18REASON_SIGNER_SIGNATURES\x10'\x12\x1a\n" +
 	"\x16REASON_SIGNER_PROPOSER\x10(\x12\x17\n" +
 	"\x13REASON_SIGNER_LIMIT\x10)\x12!\n" +
-	"\x1dREASON_REPLACED_MEMBER_NEEDED\x10*B0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
+	"\x1dREASON_REPLACED_MEMBER_NEEDED\x10*\x12\x17\n" +
+	"\x13REASON_BITCOIN_NODE\x10+\x12\x17\n" +
+	"\x13REASON_CHAIN_BEHIND\x10,\x12\x16\n" +
+	"\x12REASON_NODE_BEHIND\x10-\x12\x15\n" +
+	"\x11REASON_CHAIN_FORK\x10.\x12\x1e\n" +
+	"\x1aREASON_DEEP_REORGANISATION\x10/\x12\x16\n" +
+	"\x12REASON_FEE_REPORTS\x100\x12\x11\n" +
+	"\rREASON_IMPORT\x101\x12\x15\n" +
+	"\x11REASON_DUST_FLOOD\x102\x12\x14\n" +
+	"\x10REASON_SIGNATURE\x103\x12\x16\n" +
+	"\x12REASON_UNCONFIRMED\x104\x12\x13\n" +
+	"\x0fREASON_AT_LIMIT\x105\x12\x16\n" +
+	"\x12REASON_REORGANISED\x106\x12\x18\n" +
+	"\x14REASON_UNKNOWN_SPEND\x107\x12\x1c\n" +
+	"\x18REASON_TOO_MANY_PAYMENTS\x108\x12\x18\n" +
+	"\x14REASON_SPENDING_HELD\x109\x12\x16\n" +
+	"\x12REASON_DAILY_LIMIT\x10:\x12\x14\n" +
+	"\x10REASON_VALIDATOR\x10;\x12\x13\n" +
+	"\x0fREASON_OPERATOR\x10<\x12\x10\n" +
+	"\fREASON_FUNDS\x10=\x12\x15\n" +
+	"\x11REASON_COINS_BUSY\x10>\x12\x14\n" +
+	"\x10REASON_TOO_SMALL\x10?\x12\x13\n" +
+	"\x0fREASON_REPLACED\x10@\x12\x1a\n" +
+	"\x16REASON_DEPOSIT_MISSING\x10A\x12\x1a\n" +
+	"\x16REASON_DEPOSIT_PENDING\x10B\x12\x19\n" +
+	"\x15REASON_TRANSITION_DUE\x10C\x12\x1a\n" +
+	"\x16REASON_FEE_RESERVE_LOW\x10D\x12\x1d\n" +
+	"\x19REASON_STATE_OUTPUT_SPENT\x10E\x12\x1f\n" +
+	"\x1bREASON_ENDORSEMENTS_MISSING\x10F\x12\x14\n" +
+	"\x10REASON_UNDECIDED\x10G\x12\x15\n" +
+	"\x11REASON_CORRECTION\x10H\x12\x13\n" +
+	"\x0fREASON_IMMATURE\x10I\x12\x11\n" +
+	"\rREASON_PAYDAY\x10J\x12\x11\n" +
+	"\rREASON_WALLET\x10K\x12\x10\n" +
+	"\fREASON_WILLS\x10L\x12\x1c\n" +
+	"\x18REASON_PUBLISHING_FAILED\x10M\x12\x17\n" +
+	"\x13REASON_POOL_ADDRESS\x10NB0Z.github.com/frostfed/frostfed/api/v2;frostfedv2b\x06proto3"
 
 var (
 	file_frostfed_v2_wait_proto_rawDescOnce sync.Once

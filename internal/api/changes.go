@@ -5,19 +5,30 @@ import (
 	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // builtinModules are the modules whose requests have messages of their own, or that take no requests.
-var builtinModules = []string{replica.Name, membership.Name, keys.Name, signer.Name}
+var builtinModules = []string{
+	replica.Name, membership.Name, keys.Name, signer.Name,
+	chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name,
+}
 
 // encodeChange returns the request for the change in a proposal. It does not look at the state, so a repeated call has
 // the same content even after the change has taken effect.
-func encodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
+func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
 	switch change := p.GetChange().(type) {
 	case *pb.Proposal_AdmitMember_:
 		body, err = encodeAdmission(change.AdmitMember)
@@ -45,13 +56,19 @@ func encodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
 		}
 		return change.ModuleRequest.GetModule(), change.ModuleRequest.GetBody(), nil
 	}
-	return "", nil, invalid("the proposal has no change")
+	if p.GetChange() == nil {
+		return "", nil, invalid("the proposal has no change")
+	}
+	if !r.network.Valid() {
+		return "", nil, daemon.ErrNoBitcoin
+	}
+	return r.encodeMoneyChange(p)
 }
 
 func encodeAdmission(admit *pb.Proposal_AdmitMember) ([]byte, error) {
-	card, err := membership.ParseCard(admit.GetCard())
+	card, err := parseCard(admit.GetCard())
 	if err != nil {
-		return nil, invalid("card: %v", err)
+		return nil, err
 	}
 	var replaces module.MemberID
 	if admit.GetReplaces() != "" {
@@ -59,25 +76,43 @@ func encodeAdmission(admit *pb.Proposal_AdmitMember) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return membership.AdmitRequest(card, replaces), nil
+	if admit.GetDeposit() == nil {
+		return membership.AdmitRequest(card, replaces), nil
+	}
+	var deposit bond.Deposit
+	if deposit.OutPoint, err = parseOutPoint(admit.Deposit.GetOutpoint()); err != nil {
+		return nil, err
+	}
+	deposit.Key, err = parseTreasuryKey(admit.Deposit.GetTreasuryKey())
+	return bonds.AdmitRequest(card, replaces, deposit), err
+}
+
+func parseCard(text string) (*membership.Card, error) {
+	card, err := membership.ParseCard(text)
+	if err != nil {
+		return nil, invalid("card: %v", err)
+	}
+	return card, nil
 }
 
 // setChange is the inverse of encodeChange. It leaves the change unset if a faulty member has sent a malformed request.
-func setChange(p *pb.Proposal, moduleName string, body []byte) {
+func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
 	switch moduleName {
 	case membership.Name:
-		if r, err := membership.ParseRequest(body); err == nil {
-			setMembershipChange(p, r)
+		if request, err := membership.ParseRequest(body); err == nil {
+			setMembershipChange(p, request)
 		}
 	case keys.Name:
-		if r, err := keys.ParseRequest(body); err == nil {
-			setKeyChange(p, r)
+		if request, err := keys.ParseRequest(body); err == nil {
+			setKeyChange(p, request)
 		}
 	case replica.Name:
 		if v, err := replica.ParseUpgradeRequest(body); err == nil {
 			upgrade := &pb.Proposal_UpgradeModule{Module: v.Name, Version: int64(v.Version)}
 			p.Change = &pb.Proposal_UpgradeModule_{UpgradeModule: upgrade}
 		}
+	case chain.Name, wallet.Name, treasury.Name, hub.Name:
+		r.setMoneyChange(p, moduleName, body)
 	default:
 		request := &pb.Proposal_ModuleRequest{Module: moduleName, Body: body}
 		p.Change = &pb.Proposal_ModuleRequest_{ModuleRequest: request}
@@ -90,6 +125,9 @@ func setMembershipChange(p *pb.Proposal, r membership.Request) {
 		admit := &pb.Proposal_AdmitMember{Card: r.Admit.String()}
 		if r.Remove != "" {
 			admit.Replaces = memberName(r.Remove)
+		}
+		if deposit, err := bonds.DecodeDeposit(r.Deposit); err == nil {
+			admit.Deposit = newDeposit(deposit)
 		}
 		p.Change = &pb.Proposal_AdmitMember_{AdmitMember: admit}
 	case r.Remove != "":

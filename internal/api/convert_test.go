@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -116,6 +117,7 @@ func TestEveryStateHasAnEnumValue(t *testing.T) {
 
 func TestChangesSurviveTheirEncoding(t *testing.T) {
 	const member = `"members/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"`
+	r := roster{network: bitcoin.Regtest}
 	for _, text := range []string{
 		`{"removeMember": {"member": ` + member + `}}`,
 		`{"rotateShares": {}}`,
@@ -129,8 +131,8 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 		if err := protojson.Unmarshal([]byte(text), want); err != nil {
 			t.Fatal(err)
 		}
-		name, body, err := encodeChange(want)
-		if setChange(got, name, body); err != nil || !proto.Equal(got, want) {
+		name, body, err := r.encodeChange(want)
+		if r.setChange(got, name, body); err != nil || !proto.Equal(got, want) {
 			t.Errorf("the change %s comes back as {%v}, %v", text, got, err)
 		}
 	}

@@ -35,7 +35,7 @@ func (strictJSON) Unmarshal(data []byte, message any) error {
 }
 
 // makePrintable applies printable to the strings of a response. Other members have chosen some of them, and a single
-// string that is not UTF-8 would keep a whole page from being encoded. The API has no maps and no lists of strings.
+// string that is not UTF-8 would keep a whole page from being encoded. The API has no maps.
 func makePrintable(m protoreflect.Message) {
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		switch isMessage := field.Message() != nil; {
@@ -45,6 +45,10 @@ func makePrintable(m protoreflect.Message) {
 			}
 		case isMessage:
 			makePrintable(value.Message())
+		case field.Kind() == protoreflect.StringKind && field.IsList():
+			for i := range value.List().Len() {
+				value.List().Set(i, protoreflect.ValueOfString(printable(value.List().Get(i).String())))
+			}
 		case field.Kind() == protoreflect.StringKind:
 			m.Set(field, protoreflect.ValueOfString(printable(value.String())))
 		}

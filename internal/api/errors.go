@@ -9,11 +9,20 @@ import (
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -22,6 +31,7 @@ var (
 	errInvalid  = errors.New("invalid argument")
 	errNotFound = errors.New("not found")
 	errWrongKey = errors.New("wrong key")
+	errVotedNo  = errors.New("only override_policy changes this member's vote against a spend")
 	errInternal = errors.New("internal error")
 )
 
@@ -42,6 +52,9 @@ var classes = []class{
 	{connect.CodeUnavailable, pb.ErrorInfo_REASON_STOPPED, "start the member, and call again", []error{
 		daemon.ErrClosed, daemon.ErrDisk, daemon.ErrCloned, daemon.ErrHalted,
 	}},
+	{connect.CodeUnavailable, pb.ErrorInfo_REASON_BITCOIN_NODE, "check the node, or call another member", []error{
+		daemon.ErrBitcoinNode,
+	}},
 	{connect.CodeDeadlineExceeded, pb.ErrorInfo_REASON_TIMEOUT, "call again with a later deadline", []error{
 		context.DeadlineExceeded,
 	}},
@@ -51,13 +64,31 @@ var classes = []class{
 	}},
 	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
 		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
+		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, wallet.ErrReason, pool.ErrTable, bitcoin.ErrPSBT,
 	}},
 	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
 		errNotFound, daemon.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,
-		membership.ErrUnknownNode, replica.ErrUnknownModule,
+		membership.ErrUnknownNode, replica.ErrUnknownModule, daemon.ErrUnknownPayout, wallet.ErrUnknownPayment,
+		daemon.ErrUnknownTransition, daemon.ErrUnknownUTXO, hub.ErrFinal, chain.ErrUnknown,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_IN_CHARTER, "found a federation that has it", []error{
+		daemon.ErrNoBitcoin, daemon.ErrNoBonds, daemon.ErrNoPool,
+	}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED, "get the payout before you use a new ID", []error{
+		treasury.ErrReferenceUsed, treasury.ErrDuplicate,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_POLICY, "see GetLimits and this member's validator", []error{
+		approval.ErrPayeeLimit, approval.ErrSpendLimit, approval.ErrDailyLimit, approval.ErrFeeLimit,
+		approval.ErrNotAllowed, approval.ErrValidator, errVotedNo,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_APPROVED, "agree with the other operators first", []error{
+		daemon.ErrRefused, daemon.ErrAbandoned, daemon.ErrOtherTable,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_BAD_DEPOSIT, "compare it with GetDepositAddress", []error{
+		bonds.ErrDeposit, bonds.ErrDepositKey,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED, "use a new request_id for new content", []error{
-		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen,
+		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen, treasury.ErrTokenUsed,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "use what exists, or choose another name", []error{
 		keys.ErrExists, membership.ErrNameTaken, membership.ErrKeyTaken,
@@ -76,6 +107,7 @@ var classes = []class{
 	}},
 	{connect.CodeResourceExhausted, pb.ErrorInfo_REASON_LIMIT_REACHED, "see GetStatus, and call again later", []error{
 		archive.ErrFull, signer.ErrLimit, keys.ErrLimit, membership.ErrTooMany, replica.ErrBusy, replica.ErrOverQuota,
+		treasury.ErrQuota, chain.ErrLimit, hub.ErrLimit,
 	}},
 }
 
@@ -112,7 +144,8 @@ func explainOutcome(err error, collection, requestID string) error {
 	}
 	info := &pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, RequestId: requestID, Hint: "repeat the call"}
 	switch {
-	case requestID != "" && (errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, daemon.ErrNotMember)):
+	case requestID != "" && collection != addressCollection && // the state itself remembers a reservation
+		(errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, daemon.ErrNotMember)):
 		info.Hint = "this member cannot find out, so list the proposals at another member"
 	case requestID != "":
 		info.Hint = fmt.Sprintf("repeat the call with the request_id %q", requestID)
@@ -121,6 +154,15 @@ func explainOutcome(err error, collection, requestID string) error {
 		info.Resource = collection + unknown.Request
 	}
 	return newStatus(connect.CodeUnknown, err, info)
+}
+
+// afterChange wraps the error of a query that follows a change, because a plain error would deny the change. proposal
+// is the proposal that the call is about, or 0.
+func afterChange(err error, proposal module.RequestID) error {
+	if err == nil {
+		return nil
+	}
+	return &daemon.UnknownOutcomeError{Request: numberedName("", uint64(proposal)), Err: err}
 }
 
 // maxErrorText bounds the text of an error in bytes, as it may quote the request.

@@ -9,8 +9,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -106,6 +111,67 @@ func eventOf(event module.Event) *pb.Event {
 		return newEvent(pb.Event_TYPE_PROBLEM, "", "a peer holds a vote that this member has no record of")
 	case agree.Forked:
 		return newEvent(pb.Event_TYPE_PROBLEM, "", "the log has forked, so more than f members are faulty")
+	}
+	return moneyEventOf(event)
+}
+
+// moneyEventOf is eventOf for the modules for money.
+func moneyEventOf(event module.Event) *pb.Event {
+	switch e := event.(type) {
+	case chain.Extended:
+		return newEvent(pb.Event_TYPE_BLOCKS_READ, "", "the tip is block %d, %v", e.Height, e.Hash)
+	case chain.Rewound:
+		return newEvent(pb.Event_TYPE_CHAIN_REORGANISED, "", "the blocks %d to %d are gone", e.Height+1, e.From)
+	case chain.ImportEnded:
+		result := "is spent, or does not pay that address"
+		if e.Found {
+			result = "is tracked"
+		}
+		return newEvent(pb.Event_TYPE_IMPORT_ENDED, proposalName(e.Request), "%v %s", e.OutPoint, result)
+	case chain.OutputsIgnored:
+		const format = "block %d has %d ignored payments of together %v"
+		return newEvent(pb.Event_TYPE_OUTPUTS_IGNORED, "", format, e.Height, e.Count, e.Total)
+	case wallet.Booked:
+		return newEvent(pb.Event_TYPE_LEDGER_CHANGED, "", "%s has booked %s", e.Entry.Account, e.Entry.ID)
+	case wallet.Unbooked:
+		return newEvent(pb.Event_TYPE_LEDGER_CHANGED, "", "%s has reversed %s", e.Entry.Account, e.Entry.ID)
+	case wallet.AttemptAdded:
+		name := paymentName(e.Payment.ID)
+		return newEvent(pb.Event_TYPE_PAYMENT_CHANGED, name, "the newest transaction is %v", e.Payment.Newest().TxID)
+	case wallet.StateChanged:
+		return newEvent(pb.Event_TYPE_PAYMENT_CHANGED, paymentName(e.Payment.ID), "the payment is %v", e.Payment.State)
+	case wallet.PauseChanged:
+		if !e.Paused {
+			return newEvent(pb.Event_TYPE_PAUSE_CHANGED, memberName(e.Member), "the member has ended its pause")
+		}
+		return newEvent(pb.Event_TYPE_PAUSE_CHANGED, memberName(e.Member), "the member has paused: %s", e.Reason)
+	case wallet.UnknownSpendSeen:
+		return newEvent(pb.Event_TYPE_UNKNOWN_SPEND, "", "the unknown transaction %v has spent coins", e.Spend.TxID)
+	case wallet.Resumed:
+		return newEvent(pb.Event_TYPE_SPENDING_RESUMED, "", "the operators have resumed spending")
+	case treasury.Reserved:
+		return newEvent(pb.Event_TYPE_ADDRESS_RESERVED, addressName(e.Address.Index), "%s is reserved", e.Address.Text)
+	case treasury.PayoutChanged:
+		name := payoutCollection + e.Payout.Reference
+		return newEvent(pb.Event_TYPE_PAYOUT_CHANGED, name, "the payout is in %v", payoutState(e.Payout.State))
+	case bonds.TransitionBuilt:
+		return newEvent(pb.Event_TYPE_BONDS_CHANGED, paymentName(e.Payment), "the transition %v was built", e.TxID)
+	case bonds.TransitionConfirmed:
+		return newEvent(pb.Event_TYPE_BONDS_CHANGED, "", "the transition %v is in block %d", e.TxID, e.Height)
+	case bonds.TransitionUnconfirmed:
+		return newEvent(pb.Event_TYPE_BONDS_CHANGED, "", "the transition %v has left its block", e.TxID)
+	case bonds.Exited:
+		return newEvent(pb.Event_TYPE_BONDS_CHANGED, "", "%s has taken its bond in %v", e.Bond.Name, e.TxID)
+	case hub.TableDecided:
+		return newEvent(pb.Event_TYPE_REWARD_DECIDED, rewardName(e.Reward), "the reward has %d owners", e.Accounts)
+	case hub.AddressCertified:
+		return newEvent(pb.Event_TYPE_POOL_CHANGED, "", "blocks should now pay %s", e.Address)
+	case hub.Assigned:
+		return newEvent(pb.Event_TYPE_POOL_CHANGED, minerCollection+printable(e.Name), "the assignment has changed")
+	case hub.Published:
+		return newEvent(pb.Event_TYPE_POOL_CHANGED, "", "this member has published a statement")
+	case hub.WillExecuted:
+		return newEvent(pb.Event_TYPE_WILL_EXECUTED, "", "the transaction %v executes the will of %v", e.TxID, e.UTXO)
 	}
 	return nil
 }

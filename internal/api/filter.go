@@ -77,6 +77,14 @@ func valueOf(field protoreflect.FieldDescriptor, literal string) (_ protoreflect
 	return protoreflect.ValueOfString(literal), true
 }
 
+// text returns the value that the filter demands of a string, or "" if it demands none.
+func (f filter) text(path string) string {
+	if c, ok := f[path]; ok {
+		return c.value.String()
+	}
+	return ""
+}
+
 // matches reports whether a message meets all conditions.
 func (f filter) matches(m proto.Message) bool {
 	for _, c := range f {

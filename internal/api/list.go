@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -92,6 +93,34 @@ func (p *page[T]) add(cursor any, item T) bool {
 	}
 	p.items, p.bytes = append(p.items, item), p.bytes+proto.Size(item)
 	return true
+}
+
+// fill offers the items of a list that the daemon returns in pages of its own, and whose cursors are numbers. fetch
+// returns a page from a cursor on. convert returns an element as an item, with the cursor from which fetch continues
+// after that element.
+func fill[S any, T proto.Message](
+	p *page[T], fetch func(from uint64, limit int) (daemon.Page[S], error), convert func(S) (item T, next uint64),
+) error {
+	from, err := p.position()
+	if err != nil {
+		return err
+	}
+	for limit := p.size + 1; ; limit = daemon.MaxPage {
+		fetched, err := fetch(from, limit)
+		if err != nil {
+			return err
+		}
+		for _, element := range fetched.Items {
+			item, next := convert(element)
+			if !p.add(from, item) {
+				return nil
+			}
+			from = next
+		}
+		if !fetched.More {
+			return nil
+		}
+	}
 }
 
 // continueAt sets the token of the next page.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -22,12 +23,17 @@ import (
 type roster struct {
 	committee module.Committee
 	names     map[module.MemberID]string
+
+	network bitcoin.Network // zero in a federation without bitcoin
 }
 
 func newRoster(c *core.Core) roster {
 	r := roster{committee: c.Replica.Committee(), names: make(map[module.MemberID]string)}
 	for _, card := range c.Membership.Peers() {
 		r.names[card.NodeID()] = card.Name
+	}
+	if c.Bitcoin != nil {
+		r.network = c.Bitcoin.Chain.Network()
 	}
 	return r
 }

@@ -7,9 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/btcsuite/btcd/wire/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -20,12 +23,30 @@ const (
 	keyCollection      = "keys/"
 	signingCollection  = "signingRequests/"
 	evidenceCollection = "evidence/"
+
+	addressCollection    = "receivingAddresses/"
+	payoutCollection     = "payouts/"
+	paymentCollection    = "payments/"
+	transitionCollection = "transitions/"
+	minerCollection      = "miners/"
+	poolUTXOCollection   = "poolUtxos/"
+	rewardCollection     = "rewards/"
 )
 
 // memberName returns the name of a node. It holds the peer ID, because the name on a card can be used again.
 func memberName(id module.MemberID) string { return memberCollection + peer.ID(id).String() }
 
-func proposalName(id module.RequestID) string { return fmt.Sprintf("%s%d", proposalCollection, id) }
+func proposalName(id module.RequestID) string { return numberedName(proposalCollection, uint64(id)) }
+
+func paymentName(id wallet.PaymentID) string { return numberedName(paymentCollection, uint64(id)) }
+
+// numberedName returns the name of a resource whose numbers begin at 1, and the empty name for 0.
+func numberedName(collection string, number uint64) string {
+	if number == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s%d", collection, number)
+}
 
 func memberID(name string) (module.MemberID, error) {
 	text, ok := strings.CutPrefix(name, memberCollection)
@@ -37,12 +58,44 @@ func memberID(name string) (module.MemberID, error) {
 }
 
 func proposalID(name string) (module.RequestID, error) {
-	text, ok := strings.CutPrefix(name, proposalCollection)
-	id, err := strconv.ParseUint(text, 10, 64)
+	id, err := numberID(proposalCollection, name, 64)
+	return module.RequestID(id), err
+}
+
+// numberID returns the number in a name, which must fit into a number of bits.
+func numberID(collection, name string, bits int) (uint64, error) {
+	text, ok := strings.CutPrefix(name, collection)
+	id, err := strconv.ParseUint(text, 10, bits)
 	if !ok || err != nil {
-		return 0, badName(name, proposalCollection+"{number}")
+		return 0, badName(name, collection+"{number}")
 	}
-	return module.RequestID(id), nil
+	return id, nil
+}
+
+// payoutID returns the reference in the name of a payout.
+func payoutID(name string) (string, error) {
+	id, ok := strings.CutPrefix(name, payoutCollection)
+	if !ok || checkPayoutID(id) != nil {
+		return "", badName(name, payoutCollection+"{payout ID}")
+	}
+	return id, nil
+}
+
+func checkPayoutID(id string) error {
+	if id == "" || bitcoin.CheckReference(id) != nil {
+		return invalid("payout_id must have 1 to %d printable ASCII characters", bitcoin.MaxReference)
+	}
+	return nil
+}
+
+// outPointID returns the outpoint in the name of a reward or of a UTXO of the pool.
+func outPointID(collection, name string) (wire.OutPoint, error) {
+	text, ok := strings.CutPrefix(name, collection)
+	op, err := parseOutPoint(text)
+	if !ok || err != nil {
+		return op, badName(name, collection+"{txid}:{index}")
+	}
+	return op, nil
 }
 
 func keyID(name string) (string, error) {

@@ -30,7 +30,11 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if o.RequestID, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
 	}
-	if o.Module, o.Body, err = encodeChange(request.GetProposal()); err != nil {
+	r, err := s.roster(ctx) // first, because no error may follow the change
+	if err != nil {
+		return nil, err
+	}
+	if o.Module, o.Body, err = r.encodeChange(request.GetProposal()); err != nil {
 		return nil, err
 	}
 	deadline := time.Now().Add(proposalLifetime)
@@ -42,10 +46,6 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	}
 	o.Deadline = max(1, deadline.UnixMilli())
 
-	r, err := s.roster(ctx) // first, because no error may follow the change
-	if err != nil {
-		return nil, err
-	}
 	p, err := s.node.OpenOnce(ctx, o)
 	if errors.Is(err, replica.ErrExpired) {
 		return nil, invalid("expire_time has passed")
@@ -53,7 +53,8 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, o.RequestID)
 	}
-	return r.proposal(p), nil
+	out, err := s.reviewed(ctx, r, p)
+	return out, explainOutcome(afterChange(err, p.ID), proposalCollection, o.RequestID)
 }
 
 func (s *service) GetProposal(ctx context.Context, request *pb.GetProposalRequest) (*pb.Proposal, error) {
@@ -84,7 +85,11 @@ func (s *service) ListProposals(
 		return nil, err
 	}
 	for _, proposal := range proposals {
-		if !p.add(uint64(proposal.ID), r.proposal(proposal)) {
+		item, err := s.reviewed(ctx, r, proposal)
+		if err != nil {
+			return nil, err
+		}
+		if !p.add(uint64(proposal.ID), item) {
 			break
 		}
 	}
@@ -96,13 +101,35 @@ func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequ
 	if !yes && request.GetVote() != pb.Vote_VOTE_NO {
 		return nil, invalid("vote must be VOTE_YES or VOTE_NO")
 	}
-	vote := func(id module.RequestID) error { return s.node.Vote(ctx, id, yes) }
+	vote := func(id module.RequestID) error {
+		if yes && !request.GetOverridePolicy() {
+			return s.voteYes(ctx, id)
+		}
+		return s.node.Vote(ctx, id, yes)
+	}
 	return s.answer(ctx, request.GetName(), vote, func(p *pb.Proposal) bool {
 		if yes {
 			return slices.ContainsFunc(p.YesVoters, s.isSelf)
 		}
 		return slices.ContainsFunc(p.NoVoters, s.isSelf)
 	})
+}
+
+// voteYes votes for a proposal. It leaves the vote on a spend to this member's limits, pause and validator.
+func (s *service) voteYes(ctx context.Context, id module.RequestID) error {
+	review, err := s.node.Review(ctx, id)
+	switch {
+	case err != nil:
+		return err
+	case !review.IsOpen:
+		return replica.ErrNotOpen
+	case !review.IsSpend:
+		return s.node.Vote(ctx, id, true)
+	}
+	if err = s.node.ApproveSpend(ctx, id); errors.Is(err, daemon.ErrRefused) {
+		return errVotedNo
+	}
+	return err
 }
 
 func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
@@ -127,9 +154,7 @@ func (s *service) answer(
 	}
 	switch p, err := s.proposal(ctx, id); {
 	case err != nil && actErr == nil:
-		// The act is in the log, and a plain error would deny that.
-		unknown := &daemon.UnknownOutcomeError{Request: fmt.Sprint(id), Err: err}
-		return nil, explainOutcome(unknown, proposalCollection, "")
+		return nil, explainOutcome(afterChange(err, id), proposalCollection, "")
 	case err != nil:
 		return nil, err
 	case actErr != nil && !shows(p):
@@ -162,7 +187,27 @@ func (s *service) proposal(ctx context.Context, id module.RequestID) (*pb.Propos
 	if err != nil {
 		return nil, err
 	}
-	return r.proposal(p), nil
+	return s.reviewed(ctx, r, p)
+}
+
+// reviewed converts a proposal, and adds this member's view if it is an open spend.
+func (s *service) reviewed(ctx context.Context, r roster, p archive.Proposal) (*pb.Proposal, error) {
+	out := r.proposal(p)
+	if p.Outcome != archive.Open || !r.network.Valid() {
+		return out, nil
+	}
+	review, err := s.node.Review(ctx, p.ID)
+	if err != nil {
+		return nil, err
+	}
+	out.OwnWait = r.wait(review.Wait)
+	if spend := review.Effect; spend != nil {
+		out.Spend = &pb.Proposal_Spend{Payees: protocols.Map(spend.Payees, r.payee), FeeSat: int64(spend.Fee)}
+		if spend.Tx != nil {
+			out.Spend.Txid = spend.Tx.TxID()
+		}
+	}
+	return out, nil
 }
 
 func (r roster) proposal(p archive.Proposal) *pb.Proposal {
@@ -181,7 +226,7 @@ func (r roster) proposal(p archive.Proposal) *pb.Proposal {
 		EndTime:     timestamp(p.Ended),
 	}
 	if p.HasBody {
-		setChange(out, p.Module, p.Body)
+		r.setChange(out, p.Module, p.Body)
 	}
 	if p.Outcome == archive.Open {
 		out.Wait = r.wait(votesWait(r.committee, p))

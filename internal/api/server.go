@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// maxRequestSize holds the largest proposal, also in JSON.
-	maxRequestSize = 2 * replica.MaxOpenBytes
+	// maxRequestSize holds the largest proposal, and a table of 100,000 miners, also in JSON.
+	maxRequestSize = 8 * replica.MaxOpenBytes
 
 	// maxMargin is the longest time by which a handler gives up before its caller does; see withMargin.
 	maxMargin = time.Second

@@ -97,6 +97,100 @@ const (
 	// MemberServiceStreamEventsProcedure is the fully-qualified name of the MemberService's
 	// StreamEvents RPC.
 	MemberServiceStreamEventsProcedure = "/frostfed.v2.MemberService/StreamEvents"
+	// MemberServiceGetBalanceProcedure is the fully-qualified name of the MemberService's GetBalance
+	// RPC.
+	MemberServiceGetBalanceProcedure = "/frostfed.v2.MemberService/GetBalance"
+	// MemberServiceGetWalletStatusProcedure is the fully-qualified name of the MemberService's
+	// GetWalletStatus RPC.
+	MemberServiceGetWalletStatusProcedure = "/frostfed.v2.MemberService/GetWalletStatus"
+	// MemberServiceCreateReceivingAddressProcedure is the fully-qualified name of the MemberService's
+	// CreateReceivingAddress RPC.
+	MemberServiceCreateReceivingAddressProcedure = "/frostfed.v2.MemberService/CreateReceivingAddress"
+	// MemberServiceGetReceivingAddressProcedure is the fully-qualified name of the MemberService's
+	// GetReceivingAddress RPC.
+	MemberServiceGetReceivingAddressProcedure = "/frostfed.v2.MemberService/GetReceivingAddress"
+	// MemberServiceListReceivingAddressesProcedure is the fully-qualified name of the MemberService's
+	// ListReceivingAddresses RPC.
+	MemberServiceListReceivingAddressesProcedure = "/frostfed.v2.MemberService/ListReceivingAddresses"
+	// MemberServiceListUtxosProcedure is the fully-qualified name of the MemberService's ListUtxos RPC.
+	MemberServiceListUtxosProcedure = "/frostfed.v2.MemberService/ListUtxos"
+	// MemberServiceListLedgerEntriesProcedure is the fully-qualified name of the MemberService's
+	// ListLedgerEntries RPC.
+	MemberServiceListLedgerEntriesProcedure = "/frostfed.v2.MemberService/ListLedgerEntries"
+	// MemberServiceStreamLedgerProcedure is the fully-qualified name of the MemberService's
+	// StreamLedger RPC.
+	MemberServiceStreamLedgerProcedure = "/frostfed.v2.MemberService/StreamLedger"
+	// MemberServiceCreatePayoutProcedure is the fully-qualified name of the MemberService's
+	// CreatePayout RPC.
+	MemberServiceCreatePayoutProcedure = "/frostfed.v2.MemberService/CreatePayout"
+	// MemberServiceGetPayoutProcedure is the fully-qualified name of the MemberService's GetPayout RPC.
+	MemberServiceGetPayoutProcedure = "/frostfed.v2.MemberService/GetPayout"
+	// MemberServiceListPayoutsProcedure is the fully-qualified name of the MemberService's ListPayouts
+	// RPC.
+	MemberServiceListPayoutsProcedure = "/frostfed.v2.MemberService/ListPayouts"
+	// MemberServiceWaitPayoutProcedure is the fully-qualified name of the MemberService's WaitPayout
+	// RPC.
+	MemberServiceWaitPayoutProcedure = "/frostfed.v2.MemberService/WaitPayout"
+	// MemberServiceCancelPayoutProcedure is the fully-qualified name of the MemberService's
+	// CancelPayout RPC.
+	MemberServiceCancelPayoutProcedure = "/frostfed.v2.MemberService/CancelPayout"
+	// MemberServiceGetPaymentProcedure is the fully-qualified name of the MemberService's GetPayment
+	// RPC.
+	MemberServiceGetPaymentProcedure = "/frostfed.v2.MemberService/GetPayment"
+	// MemberServiceListPaymentsProcedure is the fully-qualified name of the MemberService's
+	// ListPayments RPC.
+	MemberServiceListPaymentsProcedure = "/frostfed.v2.MemberService/ListPayments"
+	// MemberServiceGetLimitsProcedure is the fully-qualified name of the MemberService's GetLimits RPC.
+	MemberServiceGetLimitsProcedure = "/frostfed.v2.MemberService/GetLimits"
+	// MemberServiceSetLimitsProcedure is the fully-qualified name of the MemberService's SetLimits RPC.
+	MemberServiceSetLimitsProcedure = "/frostfed.v2.MemberService/SetLimits"
+	// MemberServicePauseSpendingProcedure is the fully-qualified name of the MemberService's
+	// PauseSpending RPC.
+	MemberServicePauseSpendingProcedure = "/frostfed.v2.MemberService/PauseSpending"
+	// MemberServiceUnpauseSpendingProcedure is the fully-qualified name of the MemberService's
+	// UnpauseSpending RPC.
+	MemberServiceUnpauseSpendingProcedure = "/frostfed.v2.MemberService/UnpauseSpending"
+	// MemberServiceGetBondStatusProcedure is the fully-qualified name of the MemberService's
+	// GetBondStatus RPC.
+	MemberServiceGetBondStatusProcedure = "/frostfed.v2.MemberService/GetBondStatus"
+	// MemberServiceListBondsProcedure is the fully-qualified name of the MemberService's ListBonds RPC.
+	MemberServiceListBondsProcedure = "/frostfed.v2.MemberService/ListBonds"
+	// MemberServiceGetDepositAddressProcedure is the fully-qualified name of the MemberService's
+	// GetDepositAddress RPC.
+	MemberServiceGetDepositAddressProcedure = "/frostfed.v2.MemberService/GetDepositAddress"
+	// MemberServiceVerifyDepositProcedure is the fully-qualified name of the MemberService's
+	// VerifyDeposit RPC.
+	MemberServiceVerifyDepositProcedure = "/frostfed.v2.MemberService/VerifyDeposit"
+	// MemberServiceGetTransitionProcedure is the fully-qualified name of the MemberService's
+	// GetTransition RPC.
+	MemberServiceGetTransitionProcedure = "/frostfed.v2.MemberService/GetTransition"
+	// MemberServiceListTransitionsProcedure is the fully-qualified name of the MemberService's
+	// ListTransitions RPC.
+	MemberServiceListTransitionsProcedure = "/frostfed.v2.MemberService/ListTransitions"
+	// MemberServiceGetExitDataProcedure is the fully-qualified name of the MemberService's GetExitData
+	// RPC.
+	MemberServiceGetExitDataProcedure = "/frostfed.v2.MemberService/GetExitData"
+	// MemberServiceGetPoolProcedure is the fully-qualified name of the MemberService's GetPool RPC.
+	MemberServiceGetPoolProcedure = "/frostfed.v2.MemberService/GetPool"
+	// MemberServiceGetMinerProcedure is the fully-qualified name of the MemberService's GetMiner RPC.
+	MemberServiceGetMinerProcedure = "/frostfed.v2.MemberService/GetMiner"
+	// MemberServiceListPoolUtxosProcedure is the fully-qualified name of the MemberService's
+	// ListPoolUtxos RPC.
+	MemberServiceListPoolUtxosProcedure = "/frostfed.v2.MemberService/ListPoolUtxos"
+	// MemberServiceGetRewardProcedure is the fully-qualified name of the MemberService's GetReward RPC.
+	MemberServiceGetRewardProcedure = "/frostfed.v2.MemberService/GetReward"
+	// MemberServiceListRewardsProcedure is the fully-qualified name of the MemberService's ListRewards
+	// RPC.
+	MemberServiceListRewardsProcedure = "/frostfed.v2.MemberService/ListRewards"
+	// MemberServiceListTableRowsProcedure is the fully-qualified name of the MemberService's
+	// ListTableRows RPC.
+	MemberServiceListTableRowsProcedure = "/frostfed.v2.MemberService/ListTableRows"
+	// MemberServiceCorrectRewardProcedure is the fully-qualified name of the MemberService's
+	// CorrectReward RPC.
+	MemberServiceCorrectRewardProcedure = "/frostfed.v2.MemberService/CorrectReward"
+	// MemberServiceWithdrawCorrectionProcedure is the fully-qualified name of the MemberService's
+	// WithdrawCorrection RPC.
+	MemberServiceWithdrawCorrectionProcedure = "/frostfed.v2.MemberService/WithdrawCorrection"
 )
 
 // MemberServiceClient is a client for the frostfed.v2.MemberService service.
@@ -153,6 +247,84 @@ type MemberServiceClient interface {
 	// Streams what happens from now on. Events are not stored: read the state after TYPE_STARTED, which comes first, and
 	// again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v2.StreamEventsRequest) (*connect.ServerStreamForClient[v2.Event], error)
+	// Returns the balances of the treasury and of all other accounts.
+	GetBalance(context.Context, *v2.GetBalanceRequest) (*v2.Balance, error)
+	// Returns the federation's tip and fee rate, the state of this member's Bitcoin node, and the pauses.
+	GetWalletStatus(context.Context, *v2.GetWalletStatusRequest) (*v2.WalletStatus, error)
+	// Reserves an address of the treasury, and returns when the log holds the reservation. It needs no approval.
+	CreateReceivingAddress(context.Context, *v2.CreateReceivingAddressRequest) (*v2.ReceivingAddress, error)
+	// Returns a receiving address of any member.
+	GetReceivingAddress(context.Context, *v2.GetReceivingAddressRequest) (*v2.ReceivingAddress, error)
+	// Lists the receiving addresses of all members, ordered by index.
+	ListReceivingAddresses(context.Context, *v2.ListReceivingAddressesRequest) (*v2.ListReceivingAddressesResponse, error)
+	// Lists the UTXOs of an account, ordered by outpoint.
+	ListUtxos(context.Context, *v2.ListUtxosRequest) (*v2.ListUtxosResponse, error)
+	// Lists the entries of this member's ledger, oldest first.
+	ListLedgerEntries(context.Context, *v2.ListLedgerEntriesRequest) (*v2.ListLedgerEntriesResponse, error)
+	// Sends the entries of the ledger after a number, and then each new entry. It never skips an entry, so a client can
+	// rebuild every balance from this stream alone, and can continue after a restart.
+	StreamLedger(context.Context, *v2.StreamLedgerRequest) (*connect.ServerStreamForClient[v2.StreamLedgerResponse], error)
+	// Is this member's approval of an order, and returns when t members have approved. Members whose validators check
+	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
+	// validator apply. To return before the members have voted, create a proposal instead.
+	CreatePayout(context.Context, *v2.CreatePayoutRequest) (*v2.Payout, error)
+	// Returns a payout that the members have accepted. Until then it is only a proposal.
+	GetPayout(context.Context, *v2.GetPayoutRequest) (*v2.Payout, error)
+	// Lists payouts, oldest first and without their orders.
+	ListPayouts(context.Context, *v2.ListPayoutsRequest) (*v2.ListPayoutsResponse, error)
+	// Returns a payout as soon as it has reached a state, or as it is when the time is up.
+	WaitPayout(context.Context, *v2.WaitPayoutRequest) (*v2.Payout, error)
+	// Is this member's approval of cancelling a payout, and returns when t members have approved. Rows that a transaction
+	// pays already may be paid all the same, so only the payout's final state tells the result.
+	CancelPayout(context.Context, *v2.CancelPayoutRequest) (*v2.Payout, error)
+	// Returns a payment whose result is not yet 100 deep, with its signed transaction.
+	GetPayment(context.Context, *v2.GetPaymentRequest) (*v2.Payment, error)
+	// Lists the payments of all accounts that no block has decided, oldest first.
+	ListPayments(context.Context, *v2.ListPaymentsRequest) (*v2.ListPaymentsResponse, error)
+	// Returns this member's limits.
+	GetLimits(context.Context, *v2.GetLimitsRequest) (*v2.Limits, error)
+	// Replaces this member's limits until it stops; it starts with those of its configuration. The new limits apply to
+	// the spends on which it has not voted yet.
+	SetLimits(context.Context, *v2.SetLimitsRequest) (*v2.Limits, error)
+	// Stops this member at once from voting for spends and from signing them. It returns when the log holds the pause,
+	// which then survives a restart. After an unknown outcome the pause holds at least until the member stops.
+	PauseSpending(context.Context, *v2.PauseSpendingRequest) (*v2.PauseSpendingResponse, error)
+	// Ends this member's pause, and returns when the log shows that.
+	UnpauseSpending(context.Context, *v2.UnpauseSpendingRequest) (*v2.UnpauseSpendingResponse, error)
+	// Returns the terms of the bonds, and their fee reserve.
+	GetBondStatus(context.Context, *v2.GetBondStatusRequest) (*v2.BondStatus, error)
+	// Lists the bonds, ordered by the names of their owners' resources.
+	ListBonds(context.Context, *v2.ListBondsRequest) (*v2.ListBondsResponse, error)
+	// Returns where a node pays its deposit. It also works at a newcomer that has only its invitation.
+	GetDepositAddress(context.Context, *v2.GetDepositAddressRequest) (*v2.DepositAddress, error)
+	// Asks this member's Bitcoin node whether an output is a newcomer's deposit, unspent and 6 deep. Call it before you
+	// propose the admission, and before you vote for it.
+	VerifyDeposit(context.Context, *v2.VerifyDepositRequest) (*v2.Deposit, error)
+	// Returns a bond transition with its proof, for which it reads blocks from this member's Bitcoin node.
+	GetTransition(context.Context, *v2.GetTransitionRequest) (*v2.Transition, error)
+	// Lists the bond transitions, oldest first and without their proofs.
+	ListTransitions(context.Context, *v2.ListTransitionsRequest) (*v2.ListTransitionsResponse, error)
+	// Returns the outputs that the owner of a bond can spend without the federation.
+	GetExitData(context.Context, *v2.GetExitDataRequest) (*v2.ExitData, error)
+	// Returns the address and the terms of the mining pool.
+	GetPool(context.Context, *v2.GetPoolRequest) (*v2.Pool, error)
+	// Returns the balances of a miner. They are 0 for a miner that the pool does not know.
+	GetMiner(context.Context, *v2.GetMinerRequest) (*v2.Miner, error)
+	// Lists the UTXOs of the pool, ordered by name.
+	ListPoolUtxos(context.Context, *v2.ListPoolUtxosRequest) (*v2.ListPoolUtxosResponse, error)
+	// Returns a reward whose table can still change.
+	GetReward(context.Context, *v2.GetRewardRequest) (*v2.Reward, error)
+	// Lists the rewards whose tables can still change, ordered by name.
+	ListRewards(context.Context, *v2.ListRewardsRequest) (*v2.ListRewardsResponse, error)
+	// Lists who owns a UTXO or a reward, or whom a payday pays, ordered by account_id. A page token becomes invalid when
+	// the table changes.
+	ListTableRows(context.Context, *v2.ListTableRowsRequest) (*v2.ListTableRowsResponse, error)
+	// Is this member's vote for a reward's first or next table, and returns when t members have given the same table.
+	// After an unknown outcome the vote stands until it is withdrawn, any table is decided, or the member stops.
+	CorrectReward(context.Context, *v2.CorrectRewardRequest) (*v2.Reward, error)
+	// Takes back this member's vote for a table. The table can still be decided until the log holds the member's next
+	// command.
+	WithdrawCorrection(context.Context, *v2.WithdrawCorrectionRequest) (*v2.WithdrawCorrectionResponse, error)
 }
 
 // NewMemberServiceClient constructs a client for the frostfed.v2.MemberService service. By default,
@@ -325,34 +497,305 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		getBalance: connect.NewClient[v2.GetBalanceRequest, v2.Balance](
+			httpClient,
+			baseURL+MemberServiceGetBalanceProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetBalance")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getWalletStatus: connect.NewClient[v2.GetWalletStatusRequest, v2.WalletStatus](
+			httpClient,
+			baseURL+MemberServiceGetWalletStatusProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetWalletStatus")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		createReceivingAddress: connect.NewClient[v2.CreateReceivingAddressRequest, v2.ReceivingAddress](
+			httpClient,
+			baseURL+MemberServiceCreateReceivingAddressProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("CreateReceivingAddress")),
+			connect.WithClientOptions(opts...),
+		),
+		getReceivingAddress: connect.NewClient[v2.GetReceivingAddressRequest, v2.ReceivingAddress](
+			httpClient,
+			baseURL+MemberServiceGetReceivingAddressProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetReceivingAddress")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listReceivingAddresses: connect.NewClient[v2.ListReceivingAddressesRequest, v2.ListReceivingAddressesResponse](
+			httpClient,
+			baseURL+MemberServiceListReceivingAddressesProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListReceivingAddresses")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listUtxos: connect.NewClient[v2.ListUtxosRequest, v2.ListUtxosResponse](
+			httpClient,
+			baseURL+MemberServiceListUtxosProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListUtxos")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listLedgerEntries: connect.NewClient[v2.ListLedgerEntriesRequest, v2.ListLedgerEntriesResponse](
+			httpClient,
+			baseURL+MemberServiceListLedgerEntriesProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListLedgerEntries")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		streamLedger: connect.NewClient[v2.StreamLedgerRequest, v2.StreamLedgerResponse](
+			httpClient,
+			baseURL+MemberServiceStreamLedgerProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("StreamLedger")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		createPayout: connect.NewClient[v2.CreatePayoutRequest, v2.Payout](
+			httpClient,
+			baseURL+MemberServiceCreatePayoutProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("CreatePayout")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		getPayout: connect.NewClient[v2.GetPayoutRequest, v2.Payout](
+			httpClient,
+			baseURL+MemberServiceGetPayoutProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetPayout")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listPayouts: connect.NewClient[v2.ListPayoutsRequest, v2.ListPayoutsResponse](
+			httpClient,
+			baseURL+MemberServiceListPayoutsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListPayouts")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		waitPayout: connect.NewClient[v2.WaitPayoutRequest, v2.Payout](
+			httpClient,
+			baseURL+MemberServiceWaitPayoutProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("WaitPayout")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		cancelPayout: connect.NewClient[v2.CancelPayoutRequest, v2.Payout](
+			httpClient,
+			baseURL+MemberServiceCancelPayoutProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("CancelPayout")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		getPayment: connect.NewClient[v2.GetPaymentRequest, v2.Payment](
+			httpClient,
+			baseURL+MemberServiceGetPaymentProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetPayment")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listPayments: connect.NewClient[v2.ListPaymentsRequest, v2.ListPaymentsResponse](
+			httpClient,
+			baseURL+MemberServiceListPaymentsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListPayments")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getLimits: connect.NewClient[v2.GetLimitsRequest, v2.Limits](
+			httpClient,
+			baseURL+MemberServiceGetLimitsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetLimits")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		setLimits: connect.NewClient[v2.SetLimitsRequest, v2.Limits](
+			httpClient,
+			baseURL+MemberServiceSetLimitsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("SetLimits")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		pauseSpending: connect.NewClient[v2.PauseSpendingRequest, v2.PauseSpendingResponse](
+			httpClient,
+			baseURL+MemberServicePauseSpendingProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("PauseSpending")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		unpauseSpending: connect.NewClient[v2.UnpauseSpendingRequest, v2.UnpauseSpendingResponse](
+			httpClient,
+			baseURL+MemberServiceUnpauseSpendingProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("UnpauseSpending")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		getBondStatus: connect.NewClient[v2.GetBondStatusRequest, v2.BondStatus](
+			httpClient,
+			baseURL+MemberServiceGetBondStatusProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetBondStatus")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listBonds: connect.NewClient[v2.ListBondsRequest, v2.ListBondsResponse](
+			httpClient,
+			baseURL+MemberServiceListBondsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListBonds")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getDepositAddress: connect.NewClient[v2.GetDepositAddressRequest, v2.DepositAddress](
+			httpClient,
+			baseURL+MemberServiceGetDepositAddressProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetDepositAddress")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		verifyDeposit: connect.NewClient[v2.VerifyDepositRequest, v2.Deposit](
+			httpClient,
+			baseURL+MemberServiceVerifyDepositProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("VerifyDeposit")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getTransition: connect.NewClient[v2.GetTransitionRequest, v2.Transition](
+			httpClient,
+			baseURL+MemberServiceGetTransitionProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetTransition")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listTransitions: connect.NewClient[v2.ListTransitionsRequest, v2.ListTransitionsResponse](
+			httpClient,
+			baseURL+MemberServiceListTransitionsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListTransitions")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getExitData: connect.NewClient[v2.GetExitDataRequest, v2.ExitData](
+			httpClient,
+			baseURL+MemberServiceGetExitDataProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetExitData")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getPool: connect.NewClient[v2.GetPoolRequest, v2.Pool](
+			httpClient,
+			baseURL+MemberServiceGetPoolProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetPool")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getMiner: connect.NewClient[v2.GetMinerRequest, v2.Miner](
+			httpClient,
+			baseURL+MemberServiceGetMinerProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetMiner")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listPoolUtxos: connect.NewClient[v2.ListPoolUtxosRequest, v2.ListPoolUtxosResponse](
+			httpClient,
+			baseURL+MemberServiceListPoolUtxosProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListPoolUtxos")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getReward: connect.NewClient[v2.GetRewardRequest, v2.Reward](
+			httpClient,
+			baseURL+MemberServiceGetRewardProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("GetReward")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listRewards: connect.NewClient[v2.ListRewardsRequest, v2.ListRewardsResponse](
+			httpClient,
+			baseURL+MemberServiceListRewardsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListRewards")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listTableRows: connect.NewClient[v2.ListTableRowsRequest, v2.ListTableRowsResponse](
+			httpClient,
+			baseURL+MemberServiceListTableRowsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListTableRows")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		correctReward: connect.NewClient[v2.CorrectRewardRequest, v2.Reward](
+			httpClient,
+			baseURL+MemberServiceCorrectRewardProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("CorrectReward")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		withdrawCorrection: connect.NewClient[v2.WithdrawCorrectionRequest, v2.WithdrawCorrectionResponse](
+			httpClient,
+			baseURL+MemberServiceWithdrawCorrectionProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("WithdrawCorrection")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // memberServiceClient implements MemberServiceClient.
 type memberServiceClient struct {
-	getStatus            *connect.Client[v2.GetStatusRequest, v2.Status]
-	checkHealth          *connect.Client[v2.CheckHealthRequest, v2.CheckHealthResponse]
-	getMember            *connect.Client[v2.GetMemberRequest, v2.Member]
-	listMembers          *connect.Client[v2.ListMembersRequest, v2.ListMembersResponse]
-	getInvitation        *connect.Client[v2.GetInvitationRequest, v2.Invitation]
-	leave                *connect.Client[v2.LeaveRequest, v2.LeaveResponse]
-	createProposal       *connect.Client[v2.CreateProposalRequest, v2.Proposal]
-	getProposal          *connect.Client[v2.GetProposalRequest, v2.Proposal]
-	listProposals        *connect.Client[v2.ListProposalsRequest, v2.ListProposalsResponse]
-	voteProposal         *connect.Client[v2.VoteProposalRequest, v2.Proposal]
-	withdrawProposal     *connect.Client[v2.WithdrawProposalRequest, v2.Proposal]
-	waitProposal         *connect.Client[v2.WaitProposalRequest, v2.Proposal]
-	getKey               *connect.Client[v2.GetKeyRequest, v2.Key]
-	listKeys             *connect.Client[v2.ListKeysRequest, v2.ListKeysResponse]
-	listAddresses        *connect.Client[v2.ListAddressesRequest, v2.ListAddressesResponse]
-	createSigningRequest *connect.Client[v2.CreateSigningRequestRequest, v2.SigningRequest]
-	getSigningRequest    *connect.Client[v2.GetSigningRequestRequest, v2.SigningRequest]
-	listSigningRequests  *connect.Client[v2.ListSigningRequestsRequest, v2.ListSigningRequestsResponse]
-	cancelSigningRequest *connect.Client[v2.CancelSigningRequestRequest, v2.SigningRequest]
-	waitSigningRequest   *connect.Client[v2.WaitSigningRequestRequest, v2.SigningRequest]
-	getEvidence          *connect.Client[v2.GetEvidenceRequest, v2.Evidence]
-	listEvidence         *connect.Client[v2.ListEvidenceRequest, v2.ListEvidenceResponse]
-	streamEvents         *connect.Client[v2.StreamEventsRequest, v2.Event]
+	getStatus              *connect.Client[v2.GetStatusRequest, v2.Status]
+	checkHealth            *connect.Client[v2.CheckHealthRequest, v2.CheckHealthResponse]
+	getMember              *connect.Client[v2.GetMemberRequest, v2.Member]
+	listMembers            *connect.Client[v2.ListMembersRequest, v2.ListMembersResponse]
+	getInvitation          *connect.Client[v2.GetInvitationRequest, v2.Invitation]
+	leave                  *connect.Client[v2.LeaveRequest, v2.LeaveResponse]
+	createProposal         *connect.Client[v2.CreateProposalRequest, v2.Proposal]
+	getProposal            *connect.Client[v2.GetProposalRequest, v2.Proposal]
+	listProposals          *connect.Client[v2.ListProposalsRequest, v2.ListProposalsResponse]
+	voteProposal           *connect.Client[v2.VoteProposalRequest, v2.Proposal]
+	withdrawProposal       *connect.Client[v2.WithdrawProposalRequest, v2.Proposal]
+	waitProposal           *connect.Client[v2.WaitProposalRequest, v2.Proposal]
+	getKey                 *connect.Client[v2.GetKeyRequest, v2.Key]
+	listKeys               *connect.Client[v2.ListKeysRequest, v2.ListKeysResponse]
+	listAddresses          *connect.Client[v2.ListAddressesRequest, v2.ListAddressesResponse]
+	createSigningRequest   *connect.Client[v2.CreateSigningRequestRequest, v2.SigningRequest]
+	getSigningRequest      *connect.Client[v2.GetSigningRequestRequest, v2.SigningRequest]
+	listSigningRequests    *connect.Client[v2.ListSigningRequestsRequest, v2.ListSigningRequestsResponse]
+	cancelSigningRequest   *connect.Client[v2.CancelSigningRequestRequest, v2.SigningRequest]
+	waitSigningRequest     *connect.Client[v2.WaitSigningRequestRequest, v2.SigningRequest]
+	getEvidence            *connect.Client[v2.GetEvidenceRequest, v2.Evidence]
+	listEvidence           *connect.Client[v2.ListEvidenceRequest, v2.ListEvidenceResponse]
+	streamEvents           *connect.Client[v2.StreamEventsRequest, v2.Event]
+	getBalance             *connect.Client[v2.GetBalanceRequest, v2.Balance]
+	getWalletStatus        *connect.Client[v2.GetWalletStatusRequest, v2.WalletStatus]
+	createReceivingAddress *connect.Client[v2.CreateReceivingAddressRequest, v2.ReceivingAddress]
+	getReceivingAddress    *connect.Client[v2.GetReceivingAddressRequest, v2.ReceivingAddress]
+	listReceivingAddresses *connect.Client[v2.ListReceivingAddressesRequest, v2.ListReceivingAddressesResponse]
+	listUtxos              *connect.Client[v2.ListUtxosRequest, v2.ListUtxosResponse]
+	listLedgerEntries      *connect.Client[v2.ListLedgerEntriesRequest, v2.ListLedgerEntriesResponse]
+	streamLedger           *connect.Client[v2.StreamLedgerRequest, v2.StreamLedgerResponse]
+	createPayout           *connect.Client[v2.CreatePayoutRequest, v2.Payout]
+	getPayout              *connect.Client[v2.GetPayoutRequest, v2.Payout]
+	listPayouts            *connect.Client[v2.ListPayoutsRequest, v2.ListPayoutsResponse]
+	waitPayout             *connect.Client[v2.WaitPayoutRequest, v2.Payout]
+	cancelPayout           *connect.Client[v2.CancelPayoutRequest, v2.Payout]
+	getPayment             *connect.Client[v2.GetPaymentRequest, v2.Payment]
+	listPayments           *connect.Client[v2.ListPaymentsRequest, v2.ListPaymentsResponse]
+	getLimits              *connect.Client[v2.GetLimitsRequest, v2.Limits]
+	setLimits              *connect.Client[v2.SetLimitsRequest, v2.Limits]
+	pauseSpending          *connect.Client[v2.PauseSpendingRequest, v2.PauseSpendingResponse]
+	unpauseSpending        *connect.Client[v2.UnpauseSpendingRequest, v2.UnpauseSpendingResponse]
+	getBondStatus          *connect.Client[v2.GetBondStatusRequest, v2.BondStatus]
+	listBonds              *connect.Client[v2.ListBondsRequest, v2.ListBondsResponse]
+	getDepositAddress      *connect.Client[v2.GetDepositAddressRequest, v2.DepositAddress]
+	verifyDeposit          *connect.Client[v2.VerifyDepositRequest, v2.Deposit]
+	getTransition          *connect.Client[v2.GetTransitionRequest, v2.Transition]
+	listTransitions        *connect.Client[v2.ListTransitionsRequest, v2.ListTransitionsResponse]
+	getExitData            *connect.Client[v2.GetExitDataRequest, v2.ExitData]
+	getPool                *connect.Client[v2.GetPoolRequest, v2.Pool]
+	getMiner               *connect.Client[v2.GetMinerRequest, v2.Miner]
+	listPoolUtxos          *connect.Client[v2.ListPoolUtxosRequest, v2.ListPoolUtxosResponse]
+	getReward              *connect.Client[v2.GetRewardRequest, v2.Reward]
+	listRewards            *connect.Client[v2.ListRewardsRequest, v2.ListRewardsResponse]
+	listTableRows          *connect.Client[v2.ListTableRowsRequest, v2.ListTableRowsResponse]
+	correctReward          *connect.Client[v2.CorrectRewardRequest, v2.Reward]
+	withdrawCorrection     *connect.Client[v2.WithdrawCorrectionRequest, v2.WithdrawCorrectionResponse]
 }
 
 // GetStatus calls frostfed.v2.MemberService.GetStatus.
@@ -558,6 +1001,308 @@ func (c *memberServiceClient) StreamEvents(ctx context.Context, req *v2.StreamEv
 	return c.streamEvents.CallServerStream(ctx, connect.NewRequest(req))
 }
 
+// GetBalance calls frostfed.v2.MemberService.GetBalance.
+func (c *memberServiceClient) GetBalance(ctx context.Context, req *v2.GetBalanceRequest) (*v2.Balance, error) {
+	response, err := c.getBalance.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetWalletStatus calls frostfed.v2.MemberService.GetWalletStatus.
+func (c *memberServiceClient) GetWalletStatus(ctx context.Context, req *v2.GetWalletStatusRequest) (*v2.WalletStatus, error) {
+	response, err := c.getWalletStatus.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// CreateReceivingAddress calls frostfed.v2.MemberService.CreateReceivingAddress.
+func (c *memberServiceClient) CreateReceivingAddress(ctx context.Context, req *v2.CreateReceivingAddressRequest) (*v2.ReceivingAddress, error) {
+	response, err := c.createReceivingAddress.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetReceivingAddress calls frostfed.v2.MemberService.GetReceivingAddress.
+func (c *memberServiceClient) GetReceivingAddress(ctx context.Context, req *v2.GetReceivingAddressRequest) (*v2.ReceivingAddress, error) {
+	response, err := c.getReceivingAddress.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListReceivingAddresses calls frostfed.v2.MemberService.ListReceivingAddresses.
+func (c *memberServiceClient) ListReceivingAddresses(ctx context.Context, req *v2.ListReceivingAddressesRequest) (*v2.ListReceivingAddressesResponse, error) {
+	response, err := c.listReceivingAddresses.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListUtxos calls frostfed.v2.MemberService.ListUtxos.
+func (c *memberServiceClient) ListUtxos(ctx context.Context, req *v2.ListUtxosRequest) (*v2.ListUtxosResponse, error) {
+	response, err := c.listUtxos.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListLedgerEntries calls frostfed.v2.MemberService.ListLedgerEntries.
+func (c *memberServiceClient) ListLedgerEntries(ctx context.Context, req *v2.ListLedgerEntriesRequest) (*v2.ListLedgerEntriesResponse, error) {
+	response, err := c.listLedgerEntries.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// StreamLedger calls frostfed.v2.MemberService.StreamLedger.
+func (c *memberServiceClient) StreamLedger(ctx context.Context, req *v2.StreamLedgerRequest) (*connect.ServerStreamForClient[v2.StreamLedgerResponse], error) {
+	return c.streamLedger.CallServerStream(ctx, connect.NewRequest(req))
+}
+
+// CreatePayout calls frostfed.v2.MemberService.CreatePayout.
+func (c *memberServiceClient) CreatePayout(ctx context.Context, req *v2.CreatePayoutRequest) (*v2.Payout, error) {
+	response, err := c.createPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetPayout calls frostfed.v2.MemberService.GetPayout.
+func (c *memberServiceClient) GetPayout(ctx context.Context, req *v2.GetPayoutRequest) (*v2.Payout, error) {
+	response, err := c.getPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListPayouts calls frostfed.v2.MemberService.ListPayouts.
+func (c *memberServiceClient) ListPayouts(ctx context.Context, req *v2.ListPayoutsRequest) (*v2.ListPayoutsResponse, error) {
+	response, err := c.listPayouts.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// WaitPayout calls frostfed.v2.MemberService.WaitPayout.
+func (c *memberServiceClient) WaitPayout(ctx context.Context, req *v2.WaitPayoutRequest) (*v2.Payout, error) {
+	response, err := c.waitPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// CancelPayout calls frostfed.v2.MemberService.CancelPayout.
+func (c *memberServiceClient) CancelPayout(ctx context.Context, req *v2.CancelPayoutRequest) (*v2.Payout, error) {
+	response, err := c.cancelPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetPayment calls frostfed.v2.MemberService.GetPayment.
+func (c *memberServiceClient) GetPayment(ctx context.Context, req *v2.GetPaymentRequest) (*v2.Payment, error) {
+	response, err := c.getPayment.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListPayments calls frostfed.v2.MemberService.ListPayments.
+func (c *memberServiceClient) ListPayments(ctx context.Context, req *v2.ListPaymentsRequest) (*v2.ListPaymentsResponse, error) {
+	response, err := c.listPayments.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetLimits calls frostfed.v2.MemberService.GetLimits.
+func (c *memberServiceClient) GetLimits(ctx context.Context, req *v2.GetLimitsRequest) (*v2.Limits, error) {
+	response, err := c.getLimits.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// SetLimits calls frostfed.v2.MemberService.SetLimits.
+func (c *memberServiceClient) SetLimits(ctx context.Context, req *v2.SetLimitsRequest) (*v2.Limits, error) {
+	response, err := c.setLimits.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// PauseSpending calls frostfed.v2.MemberService.PauseSpending.
+func (c *memberServiceClient) PauseSpending(ctx context.Context, req *v2.PauseSpendingRequest) (*v2.PauseSpendingResponse, error) {
+	response, err := c.pauseSpending.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// UnpauseSpending calls frostfed.v2.MemberService.UnpauseSpending.
+func (c *memberServiceClient) UnpauseSpending(ctx context.Context, req *v2.UnpauseSpendingRequest) (*v2.UnpauseSpendingResponse, error) {
+	response, err := c.unpauseSpending.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetBondStatus calls frostfed.v2.MemberService.GetBondStatus.
+func (c *memberServiceClient) GetBondStatus(ctx context.Context, req *v2.GetBondStatusRequest) (*v2.BondStatus, error) {
+	response, err := c.getBondStatus.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListBonds calls frostfed.v2.MemberService.ListBonds.
+func (c *memberServiceClient) ListBonds(ctx context.Context, req *v2.ListBondsRequest) (*v2.ListBondsResponse, error) {
+	response, err := c.listBonds.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetDepositAddress calls frostfed.v2.MemberService.GetDepositAddress.
+func (c *memberServiceClient) GetDepositAddress(ctx context.Context, req *v2.GetDepositAddressRequest) (*v2.DepositAddress, error) {
+	response, err := c.getDepositAddress.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// VerifyDeposit calls frostfed.v2.MemberService.VerifyDeposit.
+func (c *memberServiceClient) VerifyDeposit(ctx context.Context, req *v2.VerifyDepositRequest) (*v2.Deposit, error) {
+	response, err := c.verifyDeposit.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetTransition calls frostfed.v2.MemberService.GetTransition.
+func (c *memberServiceClient) GetTransition(ctx context.Context, req *v2.GetTransitionRequest) (*v2.Transition, error) {
+	response, err := c.getTransition.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListTransitions calls frostfed.v2.MemberService.ListTransitions.
+func (c *memberServiceClient) ListTransitions(ctx context.Context, req *v2.ListTransitionsRequest) (*v2.ListTransitionsResponse, error) {
+	response, err := c.listTransitions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetExitData calls frostfed.v2.MemberService.GetExitData.
+func (c *memberServiceClient) GetExitData(ctx context.Context, req *v2.GetExitDataRequest) (*v2.ExitData, error) {
+	response, err := c.getExitData.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetPool calls frostfed.v2.MemberService.GetPool.
+func (c *memberServiceClient) GetPool(ctx context.Context, req *v2.GetPoolRequest) (*v2.Pool, error) {
+	response, err := c.getPool.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetMiner calls frostfed.v2.MemberService.GetMiner.
+func (c *memberServiceClient) GetMiner(ctx context.Context, req *v2.GetMinerRequest) (*v2.Miner, error) {
+	response, err := c.getMiner.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListPoolUtxos calls frostfed.v2.MemberService.ListPoolUtxos.
+func (c *memberServiceClient) ListPoolUtxos(ctx context.Context, req *v2.ListPoolUtxosRequest) (*v2.ListPoolUtxosResponse, error) {
+	response, err := c.listPoolUtxos.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetReward calls frostfed.v2.MemberService.GetReward.
+func (c *memberServiceClient) GetReward(ctx context.Context, req *v2.GetRewardRequest) (*v2.Reward, error) {
+	response, err := c.getReward.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListRewards calls frostfed.v2.MemberService.ListRewards.
+func (c *memberServiceClient) ListRewards(ctx context.Context, req *v2.ListRewardsRequest) (*v2.ListRewardsResponse, error) {
+	response, err := c.listRewards.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListTableRows calls frostfed.v2.MemberService.ListTableRows.
+func (c *memberServiceClient) ListTableRows(ctx context.Context, req *v2.ListTableRowsRequest) (*v2.ListTableRowsResponse, error) {
+	response, err := c.listTableRows.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// CorrectReward calls frostfed.v2.MemberService.CorrectReward.
+func (c *memberServiceClient) CorrectReward(ctx context.Context, req *v2.CorrectRewardRequest) (*v2.Reward, error) {
+	response, err := c.correctReward.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// WithdrawCorrection calls frostfed.v2.MemberService.WithdrawCorrection.
+func (c *memberServiceClient) WithdrawCorrection(ctx context.Context, req *v2.WithdrawCorrectionRequest) (*v2.WithdrawCorrectionResponse, error) {
+	response, err := c.withdrawCorrection.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // MemberServiceHandler is an implementation of the frostfed.v2.MemberService service.
 type MemberServiceHandler interface {
 	// Returns the state of this member, and all that it is waiting for. It asks no other member.
@@ -612,6 +1357,84 @@ type MemberServiceHandler interface {
 	// Streams what happens from now on. Events are not stored: read the state after TYPE_STARTED, which comes first, and
 	// again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v2.StreamEventsRequest, *connect.ServerStream[v2.Event]) error
+	// Returns the balances of the treasury and of all other accounts.
+	GetBalance(context.Context, *v2.GetBalanceRequest) (*v2.Balance, error)
+	// Returns the federation's tip and fee rate, the state of this member's Bitcoin node, and the pauses.
+	GetWalletStatus(context.Context, *v2.GetWalletStatusRequest) (*v2.WalletStatus, error)
+	// Reserves an address of the treasury, and returns when the log holds the reservation. It needs no approval.
+	CreateReceivingAddress(context.Context, *v2.CreateReceivingAddressRequest) (*v2.ReceivingAddress, error)
+	// Returns a receiving address of any member.
+	GetReceivingAddress(context.Context, *v2.GetReceivingAddressRequest) (*v2.ReceivingAddress, error)
+	// Lists the receiving addresses of all members, ordered by index.
+	ListReceivingAddresses(context.Context, *v2.ListReceivingAddressesRequest) (*v2.ListReceivingAddressesResponse, error)
+	// Lists the UTXOs of an account, ordered by outpoint.
+	ListUtxos(context.Context, *v2.ListUtxosRequest) (*v2.ListUtxosResponse, error)
+	// Lists the entries of this member's ledger, oldest first.
+	ListLedgerEntries(context.Context, *v2.ListLedgerEntriesRequest) (*v2.ListLedgerEntriesResponse, error)
+	// Sends the entries of the ledger after a number, and then each new entry. It never skips an entry, so a client can
+	// rebuild every balance from this stream alone, and can continue after a restart.
+	StreamLedger(context.Context, *v2.StreamLedgerRequest, *connect.ServerStream[v2.StreamLedgerResponse]) error
+	// Is this member's approval of an order, and returns when t members have approved. Members whose validators check
+	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
+	// validator apply. To return before the members have voted, create a proposal instead.
+	CreatePayout(context.Context, *v2.CreatePayoutRequest) (*v2.Payout, error)
+	// Returns a payout that the members have accepted. Until then it is only a proposal.
+	GetPayout(context.Context, *v2.GetPayoutRequest) (*v2.Payout, error)
+	// Lists payouts, oldest first and without their orders.
+	ListPayouts(context.Context, *v2.ListPayoutsRequest) (*v2.ListPayoutsResponse, error)
+	// Returns a payout as soon as it has reached a state, or as it is when the time is up.
+	WaitPayout(context.Context, *v2.WaitPayoutRequest) (*v2.Payout, error)
+	// Is this member's approval of cancelling a payout, and returns when t members have approved. Rows that a transaction
+	// pays already may be paid all the same, so only the payout's final state tells the result.
+	CancelPayout(context.Context, *v2.CancelPayoutRequest) (*v2.Payout, error)
+	// Returns a payment whose result is not yet 100 deep, with its signed transaction.
+	GetPayment(context.Context, *v2.GetPaymentRequest) (*v2.Payment, error)
+	// Lists the payments of all accounts that no block has decided, oldest first.
+	ListPayments(context.Context, *v2.ListPaymentsRequest) (*v2.ListPaymentsResponse, error)
+	// Returns this member's limits.
+	GetLimits(context.Context, *v2.GetLimitsRequest) (*v2.Limits, error)
+	// Replaces this member's limits until it stops; it starts with those of its configuration. The new limits apply to
+	// the spends on which it has not voted yet.
+	SetLimits(context.Context, *v2.SetLimitsRequest) (*v2.Limits, error)
+	// Stops this member at once from voting for spends and from signing them. It returns when the log holds the pause,
+	// which then survives a restart. After an unknown outcome the pause holds at least until the member stops.
+	PauseSpending(context.Context, *v2.PauseSpendingRequest) (*v2.PauseSpendingResponse, error)
+	// Ends this member's pause, and returns when the log shows that.
+	UnpauseSpending(context.Context, *v2.UnpauseSpendingRequest) (*v2.UnpauseSpendingResponse, error)
+	// Returns the terms of the bonds, and their fee reserve.
+	GetBondStatus(context.Context, *v2.GetBondStatusRequest) (*v2.BondStatus, error)
+	// Lists the bonds, ordered by the names of their owners' resources.
+	ListBonds(context.Context, *v2.ListBondsRequest) (*v2.ListBondsResponse, error)
+	// Returns where a node pays its deposit. It also works at a newcomer that has only its invitation.
+	GetDepositAddress(context.Context, *v2.GetDepositAddressRequest) (*v2.DepositAddress, error)
+	// Asks this member's Bitcoin node whether an output is a newcomer's deposit, unspent and 6 deep. Call it before you
+	// propose the admission, and before you vote for it.
+	VerifyDeposit(context.Context, *v2.VerifyDepositRequest) (*v2.Deposit, error)
+	// Returns a bond transition with its proof, for which it reads blocks from this member's Bitcoin node.
+	GetTransition(context.Context, *v2.GetTransitionRequest) (*v2.Transition, error)
+	// Lists the bond transitions, oldest first and without their proofs.
+	ListTransitions(context.Context, *v2.ListTransitionsRequest) (*v2.ListTransitionsResponse, error)
+	// Returns the outputs that the owner of a bond can spend without the federation.
+	GetExitData(context.Context, *v2.GetExitDataRequest) (*v2.ExitData, error)
+	// Returns the address and the terms of the mining pool.
+	GetPool(context.Context, *v2.GetPoolRequest) (*v2.Pool, error)
+	// Returns the balances of a miner. They are 0 for a miner that the pool does not know.
+	GetMiner(context.Context, *v2.GetMinerRequest) (*v2.Miner, error)
+	// Lists the UTXOs of the pool, ordered by name.
+	ListPoolUtxos(context.Context, *v2.ListPoolUtxosRequest) (*v2.ListPoolUtxosResponse, error)
+	// Returns a reward whose table can still change.
+	GetReward(context.Context, *v2.GetRewardRequest) (*v2.Reward, error)
+	// Lists the rewards whose tables can still change, ordered by name.
+	ListRewards(context.Context, *v2.ListRewardsRequest) (*v2.ListRewardsResponse, error)
+	// Lists who owns a UTXO or a reward, or whom a payday pays, ordered by account_id. A page token becomes invalid when
+	// the table changes.
+	ListTableRows(context.Context, *v2.ListTableRowsRequest) (*v2.ListTableRowsResponse, error)
+	// Is this member's vote for a reward's first or next table, and returns when t members have given the same table.
+	// After an unknown outcome the vote stands until it is withdrawn, any table is decided, or the member stops.
+	CorrectReward(context.Context, *v2.CorrectRewardRequest) (*v2.Reward, error)
+	// Takes back this member's vote for a table. The table can still be decided until the log holds the member's next
+	// command.
+	WithdrawCorrection(context.Context, *v2.WithdrawCorrectionRequest) (*v2.WithdrawCorrectionResponse, error)
 }
 
 // NewMemberServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -780,6 +1603,243 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	memberServiceGetBalanceHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetBalanceProcedure,
+		svc.GetBalance,
+		connect.WithSchema(memberServiceMethods.ByName("GetBalance")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetWalletStatusHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetWalletStatusProcedure,
+		svc.GetWalletStatus,
+		connect.WithSchema(memberServiceMethods.ByName("GetWalletStatus")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceCreateReceivingAddressHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceCreateReceivingAddressProcedure,
+		svc.CreateReceivingAddress,
+		connect.WithSchema(memberServiceMethods.ByName("CreateReceivingAddress")),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetReceivingAddressHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetReceivingAddressProcedure,
+		svc.GetReceivingAddress,
+		connect.WithSchema(memberServiceMethods.ByName("GetReceivingAddress")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListReceivingAddressesHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListReceivingAddressesProcedure,
+		svc.ListReceivingAddresses,
+		connect.WithSchema(memberServiceMethods.ByName("ListReceivingAddresses")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListUtxosHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListUtxosProcedure,
+		svc.ListUtxos,
+		connect.WithSchema(memberServiceMethods.ByName("ListUtxos")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListLedgerEntriesHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListLedgerEntriesProcedure,
+		svc.ListLedgerEntries,
+		connect.WithSchema(memberServiceMethods.ByName("ListLedgerEntries")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceStreamLedgerHandler := connect.NewServerStreamHandlerSimple(
+		MemberServiceStreamLedgerProcedure,
+		svc.StreamLedger,
+		connect.WithSchema(memberServiceMethods.ByName("StreamLedger")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceCreatePayoutHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceCreatePayoutProcedure,
+		svc.CreatePayout,
+		connect.WithSchema(memberServiceMethods.ByName("CreatePayout")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetPayoutHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetPayoutProcedure,
+		svc.GetPayout,
+		connect.WithSchema(memberServiceMethods.ByName("GetPayout")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListPayoutsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListPayoutsProcedure,
+		svc.ListPayouts,
+		connect.WithSchema(memberServiceMethods.ByName("ListPayouts")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceWaitPayoutHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceWaitPayoutProcedure,
+		svc.WaitPayout,
+		connect.WithSchema(memberServiceMethods.ByName("WaitPayout")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceCancelPayoutHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceCancelPayoutProcedure,
+		svc.CancelPayout,
+		connect.WithSchema(memberServiceMethods.ByName("CancelPayout")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetPaymentHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetPaymentProcedure,
+		svc.GetPayment,
+		connect.WithSchema(memberServiceMethods.ByName("GetPayment")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListPaymentsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListPaymentsProcedure,
+		svc.ListPayments,
+		connect.WithSchema(memberServiceMethods.ByName("ListPayments")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetLimitsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetLimitsProcedure,
+		svc.GetLimits,
+		connect.WithSchema(memberServiceMethods.ByName("GetLimits")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceSetLimitsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceSetLimitsProcedure,
+		svc.SetLimits,
+		connect.WithSchema(memberServiceMethods.ByName("SetLimits")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServicePauseSpendingHandler := connect.NewUnaryHandlerSimple(
+		MemberServicePauseSpendingProcedure,
+		svc.PauseSpending,
+		connect.WithSchema(memberServiceMethods.ByName("PauseSpending")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceUnpauseSpendingHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceUnpauseSpendingProcedure,
+		svc.UnpauseSpending,
+		connect.WithSchema(memberServiceMethods.ByName("UnpauseSpending")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetBondStatusHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetBondStatusProcedure,
+		svc.GetBondStatus,
+		connect.WithSchema(memberServiceMethods.ByName("GetBondStatus")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListBondsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListBondsProcedure,
+		svc.ListBonds,
+		connect.WithSchema(memberServiceMethods.ByName("ListBonds")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetDepositAddressHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetDepositAddressProcedure,
+		svc.GetDepositAddress,
+		connect.WithSchema(memberServiceMethods.ByName("GetDepositAddress")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceVerifyDepositHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceVerifyDepositProcedure,
+		svc.VerifyDeposit,
+		connect.WithSchema(memberServiceMethods.ByName("VerifyDeposit")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetTransitionHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetTransitionProcedure,
+		svc.GetTransition,
+		connect.WithSchema(memberServiceMethods.ByName("GetTransition")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListTransitionsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListTransitionsProcedure,
+		svc.ListTransitions,
+		connect.WithSchema(memberServiceMethods.ByName("ListTransitions")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetExitDataHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetExitDataProcedure,
+		svc.GetExitData,
+		connect.WithSchema(memberServiceMethods.ByName("GetExitData")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetPoolHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetPoolProcedure,
+		svc.GetPool,
+		connect.WithSchema(memberServiceMethods.ByName("GetPool")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetMinerHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetMinerProcedure,
+		svc.GetMiner,
+		connect.WithSchema(memberServiceMethods.ByName("GetMiner")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListPoolUtxosHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListPoolUtxosProcedure,
+		svc.ListPoolUtxos,
+		connect.WithSchema(memberServiceMethods.ByName("ListPoolUtxos")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceGetRewardHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceGetRewardProcedure,
+		svc.GetReward,
+		connect.WithSchema(memberServiceMethods.ByName("GetReward")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListRewardsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListRewardsProcedure,
+		svc.ListRewards,
+		connect.WithSchema(memberServiceMethods.ByName("ListRewards")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceListTableRowsHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListTableRowsProcedure,
+		svc.ListTableRows,
+		connect.WithSchema(memberServiceMethods.ByName("ListTableRows")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceCorrectRewardHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceCorrectRewardProcedure,
+		svc.CorrectReward,
+		connect.WithSchema(memberServiceMethods.ByName("CorrectReward")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceWithdrawCorrectionHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceWithdrawCorrectionProcedure,
+		svc.WithdrawCorrection,
+		connect.WithSchema(memberServiceMethods.ByName("WithdrawCorrection")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/frostfed.v2.MemberService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case MemberServiceGetStatusProcedure:
@@ -828,6 +1888,74 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceListEvidenceHandler.ServeHTTP(w, r)
 		case MemberServiceStreamEventsProcedure:
 			memberServiceStreamEventsHandler.ServeHTTP(w, r)
+		case MemberServiceGetBalanceProcedure:
+			memberServiceGetBalanceHandler.ServeHTTP(w, r)
+		case MemberServiceGetWalletStatusProcedure:
+			memberServiceGetWalletStatusHandler.ServeHTTP(w, r)
+		case MemberServiceCreateReceivingAddressProcedure:
+			memberServiceCreateReceivingAddressHandler.ServeHTTP(w, r)
+		case MemberServiceGetReceivingAddressProcedure:
+			memberServiceGetReceivingAddressHandler.ServeHTTP(w, r)
+		case MemberServiceListReceivingAddressesProcedure:
+			memberServiceListReceivingAddressesHandler.ServeHTTP(w, r)
+		case MemberServiceListUtxosProcedure:
+			memberServiceListUtxosHandler.ServeHTTP(w, r)
+		case MemberServiceListLedgerEntriesProcedure:
+			memberServiceListLedgerEntriesHandler.ServeHTTP(w, r)
+		case MemberServiceStreamLedgerProcedure:
+			memberServiceStreamLedgerHandler.ServeHTTP(w, r)
+		case MemberServiceCreatePayoutProcedure:
+			memberServiceCreatePayoutHandler.ServeHTTP(w, r)
+		case MemberServiceGetPayoutProcedure:
+			memberServiceGetPayoutHandler.ServeHTTP(w, r)
+		case MemberServiceListPayoutsProcedure:
+			memberServiceListPayoutsHandler.ServeHTTP(w, r)
+		case MemberServiceWaitPayoutProcedure:
+			memberServiceWaitPayoutHandler.ServeHTTP(w, r)
+		case MemberServiceCancelPayoutProcedure:
+			memberServiceCancelPayoutHandler.ServeHTTP(w, r)
+		case MemberServiceGetPaymentProcedure:
+			memberServiceGetPaymentHandler.ServeHTTP(w, r)
+		case MemberServiceListPaymentsProcedure:
+			memberServiceListPaymentsHandler.ServeHTTP(w, r)
+		case MemberServiceGetLimitsProcedure:
+			memberServiceGetLimitsHandler.ServeHTTP(w, r)
+		case MemberServiceSetLimitsProcedure:
+			memberServiceSetLimitsHandler.ServeHTTP(w, r)
+		case MemberServicePauseSpendingProcedure:
+			memberServicePauseSpendingHandler.ServeHTTP(w, r)
+		case MemberServiceUnpauseSpendingProcedure:
+			memberServiceUnpauseSpendingHandler.ServeHTTP(w, r)
+		case MemberServiceGetBondStatusProcedure:
+			memberServiceGetBondStatusHandler.ServeHTTP(w, r)
+		case MemberServiceListBondsProcedure:
+			memberServiceListBondsHandler.ServeHTTP(w, r)
+		case MemberServiceGetDepositAddressProcedure:
+			memberServiceGetDepositAddressHandler.ServeHTTP(w, r)
+		case MemberServiceVerifyDepositProcedure:
+			memberServiceVerifyDepositHandler.ServeHTTP(w, r)
+		case MemberServiceGetTransitionProcedure:
+			memberServiceGetTransitionHandler.ServeHTTP(w, r)
+		case MemberServiceListTransitionsProcedure:
+			memberServiceListTransitionsHandler.ServeHTTP(w, r)
+		case MemberServiceGetExitDataProcedure:
+			memberServiceGetExitDataHandler.ServeHTTP(w, r)
+		case MemberServiceGetPoolProcedure:
+			memberServiceGetPoolHandler.ServeHTTP(w, r)
+		case MemberServiceGetMinerProcedure:
+			memberServiceGetMinerHandler.ServeHTTP(w, r)
+		case MemberServiceListPoolUtxosProcedure:
+			memberServiceListPoolUtxosHandler.ServeHTTP(w, r)
+		case MemberServiceGetRewardProcedure:
+			memberServiceGetRewardHandler.ServeHTTP(w, r)
+		case MemberServiceListRewardsProcedure:
+			memberServiceListRewardsHandler.ServeHTTP(w, r)
+		case MemberServiceListTableRowsProcedure:
+			memberServiceListTableRowsHandler.ServeHTTP(w, r)
+		case MemberServiceCorrectRewardProcedure:
+			memberServiceCorrectRewardHandler.ServeHTTP(w, r)
+		case MemberServiceWithdrawCorrectionProcedure:
+			memberServiceWithdrawCorrectionHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -927,4 +2055,140 @@ func (UnimplementedMemberServiceHandler) ListEvidence(context.Context, *v2.ListE
 
 func (UnimplementedMemberServiceHandler) StreamEvents(context.Context, *v2.StreamEventsRequest, *connect.ServerStream[v2.Event]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.StreamEvents is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetBalance(context.Context, *v2.GetBalanceRequest) (*v2.Balance, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetBalance is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetWalletStatus(context.Context, *v2.GetWalletStatusRequest) (*v2.WalletStatus, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetWalletStatus is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) CreateReceivingAddress(context.Context, *v2.CreateReceivingAddressRequest) (*v2.ReceivingAddress, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.CreateReceivingAddress is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetReceivingAddress(context.Context, *v2.GetReceivingAddressRequest) (*v2.ReceivingAddress, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetReceivingAddress is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListReceivingAddresses(context.Context, *v2.ListReceivingAddressesRequest) (*v2.ListReceivingAddressesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListReceivingAddresses is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListUtxos(context.Context, *v2.ListUtxosRequest) (*v2.ListUtxosResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListUtxos is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListLedgerEntries(context.Context, *v2.ListLedgerEntriesRequest) (*v2.ListLedgerEntriesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListLedgerEntries is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) StreamLedger(context.Context, *v2.StreamLedgerRequest, *connect.ServerStream[v2.StreamLedgerResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.StreamLedger is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) CreatePayout(context.Context, *v2.CreatePayoutRequest) (*v2.Payout, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.CreatePayout is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetPayout(context.Context, *v2.GetPayoutRequest) (*v2.Payout, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetPayout is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListPayouts(context.Context, *v2.ListPayoutsRequest) (*v2.ListPayoutsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListPayouts is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) WaitPayout(context.Context, *v2.WaitPayoutRequest) (*v2.Payout, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.WaitPayout is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) CancelPayout(context.Context, *v2.CancelPayoutRequest) (*v2.Payout, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.CancelPayout is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetPayment(context.Context, *v2.GetPaymentRequest) (*v2.Payment, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetPayment is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListPayments(context.Context, *v2.ListPaymentsRequest) (*v2.ListPaymentsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListPayments is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetLimits(context.Context, *v2.GetLimitsRequest) (*v2.Limits, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetLimits is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) SetLimits(context.Context, *v2.SetLimitsRequest) (*v2.Limits, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.SetLimits is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) PauseSpending(context.Context, *v2.PauseSpendingRequest) (*v2.PauseSpendingResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.PauseSpending is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) UnpauseSpending(context.Context, *v2.UnpauseSpendingRequest) (*v2.UnpauseSpendingResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.UnpauseSpending is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetBondStatus(context.Context, *v2.GetBondStatusRequest) (*v2.BondStatus, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetBondStatus is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListBonds(context.Context, *v2.ListBondsRequest) (*v2.ListBondsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListBonds is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetDepositAddress(context.Context, *v2.GetDepositAddressRequest) (*v2.DepositAddress, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetDepositAddress is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) VerifyDeposit(context.Context, *v2.VerifyDepositRequest) (*v2.Deposit, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.VerifyDeposit is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetTransition(context.Context, *v2.GetTransitionRequest) (*v2.Transition, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetTransition is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListTransitions(context.Context, *v2.ListTransitionsRequest) (*v2.ListTransitionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListTransitions is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetExitData(context.Context, *v2.GetExitDataRequest) (*v2.ExitData, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetExitData is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetPool(context.Context, *v2.GetPoolRequest) (*v2.Pool, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetPool is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetMiner(context.Context, *v2.GetMinerRequest) (*v2.Miner, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetMiner is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListPoolUtxos(context.Context, *v2.ListPoolUtxosRequest) (*v2.ListPoolUtxosResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListPoolUtxos is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) GetReward(context.Context, *v2.GetRewardRequest) (*v2.Reward, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.GetReward is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListRewards(context.Context, *v2.ListRewardsRequest) (*v2.ListRewardsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListRewards is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ListTableRows(context.Context, *v2.ListTableRowsRequest) (*v2.ListTableRowsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.ListTableRows is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) CorrectReward(context.Context, *v2.CorrectRewardRequest) (*v2.Reward, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.CorrectReward is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) WithdrawCorrection(context.Context, *v2.WithdrawCorrectionRequest) (*v2.WithdrawCorrectionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v2.MemberService.WithdrawCorrection is not implemented"))
 }
