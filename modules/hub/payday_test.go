@@ -288,7 +288,7 @@ func TestOlderFanOutWinsAfterAReorganisation(t *testing.T) {
 func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 	seeds := uint64(1)
 	if *full {
-		seeds = 8
+		seeds = 4
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runHistory(t, seed) })

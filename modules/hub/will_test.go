@@ -80,6 +80,31 @@ func TestFanOutIsRebuiltWhenAWillTakesAnInput(t *testing.T) {
 	w.checkAccounts()
 }
 
+// TestOtherInputsArePaidWhenAWillTakesTheConflictInput checks rules P12 and P16: the fan-out dies, its other input
+// stays credited, and a later payday pays it.
+func TestOtherInputsArePaidWhenAWillTakesTheConflictInput(t *testing.T) {
+	w := newWorld(t, setup{})
+	taken := w.reward(btc, weights{"alice": 1})
+	w.reward(btc, weights{"bob": 1})
+	k := w.newKeeper()
+	k.poll()
+	trunk := k.trunkOf(taken)
+	w.skip(100)
+	w.market.MineEmpty(100)
+	if _, err := w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{trunk}, IgnoreMempool: true}); err != nil {
+		t.Fatal(err)
+	}
+	w.skip(5)
+	w.mine(1)
+	w.wantPaid("alice", btc, 1)
+	w.wantBalance("bob", hub.Balance{Credited: btc})
+
+	w.skip(wallet.FinalDepth)
+	w.mine(4)
+	w.wantPaid("bob", btc, 1)
+	w.checkAccounts()
+}
+
 // TestRenewalComesBeforeTheWillDespiteAPause checks rule P13: no will opens while members run, the UTXO keeps its
 // state, and its owners share the fee by amount.
 func TestRenewalComesBeforeTheWillDespiteAPause(t *testing.T) {
