@@ -178,7 +178,7 @@ func (m *Module) Header(height bitcoin.Height) (hash chainhash.Hash, time int64,
 }
 
 // Revision returns a number that increases with each change of the tip, the outputs, the keys or the fees in force.
-// What another module has computed from these stays valid while the number is the same.
+// A result that another module has computed from these stays valid while the number is the same.
 func (m *Module) Revision() uint64 { return m.revision }
 
 // Check returns an error if a proposal cannot take effect now.

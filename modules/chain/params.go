@@ -14,7 +14,7 @@ const Name = "chain"
 
 // Depths of a block. The tip is 1 deep.
 const (
-	// SafeDepth is the depth from which the federation relies on a transaction of somebody else.
+	// SafeDepth is the depth from which the federation relies on a third party's transaction.
 	SafeDepth = 6
 
 	// FinalDepth is the depth from which the state never disconnects a block (C11).
@@ -36,8 +36,8 @@ type Params struct {
 	Birthday     bitcoin.Height
 	BirthdayHash chainhash.Hash
 
-	// Margin is the number of unused addresses that modules watch beyond the last address that they have given out.
-	// Zero means DefaultMargin.
+	// Margin is the gap limit: the number of unused addresses that modules watch beyond the last address that they have
+	// given out. Zero means DefaultMargin.
 	Margin uint32
 }
 

@@ -119,7 +119,7 @@ func (r *Reactor) startJob(id string, run func() jobResult) module.Effects {
 	return module.Effects{Work: []protocols.Job{{ID: id, Run: func() any { return run() }}}}
 }
 
-// Handle takes the result of a job. The reactor exchanges no messages.
+// Handle processes the result of a job. The reactor exchanges no messages.
 func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		r.isBusy, r.changed = false, true

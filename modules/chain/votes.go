@@ -53,7 +53,7 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 }
 
 // rewinds returns the votes to disconnect blocks that the node has replaced (C11). The second vote removes only the
-// tip. It unites members whose nodes have left the state's chain at different blocks.
+// tip. Members agree on that vote even if their nodes have left the state's chain at different blocks.
 func (r *Reactor) rewinds() []finding {
 	fork, tip := r.fork(), r.state.tip()
 	if fork == nil || fork.height == r.state.headers[0].height {
@@ -69,7 +69,7 @@ func (r *Reactor) rewinds() []finding {
 }
 
 // nextBlocks returns the votes for the blocks above the tip (C2, C9). A batch comes first, and the first decision voids
-// the other vote. The single block unites members whose nodes have different tips.
+// the other vote. Members agree on the single block even if their nodes have different tips.
 func (r *Reactor) nextBlocks() []finding {
 	if r.ahead == nil || len(r.ahead.blocks) == 0 {
 		return nil

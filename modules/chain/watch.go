@@ -20,7 +20,7 @@ type Watch struct {
 	Owner string
 
 	// Key is the treasury key that can spend the outputs, and Path leads from it to the script's internal key. Both are
-	// zero for a script of somebody else.
+	// zero for a third party's script.
 	Key  [33]byte
 	Path bitcoin.Path
 }
