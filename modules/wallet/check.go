@@ -51,7 +51,7 @@ var (
 )
 
 // checkAttempt returns an error unless an attempt may be added to a payment (W12). Whatever the owner does, an attempt
-// that passes conflicts with the payment's other attempts, spends no coin of another owner or payment, and is standard.
+// that passes conflicts with the payment's other attempts, spends no UTXO of another owner or payment, and is standard.
 func (m *Module) checkAttempt(p Payment, a Attempt) error {
 	if len(p.Attempts) >= MaxAttempts {
 		return fmt.Errorf("%w: payment %d has %d", ErrTooManyAttempts, p.ID, MaxAttempts)

@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// DepositDepth is the depth in blocks from which a coin of a stranger's transaction is spent.
+	// DepositDepth is the depth in blocks from which the wallet spends a UTXO that a third party has created.
 	DepositDepth = 6
 
 	// FinalDepth is the depth in blocks that no reorganisation reaches. A coinbase is spent from this depth, too.
 	FinalDepth = chain.FinalDepth
 
-	// SweepFactor tells which coins are worth sweeping: those that are worth this many times the fee of their input.
+	// SweepFactor tells which UTXOs are worth sweeping: those that are worth this many times the fee of their input.
 	SweepFactor = 10
 )
 
-// Spendable returns the coins of an owner that a new attempt may spend and that are worth the fee of their input.
-// Coins at older keys come first, then larger coins (W3). Its time grows with the number of the owner's coins, so call
+// Spendable returns the UTXOs of an owner that a new attempt may spend and that are worth the fee of their input.
+// UTXOs at older keys come first, then larger UTXOs (W3). Its time grows with the number of the owner's UTXOs, so call
 // it only when there is something to pay and the Revision has changed.
 func (m *Module) Spendable(owner string) []chain.Output {
 	rate, _ := m.chain.FeeRate()
@@ -45,13 +45,14 @@ func (m *Module) Spendable(owner string) []chain.Output {
 	return coins
 }
 
-// IsFree reports whether a coin is unspent, unreserved and mature.
+// IsFree reports whether an output is unspent, unreserved and mature.
 func (m *Module) IsFree(coin chain.Output) bool {
 	return coin.SpentAt == 0 && m.reserved[coin.OutPoint] == 0 && m.IsMature(coin)
 }
 
-// IsMature reports whether a coin is deep enough to be spent. A coinbase needs FinalDepth. An output of an attempt
-// needs one block, unless a stranger has an input in that attempt and so could replace it. The rest needs DepositDepth.
+// IsMature reports whether a UTXO is deep enough to be spent. A coinbase needs FinalDepth. An output of an attempt
+// needs one block, unless a third party has an input in that attempt and so could replace it. Every other output needs
+// DepositDepth.
 func (m *Module) IsMature(coin chain.Output) bool {
 	depth := m.chain.Depth(coin.Height)
 	if coin.Coinbase {
@@ -64,13 +65,13 @@ func (m *Module) IsMature(coin chain.Output) bool {
 	return ok && !slices.ContainsFunc(p.Mined().Inputs, Input.IsForeign)
 }
 
-// ReservedBy returns the open payment that has a coin as an input of any of its attempts.
+// ReservedBy returns the open payment that has a UTXO as an input of any of its attempts.
 func (m *Module) ReservedBy(outpoint wire.OutPoint) (Payment, bool) {
 	return m.Payment(m.reserved[outpoint])
 }
 
-// Input returns the input that spends a coin whose script follows from its key and path alone (BIP 86). The owner of a
-// coin with a script path fills in the tweaks itself. The error wraps ErrInput.
+// Input returns the input that spends a UTXO whose script follows from its key and path alone (BIP 86). The owner of a
+// UTXO with a script path fills in the tweaks itself. The error wraps ErrInput.
 func (m *Module) Input(coin chain.Output) (Input, error) {
 	key, ok := m.chain.Key(coin.Key)
 	if !ok {
@@ -83,7 +84,7 @@ func (m *Module) Input(coin chain.Output) (Input, error) {
 	return Input{coin.OutPoint, coin.Value, coin.Script, coin.Key, derived.Tweaks, derived.XOnly}, nil
 }
 
-// Remaining returns the inputs of an attempt that are unspent coins of the federation at present.
+// Remaining returns the inputs of an attempt that are UTXOs of the federation at present.
 func (m *Module) Remaining(a Attempt) []Input {
 	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool { return !m.isUnspent(in.OutPoint) })
 }

@@ -21,7 +21,7 @@ type PauseChanged struct {
 	Reason string
 }
 
-// UnknownSpendSeen is emitted when a transaction that the state does not know has spent coins. All members pause.
+// UnknownSpendSeen is emitted when a transaction that the state does not know has spent UTXOs. All members pause.
 type UnknownSpendSeen struct{ Spend UnknownSpend }
 
 // Resumed is emitted when operators have ended the pause after an unknown spend.

@@ -15,7 +15,8 @@ import (
 // dead, and operators must abandon the payment. That is never unsafe.
 const maxAncestry = 2048
 
-// A link says that a missing coin can return only if a certain transaction spends a certain output (W8).
+// A link says that an output that a reorganisation has removed can return only if a certain transaction spends a
+// certain output (W8).
 type link struct {
 	outpoint wire.OutPoint
 	spender  chainhash.Hash
@@ -190,7 +191,7 @@ func (m observer) Imported(env module.Env, coin chain.Output) {
 	m.review(env)
 }
 
-// Forgotten writes off the coins at a retired key.
+// Forgotten books the UTXOs that remain at a retired key as a loss (W18).
 func (m observer) Forgotten(env module.Env, coins []chain.Output) {
 	height, _ := m.chain.Tip()
 	for _, coin := range coins {

@@ -19,7 +19,7 @@ const (
 	KindMining   = "mining_reward"   // an output of a coinbase
 	KindPayment  = "payment"         // an attempt that its owner does not describe
 	KindUnknown  = "unknown_spend"   // a spend that nobody expected
-	KindWriteOff = "write_off"       // a coin that was not worth sweeping when its key was retired
+	KindWriteOff = "write_off"       // a UTXO that was not worth sweeping when its key was retired
 	KindOpening  = "opening_balance" // see Module.OpeningEntries
 )
 
@@ -173,7 +173,7 @@ func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 	}
 }
 
-// countStored returns the number of entries that are stored for the transaction that created a coin.
+// countStored returns the number of entries that are stored for the transaction that created a UTXO.
 func (m *Module) countStored(coin chain.Output) (n int) {
 	for range m.booked.Prefix(heightKey(coin.Height) + string(coin.OutPoint.Hash[:])) {
 		n++

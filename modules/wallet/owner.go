@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An Owner is a module that holds coins. Its coins are the outputs whose chain.Watch names it, and they make up its
+// An Owner is a module that holds funds. Its UTXOs are the outputs whose chain.Watch names it, and they make up its
 // account in the ledger.
 //
 // The methods are part of the replicated state machine. They may read the wallet, but an owner calls [Module.Begin] and
@@ -36,13 +36,13 @@ type Owner interface {
 	Unconfirmed(env module.Env, p Payment)
 
 	// Ended reports that p.State is Settled, with p.Mined(), or Dead. The wallet has released the inputs and forgotten
-	// the payment. Only after Dead may the owner pay the same debt with a new payment.
+	// the payment. Only after Dead may the owner pay the same payees with a new payment.
 	Ended(env module.Env, p Payment)
 
 	// Describe returns what p.Mined() pays, for the ledger. It is called before Confirmed. Each memo becomes one entry.
 	Describe(p Payment) []Memo
 
-	// Spent reports a transaction that spends coins of the owner and is no attempt, such as a will or the exit of a
+	// Spent reports a transaction that spends UTXOs of the owner and is not an attempt, such as a will or the exit of a
 	// bond. If the owner does not expect the transaction, it returns false, and all members pause. The owner may record
 	// the spend, and undoes that in its own chain.Observer.
 	Spent(env module.Env, block *chain.Block, tx chain.Tx) (Explanation, bool)
@@ -50,8 +50,8 @@ type Owner interface {
 
 // A Memo tells the ledger what a transaction, or a part of it, is for.
 type Memo struct {
-	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's name for the debt, and may be
-	// empty. The ledger keeps the first 255 bytes of each.
+	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's name for what is paid, such
+	// as a payout's reference, and may be empty. The ledger keeps the first 255 bytes of each.
 	Kind, Reference string
 
 	// Amount is what the payees of this part receive. The last memo of a transaction gets all that the other memos
@@ -64,7 +64,7 @@ type Memo struct {
 	Approvers []module.MemberID
 }
 
-// An Explanation describes a spend that is no attempt.
+// An Explanation describes a spend that is not an attempt.
 type Explanation struct {
 	Memo
 
@@ -72,6 +72,6 @@ type Explanation struct {
 	Fee bitcoin.Sat
 }
 
-// AddOwner registers the owner of the coins that are watched under a name, which is the name of its module. All members
+// AddOwner registers the owner of the UTXOs that are watched under a name, which is the name of its module. All members
 // must add the same owners before the log starts.
 func (m *Module) AddOwner(name string, owner Owner) { m.owners[name] = owner }

@@ -37,7 +37,7 @@ type Pause struct {
 	Reason string
 }
 
-// An UnknownSpend is a transaction that spent coins although neither the wallet nor their owner expected it (W10).
+// An UnknownSpend is a transaction that spent UTXOs although neither the wallet nor their owner expected it (W10).
 type UnknownSpend struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height

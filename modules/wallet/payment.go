@@ -18,7 +18,7 @@ type PaymentID uint64
 // key returns a key of a blobmap.Map that sorts as the numbers do.
 func (id PaymentID) key() string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
 
-// A State tells how a payment stands in the chain.
+// A State tells whether a payment is confirmed, or can still confirm.
 type State uint8
 
 // The states. In the first three, a payment is called unconfirmed.
@@ -48,7 +48,7 @@ type Terms struct {
 	// Conflict is the input that every attempt spends. If it is zero, Begin chooses the owner's deepest input.
 	Conflict wire.OutPoint
 
-	// Exempt marks a payment that follows a fixed rule and protects the coins, such as a renewal. No pause and no
+	// Exempt marks a payment that follows a fixed rule and protects the funds, such as a renewal. No pause and no
 	// unknown spend holds it back, and it is not part of the Outflow.
 	Exempt bool
 }
@@ -101,7 +101,7 @@ type Attempt struct {
 	Change []chain.Watch
 
 	// Fixed marks a transaction that somebody else has built, such as a PSBT. It keeps its own version and sequence
-	// numbers, may have inputs of strangers, and is never bumped or rebuilt.
+	// numbers, may have foreign inputs, and is never bumped or rebuilt.
 	Fixed bool
 
 	// Note is the owner's own record of the attempt, with at most MaxNoteSize bytes.
@@ -120,7 +120,7 @@ type Input struct {
 	Value    bitcoin.Sat
 	Script   []byte
 
-	// Key is the treasury key that signs, by the key path and with SIGHASH_DEFAULT. It is zero for a stranger's input.
+	// Key is the treasury key that signs, by the key path and with SIGHASH_DEFAULT. It is zero for a foreign input.
 	Key [33]byte
 
 	// Tweaks and XOnly turn Key into the output key of Script, as in module.SigningItem.
@@ -128,7 +128,7 @@ type Input struct {
 	XOnly  []bool
 }
 
-// IsForeign reports whether the input is a stranger's.
+// IsForeign reports whether the input belongs to a third party.
 func (in Input) IsForeign() bool { return in.Key == [33]byte{} }
 
 // Fee returns the inputs minus the outputs.

@@ -20,8 +20,8 @@ var (
 type Action uint8
 
 const (
-	// Abandon declares an orphaned payment dead, so that its owner pays afresh. If the conflict input ever returns,
-	// both payments can confirm (W9).
+	// Abandon declares an orphaned payment dead, so that its owner can begin a new payment. If the conflict input ever
+	// returns, both payments can confirm (W9).
 	Abandon Action = iota + 1
 
 	// Resume ends the pause that unknown spends have caused (W10).

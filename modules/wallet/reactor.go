@@ -165,7 +165,7 @@ func (r *Reactor) Describe(request []byte) string {
 	return ErrMalformed.Error()
 }
 
-// Handle takes the results of jobs. The wallet exchanges no messages of its own.
+// Handle processes the results of jobs. The wallet exchanges no messages of its own.
 func (r *Reactor) Handle(_ module.Local, input module.Input) (fx module.Effects) {
 	if done, ok := input.(module.JobDone); ok {
 		switch result := done.Result.(type) {

@@ -137,7 +137,7 @@ func (e *Entry) form(c *codec.Codec) {
 func encodePayment(p *Payment) []byte { return codec.Write(p.form) }
 func encodeAttempt(a Attempt) []byte  { return codec.Write(a.form) }
 
-// Encode returns the entry in the form that DecodeEntry reads, for those who store the ledger.
+// Encode returns the entry in the form that DecodeEntry reads, for callers that store the ledger.
 func (e Entry) Encode() []byte { return codec.Write(e.form) }
 
 func decodePayment(raw []byte) (*Payment, error) {
