@@ -1,13 +1,13 @@
-// Package approval is one member's policy for spending the federation's coins. It serves all modules, so payouts,
+// Package approval is one member's policy for spending the federation's funds. It serves all modules, so payouts,
 // PSBTs, sweeps and paydays share one set of [Limits] and pass the same validator.
 //
-// The reactor of a module that spends coins describes each request as a [Spend], and makes two calls:
+// The reactor of a module that spends UTXOs describes each request as a [Spend], and makes two calls:
 //
 //	Tick     approval.CountVotes(local, spendOf)          so that the limits cover this member's open votes
 //	Review   approval.ReviewSpend(local, request, spend)  whose result it returns
 //
-// A condition that lies in the spend itself refuses it, and a refusal is final. A condition that time or an operator
-// will end lets the spend wait:
+// If the spend itself breaks the policy, the member refuses it, and a refusal is final. If the obstacle is temporary,
+// the spend waits:
 //
 //	refuses   a limit that the spend exceeds on its own; a payee that is not allowed; the validator's Refuse
 //	waits     a pause; an unknown spend; a node that is not synced; other spends that use up the daily limit;

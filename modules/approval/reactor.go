@@ -19,7 +19,7 @@ const (
 	WaitOperator   = "operator"      // this member has no validator
 )
 
-// A Wallet tells what has left. *wallet.Module is a Wallet.
+// A Wallet reports how much the federation has spent recently. *wallet.Module is a Wallet.
 type Wallet interface {
 	// Outflow returns what the open payments and the payments of the last 144 blocks take out, including fees.
 	Outflow() bitcoin.Sat
@@ -102,7 +102,7 @@ func NewReactor(cfg ReactorConfig) *Reactor {
 }
 
 // AddQueue registers a module's queue with the daily limit. queued returns the sum that the module has decided to pay
-// and has not yet made payments of. It is called often, so it should not scan.
+// and for which no payment has begun. It is called often, so it should not scan.
 func (r *Reactor) AddQueue(queued func() bitcoin.Sat) { r.queues = append(r.queues, queued) }
 
 // Limits returns the limits in force.
@@ -154,7 +154,7 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Proposal) (
 	}
 }
 
-// ReviewSpend is this member's policy for a request that spends coins. A reactor calls it from its Review, and returns
+// ReviewSpend is this member's policy for a request that spends UTXOs. A reactor calls it from its Review, and returns
 // its result: nil to vote yes, an error that wraps module.ErrUndecided to wait, or a refusal, which wraps one of this
 // package's errors. The reactor retains spend, and does not modify it.
 func (r *Reactor) ReviewSpend(local module.Local, request module.Proposal, spend Spend) error {

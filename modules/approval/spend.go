@@ -28,7 +28,7 @@ type Spend struct {
 	// Payees lists the outputs that leave. Change is not among them, so a sweep has no payees.
 	Payees []bitcoin.Payee
 
-	// Rest is the scriptPubKey that gets all that is left, or nil. Its amount is unknown at the vote.
+	// Rest is the scriptPubKey that gets the remaining balance, or nil. Its amount is unknown at the vote.
 	Rest []byte
 
 	// Fee is the fee as far as it is known at the vote: exact for a PSBT, an estimate for a sweep or a payday, and 0
