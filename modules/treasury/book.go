@@ -23,7 +23,7 @@ type book struct {
 	// payouts holds the records that are in no volume, by number.
 	payouts *blobmap.Map[*payout]
 
-	// lists holds the list of each payout that has not ended and is no PSBT, by number.
+	// lists holds the payees of each payout that has not ended, by the payout's number. A PSBT has no list.
 	lists *blobmap.Map[bitcoin.PayoutList]
 
 	volumes []module.Hash
@@ -72,7 +72,7 @@ func (b *book) list(number uint64) bitcoin.PayoutList {
 }
 
 // queue returns the payouts with queued rows in the order in which they are served. A payout that has begun comes
-// first, because the coins were found to cover it.
+// first, because it began only when the funds covered all its rows.
 func (b *book) queue() []uint64 { return slices.Concat(b.begun, b.waiting) }
 
 // put adds the record with the next number, or replaces a record that has not ended.

@@ -59,7 +59,7 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 	return b, nil
 }
 
-// firstAttempt returns the attempt that spends exactly these coins.
+// firstAttempt returns the attempt that spends exactly these UTXOs.
 func (m *Module) firstAttempt(n note, coins []chain.Output) (wallet.Attempt, error) {
 	quote, err := m.wallet.Quote()
 	if err != nil {
@@ -79,7 +79,7 @@ func (m *Module) firstAttempt(n note, coins []chain.Output) (wallet.Attempt, err
 }
 
 // nextAttempt returns an attempt that pays what the newest attempt of a payment pays, apart from dropped rows. It
-// spends the inputs that are left, and further coins if it needs them. The newest attempt must not pay a PSBT that is
+// spends the inputs that are left, and further UTXOs if it needs them. The newest attempt must not pay a PSBT that is
 // not dropped.
 func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	n := noteOf(p.Newest())
@@ -109,7 +109,7 @@ func (b *builder) spare() bitcoin.Sat {
 	return spare
 }
 
-// build returns the attempt. moreCoins lists the coins that it may add, and is called only if it needs any.
+// build returns the attempt. moreCoins lists the UTXOs that it may add, and is called only if it needs any.
 func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error) {
 	switch {
 	case b.rest != nil:

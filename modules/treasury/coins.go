@@ -20,7 +20,7 @@ const (
 	changeWeight bitcoin.Weight = 4 * (8 + 1 + 34)        // a Taproot output
 )
 
-// MaxInputs is the number of coins that a first attempt spends at most. They fit into wallet.FirstWeight.
+// MaxInputs is the number of UTXOs that a first attempt spends at most. They fit into wallet.FirstWeight.
 const MaxInputs = 150
 
 // measure returns the sum of the payees' amounts, and the weight of their outputs.
@@ -44,22 +44,22 @@ func value(coins []chain.Output) (sum bitcoin.Sat) {
 	return sum
 }
 
-// netValue returns what coins are worth after the fee of their inputs.
+// netValue returns what UTXOs are worth after the fee of their inputs.
 func netValue(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return value(coins) - rate.Fee(bitcoin.Weight(len(coins))*inputWeight)
 }
 
-// largestFirst returns a sorted copy. Coins of equal value keep their order.
+// largestFirst returns a sorted copy. UTXOs of equal value keep their order.
 func largestFirst(coins []chain.Output) []chain.Output {
 	return slices.SortedStableFunc(slices.Values(coins), func(a, b chain.Output) int {
 		return cmp.Compare(b.Value, a.Value)
 	})
 }
 
-// firstInputs returns the first MaxInputs coins.
+// firstInputs returns the first MaxInputs UTXOs.
 func firstInputs(coins []chain.Output) []chain.Output { return coins[:min(len(coins), MaxInputs)] }
 
-// without returns a copy of coins that lacks the spent coins.
+// without returns a copy of coins that lacks the spent UTXOs.
 func without(coins, spent []chain.Output) []chain.Output {
 	isSpent := make(map[wire.OutPoint]bool, len(spent))
 	for _, coin := range spent {
@@ -68,12 +68,12 @@ func without(coins, spent []chain.Output) []chain.Output {
 	return slices.DeleteFunc(slices.Clone(coins), func(coin chain.Output) bool { return isSpent[coin.OutPoint] })
 }
 
-// A selection is the outputs of a transaction, and the coins that pay for them.
+// A selection is the outputs of a transaction, and the UTXOs that pay for them.
 type selection struct {
 	amount bitcoin.Sat
 	weight bitcoin.Weight // of the outputs, without change
 
-	// inputs is how many coins are taken from the beginning of a list, and value is their sum.
+	// inputs is how many UTXOs are taken from the beginning of a list, and value is their sum.
 	inputs int
 	value  bitcoin.Sat
 }
@@ -87,7 +87,7 @@ const (
 	coinLimit
 )
 
-// add takes payees in order for as long as the coins pay for them and the transaction is small enough. It returns the
+// add takes payees in order for as long as the UTXOs pay for them and the transaction is small enough. It returns the
 // new selection, the number of payees that it has taken, and what stopped it.
 func (s selection) add(payees []bitcoin.Payee, coins []chain.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
 	for i := range payees {

@@ -188,7 +188,8 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return apply(env)
 }
 
-// EndEntry makes payments of the queue, drafts a sweep if one is due, and reports the payouts that have changed.
+// EndEntry begins payments for the queued payouts, drafts a sweep if one is due, and reports the payouts that have
+// changed.
 func (m *Module) EndEntry(env module.Env) {
 	maps.DeleteFunc(m.decoded, func(id module.RequestID, _ *decodedRequest) bool { return !env.IsOpen(id) })
 	m.noteRefusedSweep(env)

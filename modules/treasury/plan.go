@@ -11,7 +11,7 @@ import (
 type funds struct {
 	rate bitcoin.SatPerKWU
 
-	// coins holds the spendable coins: those at older keys first, then larger coins. value is their sum.
+	// coins holds the spendable UTXOs: those at older keys first, then larger UTXOs. value is their sum.
 	coins []chain.Output
 	value bitcoin.Sat
 
@@ -40,8 +40,8 @@ type obstacle uint8
 const (
 	noObstacle obstacle = iota
 	tooSmall            // the fee would be out of proportion
-	lacksFunds          // all coins and all pending change are not enough
-	needsSweep          // the coins are enough, but too many for one transaction
+	lacksFunds          // all UTXOs and all pending change are not enough
+	needsSweep          // the UTXOs are enough, but too many for one transaction
 	coinsBusy           // pending change must confirm first; no payout overtakes these rows
 )
 
@@ -56,7 +56,8 @@ func (f *funds) isDue(p *payout) bool {
 	return p.begun || p.hasRest || isWorth(p.queuedAmount, f.rate.Fee(aloneWeight(p.queuedWeight)))
 }
 
-// missing returns how much all coins and pending change lack to pay for outputs, or at most 0 if they are enough.
+// missing returns the amount by which all UTXOs and the pending change fall short of paying for outputs. It is at most
+// 0 if they are enough.
 func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat {
 	// Each further transaction of a large list costs its overhead, and change that is then spent again. Half of
 	// FirstWeight leaves room for the inputs.
@@ -87,12 +88,12 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 	return noObstacle
 }
 
-// cut returns how many payees the next transaction pays if it pays nobody else, and with which coins (T3).
+// cut returns how many payees the next transaction pays if it pays nobody else, and with which UTXOs (T3).
 func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
 	coins := f.coins
 	s, count, stop := selection{}.add(payees, coins, f.rate)
 	if count == 0 && stop == sizeLimit {
-		// Small coins at older keys must not keep a large coin from paying.
+		// Small UTXOs at older keys must not keep a large UTXO from paying.
 		coins = f.largestFirst()
 		s, count, stop = selection{}.add(payees, coins, f.rate)
 	}
@@ -110,10 +111,11 @@ func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
 	return 0, nil, needsSweep
 }
 
-// restMissing returns how much the coins lack to pay anything as a rest, or at most 0 if they are enough.
+// restMissing returns the amount by which the UTXOs fall short of paying a row with the amount "rest". It is at most 0
+// if they are enough.
 func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(), changeWeight) }
 
-// admitRest returns what keeps all coins from being paid as a rest (T3).
+// admitRest returns why a row with the amount "rest" cannot be paid yet (T3).
 func (f *funds) admitRest() obstacle {
 	switch {
 	case f.restMissing() > 0:

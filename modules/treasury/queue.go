@@ -6,13 +6,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// fewCoins is the number of coins below which change is split in two, so that payouts seldom wait for change.
+// fewCoins is the number of UTXOs below which change is split in two, so that payouts seldom wait for change.
 const fewCoins = 4
 
 // terms are the terms of all payments of the treasury.
 var terms = wallet.Terms{Owner: Name}
 
-// A pass goes through queued payouts once, and makes payments of them (T3).
+// A pass goes through queued payouts once, and begins payments for them (T3).
 type pass struct {
 	m     *Module
 	env   module.Env

@@ -21,7 +21,7 @@ type Reactor struct {
 	m   *Module
 	cfg ReactorConfig
 
-	// funds is what the treasury could pay with under fundsFor. It saves sorting the coins for each status.
+	// funds is what the treasury could pay with under fundsFor. It saves sorting the UTXOs for each status.
 	funds    *funds
 	fundsFor conditions
 }

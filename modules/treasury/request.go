@@ -26,8 +26,8 @@ const (
 	PayList Action = iota + 1 // queue a payout list (T1)
 	PayPSBT                   // sign and broadcast a transaction that was composed elsewhere (T7)
 	Drop                      // cancel a payout as far as possible (T8)
-	Watch                     // raise the limits on addresses (T10)
-	Sweep                     // move coins to the current key; only the module drafts it (T11)
+	Watch                     // increase the limits on addresses (T10)
+	Sweep                     // move UTXOs to the current key; only the module drafts it (T11)
 )
 
 // A Request is the content of a request to this module.
@@ -52,7 +52,7 @@ type Request struct {
 	// Quota belongs to Watch.
 	Quota Quota
 
-	// Coins belongs to Sweep.
+	// Coins holds the outpoints that a Sweep spends.
 	Coins []wire.OutPoint
 }
 
@@ -149,7 +149,7 @@ func DropRequest(reference string) ([]byte, error) {
 	return r.encode()
 }
 
-// WatchRequest encodes the request to raise the limits on addresses.
+// WatchRequest encodes the request to increase the limits on addresses.
 func WatchRequest(quota Quota) ([]byte, error) {
 	r := Request{Action: Watch, Quota: quota}
 	return r.encode()

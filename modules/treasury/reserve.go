@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// DefaultUnpaid is Quota.Unpaid until a Watch request raises it.
+	// DefaultUnpaid is Quota.Unpaid until a Watch request increases it.
 	DefaultUnpaid = 1000
 
 	// MaxUnpaid is the largest Quota.Unpaid.
@@ -22,8 +22,8 @@ const (
 // A Quota limits the addresses that members reserve (T10).
 type Quota struct {
 	// Lookahead is the number of addresses that are watched beyond the reserved addresses. Each of n members can
-	// reserve Lookahead/n addresses between two blocks. It starts as the charter's margin, and is at most
-	// chain.MaxMargin.
+	// reserve Lookahead/n addresses between two blocks. It starts as the charter's gap limit (chain.Params.Margin), and
+	// is at most chain.MaxMargin.
 	Lookahead uint32
 
 	// Unpaid is the number of addresses without a payment that one member may hold.
@@ -133,7 +133,7 @@ func (m *Module) nextAddress() (Address, error) {
 	return Address{Index: index, Key: key.PublicKey(), Text: derived.Address}, nil
 }
 
-// prepareWatch checks a request to raise the limits on addresses (T10).
+// prepareWatch checks a request to increase the limits on addresses (T10).
 func (m *Module) prepareWatch(quota Quota) (effect, error) {
 	if quota == m.quota || quota.Lookahead < m.quota.Lookahead || quota.Unpaid < m.quota.Unpaid {
 		return nil, fmt.Errorf("%w: the lookahead is %d and the limit of unpaid addresses is %d; both can only rise",
@@ -173,7 +173,7 @@ func (o observer) Disconnected(_ module.Env, b *chain.Block) { o.m.movePaidAt(b,
 // Imported does nothing: an import is no proof that a reserved address is in use.
 func (o observer) Imported(module.Env, chain.Output) {}
 
-// Forgotten does nothing: the treasury keeps no list of coins.
+// Forgotten does nothing: the treasury keeps no list of UTXOs.
 func (o observer) Forgotten(module.Env, []chain.Output) {}
 
 // movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.

@@ -56,7 +56,8 @@ type Payout struct {
 	// last. A PSBT counts as one row.
 	Rows int
 
-	// Amount is the sum of the amounts, without the rest. Queued is the share of it that no payment holds.
+	// Amount is the sum of the rows, without the row that gets the remaining balance. Queued is the share of it that no
+	// payment holds.
 	Amount, Queued bitcoin.Sat
 	HasRest        bool
 

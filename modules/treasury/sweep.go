@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// ManyCoins is the number of coins above which the smallest coins are consolidated.
+	// ManyCoins is the number of UTXOs above which the smallest UTXOs are consolidated.
 	ManyCoins = 200
 
 	// SweepPause is the number of blocks for which no sweep is drafted after the members have refused a sweep.
@@ -26,7 +26,7 @@ const (
 
 // sweepState is the module's progress with sweeps (T11).
 type sweepState struct {
-	// draft is the open draft, or 0. coins are the coins that it names.
+	// draft is the open draft, or 0. coins holds the UTXOs that it names.
 	draft module.RequestID
 	coins []wire.OutPoint
 
@@ -55,7 +55,8 @@ func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect,
 	}, nil
 }
 
-// sweepable returns those of the named coins that are free and worth their input, or an error if they make no sweep.
+// sweepable returns those of the named UTXOs that are free and worth their input, or an error if they are not worth a
+// sweep.
 func (m *Module) sweepable(named []wire.OutPoint) (coins []chain.Output, err error) {
 	if err := m.canBegin(); err != nil {
 		return nil, err
@@ -78,7 +79,7 @@ func sweepFee(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return rate.Fee(txWeight(len(coins), changeWeight))
 }
 
-// isWorthSweeping reports whether a sweep of coins can pay the market's rate within its budget.
+// isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
 func isWorthSweeping(coins []chain.Output, rate bitcoin.SatPerKWU) bool {
 	moved, fee := value(coins), sweepFee(coins, rate)
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
@@ -115,14 +116,14 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), coins: r.Coins}
 }
 
-// chooseSweep returns the coins of the most urgent sweep that is worth its fee, or nil.
+// chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
 func (m *Module) chooseSweep(s *pass) []chain.Output {
 	f := s.funds
 	var candidates [][]chain.Output
 	if s.wantsSweep {
 		candidates = append(candidates, f.largestFirst())
 	}
-	// A payout that waits for change will need the free coins too, so a routine sweep leaves them alone.
+	// A payout that waits for change will need the free UTXOs too, so a routine sweep leaves them alone.
 	if m.blocker == 0 {
 		worthwhile := slices.DeleteFunc(slices.Clone(f.coins), func(coin chain.Output) bool {
 			return coin.Value < wallet.SweepFactor*bitcoin.InputFee(f.rate)

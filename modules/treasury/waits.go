@@ -14,8 +14,8 @@ import (
 // Reasons why a request or a payout waits (T12). A payout can also wait for any reason of package wallet.
 const (
 	WaitVotes     = "votes"      // the request has too few votes
-	WaitFunds     = "funds"      // the coins do not cover the payout
-	WaitCoinsBusy = "coins_busy" // change must confirm, or a sweep must consolidate the coins
+	WaitFunds     = "funds"      // the UTXOs do not cover the payout
+	WaitCoinsBusy = "coins_busy" // change must confirm, or a sweep must consolidate the UTXOs
 	WaitTooSmall  = "too_small"  // the fee would be out of proportion
 	WaitReplaced  = "replaced"   // an attempt without these rows is the newest, or is in a block
 )
