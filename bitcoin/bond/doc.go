@@ -21,8 +21,8 @@
 // Each transition spends the state output of the previous transition, so the history cannot fork. The value of the
 // state output is the fee reserve, which pays the transitions' fees and receives entry fees, fines and donations.
 //
-// A newcomer first pays a deposit, which the federation can spend. If the transition spent a coin of the newcomer's own
-// wallet, the newcomer could double-spend that coin at any time, or refuse to sign a fee bump.
+// A newcomer first pays a deposit, which the federation can spend. If the transition spent a UTXO of the newcomer's own
+// wallet, the newcomer could double-spend that UTXO at any time, or refuse to sign a fee bump.
 //
 // # Scripts
 //

@@ -23,7 +23,7 @@ var nums = [32]byte{
 	0x07, 0x8a, 0x5a, 0x0f, 0x28, 0xec, 0x96, 0xd5, 0x47, 0xbf, 0xee, 0x9a, 0xce, 0x80, 0x3a, 0xc0,
 }
 
-// The derivation paths of the outputs below a treasury key.
+// The derivation paths from a treasury key to the internal keys of this package's outputs.
 var (
 	BondPath     = bitcoin.Path{Branch: bitcoin.Bond}
 	DepositPath  = bitcoin.Path{Branch: bitcoin.Deposit}
@@ -151,7 +151,8 @@ func (d deriver) internal(l Lock) (Output, error) {
 		if !l.Network.Valid() {
 			return Output{}, fmt.Errorf("%v is unknown", l.Network)
 		}
-		// WithLeaf overwrites the last tweak, so there must be one.
+		// A refund's internal key is NUMS, which is not derived and so has no tweaks. Derived.WithLeaf replaces the
+		// last tweak by the Taproot tweak, so Tweaks needs a placeholder.
 		return Output{Derived: bitcoin.Derived{InternalKey: nums, Tweaks: make([][32]byte, 1)}}, nil
 	}
 	root, err := bitcoin.NewKey(l.Network, l.Key, l.ChainCode)

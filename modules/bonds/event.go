@@ -24,7 +24,7 @@ type TransitionConfirmed struct {
 // TransitionUnconfirmed is emitted when a reorganisation has removed that block.
 type TransitionUnconfirmed struct{ bond.State }
 
-// Exited is emitted when a block spends a bond that has reached its delay, by a transaction that is no transition.
+// Exited is emitted when a block spends a bond that has reached its delay, by a transaction that is not a transition.
 type Exited struct {
 	Bond   bond.Bond
 	TxID   chainhash.Hash

@@ -158,8 +158,8 @@ func (m *Module) EndEntry(module.Env) {
 	m.closeAccounts()
 }
 
-// InUse vetoes the retirement of the key that holds the state output, however small the fee reserve is. The wallet and
-// the chain veto for open transitions and for outputs that are worth spending.
+// InUse vetoes the retirement of the key that holds the state output, however small the fee reserve is. The wallet also
+// vetoes while an open transition uses the key, and the chain while the key has a UTXO worth sweeping.
 func (m *Module) InUse(key keys.Key) error {
 	if last := m.last(); last != nil && string(key.Public) == string(last.Descriptor.Key[:]) {
 		return fmt.Errorf("it holds the bonds of transition %d", last.Descriptor.Number)

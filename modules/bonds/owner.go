@@ -166,8 +166,8 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	return memos
 }
 
-// Spent expects the spend of bonds and deposits that have reached their delay. Only the treasury key can have signed
-// any other spend, so the wallet then pauses all members (B6).
+// Spent accepts as an exit the spend of bonds and deposits that have reached their delay. Only the treasury key can
+// have signed any other spend, so the wallet then pauses all members (B6).
 func (m owner) Spent(env module.Env, block *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
 	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
 	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chain.Output) bool { return o.Owner != Name })

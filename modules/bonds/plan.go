@@ -145,7 +145,7 @@ func (m *Module) listBonds(d *bond.Descriptor, last *record) {
 	}
 }
 
-// isRefundDue reports whether a node has gone, or has waited too long to go (B5).
+// isRefundDue reports whether a node has departed, or asked to leave more than the leave time-out ago (B5).
 func (m *Module) isRefundDue(a *account) bool {
 	return a.isFormer || a.hasLeft && m.chain.MaxHeight()-a.leftAt >= bitcoin.Height(m.params.LeaveTimeout)
 }

@@ -38,7 +38,8 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 }
 
 // Desired returns the endorsements that this member owes, and the finding for a transition that is due. No policy or
-// pause is asked, because bonds that are not renewed reach their delay (B3).
+// pause is asked, because the owner of a bond that is not renewed could take it after its delay, and escape a fine
+// (B3).
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil

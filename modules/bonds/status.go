@@ -105,7 +105,7 @@ func (m *Module) refundOf(a *account) (*record, bond.Refund) {
 	return nil, bond.Refund{}
 }
 
-// Claims returns every output that the owner of a bond key can spend alone, or may come to (B10): its unspent deposits
+// Claims returns every output that the owner of a bond key can spend alone, now or later (B10): its unspent deposits
 // and bonds, its refunds, and its outputs in every attempt of a transition that is not final. Ask a Bitcoin node which
 // of them are unspent, and pass these to [bond.NewExit]. [bond.EncodeUTXOs] turns the list into a file.
 func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
