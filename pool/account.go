@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
-// An AccountID identifies a miner. It is the byte 0 and an output script, or the byte 1 and a name that is no address.
-// An account with a name keeps its credit, but cannot be paid until [Table.Assign] gives it an address.
+// An AccountID identifies a miner. It is the byte 0 and an output script, or the byte 1 and a name that is not an
+// address. An account with a name keeps its credit, but cannot be paid until [Table.Assign] gives it an address.
 type AccountID string
 
 const (

@@ -48,7 +48,7 @@ type Cut struct {
 	Script      []byte
 }
 
-// ErrShares is wrapped by the errors of [Reward.Credit] that are no [MismatchError].
+// ErrShares is wrapped by the errors of [Reward.Credit] that are not a [MismatchError].
 var ErrShares = errors.New("unusable shares")
 
 // A MismatchError says that the weights do not explain the coinbase. The usual causes are a pool fee that the pool node
@@ -74,8 +74,8 @@ func (e *MismatchError) Error() string {
 // Credit returns the table of the reward.
 //
 // Each miner is due its share by weight of the whole coinbase, less the pool's fees. What the coinbase pays a miner
-// directly is subtracted; if less than the dust limit is missing then, nothing is. The federation's output, less its
-// cut, is divided in proportion to what is missing.
+// directly is subtracted; if the miner is then due less than the dust limit, it counts as paid in full. The
+// federation's output, less its cut, is divided in proportion to what each miner is still due.
 //
 // The error is a [*MismatchError] if the direct payments contradict the weights, and otherwise wraps [ErrShares]. The
 // check proves nothing about the split among the miners that the coinbase does not pay directly.

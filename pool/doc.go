@@ -2,8 +2,18 @@
 // miners and the keepers of last wills all use it, so they compute the same results.
 //
 // A pool's coinbase pays its small miners in one output to the federation. Each UTXO of the pool has a [Table] of
-// owners that adds up to its value, and can be spent only once. So no balance is paid twice, and the pool's debts
-// always equal its UTXOs.
+// owners that adds up to its value, and can be spent only once. So no balance is paid twice, and the miners' balances
+// always add up to the pool's UTXOs.
+//
+// # Terms
+//
+//   - A payday pays the miners in two steps. Its fan-out creates the pages and the carry, and then each page is paid.
+//   - A page is an output that belongs to at most [PageSize] payees. The carry holds the balances that are not paid
+//     yet.
+//   - A last will is a set of presigned, time-locked transactions that pay the owners of a UTXO; see [Will]. A
+//     transaction opens when its time lock ends.
+//   - A renewal moves a UTXO to a new output of the pool, which voids the UTXO's will.
+//   - A keeper is a program without a key that copies wills, and broadcasts them when they open.
 //
 // # For members
 //

@@ -125,7 +125,7 @@ func (k *Keeper) Entries() []Entry {
 // Adopt makes a statement the keeper's latest, if it is newer. It stores the statement, its key chain and the pointer.
 //
 // A statement is newer if its key descends from the adopted statement's key, or if it has the same key and a higher
-// number or height. So neither a stale mirror nor former members can take the keeper back.
+// number or height. So neither a stale mirror nor former members can make the keeper return to an older statement.
 func (k *Keeper) Adopt(v *Verified) (adopted bool, _ error) {
 	s, old := v.Statement, k.state
 	switch {

@@ -96,7 +96,7 @@ func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 	return hashes, nil
 }
 
-// A Payment is a fan-out, a page or a renewal whose fee is still open. Its inputs and payees are fixed, so the
+// A Payment is a fan-out, a page or a renewal whose fee is not chosen yet. Its inputs and payees are fixed, so the
 // transactions for all fees conflict with each other, have the same size and pay the same people.
 type Payment struct {
 	inputs []UTXO
@@ -125,7 +125,8 @@ var poolDust = bitcoin.P2TR.Dust()
 // PayPage returns the payment that pays each owner of a page, without change. Its budget is 25 % of the page. A payee
 // pays for its own output, up to 1 % of its amount, and the payees share the rest of the fee by amount.
 //
-// The UTXO must be an [OutputPage] of a fan-out or a will. An error wraps [ErrTable].
+// The UTXO must be a page: an output of the kind [OutputPage], which a payday's fan-out or a last will has created. An
+// error wraps [ErrTable].
 func PayPage(page UTXO) (*Payment, error) {
 	if err := page.checkTable(); err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ type Statement struct {
 	// Number or else the higher Height.
 	Number uint64
 
-	// Height, Block and Time name the block at which the entries hold. Time is that block's, in Unix seconds.
+	// Height, Block and Time name the block as of which the entries are true. Time is that block's, in Unix seconds.
 	Height bitcoin.Height
 	Block  chainhash.Hash
 	Time   int64
@@ -51,7 +51,7 @@ type Statement struct {
 	Signature [64]byte
 }
 
-// A State says how firmly a UTXO belongs to the accounts in its table.
+// A State says whether a UTXO has a table, whether that table can still be corrected, and whether it is being paid.
 type State uint8
 
 // The states of a UTXO. Their numbers are part of the file format.

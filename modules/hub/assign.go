@@ -15,7 +15,7 @@ import (
 // MaxAssignments is the number of names that can have an assigned address at a time.
 const MaxAssignments = 2000
 
-// An Assignment gives an address to a miner's name that is no address (P7).
+// An Assignment gives an address to a miner's name that is not an address (P7).
 type Assignment struct {
 	Name   string
 	Script []byte

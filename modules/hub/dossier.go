@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A dossier is this member's work on the will and the table of one output. It goes through these steps (P14):
+// A dossier is this member's work on the will and the table of one output. It goes through these steps (P14, P15):
 //
 //	a job computes --> members sign --> a job publishes --> a statement names it --> PublishDelay passes
 type dossier struct {
@@ -59,7 +59,7 @@ func (r *Reactor) updateDossiers() {
 	r.dossiers = dossiers
 }
 
-// advanceDossiers starts the next job of each dossier.
+// advanceDossiers starts the jobs that compute and publish each output's will and table. It returns the next deadline.
 func (r *Reactor) advanceDossiers(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
 	for _, l := range r.listing {

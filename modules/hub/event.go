@@ -12,7 +12,7 @@ import (
 
 // The module emits all events in this file except Published. Movements of money are events of the wallet.
 
-// TableDecided reports that a reward has got a table, or that operators have replaced or removed its table.
+// TableDecided reports that a reward has received a table, or that operators have replaced or removed its table.
 type TableDecided struct {
 	Reward wire.OutPoint
 
@@ -22,7 +22,7 @@ type TableDecided struct {
 	// Accounts is the number of rows. It is 0 if the table was removed.
 	Accounts int
 
-	// WithoutAddress is what belongs to names that are no address, of the reward's whole Value.
+	// WithoutAddress is what belongs to names that are not addresses, of the reward's whole Value.
 	WithoutAddress, Value bitcoin.Sat
 }
 
@@ -50,7 +50,7 @@ type RenewalBegun struct {
 	Payment wallet.PaymentID
 }
 
-// WillExecuted reports a transaction of a will in a block. Members never send such a transaction.
+// WillExecuted reports a transaction of a will in a block. Members never broadcast such a transaction.
 type WillExecuted struct {
 	UTXO wire.OutPoint
 	TxID chainhash.Hash

@@ -74,7 +74,7 @@ func (r *Reactor) current(o *opinion) (reward, bool) {
 	return w, err == nil && w.revision == o.revision
 }
 
-// updateOpinions drops the opinions that the state has overtaken, and adds one for each undecided coinbase output.
+// updateOpinions drops the opinions that are out of date, and adds one for each undecided coinbase output.
 // After a new block the pool node is asked again, because it may have caught up or been repaired (P5).
 func (r *Reactor) updateOpinions(now protocols.Time, isNewBlock bool) {
 	r.opinions = slices.DeleteFunc(r.opinions, func(o *opinion) bool { _, ok := r.current(o); return !ok })

@@ -164,7 +164,7 @@ func (m *Module) checkPayday(proposal module.Proposal) (payday, wallet.Attempt, 
 	return p, first, err
 }
 
-// decidePayday makes the inputs' tables final, and begins the fan-out (P9).
+// decidePayday makes the inputs' tables final, and begins the fan-out (P6, P10).
 func (m *Module) decidePayday(env module.Env, proposal module.Proposal) error {
 	p, first, err := m.checkPayday(proposal)
 	if err != nil {

@@ -21,7 +21,8 @@ const (
 	DefaultPublishDelay protocols.Time = 60_000
 )
 
-// maxRenewalFindings is the number of renewals that a member votes for at once. More follow when these are decided.
+// maxRenewalFindings is the number of UTXOs whose renewal (P13) a member votes for at once. The member votes for
+// further renewals when these are decided.
 const maxRenewalFindings = 32
 
 // A Source is one member's pool node. It is called only in jobs, so it must be safe for concurrent use, and every call
@@ -93,7 +94,7 @@ type Reactor struct {
 	revision uint64
 	tip      chainhash.Hash
 
-	// opinions holds this member's next table for each reward that it has a say on, ordered by outpoint.
+	// opinions holds this member's next table for each reward that it reports or votes on, ordered by outpoint.
 	opinions []*opinion
 
 	// listing is the module's listing, and dossiers has an entry for each element of the listing that has a table.
@@ -145,7 +146,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 // Start does nothing, because the reactor has no records.
 func (r *Reactor) Start([]protocols.Record) error { return nil }
 
-// Handle takes the result of a job. The reactor exchanges no messages.
+// Handle processes the result of a job. The reactor exchanges no messages.
 func (r *Reactor) Handle(local module.Local, input module.Input) (out module.Effects) {
 	if done, ok := input.(module.JobDone); ok {
 		r.jobs.finish(local.Now(), done)
@@ -211,7 +212,7 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 	return protocols.Never
 }
 
-// Review puts a payday to this member's limits and validator (P9). It leaves an assignment to the operator.
+// Review checks a payday against this member's limits and validator (P9). It leaves an assignment to the operator.
 func (r *Reactor) Review(local module.Local, request module.Proposal) error {
 	if spend, ok := r.spendOfDraft(request); ok {
 		return r.cfg.Approval.ReviewSpend(local, request, spend)

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A record says who owns an output of the pool if that output exists. Whether it exists is the chain's business, so a
+// A record says who owns an output of the pool if that output exists. Only the chain says whether it exists, so a
 // reorganisation changes no record (P17). An output gets its record when the state first learns of its transaction:
 // from a block, as an attempt, or as part of a will that has begun.
 type record struct {

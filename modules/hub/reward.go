@@ -100,7 +100,7 @@ func (w *reward) form(c *codec.Codec) {
 	})
 }
 
-// isAutomatic reports whether the next table comes from the members' pool nodes (P5).
+// isAutomatic reports whether the next table comes from the members' pool nodes (P1, P6).
 func (w reward) isAutomatic() bool { return w.revision == 0 && w.block != chainhash.Hash{} }
 
 func (m *Module) reward(op wire.OutPoint) (reward, bool) { return m.rewards.Get(keyOf(op)) }

@@ -87,7 +87,7 @@ func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
 	return tasks
 }
 
-// Signed takes the signatures of a task.
+// Signed receives the signatures of a task.
 func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (out module.Effects) {
 	r.signer.signatures[task], r.isDirty = signatures, true
 	return out

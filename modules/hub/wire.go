@@ -135,7 +135,7 @@ func (r *assignRequest) form(c *codec.Codec) {
 	r.Assignment.form(c)
 }
 
-// AssignRequest encodes the only request that members can open: to pay the credit of a name that is no address to a
+// AssignRequest encodes the only request that members can open: to pay the credit of a name that is not an address to a
 // script, from the next payday on. The name may have a worker suffix. An empty script takes an assignment back.
 func AssignRequest(network bitcoin.Network, name string, script []byte) ([]byte, error) {
 	name, isName := pool.ParseAccount(network, name).Name()
