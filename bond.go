@@ -41,7 +41,7 @@ type ExitOrder struct {
 	Outputs []wire.OutPoint
 
 	// Claims holds further outputs, from the records of another member. They are needed only if the bond was moved
-	// after this member went offline for good. They need not be trusted.
+	// after this member went offline permanently. They need not be trusted.
 	Claims []bond.UTXO
 }
 

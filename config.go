@@ -29,7 +29,7 @@ type Config struct {
 	// Validator decides what this member helps to sign. Without it, the member refuses every request.
 	Validator Validator
 
-	// ValidateSpends makes Validator also decide about the federation's own coins: it then gets requests of
+	// ValidateSpends makes Validator also decide about the federation's own funds: it then gets requests of
 	// [KindSpend], and nil approves the spend. Without this option the validator never sees a spend, so a validator
 	// that was written for signer keys cannot approve a payout. The member then approves the payouts for which
 	// [Wallet.Pay] is called, and the sweeps and paydays that are within its Limits.
@@ -81,7 +81,7 @@ type Config struct {
 	// Open needs instances in their initial state. Package module is experimental.
 	Modules []module.Instance
 
-	// WalletModules is like Modules, for modules that hold coins.
+	// WalletModules is like Modules, for modules that hold funds.
 	WalletModules []WalletModule
 
 	// ServeAPI makes the member serve the API of [Member.Client] to other processes, on the Unix socket "api.sock" in

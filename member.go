@@ -93,11 +93,11 @@ func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
 }
 
 // Retire approves that the federation stops using a key, and waits for the decision. Later committees do not inherit
-// the key, so move its coins first. The name becomes free.
+// the key, so move its funds first. The name becomes free.
 func (m *Member) Retire(ctx context.Context, key *Key) error { return m.node.Retire(ctx, key.key) }
 
 // RetireTreasury is [Member.Retire] for the treasury key of the past committee with a number. Every committee makes
-// such a key for the federation's own coins, and each of them makes later changes of members a little slower. A
+// such a key for the federation's own funds, and each of them makes later changes of members a little slower. A
 // federation that only uses [Member.Key] loses nothing by retiring them.
 //
 // The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].

@@ -22,8 +22,8 @@ type Terms struct {
 	// newest such block gives the fastest start.
 	Birthday bitcoin.Height
 
-	// Margin is the number of unused addresses that the members watch. Each of n members can reserve Margin/n addresses
-	// between two blocks. Zero means 1,000.
+	// Margin is the gap limit: the number of unused addresses that the members watch. Each of n members can reserve
+	// Margin/n addresses between two blocks. Zero means 1,000.
 	Margin uint32
 
 	// Bonds makes each member lock bitcoin, or is nil. Begin with bonds.DefaultParams.
@@ -46,7 +46,7 @@ type Limits struct {
 	Allowed []string
 }
 
-// A WalletModule is a module of your own that holds coins, as the pool does. It is experimental.
+// A WalletModule is a module of your own that holds funds, as the pool does. It is experimental.
 type WalletModule struct {
 	Name    string // the module's own name
 	Version uint32 // its newest version; zero means 1

@@ -78,7 +78,7 @@ type ByCards struct {
 	Name    string // a label of 1 to 64 printable ASCII characters
 	Network string // for Bitcoin addresses: "mainnet", "testnet4", "signet" or "regtest"
 	Cards   []Card // of all 2 to 128 founders, including this member, in any order
-	Bitcoin *Terms // nil for a federation that holds no coins
+	Bitcoin *Terms // nil for a federation that holds no bitcoin
 }
 
 // NewCode starts a founding and makes the short code with which the other founders take part.
@@ -109,7 +109,7 @@ type Confirm func(ctx context.Context, s Summary) (same bool, err error)
 type Summary struct {
 	Name, Network string
 	Founders      []string // their names
-	Bitcoin       *Terms   // nil if the federation will hold no coins
+	Bitcoin       *Terms   // nil if the federation will hold no bitcoin
 	Check         string   // eight digits, such as "1234 5678"
 }
 

@@ -18,7 +18,7 @@ import (
 // A Validator is your own check of a request to sign. It also sees the requests of its own member. It returns nil to
 // approve, [Later] to be asked again, or any other error to refuse. The error's text is sent to the proposer.
 //
-// Only with [Config.ValidateSpends] is it also asked about spends of the federation's own coins. The text of such an
+// Only with [Config.ValidateSpends] is it also asked about spends of the federation's own funds. The text of such an
 // error stays at this member.
 //
 // Calls run concurrently, and ctx ends when the answer is no longer needed. The same request can come again, for
@@ -72,14 +72,14 @@ const (
 	KindRaw     Kind = "raw"     // Key.Sign, or the key's crypto.Signer
 	KindMessage Kind = "message" // Key.SignMessage
 	KindPSBT    Kind = "psbt"    // Key.SignPSBT
-	KindSpend   Kind = "spend"   // a spend of the federation's own coins; only with Config.ValidateSpends
+	KindSpend   Kind = "spend"   // a spend of the federation's own funds; only with Config.ValidateSpends
 )
 
 // A Spend says what would leave the federation's wallet. It is within this member's [Limits].
 type Spend struct {
 	// Kind is "payout" for [Wallet.Pay], and "psbt" for a transaction that a member has composed. The federation itself
-	// proposes a "sweep", which moves coins to its newest key, and a "payday", which pays a pool's miners. Refusing
-	// sweeps leaves coins at keys that former members know. [Config.WalletModules] can add further kinds.
+	// proposes a "sweep", which moves UTXOs to its newest key, and a "payday", which pays a pool's miners. Refusing
+	// sweeps leaves UTXOs at keys that former members know. [Config.WalletModules] can add further kinds.
 	Kind string
 
 	Reference string

@@ -37,7 +37,7 @@ func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 	return address.Text, err
 }
 
-// A Balance describes the coins from which payouts are paid. Bonds and a pool's coins are not among them. Spendable,
+// A Balance describes the UTXOs from which payouts are paid. Bonds and a pool's funds are not among them. Spendable,
 // Immature and Reserved add up to the value of the unspent outputs in the blocks up to Height.
 type Balance struct {
 	Height    bitcoin.Height
@@ -61,7 +61,7 @@ type Order struct {
 	// Payees holds up to 3,225 different addresses. Each gets its exact amount, because the federation pays the fee.
 	Payees []Payee
 
-	// Rest is an address that gets all that is left, or empty.
+	// Rest is an address that gets the wallet's remaining balance, or empty.
 	Rest string
 
 	// LastHeight is the last block at which the payment may begin. Zero means that the payout never expires.
@@ -78,7 +78,7 @@ type Payee struct {
 }
 
 // Pay is this member's approval of an order. It returns when t members have approved, and the payout is queued. The
-// federation then pays as soon as it has the coins, and bumps the fee until a block takes the transaction.
+// federation then pays as soon as it has the funds, and bumps the fee until a block takes the transaction.
 //
 // A member with [Config.ValidateSpends] approves whatever its validator approves, so among such members one call is
 // enough. Every other member approves only by calling Pay with an equal order. [Config.Limits] apply in both cases.
