@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Who owns a UTXO.
+// The state of a UTXO's ownership.
 type PoolUtxo_State int32
 
 const (
@@ -344,7 +344,7 @@ type Miner struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// In rewards whose tables operators can still correct.
 	ProvisionalSat int64 `protobuf:"varint,2,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
-	// The miner's for good, and waiting for a payday.
+	// Belongs to the miner permanently, and waits for a payday.
 	CreditedSat int64 `protobuf:"varint,3,opt,name=credited_sat,json=creditedSat,proto3" json:"credited_sat,omitempty"`
 	// In a payday that was decided, and whose page is in no block yet.
 	InFlightSat int64 `protobuf:"varint,4,opt,name=in_flight_sat,json=inFlightSat,proto3" json:"in_flight_sat,omitempty"`
@@ -430,7 +430,7 @@ type PoolUtxo struct {
 	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// Its block.
 	Height int32 `protobuf:"varint,4,opt,name=height,proto3" json:"height,omitempty"`
-	// Who owns it.
+	// The state of its ownership.
 	State PoolUtxo_State `protobuf:"varint,5,opt,name=state,proto3,enum=frostfed.v2.PoolUtxo_State" json:"state,omitempty"`
 	// The name of its reward while the table can change. The two outpoints differ after a renewal.
 	Reward string `protobuf:"bytes,6,opt,name=reward,proto3" json:"reward,omitempty"`

@@ -15,8 +15,9 @@
 //	c.Approve(request)
 //	got := c.Members[3].App.state.Sum()
 //
-// Every method that acts returns once the cluster has settled, which means that nothing more would happen without the
-// passing of time. After changing the outside world, such as a fake Bitcoin node, a test calls [Cluster.Settle] itself.
+// Every method that changes anything returns once the cluster has settled, which means that nothing more would happen
+// without the passing of time. After changing the outside world, such as a fake Bitcoin node, a test calls
+// [Cluster.Settle] itself.
 //
 // # Checks
 //

@@ -43,7 +43,7 @@ type entry struct {
 	next []module.MemberID
 }
 
-// An outcome is all that the application of an entry has produced besides the state.
+// An outcome is all that the application of an entry has produced apart from the state.
 type outcome struct {
 	events []module.Event
 	opened []module.RequestID // for each operation: the request that it has opened, or 0
