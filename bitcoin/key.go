@@ -27,9 +27,13 @@ const (
 	Pool                  // /5/0, rewards of a mining pool, and what paydays leave of them
 )
 
+// Application is the first of the eight branches, /8 to /15, for the modules of applications.
+const Application Branch = 8
+
 const (
-	branches = 6
-	hardened = 1 << 31 // first hardened index of BIP 32
+	branches = 16
+	named    = Pool + 1 // the number of branches that this project uses
+	hardened = 1 << 31  // first hardened index of BIP 32
 )
 
 // Path is an unhardened derivation path of two steps.
@@ -58,8 +62,8 @@ func (p Path) check() error {
 type Key struct {
 	network  Network
 	root     node
-	branches [branches]step // computed once: it halves the cost of Derive
-	cache    *derivations   // nil: none
+	branches [named]step  // computed once: it halves the cost of Derive
+	cache    *derivations // nil: none
 }
 
 // step is a child with the tweak that led to it.
@@ -148,7 +152,10 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if d, ok := k.cache.get(p); ok {
 		return d, nil
 	}
-	branch := k.branches[p.Branch]
+	branch, err := k.branch(p.Branch)
+	if err != nil {
+		return Derived{}, err
+	}
 	leaf, err := branch.child(p.Index)
 	if err != nil {
 		return Derived{}, err
@@ -170,6 +177,13 @@ func (k Key) Derive(p Path) (Derived, error) {
 	}
 	k.cache.put(d)
 	return d, nil
+}
+
+func (k Key) branch(b Branch) (step, error) {
+	if b < named {
+		return k.branches[b], nil
+	}
+	return k.root.child(uint32(b))
 }
 
 // child is CKDpub of BIP 32: (I_L*G + K, I_R), and the tweak I_L.
