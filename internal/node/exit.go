@@ -17,10 +17,16 @@ import (
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/protocols"
 )
 
-// maxClaimsSize bounds the file of claims. Each attempt of a transition adds less than 200 bytes.
-const maxClaimsSize = 16 << 20
+const (
+	// maxClaimsSize bounds the file of claims. Each attempt of a transition adds less than 200 bytes.
+	maxClaimsSize = 64 << 20
+
+	// maxSmallClaims bounds the recorded claims below bond.MinAmount, because anybody can pay a deposit address.
+	maxSmallClaims = 64
+)
 
 // claims reads the file of claims: the height of the state's tip in 4 bytes, and then the result of bond.EncodeUTXOs.
 // The height is 0 if there is no file.
@@ -47,9 +53,14 @@ func (d Dir) saveClaims(height bitcoin.Height, claims []bond.UTXO) error {
 	if err != nil {
 		return err
 	}
+	isSmall := func(claim bond.UTXO) bool { return claim.Value < bond.MinAmount }
+	small := protocols.Count(all, isSmall)
 	for _, claim := range claims {
-		if !slices.Contains(all, claim) {
-			all = append(all, claim)
+		if isSmall(claim) && small >= maxSmallClaims || slices.Contains(all, claim) {
+			continue
+		}
+		if all = append(all, claim); isSmall(claim) {
+			small++
 		}
 	}
 	raw := append(binary.BigEndian.AppendUint32(nil, uint32(height)), bond.EncodeUTXOs(all)...)
@@ -176,13 +187,20 @@ func (s *claimSearch) run(dir Dir, order ExitOrder) (err error) {
 	} else if invitation != nil && invitation.Treasury != [33]byte{} {
 		locks = append(locks, s.federation.DepositLock(invitation.Treasury, s.owner))
 	}
+	for _, claim := range claims {
+		if !slices.Contains(locks, claim.Lock) {
+			locks = append(locks, claim.Lock)
+		}
+	}
 	for _, at := range order.Outputs {
 		if err := s.try(at, locks...); err != nil {
 			return err
 		}
 	}
 
-	if len(s.found) == 0 && len(claims) > 0 {
+	// Only a bond or a deposit of the full amount rules out a refund: a stranger's dust must not hide it.
+	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
+	if len(claims) > 0 && !slices.ContainsFunc(s.found, isFull) {
 		if err := s.scanForRefund(lastSeen - min(lastSeen, chain.FinalDepth)); err != nil {
 			return err
 		}
