@@ -7,7 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -21,10 +23,12 @@ type bench struct {
 	open []replica.Request // in the replicated state
 	slot uint64
 	date int64
+
+	balances map[string]bitcoin.Sat // in the replicated state
 }
 
 func newBench(t testing.TB) *bench {
-	b := &bench{t: t, disk: make(map[string][]byte), date: 1}
+	b := &bench{t: t, disk: make(map[string][]byte), date: 1, balances: make(map[string]bitcoin.Sat)}
 	b.restart()
 	return b
 }
@@ -33,7 +37,8 @@ func (b *bench) Requests() []replica.Request       { return b.open }
 func (b *bench) Describe(r replica.Request) string { return "a request" }
 
 func (b *bench) config() Config {
-	return Config{Self: "self", Log: b, Name: func(id module.MemberID) string { return "name of " + string(id) }}
+	name := func(id module.MemberID) string { return "name of " + string(id) }
+	return Config{Self: "self", Log: b, Name: name, OpeningEntries: b.openingEntries}
 }
 
 func (b *bench) restart() {
@@ -200,11 +205,13 @@ func TestFullArchiveRefusesOnlyNewRequestIDs(t *testing.T) {
 func FuzzRestore(f *testing.F) {
 	f.Add(codec.Write((&Proposal{ID: 1, Outcome: Unknown}).form))
 	f.Add(codec.Write((&Receipt{RequestID: "id", Proposal: 1}).form))
+	f.Add(codec.Write((&Row{Entry: wallet.Entry{ID: "id", In: 1}, IsReversal: true}).form))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix} {
+		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix, rowKey(1)} {
 			if a, err := Restore(newBench(t).config(), []protocols.Record{{Key: key, Value: value}}); err == nil {
 				a.Observe(2*Retention, []module.Event{replica.Gap{}})
 				a.From(0)
+				a.Ledger(LedgerQuery{})
 			}
 		}
 	})

@@ -31,6 +31,9 @@ type federation struct {
 	t       *testing.T
 	charter *membership.Charter
 	nodes   []*testNode
+
+	// configure changes the configuration of each node that starts. It may be nil.
+	configure func(*Config)
 }
 
 // A testNode is a daemon with its disk and its end of the network.
@@ -93,9 +96,16 @@ func (n *testNode) set(f func()) {
 
 // inFederation runs a test with four founders that are ready, and a fifth node that has not started.
 func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
+	inFederationWith(t, nil, nil, test)
+}
+
+// inFederationWith is inFederation with further modules in the charter, and a function for federation.configure.
+func inFederationWith(
+	t *testing.T, modules []membership.ModuleSpec, configure func(*Config), test func(t *testing.T, f *federation),
+) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &federation{t: t}
+		f := &federation{t: t, configure: configure}
 		var cards []*membership.Card
 		for i := range 5 {
 			seed := module.Sum("test seed", []byte{byte(i)})
@@ -108,7 +118,7 @@ func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
 			f.nodes, cards = append(f.nodes, n), append(cards, n.card)
 		}
 		var err error
-		f.charter, err = membership.NewCharter("test", "regtest", cards[:4], core.BuiltinModules())
+		f.charter, err = membership.NewCharter("test", "regtest", cards[:4], append(core.BuiltinModules(), modules...))
 		f.must(err)
 		for i := range 4 {
 			f.start(i, nil)
@@ -127,8 +137,7 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 	for _, key := range slices.Sorted(maps.Keys(n.disk)) {
 		records = append(records, protocols.Record{Key: key, Value: n.disk[key]})
 	}
-	var err error
-	n.Daemon, err = New(Config{
+	cfg := Config{
 		Core: core.Config{
 			Charter: f.charter, Keys: n.keys, Invitation: invitation, HasValidator: true,
 			Rand: rand.Reader, Date: func() int64 { return time.Now().UnixMilli() },
@@ -138,7 +147,12 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 			<-ctx.Done()
 			return signer.Verdict{Vote: signer.Later}
 		},
-	})
+	}
+	if f.configure != nil {
+		f.configure(&cfg)
+	}
+	var err error
+	n.Daemon, err = New(cfg)
 	f.must(err)
 	f.t.Cleanup(n.Close)
 	f.must(n.Run(n))
