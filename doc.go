@@ -21,6 +21,12 @@
 // an existing federation with [Join]. From then on, [Open] starts the member. Package frostfedtest does all this for
 // tests.
 //
+// # Bitcoin
+//
+// A federation that is founded with [Terms] holds funds of its own, and each member needs a [Config.Chain].
+// [Member.Wallet] gives out addresses, pays lists of payees, and keeps a ledger. The terms can also make members lock
+// bonds, and make the federation pay the miners of a pool. The guide is docs/library/money.md.
+//
 // # Approvals
 //
 // Keys and members change only when t members approve. [Member.Key], [Member.Admit], [Member.Replace],

@@ -10,12 +10,16 @@ import (
 	"github.com/frostfed/frostfed/test/docblock"
 )
 
-var updateGuide = flag.Bool("update", false, "write the examples into docs/library/README.md")
+var updateGuide = flag.Bool("update", false, "write the examples into the guides in docs/library")
 
 // TestGuideShowsTheExamples keeps the code in the guide equal to the examples, which the compiler checks.
 func TestGuideShowsTheExamples(t *testing.T) {
-	const page = "docs/library/README.md"
-	source, err := os.ReadFile("example_test.go")
+	checkGuide(t, "docs/library/README.md", "example_test.go")
+	checkGuide(t, "docs/library/money.md", "example_money_test.go")
+}
+
+func checkGuide(t *testing.T, page, file string) {
+	source, err := os.ReadFile(file)
 	must(t, "read the examples", err)
 	function := regexp.MustCompile(`(?ms)^func (Example\w*)\(\) \{(?:(?:\n\tvar [^\n]*)+\n)?(\n.*?\n)\}$`)
 	examples := function.FindAllStringSubmatch(string(source), -1)
@@ -26,6 +30,6 @@ func TestGuideShowsTheExamples(t *testing.T) {
 	text, err := os.ReadFile(page)
 	must(t, "read the guide", err)
 	if got := strings.Count(string(text), "```go\n"); got != len(examples) {
-		t.Errorf("the guide has %d blocks of Go, want one for each of the %d examples", got, len(examples))
+		t.Errorf("%s has %d blocks of Go, want one for each of the %d examples", page, got, len(examples))
 	}
 }

@@ -98,7 +98,8 @@ func (m *Member) Retire(ctx context.Context, key *Key) error { return m.node.Ret
 
 // RetireTreasury is [Member.Retire] for the treasury key of the past committee with a number. Every committee makes
 // such a key for the federation's own funds, and each of them makes later changes of members a little slower. A
-// federation that only uses [Member.Key] loses nothing by retiring them.
+// federation that only uses [Member.Key] loses nothing by retiring them. In a federation that holds bitcoin, later
+// payments to that committee's addresses are no longer noticed.
 //
 // The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].
 func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {

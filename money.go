@@ -46,7 +46,8 @@ type Limits struct {
 	Allowed []string
 }
 
-// A WalletModule is a module of your own that holds funds, as the pool does. It is experimental.
+// A WalletModule is a module of your own that holds funds, as the pool does. Its addresses are on a branch from
+// bitcoin.Application on. It is experimental.
 type WalletModule struct {
 	Name    string // the module's own name
 	Version uint32 // its newest version; zero means 1

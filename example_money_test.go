@@ -1,0 +1,188 @@
+package frostfed_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// These examples are also the code in docs/library/money.md, which leaves out the variables at their start.
+
+func ExampleWallet() {
+	ctx := context.Background()
+	err := frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
+		wallet := c.Member("member1").Wallet()
+		address, err := wallet.Address(ctx, "invoice 7")
+		if err != nil {
+			return err
+		}
+		c.Send(address, 1_000_000)
+		c.Mine(6)
+
+		order := frostfed.Order{Reference: "week 47", Payees: []frostfed.Payee{
+			{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 300_000},
+		}}
+		c.Each(func(ctx context.Context, m *frostfed.Member) error {
+			_, err := m.Wallet().Pay(ctx, order) // each member's approval
+			return err
+		})
+		c.AwaitBroadcast()
+		c.Mine(1)
+
+		rows, err := wallet.History(ctx, 0)
+		for _, row := range rows {
+			fmt.Printf("%s %q: in %v, out %v\n", row.Kind, row.Reference, row.In, row.Out)
+		}
+		return err
+	}, frostfedtest.WithBitcoin())
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// deposit "invoice 7": in 1000000 sat, out 0 sat
+	// payout "week 47": in 0 sat, out 300000 sat
+}
+
+func ExampleTerms() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var cards []frostfed.Card
+
+	node, err := rpc.New(rpc.Config{
+		URL:        "http://127.0.0.1:38332",
+		Params:     &chaincfg.SigNetParams,
+		CookieFile: "/var/lib/bitcoind/signet/.cookie",
+		MaxTipAge:  2 * time.Hour,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	cfg.Chain = node // also for Open
+	cfg.FeeMax = bitcoin.PerVByte(200)
+	cfg.Limits = frostfed.Limits{Spend: 5_000_000, Daily: 20_000_000}
+
+	err = frostfed.Found(ctx, cfg, frostfed.ByCards{
+		Name:    "our treasury",
+		Network: "signet",
+		Cards:   cards,
+		Bitcoin: &frostfed.Terms{Birthday: 280_000},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleWallet_Pay() {
+	var ctx context.Context
+	var m *frostfed.Member
+	var payees []frostfed.Payee
+
+	_, err := m.Wallet().Pay(ctx, frostfed.Order{Reference: "week 47", Payees: payees})
+	if errors.As(err, new(*frostfed.UnknownOutcomeError)) {
+		log.Fatal("the order may still be accepted; repeat the call with the same reference")
+	} else if err != nil {
+		log.Fatal(err) // such as ErrRefused or ErrReferenceUsed
+	}
+	payout, err := m.Wallet().Await(ctx, "week 47", func(p frostfed.Payout) bool {
+		log.Print(p.State, p.Waits)
+		return p.State != frostfed.PayoutQueued && p.State != frostfed.PayoutPaying
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(payout.State, payout.TxIDs)
+}
+
+func ExampleSpend() {
+	var cfg frostfed.Config
+	var payroll map[string][]frostfed.Payee
+
+	cfg.ValidateSpends = true
+	cfg.Validator = func(_ context.Context, r frostfed.Request) error {
+		switch {
+		case r.Kind != frostfed.KindSpend:
+			return errors.New("this federation has no signer keys")
+		case r.Spend.Kind == "sweep":
+			return nil // nothing leaves but the fee
+		case r.Spend.Kind != "payout" || r.Spend.Rest != "":
+			return errors.New("only fixed amounts are paid")
+		}
+		due, found := payroll[r.Spend.Reference] // in this member's own database
+		if !found {
+			return frostfed.Later("the payroll has not arrived here yet")
+		}
+		isWrong := func(p frostfed.Payee) bool { return !slices.Contains(due, p) }
+		if len(r.Spend.Payees) != len(due) || slices.ContainsFunc(r.Spend.Payees, isWrong) {
+			return errors.New("the payees are not those of the payroll")
+		}
+		return nil
+	}
+}
+
+func ExampleWithDeposit() {
+	var ctx context.Context
+	var newcomer, member *frostfed.Member
+	var card frostfed.Card
+	var pay func(frostfed.Payee) wire.OutPoint
+
+	// The newcomer, after Join and Open:
+	deposit, err := newcomer.DepositAddress(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	outpoint := pay(deposit) // from any wallet
+
+	// Each of t members, six blocks later:
+	if err := member.Admit(ctx, card, frostfed.WithDeposit(outpoint)); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleExit() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var ownAddress string
+
+	exits, err := frostfed.Exit(ctx, cfg, frostfed.ExitOrder{To: ownAddress})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, exit := range exits {
+		if exit.Err != nil {
+			log.Print(exit.Err) // such as ErrTooEarly, with the first block that can hold the exit
+		} else {
+			fmt.Println("sent", exit.Tx.TxID())
+		}
+	}
+}
+
+func ExamplePoolConfig() {
+	var cfg frostfed.Config
+	var terms frostfed.Terms
+	var weightsOf func(context.Context, chainhash.Hash) (map[string]uint64, error)
+
+	terms.Pool = new(hub.DefaultParams())             // for Found
+	terms.Bonds = new(bonds.DefaultParams(5_000_000)) // a pool can have bonds too
+	cfg.Pool = frostfed.PoolConfig{
+		Folder: "/var/www/pool",
+		Shares: func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
+			weights, err := weightsOf(ctx, block) // from this member's own pool node
+			return pool.Shares{Weights: weights}, err
+		},
+	}
+}
