@@ -17,7 +17,9 @@ import (
 //
 //	a job computes --> members sign --> a job publishes --> a statement names it --> PublishDelay passes
 type dossier struct {
-	table module.Hash
+	// table and isLate are those of the output's record.
+	table  module.Hash
+	isLate bool
 
 	isStarted bool
 
@@ -32,7 +34,7 @@ type dossier struct {
 
 // papers is the result of computing a will.
 type papers struct {
-	// index and will are the hashes for the statement. will is zero if the output is too small for a will.
+	// index and will are the hashes for the statement. will is zero if the output is too small, or its table late.
 	index, will pool.Hash
 	tasks       []module.SigningTask
 
@@ -50,10 +52,10 @@ func (d *dossier) isComputed() bool { return d.index != pool.Hash{} }
 func (r *Reactor) updateDossiers() {
 	dossiers := make(map[wire.OutPoint]*dossier)
 	for _, l := range r.listing {
-		if d := r.dossiers[l.outPoint]; d != nil && d.table == l.table {
+		if d := r.dossiers[l.outPoint]; d != nil && d.table == l.table && d.isLate == l.isLate {
 			dossiers[l.outPoint] = d
 		} else if l.table != noTable {
-			dossiers[l.outPoint] = &dossier{table: l.table, listedAt: protocols.Never}
+			dossiers[l.outPoint] = &dossier{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
 		}
 	}
 	r.dossiers = dossiers
@@ -88,7 +90,7 @@ func (r *Reactor) willJob(output record) func() papers {
 		table := slices.Concat(runs...)
 		will, err := newWill(output.withTable(table), output.state, terms)
 		switch {
-		case errors.Is(err, pool.ErrNoWill) || !isLive:
+		case errors.Is(err, pool.ErrNoWill) || !isLive || output.isLate:
 		case err != nil:
 			return papers{err: err}
 		default:

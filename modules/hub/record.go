@@ -29,6 +29,10 @@ type record struct {
 	// replaced holds the tables that corrections have replaced. Their wills can still confirm.
 	replaced []module.Hash
 
+	// isLate is true if the table was decided when the output was old enough for a renewal. That table gets no will,
+	// because the will's delay has been running since the output confirmed (P14).
+	isLate bool
+
 	// reward is the payment to the pool whose money this output still is, and fees holds what each renewal since has
 	// cost. Both are zero once the money is credited.
 	reward wire.OutPoint
@@ -63,6 +67,7 @@ func (r *record) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &r.script)
 	codec.Int(c, 1, &r.state)
 	formHashes(c, &r.replaced)
+	c.Bool(&r.isLate)
 	codec.List(c, 4, &r.fees, func(fee *bitcoin.Sat) { codec.Int(c, 8, fee) })
 	codec.Int(c, 4, &r.keepUntil)
 	codec.Int(c, 8, &r.payday)

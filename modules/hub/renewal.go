@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -21,9 +22,12 @@ func (m *Module) isDue(r record, hasWill bool) bool {
 	if !exists || r.state == pool.Page || !m.wallet.IsFree(coin) {
 		return false
 	}
-	isOld := m.chain.MaxHeight() >= coin.Height+bitcoin.Height(m.params.RenewAfter)
 	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury
-	return len(r.replaced) > 0 || isOld && (hasWill || isAtOlderKey)
+	return len(r.replaced) > 0 || r.isLate || m.isOld(coin) && (hasWill || isAtOlderKey)
+}
+
+func (m *Module) isOld(coin chain.Output) bool {
+	return m.chain.MaxHeight() >= coin.Height+bitcoin.Height(m.params.RenewAfter)
 }
 
 // checkRenewal returns the first attempt of a renewal. It takes every table to have a will, because only the reactors

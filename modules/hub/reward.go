@@ -233,7 +233,8 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	if r.table != noTable {
 		r.replaced = append(slices.Clip(r.replaced), r.table)
 	}
-	r.table, r.state = w.table, pool.Provisional
+	coin, exists := m.chain.Output(op)
+	r.table, r.state, r.isLate = w.table, pool.Provisional, w.table != noTable && exists && m.isOld(coin)
 	if w.table == noTable {
 		r.state = pool.Undecided
 	} else if len(r.fees) > 0 {

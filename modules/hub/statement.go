@@ -68,6 +68,7 @@ func (m *Module) updateHeading() {
 			codec.Int(c, 4, &l.height)
 			codec.Int(c, 1, &l.state)
 			c.Fixed(l.table[:])
+			c.Bool(&l.isLate)
 		}
 	}))
 	h := m.heading

@@ -483,3 +483,49 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w.mine(2)
 	w.wantPaid("alice", btc, 1)
 }
+
+// TestLateTableGetsNoWillThatIsAlreadyOpen checks rules P13 and P14: a reward that was undecided for longer than a
+// will's delay is renewed first, so a keeper can neither bypass a pause nor prevent a correction.
+func TestLateTableGetsNoWillThatIsAlreadyOpen(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, _ := w.mineReward(btc)
+	w.pause(0, 1, 2, 3)
+	w.skip(int(testParams.Terms.WillDelay))
+	w.credited[op] = weights{"alice": 1e8}.table()
+	w.correct(op, w.credited[op], 0, 1, 2)
+	k := w.newKeeper()
+	k.poll()
+	if due := must(k.Due(utxoSet{w.market}, w.market.Height(), 0)); len(due) > 0 {
+		t.Fatalf("a keeper can send %d transactions of a will while all members run, want none", len(due))
+	}
+	w.sync()
+	vanish(w, k, false, "after the renewal was signed")
+	w.mine(1)
+	if report := w.check(0, "alice"); report.Provisional == 0 || report.Uncovered != 0 {
+		t.Fatalf("alice's check after the renewal = %+v, want her credit covered by a will", report)
+	}
+	w.wantExactAccounts()
+}
+
+// TestFanOutWithoutPayeesBecomesACarry checks rule P12: a will takes the input that held the only payee.
+func TestFanOutWithoutPayeesBecomesACarry(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.reward(btc, weights{"Typo": 1})
+	taken := w.reward(btc, weights{"bob": 1})
+	k := w.newKeeper()
+	k.poll()
+	trunk := k.trunkOf(taken)
+	w.skip(100)
+	w.market.MineEmpty(100)
+	if _, err := w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{trunk}, IgnoreMempool: true}); err != nil {
+		t.Fatal(err)
+	}
+	w.sync()
+	w.mine(6)
+	w.wantPaid("bob", btc, 1)
+	if utxos := w.hub().UTXOs(); len(utxos) != 1 || utxos[0].State != pool.Carry || utxos[0].Payment != 0 {
+		t.Fatalf("UTXOs = %+v, want one free carry", utxos)
+	}
+	w.wantNoUnknownSpend()
+	w.checkAccounts()
+}
