@@ -17,7 +17,8 @@ type Payday struct {
 	// Pages holds the payees with their balances before any fee. The first page has the largest balances.
 	Pages []Table
 
-	// Carry holds the balances that wait. It is empty, or large enough for an output.
+	// Carry holds the balances that wait. It is empty, or large enough for an output: if it would be dust, the largest
+	// payee leaves the difference in it.
 	Carry Table
 }
 
@@ -78,10 +79,17 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 	balances := Join(tables...)
 	payees := largestFirst(balances, func(a Account) bool { return a.Payable() && chosen(a) })
 	payees = payees[:min(len(payees), MaxPaydayPayees)]
-	if rest := balances.Sum() - Table(payees).Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
-		payees = payees[:len(payees)-1] // Any payable balance lifts the carry above the dust limit.
+	carry := without(balances, payees)
+	if rest := carry.Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
+		// The largest payee leaves what the carry lacks. If a payee waited instead, one satoshi could hold it for ever.
+		left := payees[0]
+		left.Amount = poolDust - rest
+		if payees[0].Amount -= left.Amount; !payees[0].Payable() {
+			return &Payday{Inputs: inputs, Carry: balances}, nil
+		}
+		carry = Join(carry, Table{left})
 	}
-	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: without(balances, payees)}, nil
+	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: carry}, nil
 }
 
 // largestFirst returns the accounts that match, by falling amount and then by ID.

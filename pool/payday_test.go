@@ -246,10 +246,10 @@ func TestPaydayThreshold(t *testing.T) {
 	}
 }
 
-func TestSmallestPayeeWaitsIfTheCarryWouldBeDust(t *testing.T) {
+func TestLargestPayeeFillsACarryThatWouldBeDust(t *testing.T) {
 	table := tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{1e6, 1e4, 329}[i] })
-	if p := plan(t, 1, utxoOf(1, table)); p.Carry.Sum() != 10_329 {
-		t.Errorf("the carry has %d sat, want 10,329", p.Carry.Sum())
+	if p := plan(t, 1, utxoOf(1, table)); p.Carry.Sum() != 330 || p.Payees().Sum() != 1_009_999 {
+		t.Errorf("the carry has %d sat and the payees %d, want 330 and 1,009,999", p.Carry.Sum(), p.Payees().Sum())
 	}
 }
 

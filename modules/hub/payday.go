@@ -26,7 +26,7 @@ type payday struct {
 	// paydayDraft names the payees with their balances before any fee.
 	paydayDraft
 
-	// inputs holds the UTXOs, oldest first, and tables holds the table that each had at the time of the draft.
+	// inputs holds the UTXOs, largest first, and tables holds the table that each had at the time of the draft.
 	inputs []wire.OutPoint
 	tables []module.Hash
 
@@ -103,10 +103,13 @@ func (m *Module) draftPayday(env module.Env) {
 	env.Emit(PaydayDrafted{Payday: p.export()})
 }
 
-// paydayInputs returns the oldest spendable UTXOs that are provisional or carry.
+// paydayInputs returns the largest spendable UTXOs that are provisional or carry. In the order of age, enough small
+// rewards would fill every draft, and no later reward would ever be paid.
 func (m *Module) paydayInputs() (inputs []record) {
 	coins := m.wallet.Spendable(Name)
-	slices.SortStableFunc(coins, func(a, b chain.Output) int { return cmp.Compare(a.Height, b.Height) })
+	slices.SortStableFunc(coins, func(a, b chain.Output) int {
+		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(a.Height, b.Height))
+	})
 	for _, coin := range coins {
 		r, _ := m.record(coin.OutPoint)
 		if (r.state == pool.Provisional || r.state == pool.Carry) && len(inputs) < pool.MaxPaydayInputs {

@@ -353,3 +353,29 @@ func runHistory(t *testing.T, seed uint64) {
 		t.Errorf("%d paydays and %d transactions of wills, want at least 5 and none", len(paydays), wills)
 	}
 }
+
+// TestSmallRewardsCannotStopPaydays checks rule P8: a miner that builds its own coinbases makes enough tiny rewards to
+// fill a payday, and nobody in them is worth paying.
+func TestSmallRewardsCannotStopPaydays(t *testing.T) {
+	w := newWorld(t, setup{unchecked: true})
+	tiny := market.Output(w.script(), 1000)
+	for range pool.MaxPaydayInputs/4 + 1 {
+		_, block := w.mineReward(1000, tiny, tiny, tiny)
+		w.tell(block, weights{"Mallory": 1}.shares())
+	}
+	w.reward(btc, weights{"alice": 1})
+	w.skip(99)
+	w.mine(2)
+	w.wantPaid("alice", btc, 1)
+}
+
+// TestDustDoesNotHoldBackTheOnlyPayee checks rule P8.
+func TestDustDoesNotHoldBackTheOnlyPayee(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.reward(btc, weights{"alice": 1e8 - 1, "Mallory": 1})
+	w.skip(99)
+	w.mine(2)
+	w.wantPaid("alice", btc, 1)
+	w.wantBalance("alice", hub.Balance{Credited: 329})
+	w.wantExactAccounts()
+}
