@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -19,6 +21,10 @@ const (
 	firstRetry protocols.Time = 2000
 	maxRetries                = 6
 )
+
+// maxOldQuestions is the number of rewards with a final block that a member asks about after each block. Any miner can
+// pay the pool in its coinbases, and those rewards stay undecided for ever.
+const maxOldQuestions = 16
 
 // An opinion is this member's view of the next table of one reward.
 type opinion struct {
@@ -35,6 +41,9 @@ type opinion struct {
 	askAt    protocols.Time
 	retries  int
 	isAsking bool
+
+	// turn is the height at which the reward last had its turn among the old rewards, or 0.
+	turn bitcoin.Height
 }
 
 // An answer is a table that is ready for the log, or why there is none.
@@ -75,18 +84,36 @@ func (r *Reactor) current(o *opinion) (reward, bool) {
 }
 
 // updateOpinions drops the opinions that are out of date, and adds one for each undecided coinbase output.
-// After a new block the pool node is asked again, because it may have caught up or been repaired (P5).
+// After a new block the pool node is asked again, because it may have caught up or been repaired. Old rewards take
+// turns, so that their questions cannot crowd out the jobs that compute and publish wills (P5).
 func (r *Reactor) updateOpinions(now protocols.Time, isNewBlock bool) {
 	r.opinions = slices.DeleteFunc(r.opinions, func(o *opinion) bool { _, ok := r.current(o); return !ok })
+	type candidate struct {
+		*opinion
+		value bitcoin.Sat
+	}
+	var old []candidate
 	for _, w := range r.state.rewards.All() {
 		if !w.isAutomatic() || !r.state.isUnspent(w) {
 			continue
 		}
-		if i, found := r.findOpinion(w.outPoint); !found {
-			r.opinions = slices.Insert(r.opinions, i, &opinion{reward: w.outPoint, askAt: now})
-		} else if isNewBlock {
-			r.opinions[i].askAt, r.opinions[i].retries = now, 0
+		i, found := r.findOpinion(w.outPoint)
+		if !found {
+			r.opinions = slices.Insert(r.opinions, i, &opinion{reward: w.outPoint, askAt: protocols.Never})
 		}
+		switch o := r.opinions[i]; {
+		case found && !isNewBlock:
+		case r.state.chain.Depth(w.height) < chain.FinalDepth:
+			o.askAt, o.retries = now, 0
+		default:
+			old = append(old, candidate{o, w.value})
+		}
+	}
+	slices.SortStableFunc(old, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(b.value, a.value))
+	})
+	for _, o := range old[:min(len(old), maxOldQuestions)] {
+		o.askAt, o.retries, o.turn = now, maxRetries, r.state.chain.MaxHeight()
 	}
 }
 

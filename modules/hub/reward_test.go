@@ -380,3 +380,24 @@ func TestTableReturnsWithItsPayment(t *testing.T) {
 	w.mine(1)
 	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
 }
+
+// TestOldUndecidedRewardsTakeTurns checks rule P5: what strangers' coinbases have paid to the pool costs a bounded
+// number of questions in each block, and each reward still gets its turn.
+func TestOldUndecidedRewardsTakeTurns(t *testing.T) {
+	w := newWorld(t, setup{unchecked: true})
+	tiny := market.Output(w.script(), 1000)
+	for range 10 {
+		w.mineReward(1000, tiny, tiny, tiny)
+	}
+	op, block := w.mineReward(900)
+	w.skip(100)
+	w.Run(moduletest.Hour)
+	before := w.sites[0].questions
+	w.mine(1)
+	if n := w.sites[0].questions - before; n > 16 {
+		t.Fatalf("one block made a member ask its pool node %d times, want at most 16", n)
+	}
+	w.tell(block, weights{"alice": 1}.shares())
+	w.mine(3)
+	w.wantState(op, pool.Provisional)
+}
