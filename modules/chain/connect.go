@@ -102,15 +102,15 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 	ignored := OutputsIgnored{Height: block.Height}
 	for _, ftx := range filtered.txs {
 		tx := Tx{ID: ftx.id, Coinbase: ftx.position == 0, Spends: m.spend(ftx)}
-		isOwn := slices.ContainsFunc(tx.Spends, func(o Output) bool { return !o.isForeign() })
 		for _, o := range ftx.creates {
-			if !isOwn && o.value < m.MinValue() {
+			outPoint := wire.OutPoint{Hash: tx.ID, Index: o.index}
+			if o.value < m.MinValue() && (m.isExempt == nil || !m.isExempt(tx, outPoint)) {
 				ignored.Count++
 				ignored.Total += o.value
 				continue
 			}
 			output := Output{
-				OutPoint: wire.OutPoint{Hash: tx.ID, Index: o.index},
+				OutPoint: outPoint,
 				Value:    o.value,
 				Watch:    filtered.watches[o.watch],
 				Height:   block.Height,

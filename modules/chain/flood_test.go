@@ -79,6 +79,7 @@ func TestBatchEndsWhereAFindingIsFull(t *testing.T) {
 func TestFloodRaisesTheMinimumButNotForOwnChangeOrImports(t *testing.T) {
 	c := newCluster(t)
 	own := payTx(c.to(0, 100_000), c.to(0, DustLimit-1))
+	c.ExemptFromMinimum(func(tx Tx, _ wire.OutPoint) bool { return len(tx.Spends) > 0 })
 	c.mine(own)
 	c.wantBalance(100_000)
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
@@ -38,6 +39,7 @@ type Module struct {
 	network   bitcoin.Network
 	params    Params
 	observers []Observer
+	isExempt  func(tx Tx, output wire.OutPoint) bool // see ExemptFromMinimum
 
 	state
 

@@ -121,6 +121,13 @@ const (
 // being flooded with outputs (C8).
 func (m *Module) MinValue() bitcoin.Sat { return minValue(m.outputs.Len()) }
 
+// ExemptFromMinimum sets the function that tells which outputs are tracked although they are below MinValue. It gets
+// the transaction with its Spends. Only a decision may make it true for an output, or the state would have no bound.
+// The wallet sets it before the log starts.
+func (m *Module) ExemptFromMinimum(isExempt func(tx Tx, output wire.OutPoint) bool) {
+	m.isExempt = isExempt
+}
+
 func minValue(tracked int) bitcoin.Sat {
 	if tracked < floodStart {
 		return DustLimit

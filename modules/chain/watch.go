@@ -37,8 +37,6 @@ func formPath(c *codec.Codec, p *bitcoin.Path) {
 	codec.Number(c, &p.Index)
 }
 
-func (w *Watch) isForeign() bool { return w.Key == [33]byte{} }
-
 // A branch is a range of addresses of a key: those with the indexes 0 to count-1 on one branch of its derivation.
 type branch struct {
 	number bitcoin.Branch

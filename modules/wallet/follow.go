@@ -83,6 +83,19 @@ func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
 	return Payment{}, false
 }
 
+// concernsPayment reports whether an output belongs to an attempt, or is an input that returns after a reorganisation.
+// The chain must track these outputs during a flood too, or the wallet would miss change and mined attempts (C8).
+func (m *Module) concernsPayment(tx chain.Tx, output wire.OutPoint) bool {
+	if m.reserved[output] != 0 {
+		return true
+	}
+	if len(tx.Spends) == 0 {
+		return false
+	}
+	p, _ := m.ReservedBy(tx.Spends[0].OutPoint)
+	return slices.ContainsFunc(p.Attempts, func(a Attempt) bool { return a.TxID == tx.ID })
+}
+
 // confirm records that p.Mined() is in the newest block.
 func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend {
 	p.State, p.Height, p.ancestry = Confirmed, height, nil

@@ -105,6 +105,7 @@ func New(keys Keys, chain *chain.Module) *Module {
 	}
 	keys.AddUser(m)
 	chain.AddObserver(observer{m})
+	chain.ExemptFromMinimum(m.concernsPayment)
 	return m
 }
 
