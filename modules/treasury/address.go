@@ -3,9 +3,6 @@ package treasury
 import (
 	"fmt"
 	"iter"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
@@ -67,25 +64,15 @@ func (r *reservation) form(c *codec.Codec) {
 }
 
 func (r *reservation) check() error {
-	isHidden := func(r rune) bool { return unicode.Is(controls, r) }
 	switch {
 	case r.token == "" || len(r.token) > MaxToken:
 		return fmt.Errorf("%w: a token has 1 to %d bytes", ErrMalformed, MaxToken)
-	case len(r.label) > MaxLabel || !utf8.ValidString(r.label) || strings.ContainsFunc(r.label, isHidden):
+	case len(r.label) > MaxLabel || !module.IsPlainText(r.label):
 		return fmt.Errorf("%w: a label is UTF-8 of at most %d bytes, without control characters",
 			ErrMalformed, MaxLabel)
 	}
 	return nil
 }
-
-// controls holds the characters that can steer a terminal or reorder a line. It is spelled out because the tables of
-// package unicode change with the Go release, and all members must accept the same labels.
-var controls = &unicode.RangeTable{R16: []unicode.Range16{
-	{Lo: 0, Hi: 0x1f, Stride: 1},
-	{Lo: 0x7f, Hi: 0x9f, Stride: 1},
-	{Lo: 0x2028, Hi: 0x202e, Stride: 1},
-	{Lo: 0x2066, Hi: 0x2069, Stride: 1},
-}}
 
 // ReserveStatement encodes the statement with which a member reserves an address. Submit it to the log, and then call
 // [Module.Reservation] with the same token.

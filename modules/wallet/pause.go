@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
@@ -75,10 +73,7 @@ func (s *pauseStatement) form(c *codec.Codec) {
 }
 
 // isReason reports whether a text is safe to show in other operators' terminals.
-func isReason(text string) bool {
-	return len(text) <= MaxReasonSize && utf8.ValidString(text) &&
-		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
-}
+func isReason(text string) bool { return len(text) <= MaxReasonSize && module.IsPlainText(text) }
 
 func (m *Module) findPause(member module.MemberID) (int, bool) {
 	return slices.BinarySearchFunc(m.pauses, member, func(p Pause, id module.MemberID) int {

@@ -186,3 +186,20 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 	w.wantBalanced("at the end")
 }
+
+// TestPauseReasonDoesNotDependOnTheGoRelease checks rule W11. Members whose releases have different Unicode tables
+// would disagree about a character that only the newer table has, and their states would diverge.
+func TestPauseReasonDoesNotDependOnTheGoRelease(t *testing.T) {
+	w := newWorld(t)
+	for reason, want := range map[string]error{
+		"\U0001FAE9": nil, // assigned in Unicode 16
+		"\U00040000": nil, // not assigned
+		"\u009b2J":   wallet.ErrMalformed,
+		"\u202e":     wallet.ErrMalformed,
+	} {
+		statement := append([]byte{1, byte(len(reason))}, reason...)
+		if err := w.Members[3].Submit(wallet.Name, statement); !errors.Is(err, want) {
+			t.Errorf("pausing with the reason %+q: %v, want %v", reason, err, want)
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package module
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// IsPlainText reports whether a text is UTF-8 without characters that can steer a terminal or reorder a line.
+//
+// A [Module] must use it in place of functions such as unicode.IsPrint. Their tables change with the Go release, so
+// members could disagree about a statement, and their states would diverge.
+func IsPlainText(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return unicode.Is(controls, r) })
+}
+
+var controls = &unicode.RangeTable{R16: []unicode.Range16{
+	{Lo: 0, Hi: 0x1f, Stride: 1},
+	{Lo: 0x7f, Hi: 0x9f, Stride: 1},
+	{Lo: 0x2028, Hi: 0x202e, Stride: 1},
+	{Lo: 0x2066, Hi: 0x2069, Stride: 1},
+}}
