@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -109,7 +110,8 @@ func (b *builder) spare() bitcoin.Sat {
 	return spare
 }
 
-// build returns the attempt. moreCoins lists the UTXOs that it may add, and is called only if it needs any.
+// build returns the attempt. moreCoins lists the UTXOs that it may add, largest first, and is called only if it needs
+// any.
 func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error) {
 	switch {
 	case b.rest != nil:
@@ -130,18 +132,25 @@ func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error)
 	if !errors.Is(err, errShort) {
 		return attempt, err
 	}
-	for _, coin := range moreCoins() {
-		if b.attempt(0).Weight()+inputWeight > wallet.MaxTRUCWeight {
-			break
-		}
-		if err := b.addInput(coin); err != nil {
+	for coins := moreCoins(); len(coins) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight; {
+		i := b.chooseCoin(coins)
+		if err := b.addInput(coins[i]); err != nil {
 			return wallet.Attempt{}, err
 		}
+		coins = slices.Delete(coins, i, i+1)
 		if attempt, err := b.atQuote(); !errors.Is(err, errShort) {
 			return attempt, err
 		}
 	}
 	return b.atBudget()
+}
+
+// chooseCoin returns the index of the smallest coin that covers the payees and twice the fee, or else of the largest
+// coin. An added coin stays reserved until the payment ends, even if an earlier attempt confirms.
+func (b *builder) chooseCoin(largestFirst []chain.Output) int {
+	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just got this fee
+	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
+	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)
 }
 
 // atQuote returns the attempt with the whole fee that the quote asks for, or errShort.

@@ -445,3 +445,47 @@ func TestBalanceDividesUpAllCoins(t *testing.T) {
 		t.Errorf("balance = %+v, want %+v", got, want)
 	}
 }
+
+// TestDustAtAnOlderKeyDoesNotPreventBatches checks rule T4: anybody can pay an old address.
+func TestDustAtAnOlderKeyDoesNotPreventBatches(t *testing.T) {
+	for _, dust := range []bitcoin.Sat{330, 600} {
+		w := newWorld(t, options{validate: always(approval.Later)})
+		old := w.script(bitcoin.Receive, 0)
+		w.Rotate()
+		w.fundAt(old, repeat(dust, treasury.MaxInputs+1)...)
+		w.pay(list("a", 200_000))
+		w.pay(list("b", 200_000))
+		w.fund(btc)
+		if got := len(w.payment("a").Newest().Inputs); got > treasury.MaxInputs/4 {
+			t.Errorf("the payment has %d inputs, and each fee bump pays for all of them", got)
+		}
+		w.mine(1)
+		w.wantState("a", treasury.Confirmed)
+		w.wantState("b", treasury.Confirmed)
+	}
+}
+
+// TestBumpDoesNotTieUpTheLargestCoin checks rules T4 and T12: if an earlier attempt confirms, the coin that a bump has
+// added stays reserved for 100 blocks.
+func TestBumpDoesNotTieUpTheLargestCoin(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(50_300)
+	w.pay(list("a", 50_000))
+	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(99), Floor: 250, Estimate: 250})
+	w.fund(btc, 100_000)
+	w.setRate(20)
+	for range wallet.BumpAge {
+		w.market.MineEmpty(1)
+		w.sync()
+	}
+	payment := w.payment("a")
+	if got := len(payment.Newest().Inputs); got != 2 {
+		t.Fatalf("the bump has %d inputs, want 2", got)
+	}
+	w.mineTx(payment.Attempts[0].Tx)
+
+	w.pay(list("all", btc+50_000))
+	w.wantWait("all", treasury.WaitFunds, "payment 1")
+	w.pay(list("large", btc/2))
+	w.wantState("large", treasury.Paying)
+}

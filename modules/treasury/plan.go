@@ -6,12 +6,16 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
+// maxOlderCoins is the number of coins at older keys that are spent before larger coins. Anybody can pay an old
+// address, so without a bound a stranger could fill every payment with small inputs.
+const maxOlderCoins = 20
+
 // funds is what the treasury can pay with at one moment. Its methods decide what becomes of queued rows, for the state
 // machine and for the status alike, so a status always shows the true reason.
 type funds struct {
 	rate bitcoin.SatPerKWU
 
-	// coins holds the spendable UTXOs: those at older keys first, then larger UTXOs. value is their sum.
+	// coins holds the spendable UTXOs in the order in which they are spent (T4). value is their sum.
 	coins []chain.Output
 	value bitcoin.Sat
 
@@ -23,7 +27,16 @@ type funds struct {
 
 func (m *Module) funds() *funds {
 	rate, _ := m.chain.FeeRate()
-	coins := m.wallet.Spendable(Name)
+	current := m.conditions().key
+	var older, others []chain.Output
+	for _, coin := range m.wallet.Spendable(Name) {
+		if coin.Key != current && len(older) < maxOlderCoins && isWorthwhile(coin, rate) {
+			older = append(older, coin)
+		} else {
+			others = append(others, coin)
+		}
+	}
+	coins := append(older, largestFirst(others)...)
 	return &funds{rate: rate, coins: coins, value: value(coins), pending: m.pendingChange()}
 }
 

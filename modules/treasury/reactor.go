@@ -24,6 +24,11 @@ type Reactor struct {
 	// funds is what the treasury could pay with under fundsFor. It saves sorting the UTXOs for each status.
 	funds    *funds
 	fundsFor conditions
+
+	// tied is the value of the coins that payments hold and are not about to spend, under fundsFor. tiedBy is the
+	// oldest of those payments.
+	tied   bitcoin.Sat
+	tiedBy wallet.PaymentID
 }
 
 var _ interface {

@@ -79,6 +79,11 @@ func sweepFee(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return rate.Fee(txWeight(len(coins), changeWeight))
 }
 
+// isWorthwhile reports whether a UTXO is worth spending although no payout needs it.
+func isWorthwhile(coin chain.Output, rate bitcoin.SatPerKWU) bool {
+	return coin.Value >= wallet.SweepFactor*bitcoin.InputFee(rate)
+}
+
 // isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
 func isWorthSweeping(coins []chain.Output, rate bitcoin.SatPerKWU) bool {
 	moved, fee := value(coins), sweepFee(coins, rate)
@@ -126,7 +131,7 @@ func (m *Module) chooseSweep(s *pass) []chain.Output {
 	// A payout that waits for change will need the free UTXOs too, so a routine sweep leaves them alone.
 	if m.blocker == 0 {
 		worthwhile := slices.DeleteFunc(slices.Clone(f.coins), func(coin chain.Output) bool {
-			return coin.Value < wallet.SweepFactor*bitcoin.InputFee(f.rate)
+			return !isWorthwhile(coin, f.rate)
 		})
 		current := m.conditions().key
 		older := slices.DeleteFunc(slices.Clone(worthwhile), func(coin chain.Output) bool {

@@ -1,6 +1,7 @@
 package treasury
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -121,6 +122,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	}
 	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
 		r.funds, r.fundsFor = r.m.funds(), now
+		r.tied, r.tiedBy = r.m.tiedCoins()
 	}
 	f, rows := r.funds, p.queued[0]
 	found, missing := f.admit(p, selection{}), f.missing(toBegin(p))
@@ -168,10 +170,26 @@ func (m *Module) isBehindBlocker(p *payout) bool {
 
 func (r *Reactor) fundsWait(p *payout, missing bitcoin.Sat) module.Wait {
 	wait := waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators drop it", missing)
+	if r.tied > 0 {
+		wait.Until += fmt.Sprintf(", or payments release the %v that they reserve, beginning with payment %d",
+			r.tied, r.tiedBy)
+	}
 	if p.lastHeight != 0 && !p.begun {
 		wait.Until += fmt.Sprintf(", or it expires after block %d", p.lastHeight)
 	}
 	return wait
+}
+
+// tiedCoins returns the value of the unspent coins that are reserved although no pending attempt spends them, and the
+// oldest payment that reserves such a coin.
+func (m *Module) tiedCoins() (value bitcoin.Sat, oldest wallet.PaymentID) {
+	for coin := range m.chain.Unspent(Name) {
+		p, ok := m.wallet.ReservedBy(coin.OutPoint)
+		if ok && (p.State != wallet.Pending || !p.Newest().Spends(coin.OutPoint)) {
+			value, oldest = value+coin.Value, min(cmp.Or(oldest, p.ID), p.ID)
+		}
+	}
+	return value, oldest
 }
 
 func (r *Reactor) sweepWait(f *funds) module.Wait {
