@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/blobmap"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -114,6 +115,13 @@ type decodedRequest struct {
 
 	// inputs holds those inputs of the PSBT whose tweaks have been derived.
 	inputs map[wire.OutPoint]wallet.Input
+
+	// passedOn is the basis on which the request has last passed Check, or nil.
+	passedOn *basis
+
+	// spend describes the PSBT at the chain's revision spendAt, or is nil.
+	spend   *approval.Spend
+	spendAt uint64
 }
 
 func decodeRequest(body []byte) (*decodedRequest, error) {
@@ -153,11 +161,7 @@ func (m *Module) decode(p module.Proposal) (*decodedRequest, error) {
 type effect func(env module.Env) error
 
 // prepare checks a request against the state, and returns its effect.
-func (m *Module) prepare(p module.Proposal) (effect, error) {
-	r, err := m.decode(p)
-	if err != nil {
-		return nil, err
-	}
+func (m *Module) prepare(p module.Proposal, r *decodedRequest) (effect, error) {
 	switch r.Action {
 	case PayList:
 		return m.prepareList(p, r)
@@ -173,15 +177,55 @@ func (m *Module) prepare(p module.Proposal) (effect, error) {
 	return nil, ErrMalformed
 }
 
-// Check implements [module.Module].
+// A basis is all of the state that the check of a list or a PSBT depends on.
+type basis struct {
+	chainRevision uint64
+	canBegin      bool
+
+	// earlier is the record that has the request's reference, or nil.
+	earlier *payout
+
+	// holders names each payment that has reserved an input of the PSBT, with the number of its attempts.
+	holders string
+}
+
+func (m *Module) basisOf(r *decodedRequest) basis {
+	var holders []byte
+	if r.packet != nil {
+		for i, in := range r.packet.Tx().TxIn {
+			if p, ok := m.wallet.ReservedBy(in.PreviousOutPoint); ok {
+				holders = fmt.Appendln(holders, i, p.ID, len(p.Attempts))
+			}
+		}
+	}
+	return basis{m.chain.Revision(), m.canBegin() == nil, m.book.find(r.Reference), string(holders)}
+}
+
+// Check implements [module.Module]. Members check each undecided request after each entry, and one member can keep
+// megabytes of requests open. So an open list or PSBT is checked again only when its basis has changed. Decide does not
+// rely on that.
 func (m *Module) Check(_ module.View, p module.Proposal) error {
-	_, err := m.prepare(p)
+	r, err := m.decode(p)
+	if err != nil {
+		return err
+	}
+	now := m.basisOf(r)
+	if r.passedOn != nil && *r.passedOn == now {
+		return nil
+	}
+	if _, err = m.prepare(p, r); err == nil && (r.Action == PayList || r.Action == PayPSBT) {
+		r.passedOn = &now
+	}
 	return err
 }
 
 // Decide implements [module.Module].
 func (m *Module) Decide(env module.Env, p module.Proposal) error {
-	apply, err := m.prepare(p)
+	r, err := m.decode(p)
+	if err != nil {
+		return err
+	}
+	apply, err := m.prepare(p, r)
 	if err != nil {
 		return err
 	}

@@ -112,8 +112,17 @@ func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
 		attempt.Inputs = append(attempt.Inputs, input)
 	}
 	// An output to an older key counts as a payee, so that limits and validators see it: former members can spend it.
+	changeOutputs := 0
 	for _, out := range tx.TxOut {
-		if watch, isChange := m.findChange(out.PkScript); isChange && !attempt.IsChange(watch.Script) {
+		watch, isChange := m.findChange(out.PkScript)
+		if !isChange {
+			continue
+		}
+		// No limit applies to change, so one member could otherwise turn the coins into dust.
+		if changeOutputs++; changeOutputs > ChangeAddresses {
+			return wallet.Attempt{}, fmt.Errorf("%w: it has more than %d change outputs", ErrPSBT, ChangeAddresses)
+		}
+		if !attempt.IsChange(watch.Script) {
 			attempt.Change = append(attempt.Change, watch)
 		}
 	}

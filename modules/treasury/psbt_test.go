@@ -3,6 +3,7 @@ package treasury_test
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -196,4 +197,72 @@ func TestRequestsAreDescribedInOneLine(t *testing.T) {
 	described(must(treasury.WatchRequest(treasury.Quota{Lookahead: 50, Unpaid: 2000})), "50 addresses ahead")
 	w.Rotate()
 	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 coins")
+}
+
+// TestDropCancelsAPSBTWhoseForeignInputWasADeposit checks rule T8: a PSBT can present an unconfirmed deposit as a
+// stranger's input. It then never confirms, and Drop must free its coins all the same.
+func TestDropCancelsAPSBTWhoseForeignInputWasADeposit(t *testing.T) {
+	w := newWorld(t, options{verifyScripts: true})
+	w.fund(btc)
+	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	w.addForeignInput(packet)
+	packet.UnsignedTx.TxIn[1].PreviousOutPoint = w.market.Pay(w.script(bitcoin.Receive, 0), 330)
+	w.MustDecide(treasury.Name, psbtRequest("trap", packet))
+	w.mine(1)
+	w.drop("trap")
+	waiting := w.pay(list("waiting", 60_000))
+	w.stepUntilConfirmed("waiting", 4)
+	w.wantPaid(waiting)
+}
+
+// TestPSBTCannotTurnCoinsIntoDust checks rule T7: no limit applies to change, so its outputs are bounded.
+func TestPSBTCannotTurnCoinsIntoDust(t *testing.T) {
+	w := newWorld(t, options{limits: approval.Limits{Spend: 20_000}, validate: always(approval.Approve)})
+	w.fund(btc)
+	for _, outputs := range []int{2000, treasury.ChangeAddresses + 1, treasury.ChangeAddresses} {
+		packet := w.compose(w.coins()[0].OutPoint, "nobody", 10_000)
+		tx := packet.UnsignedTx
+		change := tx.TxOut[1]
+		change.Value += 50_000 - 330*int64(outputs-1)
+		tx.TxOut = append(slices.Repeat([]*wire.TxOut{wire.NewTxOut(330, change.PkScript)}, outputs-1), change)
+		packet.Outputs = make([]psbt.POutput, outputs)
+		r := w.Members[1].Open(treasury.Name, psbtRequest("dust", packet))
+		if want := outputs <= treasury.ChangeAddresses; r.IsDecided() != want {
+			t.Fatalf("a PSBT with %d change outputs is decided: %v, want %v (%v)", outputs, r.IsDecided(), want, r.Err)
+		}
+	}
+}
+
+// TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange checks rule T7: members review each undecided request after each
+// entry, and one member can keep megabytes of requests open.
+func TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange(t *testing.T) {
+	for name, spoil := range map[string]func(*world){
+		"a payout has taken its coin":      func(w *world) { w.pay(list("other", 50_000)) },
+		"a payout has taken its reference": func(w *world) { w.pay(list("p", 2*btc)) },
+		"a block has spent its coin": func(w *world) {
+			w.mineTx(w.market.Spend(outpoints(w.coins()), market.Output(market.Script("thief"), 1000)))
+		},
+	} {
+		w := newWorld(t, options{})
+		w.fund(btc)
+		packet := w.compose(w.coins()[0].OutPoint, "alice", 10_000)
+		for range 100 {
+			packet.UnsignedTx.AddTxOut(market.Output(w.script(bitcoin.Receive, 1), 1000))
+			packet.UnsignedTx.TxOut[1].Value -= 1000
+			packet.Outputs = append(packet.Outputs, psbt.POutput{})
+		}
+		r := w.Members[1].Open(treasury.Name, psbtRequest("p", packet))
+		n, local := w.node(), w.Voters()[0].Local(treasury.Name)
+		proposal := local.Requests()[0].Proposal
+		allocations := testing.AllocsPerRun(1, func() {
+			_ = n.treasury.Check(local, proposal)
+			_ = n.reactor.Review(local, proposal)
+		})
+		if allocations > 30 {
+			t.Fatalf("reviewing a PSBT again makes %v allocations, want at most 30, whatever its size", allocations)
+		}
+		if spoil(w); r.IsOpen() {
+			t.Errorf("the PSBT is still open after %s, want it refused", name)
+		}
+	}
 }

@@ -87,12 +87,16 @@ func (m *Module) spend(r *decodedRequest) (approval.Spend, bool) {
 		spend.Kind, spend.Payees, spend.Rest = KindPayout, r.List.Payees, r.List.Rest
 		return spend, true
 	case PayPSBT:
+		if r.spend != nil && r.spendAt == m.chain.Revision() {
+			return *r.spend, true
+		}
 		attempt, err := m.attemptOfPSBT(r)
 		if err != nil {
 			return approval.Spend{}, false
 		}
 		spend.Kind, spend.Payees, spend.Fee = KindPSBT, payeesOf(attempt), attempt.Fee()
 		spend.Tx, spend.PSBT = r.packet.Tx(), r.PSBT
+		r.spend, r.spendAt = new(spend), m.chain.Revision()
 		return spend, true
 	case Sweep:
 		rate, _ := m.chain.FeeRate()

@@ -47,6 +47,7 @@ func (m *Module) Restore(raw []byte) error {
 		return fmt.Errorf("treasury: snapshot: %w", err)
 	}
 	m.state, m.book = s.state, newBook()
+	clear(m.decoded)
 	m.book.payouts.Restore(s.payouts)
 	m.book.lists.Restore(s.lists)
 	m.book.volumes = s.volumes

@@ -84,9 +84,12 @@ func (m *Module) Input(coin chain.Output) (Input, error) {
 	return Input{coin.OutPoint, coin.Value, coin.Script, coin.Key, derived.Tweaks, derived.XOnly}, nil
 }
 
-// Remaining returns the inputs of an attempt that are UTXOs of the federation at present.
+// Remaining returns the owner's inputs of an attempt that are unspent at present. It leaves out what the attempt has as
+// a stranger's input, even if that has since confirmed as a UTXO of the federation.
 func (m *Module) Remaining(a Attempt) []Input {
-	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool { return !m.isUnspent(in.OutPoint) })
+	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool {
+		return in.IsForeign() || !m.isUnspent(in.OutPoint)
+	})
 }
 
 func (m *Module) isUnspent(outpoint wire.OutPoint) bool {
