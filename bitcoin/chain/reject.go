@@ -78,6 +78,7 @@ var rejections = []struct {
 
 	{"min relay fee", RejectFee},
 	{"mempool min fee", RejectFee},
+	{"mempool full", RejectFee}, // it met the floor, and was then the first to be evicted
 	{"max-fee-exceeded", RejectFee},
 	{"fee exceeds maximum", RejectFee},
 	{"absurdly-high-fee", RejectFee},

@@ -30,6 +30,7 @@ func TestRejection(t *testing.T) {
 		{"transaction 11 has been rejected by the rate limiter due to low fees", RejectFee},
 		{"transaction 11 has 5 fees which is under the required amount of 6", RejectFee},
 		{"min relay fee not met, 0 < 111", RejectFee},
+		{"mempool full", RejectFee},
 		{"Fee exceeds maximum configured by user (e.g. -maxtxfee, maxfeerate)", RejectFee},
 		{"transaction 11 is not standard: transaction output 0: payment is dust: 100", RejectNonstandard},
 		{"transaction 11 is not standard: transaction version 3 is not in the valid range of 1-2", RejectNonstandard},
