@@ -174,10 +174,22 @@ func (r Reserve) IsLow() bool {
 
 // Reserve returns the state of the fee reserve.
 func (m *Module) Reserve() Reserve {
-	var r Reserve
-	if output, err := m.federation.DonationLock(m.key).Output(); err == nil {
-		r.Address = output.Address
+	r := m.reserveAmounts()
+	r.Address = m.donationAddress()
+	return r
+}
+
+// donationAddress derives [Reserve.Address], which takes several scalar multiplications.
+func (m *Module) donationAddress() string {
+	output, err := m.federation.DonationLock(m.key).Output()
+	if err != nil { // there is no key yet
+		return ""
 	}
+	return output.Address
+}
+
+// reserveAmounts is [Module.Reserve] without the address. It is cheap enough to be called after every input.
+func (m *Module) reserveAmounts() (r Reserve) {
 	for _, d := range m.donations {
 		r.Donations += d.Value
 	}

@@ -48,7 +48,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			bond.Confirmations, names)
 	}
 
-	reserve := m.Reserve()
+	reserve := m.reserveAmounts()
 	_, _, err := m.nextPayment(local.Committee())
 	switch {
 	case err == nil:
@@ -59,7 +59,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		add(WaitStateSpent, nil, "a reorganisation undoes the spend of %v; otherwise each member must exit",
 			m.last().OutPoint())
 	case errors.Is(err, errReserve):
-		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", reserve.Address, err)
+		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
 	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:
@@ -67,7 +67,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 	if reserve.IsLow() && !errors.Is(err, errReserve) {
 		add(WaitReserve, nil, "somebody donates to %s: the reserve has %v, and a renewal costs %v",
-			reserve.Address, reserve.Value+reserve.Donations, reserve.RenewalFee)
+			m.donationAddress(), reserve.Value+reserve.Donations, reserve.RenewalFee)
 	}
 
 	if first := m.record(0); first != nil {
