@@ -207,6 +207,15 @@ func (c *Cluster) Remove(name string) {
 	c.dismiss(name)
 }
 
+// Leave has a member leave, and stops it once it has gone. At least four other members must remain, and be running.
+func (c *Cluster) Leave(name string) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	c.check("leave as "+name, c.Member(name).Leave(ctx))
+	c.dismiss(name)
+}
+
 // Stop closes a member. Its data folder stays, and its keys stop working.
 func (c *Cluster) Stop(name string) {
 	c.t.Helper()
