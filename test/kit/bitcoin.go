@@ -30,6 +30,7 @@ const rpcPassword = "regtest, worth nothing"
 type Bitcoin struct {
 	Binary string   // see FindBitcoind and FindBtcd
 	Args   []string // more of them, as the program takes them
+	Conf   []string // lines of bitcoind's configuration file, in which it ignores options that it does not know
 	Dir    string
 	Addr   string // of RPC, host and port
 	Peer   string // where it takes peers, if any
@@ -177,7 +178,8 @@ func (b *Bitcoin) bitcoind(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	// Bitcoin Knots refuses the lock time 21, which wallets and members choose on a short chain. Bitcoin Core ignores this line.
-	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(filepath.Join(b.Dir, "bitcoin.conf"), []byte("rejectparasites=0\n"), 0o600)); err != nil {
+	conf := []byte("rejectparasites=0\n" + strings.Join(b.Conf, "\n") + "\n")
+	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(filepath.Join(b.Dir, "bitcoin.conf"), conf, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-regtest", "-server", "-datadir=" + b.Dir, "-printtoconsole", "-nodebuglogfile", "-dbcache=4", "-acceptnonstdtxn=0",

@@ -1,0 +1,188 @@
+package e2e_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+func orderFor(reference, address string, amount bitcoin.Sat) frostfed.Order {
+	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: address, Amount: amount}}}
+}
+
+// wantRate checks that a transaction pays between two fee rates in sat/vB.
+func (w *world) wantRate(what string, tx *wire.MsgTx, least, most int64) {
+	w.t.Helper()
+	if fee, size := w.fee(tx), sizeOf(tx); fee < least*size || fee > most*size {
+		w.t.Errorf("%s pays %d sat for %d vB, want %d to %d sat/vB", what, fee, size, least, most)
+	}
+}
+
+// evict starts a rush, and checks that the transactions have left the mempool. It returns the mempool's floor.
+func (w *world) evict(rate int64, txs ...*wire.MsgTx) (floor int64) {
+	w.t.Helper()
+	for _, tx := range txs {
+		if !w.inMempool(tx.TxHash()) {
+			w.t.Fatalf("%v is not in the mempool before the rush", tx.TxHash())
+		}
+	}
+	floor = w.rush(rate)
+	for _, tx := range txs {
+		if w.inMempool(tx.TxHash()) {
+			w.t.Fatalf("a rush at %d sat/vB has not evicted %v", rate, tx.TxHash())
+		}
+	}
+	return floor
+}
+
+// TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor checks rules W13 and T3 on a real node: a full mempool evicts a
+// payout while a second payout waits for its change. Both confirm during the rush, at the market's rate.
+func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
+	w := newWorld(newMarket(t), 4)
+	w.Fund(10_000_000)
+	alice, bob := w.stranger("alice"), w.stranger("bob")
+	w.order(orderFor("first", alice, 1_000_000))
+	first := w.awaitPayments(1)[0]
+	w.wantRate("the first attempt", first, 1, 1)
+	w.order(orderFor("second", bob, 2_000_000))
+
+	floor := w.evict(40, first)
+	w.wantRate("the first payout", w.confirm("first", wallet.BumpAge+1)[0], floor, floor+1)
+	w.wantRate("the second payout", w.confirm("second", 1)[0], floor, floor+1)
+
+	w.wantReceived(alice, 1_000_000)
+	w.wantReceived(bob, 2_000_000)
+	w.audit(nil)
+}
+
+// TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheRushEnds checks rules W15 and W20 on a real node: the members
+// stop at fee_max and say so. When the mempool has room again they send the payout again, and pay no more for it.
+func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheRushEnds(t *testing.T) {
+	const feeMax = 10
+	w := newWorld(newMarket(t), 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		cfg.FeeMax = bitcoin.PerVByte(feeMax)
+	}))
+	w.Fund(10_000_000)
+	alice := w.stranger("alice")
+	w.order(orderFor("payout", alice, 1_000_000))
+	w.evict(5*feeMax, w.awaitPayments(1)...)
+
+	for range scale(6, 40) {
+		w.Mine(1)
+		w.awaitPayments(1)
+	}
+	if !w.waitsFor(wallet.WaitAtLimit) {
+		t.Errorf("the members do not say that the fee is at its limit%s", w.waits())
+	}
+	w.wantReceived(alice, 0)
+
+	for _, name := range w.Names() { // the signatures must come from the disks
+		w.Restart(name)
+	}
+	w.calm()
+	w.Mine(1) // members broadcast after each block, and the node's floor has fallen only after the last
+	w.wantRate("the payout", w.confirm("payout", 1)[0], feeMax, feeMax)
+	w.wantReceived(alice, 1_000_000)
+	w.audit(nil)
+}
+
+// TestFeeBumpsOutbidPayeesPin checks rules W12 and W13 on a real node: a payee attaches the largest child that the node
+// accepts, at a fee rate just too low for a block. The payout confirms all the same, and costs at most the ceiling.
+func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
+	w := newWorld(newMarket(t), 4)
+	w.Fund(10_000_000)
+	floor := w.rush(9)
+	w.Mine(1) // the members report the floor with this block, and the state has it with the next
+	w.Mine(1)
+	w.price = floor + 2
+
+	const amount = 1_000_000
+	alice := w.stranger("alice")
+	order := orderFor("payout", alice, amount)
+	order.Payees = append(order.Payees, frostfed.Payee{Address: addressOf(freeScript), Amount: amount})
+	w.order(order)
+	first := w.awaitPayments(1)[0]
+	index := slices.IndexFunc(first.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, freeScript) })
+	payees := coin{wire.OutPoint{Hash: first.TxHash(), Index: uint32(index)}, amount}
+
+	for _, version := range []int32{2, 3} {
+		large := payees.spend(version, floor, repeatOutput(23, 330, freeScript)...)
+		if err := w.client.Test(t.Context(), large); err == nil {
+			t.Fatalf("the node accepts a child of version %d with %d vB", version, sizeOf(large))
+		}
+	}
+	pin := payees.spend(3, floor, repeatOutput(21, 330, freeScript)...)
+	w.submit("the pin", pin)
+
+	w.Mine(wallet.BumpAge)
+	if bump := w.awaitPayments(1)[0]; bump.TxHash() == first.TxHash() || !w.inMempool(pin.TxHash()) {
+		t.Fatalf("the pin of %d vB has not kept a fee bump out of the mempool", sizeOf(pin))
+	}
+	paid := w.confirm("payout", 5*wallet.BumpAge)[0]
+	if fee, ceiling := w.fee(paid), floor*(2*sizeOf(paid)+1000); fee > ceiling {
+		t.Errorf("the payout has cost %d sat, want at most %d", fee, ceiling)
+	}
+	w.wantReceived(alice, amount)
+	w.audit(nil)
+}
+
+// TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest checks rules T3 and T11 on a real node: an amount that
+// needs more inputs than a transaction can have is paid after sweeps, and "the rest" leaves nothing behind.
+func TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest(t *testing.T) {
+	const small = 10_000
+	count := scale(200, 2000)
+	w := newWorld(newMarket(t), 4)
+	address, err := w.wallet().Address(t.Context(), "tips")
+	w.check("reserve an address", err)
+	script := must(bitcoin.ParseAddress(bitcoin.Regtest, address))
+	for i := range count / 200 {
+		w.submit(fmt.Sprint("small coins ", i), w.takeCoin().spend(2, 1, repeatOutput(200, small, script)...))
+	}
+	w.Mine(6)
+
+	alice, bob := w.stranger("alice"), w.stranger("bob")
+	large := bitcoin.Sat(count*small) * 9 / 10
+	w.order(orderFor("large", alice, large))
+	w.confirm("large", 2+count/100)
+	if len(w.rows(treasury.KindSweep)) == 0 {
+		t.Errorf("%d sat were paid from coins of %d sat without a sweep", large, small)
+	}
+	w.order(frostfed.Order{Reference: "all", Rest: bob})
+	w.confirm("all", 2+count/100)
+
+	w.wantReceived(alice, large)
+	w.wantReceived(bob, bitcoin.Sat(count*small)-large-w.feesPaid())
+	if left := w.utxos(); len(left) > 0 {
+		t.Errorf("the rest has left these outputs: %v", left)
+	}
+	if fees, most := w.feesPaid(), bitcoin.Sat(count*2*58); fees > most {
+		t.Errorf("the fees are %d sat, want at most %d, which is 2 sat/vB for each input", fees, most)
+	}
+	w.audit(nil)
+}
+
+// TestFederationOnBtcdPays checks rule C7 on a real node: btcd does not relay version 3, so the members use version 2.
+func TestFederationOnBtcdPays(t *testing.T) {
+	w := newWorld(newBtcdMarket(t), 4)
+	w.Fund(10_000_000)
+	alice, bob := w.stranger("alice"), w.stranger("bob")
+	w.order(orderFor("first", alice, 1_000_000))
+	if tx := w.confirm("first", 1)[0]; tx.Version != 2 {
+		t.Errorf("the payout has version %d, want 2", tx.Version)
+	}
+	w.order(frostfed.Order{Reference: "all", Rest: bob})
+	w.confirm("all", 1)
+
+	w.wantReceived(alice, 1_000_000)
+	w.wantReceived(bob, 9_000_000-w.feesPaid())
+	w.audit(nil)
+}

@@ -1,0 +1,313 @@
+package e2e_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	v2 "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// unpayable is a miner whose name is no address. It keeps its credit, and neither a payday nor a will pays it.
+const unpayable = "typo"
+
+// A life is the story of one federation with bonds and a pool.
+type life struct {
+	*miners
+	terms bonds.Params
+
+	// firstAddress is the first address that the federation has given out.
+	firstAddress string
+
+	// firstReward is the height of the pool's first block.
+	firstReward bitcoin.Height
+
+	// everybody holds the names of all present and former members.
+	everybody []string
+}
+
+// TestFederationWithBondsAndPoolAccountsForEverySatoshi follows a federation on a real node from its founding until all
+// members are gone. After each step, the ledgers, the miners' accounts and the bonds must match the node's UTXO set,
+// and an outsider must find the right members in the chain.
+func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
+	terms := bonds.DefaultParams(1_000_000)
+	terms.Renewal, terms.Delay, terms.DepositDelay = 60, 200, 200
+	w := newWorld(newMarket(t), scale(4, 7), frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
+	weights := map[string]uint64{w.stranger("alice"): 600, w.stranger("bob"): 398, w.stranger("carol"): 1, unpayable: 1}
+	l := &life{miners: newMiners(w, weights), terms: terms, everybody: w.Names()}
+
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"the pool opens", l.open},
+		{"a newcomer joins", l.join},
+		{"a member leaves", l.leave},
+		{"a member is expelled", l.expel},
+		{"the first address is paid", l.payFirstAddress},
+		{"fees spike", l.spike},
+		{"the pool goes on", l.goOn},
+	} {
+		step.run()
+		l.auditAll()
+		if t.Failed() {
+			t.Fatalf("failed in the step: %s", step.name)
+		}
+		t.Logf("block %d: %s", w.height(), step.name)
+	}
+	l.end()
+}
+
+func (l *life) open() {
+	var err error
+	l.firstAddress, err = l.wallet().Address(l.t.Context(), "first")
+	l.check("reserve the first address", err)
+	l.firstReward = l.findBlock()
+}
+
+func (l *life) join() {
+	before := len(l.history())
+	newcomer := l.Add()
+	l.everybody = append(l.everybody, newcomer)
+
+	joining := l.history()[before]
+	if len(joining.Joined) != 1 || joining.Joined[0].Name != newcomer {
+		l.t.Fatalf("the transition after the admission bonds %+v, want only %s", joining.Joined, newcomer)
+	}
+	deposit, tx := joining.Joined[0].Deposit.OutPoint, l.mined(joining.TxID)
+	if !slices.ContainsFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == deposit }) {
+		l.t.Errorf("transition %v does not spend the newcomer's deposit %v", joining.TxID, deposit)
+	}
+	i := slices.IndexFunc(joining.Descriptor.Bonds, func(b bond.Bond) bool { return b.Name == newcomer })
+	if got := bitcoin.Sat(l.output(joining.BondOutPoint(i)).Value); got != l.terms.Amount {
+		l.t.Errorf("the newcomer's output has %d sat, want %d", got, l.terms.Amount)
+	}
+	l.findBlock()
+}
+
+func (l *life) leave() {
+	l.Leave(l.Names()[0])
+	l.findBlock()
+}
+
+// expel votes out a member that has gone offline.
+func (l *life) expel() {
+	name := l.Names()[0]
+	l.Stop(name)
+	l.Remove(name)
+	l.findBlock()
+}
+
+// payFirstAddress pays an address whose key was made three committees ago.
+func (l *life) payFirstAddress() {
+	payment := l.Send(l.firstAddress, 5_000_000)
+	l.Mine(bond.Confirmations)
+	sweep := l.confirmNext(treasury.KindSweep, 1)
+	if len(sweep.TxIn) != 1 || sweep.TxIn[0].PreviousOutPoint != payment {
+		l.t.Errorf("the sweep %v does not spend exactly %v", sweep.TxHash(), payment)
+	}
+}
+
+// spike has a rush evict a renewal of the bonds, the first payday and a payout.
+func (l *life) spike() {
+	l.price = 1000 // no block takes the renewal before the payday is due
+	l.Mine(int(l.firstReward + coinbaseMaturity - 1 - l.height()))
+	supplier := l.stranger("supplier")
+	l.order(orderFor("invoice", supplier, 2_000_000))
+	transitions := len(l.rows(bonds.KindTransition))
+	floor := l.evict(50, l.awaitPayments(3)...)
+
+	l.wantRate("the payout", l.confirm("invoice", wallet.BumpAge+1)[0], floor, floor+1)
+	l.mineUntil("the bonds are renewed and the miners are paid", wallet.BumpAge+2, func() bool {
+		return len(l.rows(bonds.KindTransition)) > transitions && len(l.rows(hub.KindPage)) > 0
+	})
+	l.wantReceived(supplier, 2_000_000)
+	for miner := range l.weights {
+		if miner != unpayable && l.paid(miner) == 0 {
+			l.t.Errorf("the payday has not paid %s", miner)
+		}
+	}
+	l.calm()
+	l.Sync()
+}
+
+// goOn mines further rewards. With -full, that takes the pool through more paydays and renewals of the bonds.
+func (l *life) goOn() {
+	for range scale(1, 8) {
+		l.findBlock()
+		for range scale(0, 20) {
+			l.awaitPayments(0)
+			l.Mine(1)
+		}
+	}
+}
+
+// federation returns the facts of the charter. An outsider finds the charter in the pool's public files.
+func (l *life) federation() *bond.Federation {
+	l.t.Helper()
+	charter, err := membership.DecodeCharter(l.reports()[unpayable].Keys.Charter)
+	l.check("decode the charter", err)
+	federation, err := bonds.FederationOf(charter)
+	l.check("read the terms of the bonds", err)
+	return federation
+}
+
+// history returns the transitions as an outsider verifies them, from a member's proofs and the node's headers.
+func (l *life) history() []bond.Verified {
+	l.t.Helper()
+	ctx, members := l.t.Context(), l.Members()
+	client := members[len(members)-1].Client()
+	status, err := client.GetBondStatus(ctx, &v2.GetBondStatusRequest{})
+	l.check("count the transitions", err)
+	var proofs []*bond.Proof
+	for i := range status.GetTransitionCount() {
+		transition, err := client.GetTransition(ctx, &v2.GetTransitionRequest{Name: fmt.Sprint("transitions/", i)})
+		l.check("fetch a proof", err)
+		proof, err := bond.DecodeProof(transition.GetProof())
+		l.check("decode a proof", err)
+		proofs = append(proofs, proof)
+	}
+	history, err := l.federation().Verify(proofs, func(height bitcoin.Height) (wire.BlockHeader, bool) {
+		hash, err := l.client.BlockHashAt(ctx, int32(height))
+		if err != nil {
+			return wire.BlockHeader{}, false
+		}
+		header, err := l.client.Header(ctx, hash)
+		return header, err == nil
+	})
+	l.check("verify the transitions", err)
+	return history
+}
+
+// auditBonds checks that exactly the members have bonds. It returns these outputs, after the state output.
+func (l *life) auditBonds() []wire.OutPoint {
+	l.t.Helper()
+	rows := l.rows(bonds.KindTransition)
+	if depth := int(l.height()-rows[len(rows)-1].Height) + 1; depth < bond.Confirmations {
+		l.Mine(bond.Confirmations - depth)
+	}
+	history, federation := l.history(), l.federation()
+	for _, transition := range history {
+		for _, refund := range transition.Descriptor.Refunds {
+			l.outside[string(must(federation.RefundLock(refund.BondKey).Output()).Script)] = true
+		}
+	}
+	last := history[len(history)-1]
+	outputs := []wire.OutPoint{last.OutPoint()}
+	var bonded, members []string
+	for i, b := range last.Descriptor.Bonds {
+		bonded, outputs = append(bonded, b.Name), append(outputs, last.BondOutPoint(i))
+	}
+	for _, holder := range last.Descriptor.Members {
+		members = append(members, holder.Name)
+	}
+	slices.Sort(bonded)
+	slices.Sort(members)
+	if want := l.Names(); !slices.Equal(bonded, want) || !slices.Equal(members, want) {
+		l.t.Errorf("an outsider sees the members %v and the bonds of %v, want %v", members, bonded, want)
+	}
+	return outputs
+}
+
+func (l *life) auditAll() {
+	l.t.Helper()
+	bonded := l.auditBonds()
+	l.audit(map[string][]wire.OutPoint{bonds.Name: bonded, hub.Name: l.auditAccounts()})
+}
+
+// end switches all members off. A keeper then pays the miners, and each member and former member takes its bond.
+func (l *life) end() {
+	ctx := l.t.Context()
+	l.awaitPayments(0)
+	reports, id, folder := l.reports(), l.federationID(), l.publicFolder()
+	paidBefore := make(map[string]bitcoin.Sat)
+	for miner := range reports {
+		paidBefore[miner] = l.paid(miner)
+	}
+	balance, err := l.wallet().Balance(ctx)
+	l.check("read the balance", err)
+	history, remaining := l.history(), l.Names()
+	for _, name := range remaining {
+		l.Stop(name)
+	}
+
+	mirror := httptest.NewServer(folder)
+	k := must(keeper.New(keeper.Config{
+		Federation: id, Mirrors: []string{mirror.URL}, Folder: keeper.Folder(l.t.TempDir()), Backend: l.client,
+		Timeout: patience,
+	}))
+	// A statement may list a transaction that the members have not come to sign. Only its will can be missing.
+	syncErr := k.Sync(ctx)
+	mirror.Close()
+
+	if exits := l.exit(remaining[0]); !errors.Is(exits[0].Err, frostfed.ErrTooEarly) {
+		l.t.Errorf("an exit before the delay returns %v, want ErrTooEarly", exits[0].Err)
+	}
+	l.Mine(1 + int(max(poolParams.Terms.WillDelay, l.terms.Delay)))
+	for range 2 { // the trunks, and then their pages
+		l.check("send the wills", k.Send(ctx))
+		l.Mine(1)
+	}
+	for miner, report := range reports {
+		got, credit := l.paid(miner)-paidBefore[miner], balanceOf(report)
+		if miner != unpayable && (credit == 0 || got > credit || got < credit*99/100) {
+			l.t.Errorf("the wills have paid %d sat of %s's %d (the keeper's sync: %v)", got, miner, credit, syncErr)
+		}
+	}
+
+	for _, name := range l.everybody {
+		exits := l.exit(name)
+		l.check("exit as "+name, exits[0].Err)
+		l.Mine(1)
+		l.wantReceived(l.stranger(name), l.terms.Amount-bitcoin.Sat(l.fee(exits[0].Tx)))
+		l.wantRate("the exit of "+name, l.mined(exits[0].Tx.TxHash()), exitRate, exitRate)
+	}
+
+	reserve := bitcoin.Sat(l.output(l.newestState(history[len(history)-1].OutPoint())).Value)
+	left, credit := -balance.Spendable-balance.Immature-balance.Reserved-reserve, balanceOf(reports[unpayable])
+	for _, value := range l.utxos() {
+		left += value
+	}
+	if left > credit || left < credit*99/100 {
+		l.t.Errorf("%d sat are left beside the treasury and the fee reserve, want the unpayable %d", left, credit)
+	}
+}
+
+// newestState follows the state output through the blocks. The members may have sent a renewal just before they went.
+func (l *life) newestState(known wire.OutPoint) wire.OutPoint {
+	l.scan()
+	for txid, tx := range l.txs {
+		if tx.TxIn[0].PreviousOutPoint == known {
+			return l.newestState(wire.OutPoint{Hash: txid})
+		}
+	}
+	return known
+}
+
+// exitRate is the fee rate of exits in sat/vB.
+const exitRate = 2
+
+// exit has a member that is not running take its money, which must lie in one output.
+func (l *life) exit(name string) []frostfed.ExitTx {
+	l.t.Helper()
+	order := frostfed.ExitOrder{To: l.stranger(name), FeeRate: bitcoin.PerVByte(exitRate)}
+	exits, err := frostfed.Exit(l.t.Context(), l.Config(name), order)
+	if err != nil || len(exits) != 1 {
+		l.t.Fatalf("the exit of %s has %d transactions (error: %v), want 1", name, len(exits), err)
+	}
+	return exits
+}

@@ -1,0 +1,281 @@
+package e2e_test
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+// Strangers keep their coins at a P2WSH script that anybody can spend. So does the faucet of frostfedtest.
+var (
+	freeWitness = []byte{txscript.OP_TRUE}
+	freeScript  = witnessScript(freeWitness)
+)
+
+func witnessScript(witness []byte) []byte {
+	hash := sha256.Sum256(witness)
+	return append([]byte{txscript.OP_0, txscript.OP_DATA_32}, hash[:]...)
+}
+
+func addressOf(script []byte) string { return must(bitcoin.EncodeAddress(bitcoin.Regtest, script)) }
+
+// must unwraps the result of a computation that does no I/O and whose arguments the test has chosen.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// A coin is an output of freeScript.
+type coin struct {
+	wire.OutPoint
+	value bitcoin.Sat
+}
+
+// spend returns a transaction that pays a coin to some outputs at a fee rate in sat/vB. Its last output is the change.
+func (c coin) spend(version int32, rate int64, outputs ...*wire.TxOut) *wire.MsgTx {
+	tx := wire.NewMsgTx(version)
+	tx.AddTxIn(wire.NewTxIn(&c.OutPoint, nil, wire.TxWitness{freeWitness}))
+	change := wire.NewTxOut(int64(c.value), freeScript)
+	for _, out := range outputs {
+		change.Value -= out.Value
+	}
+	tx.TxOut = append(slices.Clone(outputs), change)
+	change.Value -= rate * sizeOf(tx)
+	return tx
+}
+
+// sizeOf returns the size of a signed transaction in vB.
+func sizeOf(tx *wire.MsgTx) int64 {
+	return int64(3*tx.SerializeSizeStripped()+tx.SerializeSize()+3) / 4
+}
+
+func repeatOutput(count int, value bitcoin.Sat, script []byte) []*wire.TxOut {
+	return slices.Repeat([]*wire.TxOut{wire.NewTxOut(int64(value), script)}, count)
+}
+
+// A market is a real Bitcoin node, with the strangers that compete for its blocks. It is a frostfedtest.Chain.
+//
+// Members get the node's own answers: its fee estimate, the floor of its mempool, and its refusals.
+type market struct {
+	t      *testing.T
+	node   *kit.Bitcoin
+	client *rpc.Client
+	isBtcd bool
+
+	// coins holds the confirmed coins that strangers have not used yet.
+	coins []coin
+
+	// price is the fee rate in sat/vB that a transaction needs to enter a block, together with its unconfirmed
+	// ancestors. It is 0 while blocks take everything.
+	price int64
+
+	// now is bitcoind's clock. It stands still, so that the floor of the mempool does not decay during a slow test.
+	now time.Time
+
+	// wakeups tells the members of new blocks. Polling the node often enough would take most of a test's time.
+	wakeups chain.Wakeups
+}
+
+// newMarket starts a bitcoind with the relay policy of Bitcoin Core, and a mempool that fifty transactions can fill.
+func newMarket(t *testing.T) *market {
+	t.Helper()
+	node := kit.NewBitcoind(t, "-maxmempool=1", "-checkmempool=0", "-checkblockindex=0", "-par=1",
+		"-minrelaytxfee=0.00001", "-incrementalrelayfee=0.00001") // the defaults depend on the release
+	node.Conf = []string{"corepolicy=1", "mempooltruc=enforce", "limitdescendantsize=25", "limitclustersize=25"}
+	m := startMarket(t, node)
+	m.setClock(time.Now())
+	return m
+}
+
+// newBtcdMarket starts a btcd. It has no rushes, and its blocks can pay only to freeScript.
+func newBtcdMarket(t *testing.T) *market {
+	t.Helper()
+	m := startMarket(t, kit.NewBtcd(t))
+	m.isBtcd = true
+	return m
+}
+
+func startMarket(t *testing.T, node *kit.Bitcoin) *market {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs a federation and a Bitcoin node; left out by -short")
+	}
+	t.Parallel()
+	node.Addr = kit.FreeAddress(t) // the earlier port may have been taken while the test waited for its turn
+	node.Start(t, addressOf(freeScript))
+	m := &market{t: t, node: node}
+	m.client = m.connect()
+	return m
+}
+
+func (m *market) connect() *rpc.Client {
+	return must(rpc.New(rpc.Config{
+		URL: "http://" + m.node.Addr, Params: bitcoin.Regtest.Params(), Timeout: kit.Patience,
+		User: kit.RPCUser, PasswordFile: m.node.PasswordFile(),
+	}))
+}
+
+// Backend gives each member a client of its own.
+func (m *market) Backend(member string) chain.Backend {
+	if member == "" {
+		return m.client
+	}
+	return announcingClient{m.connect(), &m.wakeups}
+}
+
+// An announcingClient is a chain.Notifier.
+type announcingClient struct {
+	*rpc.Client
+	*chain.Wakeups
+}
+
+// Mine adds blocks with the transactions that pay the market's price.
+func (m *market) Mine(blocks int, payTo []byte) ([]chainhash.Hash, error) {
+	defer m.wakeups.Wake()
+	ctx := m.t.Context()
+	var hashes []chainhash.Hash
+	switch {
+	case m.isBtcd && !bytes.Equal(payTo, freeScript):
+		return nil, errors.New("btcd mines only to the address of its start")
+	case m.isBtcd:
+		err := m.node.Call(ctx, &hashes, "generate", blocks)
+		return hashes, err
+	case m.price == 0:
+		err := m.node.Call(ctx, &hashes, "generatetoaddress", blocks, addressOf(payTo))
+		return hashes, err
+	}
+	for range blocks {
+		var block struct{ Hash chainhash.Hash }
+		if err := m.node.Call(ctx, &block, "generateblock", addressOf(payTo), m.winners()); err != nil {
+			return nil, err
+		}
+		hashes = append(hashes, block.Hash)
+	}
+	return hashes, nil
+}
+
+// winners returns the txids for the next block, parents first.
+func (m *market) winners() []string {
+	var mempool map[string]struct {
+		AncestorCount, AncestorSize int64
+		Fees                        struct{ Ancestor float64 }
+		Depends                     []string
+	}
+	m.call(&mempool, "getrawmempool", true)
+	byDepth := func(a, b string) int { return cmp.Compare(mempool[a].AncestorCount, mempool[b].AncestorCount) }
+	txids := slices.SortedFunc(maps.Keys(mempool), byDepth)
+	winners := []string{}
+	for _, txid := range slices.Backward(txids) {
+		entry := mempool[txid]
+		isChild := func(winner string) bool { return slices.Contains(mempool[winner].Depends, txid) }
+		if slices.ContainsFunc(winners, isChild) || satoshis(entry.Fees.Ancestor) >= m.price*entry.AncestorSize {
+			winners = append(winners, txid)
+		}
+	}
+	slices.Reverse(winners)
+	return winners
+}
+
+func satoshis(btc float64) int64 { return int64(btc*1e8 + 0.5) }
+
+// floor returns the lowest fee rate that the mempool accepts, in sat/kvB.
+func (m *market) floor() int64 {
+	m.t.Helper()
+	var mempool struct{ MempoolMinFee float64 }
+	m.call(&mempool, "getmempoolinfo")
+	return satoshis(mempool.MempoolMinFee)
+}
+
+// rush fills the mempool until it evicts all that pays less than a fee rate in sat/vB. From then on blocks take only
+// what pays more than the strangers do. It returns the mempool's floor in sat/vB, rounded up.
+func (m *market) rush(rate int64) (floor int64) {
+	m.t.Helper()
+	for {
+		if perKvB := m.floor(); perKvB > 1000*rate {
+			m.price = rate + 1
+			return (perKvB + 999) / 1000
+		}
+		err := m.client.Submit(m.t.Context(), m.takeCoin().spend(2, rate, repeatOutput(200, 330, freeScript)...))
+		if err != nil && !isOutbid(err) {
+			m.t.Fatalf("send a stranger's transaction at %d sat/vB: %v", rate, err)
+		}
+	}
+}
+
+// calm ends a rush. It mines a block that empties the mempool, and lets days pass so that the node forgets its floor.
+func (m *market) calm() {
+	m.t.Helper()
+	m.price = 0
+	m.node.Mine(m.t, 1)
+	m.setClock(m.now.Add(3 * 24 * time.Hour))
+	if floor := m.floor(); floor > 1000 { // the floor decays only when it is read, and a block restarts the decay
+		m.t.Fatalf("the floor is still %d sat/kvB three days after the rush", floor)
+	}
+	m.wakeups.Wake()
+}
+
+func (m *market) setClock(now time.Time) {
+	m.t.Helper()
+	m.now = now
+	m.call(new(any), "setmocktime", now.Unix())
+}
+
+// isOutbid reports whether a node has refused a transaction only because others pay more.
+func isOutbid(err error) bool {
+	var rejected *chain.RejectedError
+	return errors.As(err, &rejected) && (rejected.Kind == chain.RejectFee || rejected.Kind == chain.RejectConflict)
+}
+
+func (m *market) takeCoin() coin {
+	m.t.Helper()
+	if len(m.coins) == 0 {
+		m.t.Fatal("the strangers have no coins left")
+	}
+	c := m.coins[0]
+	m.coins = m.coins[1:]
+	return c
+}
+
+func (m *market) submit(what string, tx *wire.MsgTx) {
+	m.t.Helper()
+	if err := m.client.Submit(m.t.Context(), tx); err != nil {
+		m.t.Fatalf("send %s: %v", what, err)
+	}
+}
+
+func (m *market) inMempool(txid chainhash.Hash) bool {
+	m.t.Helper()
+	var txids []chainhash.Hash
+	m.call(&txids, "getrawmempool")
+	return slices.Contains(txids, txid)
+}
+
+func (m *market) height() bitcoin.Height {
+	m.t.Helper()
+	var height bitcoin.Height
+	m.call(&height, "getblockcount")
+	return height
+}
+
+func (m *market) call(result any, method string, args ...any) {
+	m.t.Helper()
+	if err := m.node.Call(m.t.Context(), result, method, args...); err != nil {
+		m.t.Fatalf("ask the Bitcoin node: %v", err)
+	}
+}

@@ -1,0 +1,181 @@
+package e2e_test
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+// coinbaseMaturity is the depth from which the federation spends a reward.
+const coinbaseMaturity = 100
+
+// poolParams has short periods, so that a test sees paydays, renewals and wills within a few hundred blocks.
+var poolParams = hub.Params{
+	PaydayEvery: 20, RenewAfter: 150, Terms: pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 10_000},
+}
+
+// miners are the customers of a world's pool. They know only what they have mined, the public files and the node.
+type miners struct {
+	*world
+
+	// weights holds each miner's part of every reward, and earned what those parts have come to, rounded down.
+	weights map[string]uint64
+	earned  map[string]bitcoin.Sat
+
+	// rewards holds the value of each reward.
+	rewards []bitcoin.Sat
+}
+
+func newMiners(w *world, weights map[string]uint64) *miners {
+	return &miners{world: w, weights: weights, earned: make(map[string]bitcoin.Sat)}
+}
+
+// findBlock mines a block for the pool, and waits until the public files credit it. It returns the block's height.
+func (p *miners) findBlock() bitcoin.Height {
+	p.t.Helper()
+	block, err := p.client.Block(p.t.Context(), p.MineReward(p.weights))
+	p.check("read the pool's block", err)
+	reward, total := bitcoin.Sat(block.Transactions[0].TxOut[0].Value), uint64(0)
+	for _, weight := range p.weights {
+		total += weight
+	}
+	for miner, weight := range p.weights {
+		p.earned[miner] += bitcoin.Sat(uint64(reward) * weight / total)
+	}
+	p.rewards = append(p.rewards, reward)
+	p.reports()
+	return p.height()
+}
+
+func (w *world) federationID() pool.Hash {
+	w.t.Helper()
+	status, err := w.Members()[0].Status(w.t.Context())
+	w.check("read the status", err)
+	return pool.Hash(must(hex.DecodeString(status.Federation)))
+}
+
+// publicFolder returns the files of the newest member, which must be running.
+func (w *world) publicFolder() keeper.Folder {
+	names := w.Names()
+	return keeper.Folder(filepath.Join(w.Config(names[len(names)-1]).Dir, "public"))
+}
+
+// reports waits until each miner can verify the owners of all that the pool holds at the tip. It returns their reports.
+func (p *miners) reports() map[string]*pool.Report {
+	p.t.Helper()
+	var held bitcoin.Sat
+	for _, row := range p.History(p.Members()[0]) {
+		if row.Account == hub.Name {
+			held += row.In - row.Out - row.Fee
+		}
+	}
+	query := pool.Query{Federation: p.federationID(), Node: keeper.Node(p.t.Context(), p.client)}
+	folder, reports := p.publicFolder(), make(map[string]*pool.Report)
+	p.await("the public files account for the pool's money", func() error {
+		var owned bitcoin.Sat
+		for _, query.Miner = range slices.Sorted(maps.Keys(p.weights)) {
+			report, err := pool.Check(folder, query)
+			if err == nil {
+				err = report.Err()
+			}
+			if err != nil {
+				return fmt.Errorf("the check of %s: %w", query.Miner, err)
+			}
+			reports[query.Miner] = report
+			owned += balanceOf(report)
+		}
+		if owned != held {
+			return fmt.Errorf("the miners own %d sat, and the ledger has %d", owned, held)
+		}
+		return nil
+	})
+	return reports
+}
+
+func balanceOf(r *pool.Report) bitcoin.Sat { return r.Provisional + r.Credited + r.InFlight }
+
+// paid returns what the blocks have paid to a miner. That is 0 if its name is no address.
+func (p *miners) paid(miner string) bitcoin.Sat {
+	p.t.Helper()
+	if _, err := bitcoin.ParseAddress(bitcoin.Regtest, miner); errors.Is(err, bitcoin.ErrAddress) {
+		return 0
+	}
+	return p.received(miner)
+}
+
+// auditAccounts checks that each satoshi of the rewards is with its miner, in that miner's account, or was a fee. It
+// returns the pool's outputs according to the public files.
+func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
+	p.t.Helper()
+	var fees bitcoin.Sat
+	seen := make(map[chainhash.Hash]bool)
+	for _, row := range p.History(p.Members()[0]) {
+		if row.Account == hub.Name && row.Fee > 0 && !seen[row.TxID] {
+			fees, seen[row.TxID] = fees+bitcoin.Sat(p.fee(p.mined(row.TxID))), true
+		}
+	}
+	missing := -fees
+	for _, reward := range p.rewards {
+		missing += reward
+	}
+	rounding := bitcoin.Sat(len(p.rewards))
+	var statement *pool.Statement
+	for miner, report := range p.reports() {
+		has, earned := p.paid(miner)+balanceOf(report), p.earned[miner]
+		if has > earned+rounding || has < earned-min(fees, earned/10) {
+			p.t.Errorf("%s has %d sat in payments and credit; it has earned %d, and all fees are %d",
+				miner, has, earned, fees)
+		}
+		missing, statement = missing-has, report.Statement
+	}
+	if missing != 0 {
+		p.t.Errorf("%d sat of the rewards are neither paid, nor credited, nor fees", missing)
+	}
+	for _, entry := range statement.Entries {
+		if entry.Height > 0 {
+			outputs = append(outputs, entry.OutPoint)
+		}
+	}
+	return outputs
+}
+
+// TestFeeSpikesDuringPaydayDropNoMiner checks rule W13 for a pool on a real node. A miner's balance is just worth
+// paying at 1 sat/vB. One rush evicts the payday's fan-out and a larger rush its page, and everybody is paid.
+func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
+	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolParams))
+	small := w.stranger("small miner")
+	weights := map[string]uint64{small: 1} // a millionth of the reward is 5,000 sat
+	count := scale(3, 99)
+	for i := range count {
+		weights[w.stranger(fmt.Sprint("miner ", i))] = uint64(999_999 / count)
+	}
+	p := newMiners(w, weights)
+	p.findBlock()
+	w.Mine(coinbaseMaturity - 1)
+
+	floor := w.evict(20, w.awaitPayments(1)...)
+	w.wantRate("the fan-out", w.confirmNext(hub.KindFanOut, wallet.BumpAge+1), floor, floor+1)
+	floor = w.evict(150, w.awaitPayments(1)...)
+	w.wantRate("the page", w.confirmNext(hub.KindPage, wallet.BumpAge+1), floor, floor+1)
+
+	for miner, earned := range p.earned {
+		if paid := p.paid(miner); paid < earned*98/100 {
+			t.Errorf("%s was paid %d sat, want at least 98 %% of %d", miner, paid, earned)
+		}
+	}
+	w.audit(map[string][]wire.OutPoint{hub.Name: p.auditAccounts()})
+}

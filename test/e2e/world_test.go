@@ -1,0 +1,231 @@
+package e2e_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+const (
+	// patience bounds each wait. It is far more than any step takes on a loaded machine.
+	patience = 2 * time.Minute
+
+	pollInterval = 50 * time.Millisecond
+)
+
+// scale returns the second value if the tests run with -full.
+func scale[T any](usual, full T) T {
+	if flag.Lookup("full").Value.String() == "true" {
+		return full
+	}
+	return usual
+}
+
+// A world is a federation of library members on a real Bitcoin node.
+//
+// Blocks come only when the test asks for them, and only after the members have done all that the last block asks of
+// them. So a count of blocks does not depend on the speed of the machine.
+type world struct {
+	*frostfedtest.Cluster
+	*market
+	t *testing.T
+
+	// outside holds the scripts that do not belong to the federation. The audit takes every other script to be its own.
+	outside map[string]bool
+
+	// firstSeen holds the height at which the test has first seen each attempt of the federation.
+	firstSeen map[chainhash.Hash]bitcoin.Height
+
+	// txs holds the transactions of the blocks up to the height scanned.
+	txs     map[chainhash.Hash]*wire.MsgTx
+	scanned bitcoin.Height
+}
+
+// newWorld founds a federation of n members, and gives the strangers their coins.
+func newWorld(m *market, n int, options ...frostfedtest.Option) *world {
+	m.t.Helper()
+	w := &world{
+		Cluster: frostfedtest.NewCluster(m.t, n, append(options, frostfedtest.WithChain(m))...),
+		market:  m, t: m.t,
+		outside:   map[string]bool{string(freeScript): true},
+		firstSeen: make(map[chainhash.Hash]bitcoin.Height),
+		txs:       make(map[chainhash.Hash]*wire.MsgTx),
+	}
+	const count, value = 200, 10_000_000
+	source := coin{value: (count + 1) * value}
+	source.OutPoint = w.Send(addressOf(freeScript), source.value)
+	split := source.spend(2, 2, repeatOutput(count, value, freeScript)...)
+	w.submit("the strangers' coins", split)
+	for i, txid := uint32(0), split.TxHash(); i < count; i++ {
+		w.coins = append(w.coins, coin{wire.OutPoint{Hash: txid, Index: i}, value})
+	}
+	w.Mine(1)
+	return w
+}
+
+// Mine adds blocks, and waits until all running members have read them.
+func (w *world) Mine(blocks int) {
+	w.t.Helper()
+	w.Cluster.Mine(blocks)
+}
+
+// stranger returns the address of somebody outside the federation.
+func (w *world) stranger(name string) string {
+	script := witnessScript([]byte(name))
+	w.outside[string(script)] = true
+	return addressOf(script)
+}
+
+func (w *world) wallet() frostfed.Wallet { return w.Members()[0].Wallet() }
+
+func (w *world) check(action string, err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatalf("%s: %v%s", action, err, w.waits())
+	}
+}
+
+// waits describes what each running member waits for.
+func (w *world) waits() string {
+	var text strings.Builder
+	for _, m := range w.Members() {
+		status, err := m.Status(w.t.Context())
+		fmt.Fprintf(&text, "\n%s is at block %d (error: %v)", status.Name, status.Height, err)
+		for _, wait := range status.Waits {
+			fmt.Fprintf(&text, "\n\t%s %v, until %s", wait.Reason, wait.Members, wait.Until)
+		}
+	}
+	return text.String()
+}
+
+// await waits until a condition returns nil. It mines nothing.
+func (w *world) await(what string, condition func() error) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	defer cancel()
+	for err := condition(); err != nil; err = condition() {
+		if !repeat.Pause(ctx, pollInterval) {
+			w.check("wait until "+what, err)
+		}
+	}
+}
+
+// order has all running members approve a payout.
+func (w *world) order(order frostfed.Order) {
+	w.t.Helper()
+	w.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Wallet().Pay(ctx, order)
+		return err
+	})
+}
+
+func (w *world) unconfirmed() []*wire.MsgTx {
+	w.t.Helper()
+	txs, err := w.wallet().Unconfirmed(w.t.Context())
+	w.check("list the unconfirmed payments", err)
+	return txs
+}
+
+// awaitPayments waits until the federation has at least a number of unconfirmed payments and has done all that it can
+// for them: each fee bump that is due is made, and each newest attempt is signed, and is in the mempool unless it is
+// outbid. It returns these attempts.
+func (w *world) awaitPayments(least int) (txs []*wire.MsgTx) {
+	w.t.Helper()
+	height := w.height()
+	w.await("the federation has sent its payments", func() error {
+		if txs = w.unconfirmed(); len(txs) < least {
+			return fmt.Errorf("it has %d unconfirmed payments, want %d", len(txs), least)
+		}
+		var problems []error
+		for _, tx := range txs {
+			problems = append(problems, w.checkSent(tx, height))
+		}
+		return errors.Join(problems...)
+	})
+	return txs
+}
+
+func (w *world) checkSent(tx *wire.MsgTx, height bitcoin.Height) error {
+	txid := tx.TxHash()
+	if _, seen := w.firstSeen[txid]; !seen {
+		w.firstSeen[txid] = height
+	}
+	switch {
+	case !tx.HasWitness():
+		return fmt.Errorf("%v is not signed", txid)
+	case height >= w.firstSeen[txid]+wallet.BumpAge && !w.waitsFor(wallet.WaitAtLimit):
+		return fmt.Errorf("%v is due for a fee bump", txid)
+	case w.inMempool(txid):
+		return nil
+	}
+	if err := w.client.Test(w.t.Context(), tx); !isOutbid(err) {
+		return fmt.Errorf("%v is not in the mempool, and the node's test of it returns: %w", txid, err)
+	}
+	return nil
+}
+
+func (w *world) waitsFor(reason string) bool {
+	w.t.Helper()
+	status, err := w.Members()[0].Status(w.t.Context())
+	w.check("read the status", err)
+	return slices.ContainsFunc(status.Waits, func(wait frostfed.Wait) bool { return wait.Reason == reason })
+}
+
+// mineUntil mines until a condition holds, and fails if that needs more than a number of blocks. Before each block it
+// waits for a payment of the federation. The condition must follow from the blocks that the members have read.
+func (w *world) mineUntil(what string, most int, condition func() bool) {
+	w.t.Helper()
+	blocks := 0
+	for ; !condition(); blocks++ {
+		if blocks == most {
+			w.t.Fatalf("after %d blocks it is not true that %s%s", most, what, w.waits())
+		}
+		w.awaitPayments(1)
+		w.Mine(1)
+	}
+	w.t.Logf("block %d, after %d blocks: %s", w.height(), blocks, what)
+}
+
+// confirm mines until a payout is confirmed, which must take at most a number of blocks. It returns the transactions.
+func (w *world) confirm(reference string, most int) (txs []*wire.MsgTx) {
+	w.t.Helper()
+	var payout frostfed.Payout
+	w.mineUntil(fmt.Sprintf("payout %q is confirmed", reference), most, func() bool {
+		var err error
+		payout, err = w.wallet().Payout(w.t.Context(), reference)
+		w.check("read the payout", err)
+		return payout.State == frostfed.PayoutConfirmed
+	})
+	for _, txid := range payout.TxIDs {
+		txs = append(txs, w.mined(txid))
+	}
+	return txs
+}
+
+// rows returns the rows of one kind in the oldest running member's ledger.
+func (w *world) rows(kind string) []frostfed.Movement {
+	w.t.Helper()
+	return slices.DeleteFunc(w.History(w.Members()[0]), func(row frostfed.Movement) bool { return row.Kind != kind })
+}
+
+// confirmNext mines until the ledger has a further row of a kind, and returns that row's transaction.
+func (w *world) confirmNext(kind string, most int) *wire.MsgTx {
+	w.t.Helper()
+	before := len(w.rows(kind))
+	w.mineUntil("the ledger has a further "+kind, most, func() bool { return len(w.rows(kind)) > before })
+	return w.mined(w.rows(kind)[before].TxID)
+}
