@@ -15,7 +15,8 @@ type Gate interface {
 	MayEnter(applicant module.MemberID) bool
 }
 
-// An Escrow is a [Gate] that holds the nodes' bonds. Its methods must depend only on replicated state.
+// An Escrow is a [Gate] that holds the nodes' bonds. Its methods must depend only on replicated state. MayEnter is also
+// asked about members, and reports whether the node's bond is locked.
 type Escrow interface {
 	Gate
 

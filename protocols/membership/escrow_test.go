@@ -11,13 +11,13 @@ import (
 
 var errBadDeposit = errors.New("bad deposit")
 
-// A fakeEscrow lets everybody enter, and records what it is told.
+// A fakeEscrow lets everybody enter who is not unbonded, and records what it is told.
 type fakeEscrow struct {
 	unbonded []module.MemberID
 	calls    []string
 }
 
-func (e *fakeEscrow) MayEnter(module.MemberID) bool      { return true }
+func (e *fakeEscrow) MayEnter(id module.MemberID) bool   { return !e.IsUnbonded(id) }
 func (e *fakeEscrow) IsUnbonded(id module.MemberID) bool { return slices.Contains(e.unbonded, id) }
 
 func (e *fakeEscrow) CheckDeposit(deposit []byte) error {
@@ -60,7 +60,7 @@ func TestEscrowLearnsOfDepositsAndCauses(t *testing.T) {
 }
 
 // TestMissingDepositCountsOnlyWhileSynced checks rules M3 and B8: a member has a week for its deposit. A state that
-// lacks blocks blames nobody, and a deposit resets the count.
+// lacks blocks blames nobody, and a locked bond resets the count.
 func TestMissingDepositCountsOnlyWhileSynced(t *testing.T) {
 	b, escrow := newBench(t, 5), &fakeEscrow{unbonded: []module.MemberID{idOf(4)}}
 	b.m.SetGate(escrow)
@@ -77,7 +77,7 @@ func TestMissingDepositCountsOnlyWhileSynced(t *testing.T) {
 	o.wantFindings("after a week", "node4 unbonded")
 
 	escrow.unbonded = nil
-	o.wantFindings("after a deposit")
+	o.wantFindings("with a locked bond")
 	escrow.unbonded = []module.MemberID{idOf(4)}
 	o.wait(6 * day)
 	o.wantFindings("six days after the next exit")

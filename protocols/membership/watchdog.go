@@ -114,8 +114,10 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
 	}
 	keepDeposit := func(n *Node, timeout protocols.Time) {
-		if state.isUnbonded(n.ID) { // otherwise the timer is dropped, and the next count starts at zero
-			keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, w.isSynced == nil || w.isSynced())
+		// A deposit only stops the timer, because its owner may undo it. A locked bond drops the timer.
+		if state.escrow != nil && !state.escrow.MayEnter(n.ID) {
+			run := state.isUnbonded(n.ID) && (w.isSynced == nil || w.isSynced())
+			keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, run)
 		}
 	}
 	for _, n := range state.members.without(local.Self()) {
