@@ -55,7 +55,7 @@ func (a *account) form(c *codec.Codec) {
 	c.Bool(&a.hasLeft)
 	codec.Int(c, 4, &a.leftAt)
 	codec.Int(c, 1, &a.offence)
-	codec.List(c, 1, &a.addresses, func(script *[]byte) { codec.Bytes(c, 1, script) })
+	codec.List(c, 4, &a.addresses, func(script *[]byte) { codec.Bytes(c, 1, script) })
 	bitcoin.FormOutPoint(c, &a.deposit)
 }
 
@@ -87,10 +87,16 @@ type escrow struct{ *Module }
 
 var _ membership.Escrow = escrow{}
 
-// MayEnter reports whether an applicant's bond is unspent, and came from a transition that is deep enough (B4).
-func (m escrow) MayEnter(applicant module.MemberID) bool {
-	a, deep := m.active(applicant), m.lastDeep()
-	return a != nil && deep != nil && slices.ContainsFunc(deep.Descriptor.Bonds, a.owns) && m.hasBond(a)
+// MayEnter reports whether the bond of a member or an applicant is locked (B4).
+func (m escrow) MayEnter(id module.MemberID) bool {
+	a := m.active(id)
+	return a != nil && m.isLocked(a)
+}
+
+// isLocked reports whether a node's bond is unspent, and came from a transition that is deep enough.
+func (m *Module) isLocked(a *account) bool {
+	deep := m.lastDeep()
+	return deep != nil && slices.ContainsFunc(deep.Descriptor.Bonds, a.owns) && m.hasBond(a)
 }
 
 // CheckDeposit accepts an admission without a deposit, because the applicant can pay afterwards (B1).
@@ -132,6 +138,11 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 			a.hasLeft, a.leftAt = true, m.chain.MaxHeight()
 		}
 		a.offence = m.worse(a.offence, offenceOf(cause))
+		for _, earlier := range m.accounts { // a proof names a node, and not one of its admissions
+			if cause.Reason == membership.Cheated && earlier.holder.Identity == a.holder.Identity {
+				earlier.offence = m.worse(earlier.offence, offenceOf(cause))
+			}
+		}
 	}
 	if isFormer {
 		for _, script := range a.addresses {

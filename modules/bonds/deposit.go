@@ -17,7 +17,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAddresses is the number of a node's deposit addresses that are watched. Each treasury key gives it a new address.
+// maxAddresses is the number of deposit addresses that are watched for a node whose bond is locked. Each treasury key
+// gives a node a new address. Any other node keeps all its addresses, because its deposit may be on the way to any.
 const maxAddresses = 4
 
 // Errors about deposits.
@@ -118,7 +119,7 @@ func (m *Module) watchDeposits(a *account, key [33]byte) (chain.Watch, bool) {
 		m.chain.WatchScript(watch)
 		a.addresses = append(a.addresses, watch.Script)
 	}
-	if len(a.addresses) > maxAddresses {
+	for len(a.addresses) > maxAddresses && m.isLocked(a) {
 		m.chain.UnwatchScript(a.addresses[0])
 		a.addresses = a.addresses[1:]
 	}

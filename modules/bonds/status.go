@@ -2,6 +2,7 @@ package bonds
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -105,9 +106,13 @@ func (m *Module) refundOf(a *account) (*record, bond.Refund) {
 	return nil, bond.Refund{}
 }
 
-// Claims returns every output that the owner of a bond key can spend alone, now or later (B10): its unspent deposits
-// and bonds, its refunds, and its outputs in every attempt of a transition that is not final. Ask a Bitcoin node which
-// of them are unspent, and pass these to [bond.NewExit]. [bond.EncodeUTXOs] turns the list into a file.
+// maxClaimedDeposits bounds the unspent deposits in a node's claims, because anybody can pay to a deposit address.
+const maxClaimedDeposits = 16
+
+// Claims returns the outputs that the owner of a bond key can spend alone, now or later (B10): its 16 largest unspent
+// deposits, its unspent bonds, its refunds, and its outputs in every attempt of a transition that is not final. Ask a
+// Bitcoin node which of them are unspent, and pass these to [bond.NewExit]. [bond.EncodeUTXOs] turns the list into a
+// file.
 func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 	var claims []bond.UTXO
 	add := func(s *bond.State, isFinal bool) {
@@ -128,22 +133,27 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 	}
 
 	scripts := make(map[[33]byte][]byte)
-	addDeposit := func(at wire.OutPoint, value bitcoin.Sat, key [33]byte, script []byte) {
+	asDeposit := func(at wire.OutPoint, value bitcoin.Sat, key [33]byte, script []byte) (bond.UTXO, bool) {
 		u := bond.UTXO{OutPoint: at, Value: value, Lock: m.federation.DepositLock(key, bondKey)}
 		if _, ok := scripts[key]; !ok {
 			output, _ := u.Lock.Output() // a bad bond key has no script, and so no deposits
 			scripts[key] = output.Script
 		}
-		if bytes.Equal(script, scripts[key]) && !slices.Contains(claims, u) {
-			claims = append(claims, u)
+		return u, bytes.Equal(script, scripts[key])
+	}
+	var deposits []bond.UTXO
+	for output := range m.chain.Unspent(Name) {
+		if u, ok := asDeposit(output.OutPoint, output.Value, output.Key, output.Script); ok {
+			deposits = append(deposits, u)
 		}
 	}
-	for output := range m.chain.Unspent(Name) {
-		addDeposit(output.OutPoint, output.Value, output.Key, output.Script)
-	}
+	slices.SortStableFunc(deposits, func(a, b bond.UTXO) int { return cmp.Compare(b.Value, a.Value) })
+	claims = append(claims, deposits[:min(len(deposits), maxClaimedDeposits)]...)
 	for _, a := range open { // a reorganisation can bring back a deposit that a transition has spent
 		for _, in := range a.Inputs {
-			addDeposit(in.OutPoint, in.Value, in.Key, in.Script)
+			if u, ok := asDeposit(in.OutPoint, in.Value, in.Key, in.Script); ok && !slices.Contains(claims, u) {
+				claims = append(claims, u)
+			}
 		}
 	}
 	return claims
