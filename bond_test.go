@@ -81,6 +81,21 @@ func TestNewcomerLocksABondAndTheLeaverIsRefunded(t *testing.T) {
 	wantExit(t, c, c.Config("member1"), bondAmount) // it was stopped before the refund was in a block
 }
 
+func TestDustAtTheDepositAddressDoesNotHideTheRefund(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
+	deposit, err := c.Member("member1").DepositAddress(patient(t))
+	must(t, "DepositAddress", err)
+	c.Send(deposit.Address, 1000)
+	c.Mine(1)
+	c.Replace("member1")
+	exits, err := frostfed.Exit(patient(t), c.Config("member1"), frostfed.ExitOrder{To: stranger("owner")})
+	isRefund := func(x frostfed.ExitTx) bool { return x.Err == nil && x.Tx.TxOut[0].Value > bondAmount-1000 }
+	if err != nil || !slices.ContainsFunc(exits, isRefund) {
+		t.Errorf("Exit = %+v, %v; want the refund among them", exits, err)
+	}
+}
+
 func TestOnlyTheNewcomersOwnDeepDepositAdmitsIt(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
