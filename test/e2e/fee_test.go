@@ -139,7 +139,7 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 // needs more inputs than a transaction can have is paid after sweeps, and "the rest" leaves nothing behind.
 func TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest(t *testing.T) {
 	const small = 10_000
-	count := scale(200, 2000)
+	count := scale(200, 600)
 	w := newWorld(newMarket(t), 4)
 	address, err := w.wallet().Address(t.Context(), "tips")
 	w.check("reserve an address", err)

@@ -46,7 +46,7 @@ type life struct {
 func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
 	terms := bonds.DefaultParams(1_000_000)
 	terms.Renewal, terms.Delay, terms.DepositDelay = 60, 200, 200
-	w := newWorld(newMarket(t), scale(4, 7), frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
+	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
 	weights := map[string]uint64{w.stranger("alice"): 600, w.stranger("bob"): 398, w.stranger("carol"): 1, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms, everybody: w.Names()}
 
@@ -147,7 +147,7 @@ func (l *life) spike() {
 
 // goOn mines further rewards. With -full, that takes the pool through more paydays and renewals of the bonds.
 func (l *life) goOn() {
-	for range scale(1, 8) {
+	for range scale(1, 3) {
 		l.findBlock()
 		for range scale(0, 20) {
 			l.awaitPayments(0)

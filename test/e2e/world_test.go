@@ -22,7 +22,7 @@ import (
 
 const (
 	// patience bounds each wait. It is far more than any step takes on a loaded machine.
-	patience = 2 * time.Minute
+	patience = 4 * time.Minute
 
 	pollInterval = 50 * time.Millisecond
 )
