@@ -170,7 +170,7 @@ const (
 	Member_CAUSE_VOTED_OUT Member_Cause = 5
 	// An applicant takes its place.
 	Member_CAUSE_REPLACED Member_Cause = 6
-	// It has no bond: it has not paid its deposit in time, or has taken its bond back.
+	// It has not paid the deposit for its bond in time.
 	Member_CAUSE_UNBONDED Member_Cause = 7
 )
 

@@ -13,13 +13,20 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v2"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/peers"
@@ -115,6 +122,41 @@ func TestEveryStateHasAnEnumValue(t *testing.T) {
 	}
 }
 
+func TestEveryStateOfMoneyHasAnEnumValue(t *testing.T) {
+	wantValues[pb.Payout_State](t, "STATE_", treasury.Queued, treasury.Expired)
+	wantValues[pb.Payment_State](t, "STATE_", wallet.Pending, wallet.Conflicted) // the wallet forgets ended payments
+	wantValues[pb.Bond_Stage](t, "STAGE_", bonds.Missing, bonds.Refunded)
+	wantValues[pb.Bond_Offence](t, "OFFENCE_", bond.NoOffence, bond.Equivocation)
+	wantValues[pb.PoolUtxo_State](t, "STATE_", pool.Undecided, pool.Page)
+	for problem := hub.NoProblem; problem <= hub.ProblemTooLarge; problem++ {
+		if problems[problem] == 0 {
+			t.Errorf("the problem %q has no enum value", problem)
+		}
+	}
+	isKind := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Kind") }
+	for _, kind := range constants(t, isKind, "modules") {
+		if enumOf[pb.LedgerEntry_Kind]("KIND_", kind) == 0 {
+			t.Errorf("the kind %q has no enum value", kind)
+		}
+	}
+}
+
+// wantValues checks that each state from first to last has a value of its name in an enum.
+func wantValues[E interface {
+	~int32
+	protoreflect.Enum
+}, S interface {
+	~uint8
+	String() string
+}](t *testing.T, prefix string, first, last S) {
+	t.Helper()
+	for state := first; state <= last; state++ {
+		if enumOf[E](prefix, state.String()) == 0 {
+			t.Errorf("the %T %q has no enum value", state, state)
+		}
+	}
+}
+
 func TestChangesSurviveTheirEncoding(t *testing.T) {
 	const member = `"members/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"`
 	r := roster{network: bitcoin.Regtest}
@@ -156,12 +198,16 @@ func FuzzProposal(f *testing.F) {
 	f.Add(keys.RetireRequest("\xff"), int64(math.MaxInt64))
 	f.Add(replica.UpgradeRequest(replica.ModuleVersion{Name: "\xff"}), int64(math.MinInt64))
 	f.Add(membership.RemoveRequest("\xff"), int64(1))
+	f.Add(wallet.AbandonRequest(0), int64(1))
+	assignment, _ := hub.AssignRequest(bitcoin.Regtest, "\xff", nil) // the name is no address
+	f.Add(assignment, int64(1))
+	r := roster{network: bitcoin.Regtest}
 	f.Fuzz(func(t *testing.T, body []byte, deadline int64) {
 		for _, name := range append(builtinModules, "notes") {
 			p := archive.Proposal{
 				Module: name, Body: body, HasBody: true, Description: string(body), Deadline: deadline,
 			}
-			response := &pb.ListProposalsResponse{Proposals: []*pb.Proposal{roster{}.proposal(p)}}
+			response := &pb.ListProposalsResponse{Proposals: []*pb.Proposal{r.proposal(p)}}
 			makePrintable(response.ProtoReflect())
 			if _, err := protojson.Marshal(response); err != nil {
 				t.Errorf("a proposal to %s cannot be encoded: %v", name, err)
