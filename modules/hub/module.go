@@ -74,7 +74,7 @@ type state struct {
 	// queued is what [Module.Queued] returns.
 	queued bitcoin.Sat
 
-	heading heading
+	header header
 
 	// changed is true if something has happened in this entry that EndEntry must look at. blocked is true if the wallet
 	// refused new payments when EndEntry last looked. revision counts how often EndEntry has looked.
@@ -89,7 +89,7 @@ func (s *state) form(c *codec.Codec) {
 	codec.Int(c, 4, &s.nextPayday)
 	codec.Int(c, 1, &s.skipped)
 	codec.Int(c, 8, &s.queued)
-	s.heading.form(c)
+	s.header.form(c)
 	c.Bool(&s.changed)
 	c.Bool(&s.blocked)
 	codec.Int(c, 8, &s.revision)
@@ -198,7 +198,7 @@ func (m *Module) EndEntry(env module.Env) {
 	m.blocked = isBlocked()
 	m.draftPayday(env)
 	m.collect()
-	m.updateHeading()
+	m.updateHeader()
 	m.changed = false
 	m.revision++
 }

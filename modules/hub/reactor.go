@@ -94,17 +94,17 @@ type Reactor struct {
 	revision uint64
 	tip      chainhash.Hash
 
-	// opinions holds this member's next table for each reward that it reports or votes on, ordered by outpoint.
-	opinions []*opinion
+	// candidates holds this member's next table for each reward that it reports or votes on, ordered by outpoint.
+	candidates []*candidate
 
-	// listing is the module's listing, and dossiers has an entry for each element of the listing that has a table.
-	listing  []listed
-	dossiers map[wire.OutPoint]*dossier
+	// listing is the module's listing, and wills has an entry for each element of the listing that has a table.
+	listing []listed
+	wills   map[wire.OutPoint]*willWork
 
 	// renewals holds the UTXOs that this member holds to be due.
 	renewals []wire.OutPoint
 
-	edition edition
+	statement statementWork
 
 	// endorsement is this member's statement for the key chain, or why it could not sign that.
 	endorsement    []byte
@@ -166,7 +166,7 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 	}
 	r.isDirty = false
 	r.endorse(local.Self())
-	r.deadline = min(r.advanceOpinions(now, &out), r.advanceDossiers(now, &out), r.advanceEdition(now, &out))
+	r.deadline = min(r.advanceCandidates(now, &out), r.advanceWills(now, &out), r.advanceStatement(now, &out))
 	r.listTasks()
 	r.findRenewals()
 	return out, true, r.deadline
@@ -174,16 +174,16 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 
 func (r *Reactor) readState(now protocols.Time) {
 	_, tip := r.state.chain.Tip()
-	r.updateOpinions(now, tip != r.tip)
+	r.updateCandidates(now, tip != r.tip)
 	r.revision, r.tip, r.listing = r.state.revision, tip, r.state.listing()
-	r.updateDossiers()
+	r.updateWills()
 }
 
 // findRenewals notes the UTXOs that are due for a renewal. A UTXO waits until this member knows whether it has a will.
 func (r *Reactor) findRenewals() {
 	r.renewals = nil
 	for _, l := range r.listing {
-		if d := r.dossiers[l.outPoint]; r.state.isDue(l.record, d != nil && d.will != pool.Hash{}) {
+		if d := r.wills[l.outPoint]; r.state.isDue(l.record, d != nil && d.will != pool.Hash{}) {
 			r.renewals = append(r.renewals, l.outPoint)
 		}
 	}

@@ -63,9 +63,9 @@ func (s *signer) get(tasks []module.SigningTask) (all [][64]byte) {
 
 // listTasks collects the tasks that are wanted, and forgets the signatures of all other tasks.
 func (r *Reactor) listTasks() {
-	wanted := slices.Concat(r.certificateTasks(), r.edition.tasks)
+	wanted := slices.Concat(r.certificateTasks(), r.statement.tasks)
 	for _, l := range r.listing {
-		if d := r.dossiers[l.outPoint]; d != nil {
+		if d := r.wills[l.outPoint]; d != nil {
 			wanted = append(wanted, d.tasks...)
 		}
 	}

@@ -13,19 +13,19 @@ import (
 
 const tagListing = "frostfed/v1/hub/listing"
 
-// A heading is the part of the pool's statement that does not follow from its entries. The state holds it, so that all
+// A header is the part of the pool's statement that does not follow from its entries. The state holds it, so that all
 // members sign the same statement (P18).
-type heading struct {
+type header struct {
 	number uint64
 	height bitcoin.Height
 	block  chainhash.Hash
 	time   int64
 
-	// digest covers the signer and the entries at the time at which the heading was set.
+	// digest covers the signer and the entries at the time at which the header was set.
 	digest module.Hash
 }
 
-func (h *heading) form(c *codec.Codec) {
+func (h *header) form(c *codec.Codec) {
 	codec.Int(c, 8, &h.number)
 	codec.Int(c, 4, &h.height)
 	codec.Int(c, 8, &h.time)
@@ -57,9 +57,9 @@ func (m *Module) listing() (list []listed) {
 	return list
 }
 
-// updateHeading begins a new statement if its entries or its signer have changed, if its block is a day old, or if a
+// updateHeader begins a new statement if its entries or its signer have changed, if its block is a day old, or if a
 // reorganisation has removed that block.
-func (m *Module) updateHeading() {
+func (m *Module) updateHeader() {
 	digest := module.Sum(tagListing, codec.Write(func(c *codec.Codec) {
 		signer := m.certified()
 		codec.Int(c, 4, &signer)
@@ -71,12 +71,12 @@ func (m *Module) updateHeading() {
 			c.Bool(&l.isLate)
 		}
 	}))
-	h := m.heading
+	h := m.header
 	tip, block := m.chain.Tip()
 	hash, _, isRecent := m.chain.Header(h.height)
 	isRemoved := hash != h.block && (isRecent || m.chain.Depth(h.height) < chain.FinalDepth)
 	if digest != h.digest || isRemoved || tip >= h.height+bitcoin.Height(m.params.PaydayEvery) {
 		_, time, _ := m.chain.Header(tip)
-		m.heading = heading{number: h.number + 1, height: tip, block: block, time: time, digest: digest}
+		m.header = header{number: h.number + 1, height: tip, block: block, time: time, digest: digest}
 	}
 }

@@ -67,9 +67,9 @@ func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
 	slices.SortStableFunc(rewards, func(a, b Reward) int { return cmp.Compare(b.Value, a.Value) })
 	for _, w := range rewards {
 		describe := func() (string, []module.MemberID) { return r.describeReward(local, w) }
-		if i, found := r.findOpinion(w.OutPoint); w.Table == noTable {
+		if i, found := r.findCandidate(w.OutPoint); w.Table == noTable {
 			l.add(WaitUndecided, describe)
-		} else if found && r.opinions[i].isOperators {
+		} else if found && r.candidates[i].isOperators {
 			l.add(WaitCorrection, describe)
 		}
 	}
@@ -186,7 +186,7 @@ func (r *Reactor) fileWaits(local module.Local, l *waitList) {
 	}
 	threshold := local.Committee().Threshold()
 	for _, u := range r.listing {
-		switch d := r.dossiers[u.outPoint]; {
+		switch d := r.wills[u.outPoint]; {
 		case d == nil:
 		case d.err != nil || d.publication.err != nil:
 			err := cmp.Or(d.err, d.publication.err)
@@ -195,9 +195,9 @@ func (r *Reactor) fileWaits(local module.Local, l *waitList) {
 			l.addf(WaitWills, nil, "%d members sign the will of %v", threshold, u.outPoint)
 		}
 	}
-	if err := cmp.Or(r.edition.err, r.edition.publication.err); err != nil {
+	if err := cmp.Or(r.statement.err, r.statement.publication.err); err != nil {
 		l.addf(WaitPublishing, self, "the statement is written: %v", err)
-	} else if !r.signer.has(r.edition.tasks) {
-		l.addf(WaitWills, nil, "%d members sign statement %d", threshold, r.edition.draft.Number)
+	} else if !r.signer.has(r.statement.tasks) {
+		l.addf(WaitWills, nil, "%d members sign statement %d", threshold, r.statement.draft.Number)
 	}
 }

@@ -6,20 +6,20 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An edition is this member's work on the statement (P18).
-type edition struct {
-	// draft is the statement of the state's heading, without its signature, and tasks signs it. Both are nil until this
+// A statementWork is this member's work on the statement (P18).
+type statementWork struct {
+	// draft is the statement of the state's header, without its signature, and tasks signs it. Both are nil until this
 	// member has the signed wills of all entries.
 	draft *pool.Statement
 	tasks []module.SigningTask
 
-	// err is why readers would refuse the statement of the state's heading, or nil.
+	// err is why readers would refuse the statement of the state's header, or nil.
 	err error
 
-	// sending is the signed statement of publication, or nil. covers holds the dossiers that it names. A newer
+	// sending is the signed statement of publication, or nil. covers holds the wills that it names. A newer
 	// statement waits for a running job, so that the pointer to the latest statement never goes back.
 	sending     *pool.Statement
-	covers      []*dossier
+	covers      []*willWork
 	publication publication
 
 	// published is the newest statement that the Publisher has, or nil.
@@ -28,12 +28,12 @@ type edition struct {
 
 // Statement returns the newest statement that this process has published. The caller must not modify it.
 func (r *Reactor) Statement() (*pool.Statement, bool) {
-	return r.edition.published, r.edition.published != nil
+	return r.statement.published, r.statement.published != nil
 }
 
-// advanceEdition signs and publishes the statement of the state's heading.
-func (r *Reactor) advanceEdition(now protocols.Time, out *module.Effects) protocols.Time {
-	e, deadline := &r.edition, protocols.Never
+// advanceStatement signs and publishes the statement of the state's header.
+func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) protocols.Time {
+	e, deadline := &r.statement, protocols.Never
 	if e.publication.isDone {
 		for _, d := range e.covers {
 			if d.listedAt == protocols.Never {
@@ -43,7 +43,7 @@ func (r *Reactor) advanceEdition(now protocols.Time, out *module.Effects) protoc
 		out.Out = append(out.Out, Published{Statement: e.sending})
 		e.published, e.sending, e.covers, e.publication = e.sending, nil, nil, publication{}
 	}
-	if e.draft == nil || e.draft.Number != r.state.heading.number {
+	if e.draft == nil || e.draft.Number != r.state.header.number {
 		e.draft, e.tasks, e.err = r.draftStatement()
 	}
 	isPublished := e.draft != nil && e.published != nil && e.published.Number == e.draft.Number
@@ -52,7 +52,7 @@ func (r *Reactor) advanceEdition(now protocols.Time, out *module.Effects) protoc
 	}
 	e.covers = nil
 	for _, l := range r.listing {
-		if d := r.dossiers[l.outPoint]; d != nil && !d.publication.isDone {
+		if d := r.wills[l.outPoint]; d != nil && !d.publication.isDone {
 			return deadline
 		} else if d != nil {
 			e.covers = append(e.covers, d)
@@ -64,10 +64,10 @@ func (r *Reactor) advanceEdition(now protocols.Time, out *module.Effects) protoc
 	return min(deadline, e.publication.advance(&r.jobs, now, out, r.statementJob(e.sending)))
 }
 
-// draftStatement returns the statement of the state's heading with its signing task. It returns nil while the key
+// draftStatement returns the statement of the state's header with its signing task. It returns nil while the key
 // chain or a will is missing.
 func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error) {
-	m, h := r.state, r.state.heading
+	m, h := r.state, r.state.header
 	if m.certified() == 0 {
 		return nil, nil, nil
 	}
@@ -78,7 +78,7 @@ func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error
 	}
 	for _, l := range r.listing {
 		entry := pool.Entry{OutPoint: l.outPoint, Value: l.value, Script: l.script, Height: l.height, State: l.state}
-		if d := r.dossiers[l.outPoint]; d != nil {
+		if d := r.wills[l.outPoint]; d != nil {
 			if !d.isComputed() || !r.signer.has(d.tasks) {
 				return nil, nil, nil
 			}

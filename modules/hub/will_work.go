@@ -13,18 +13,18 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A dossier is this member's work on the will and the table of one output. It goes through these steps (P14, P15):
+// A willWork is this member's work on the will and the table of one output. It goes through these steps (P14, P15):
 //
 //	a job computes --> members sign --> a job publishes --> a statement names it --> PublishDelay passes
-type dossier struct {
+type willWork struct {
 	// table and isLate are those of the output's record.
 	table  module.Hash
 	isLate bool
 
 	isStarted bool
 
-	// papers is zero until the first job has ended.
-	papers
+	// willFiles is zero until the first job has ended.
+	willFiles
 
 	publication publication
 
@@ -32,8 +32,8 @@ type dossier struct {
 	listedAt protocols.Time
 }
 
-// papers is the result of computing a will.
-type papers struct {
+// willFiles is the result of computing a will.
+type willFiles struct {
 	// index and will are the hashes for the statement. will is zero if the output is too small, or its table late.
 	index, will pool.Hash
 	tasks       []module.SigningTask
@@ -46,56 +46,56 @@ type papers struct {
 	err error
 }
 
-func (d *dossier) isComputed() bool { return d.index != pool.Hash{} }
+func (d *willWork) isComputed() bool { return d.index != pool.Hash{} }
 
-// updateDossiers keeps one dossier for each listed output that has a table.
-func (r *Reactor) updateDossiers() {
-	dossiers := make(map[wire.OutPoint]*dossier)
+// updateWills keeps one willWork for each listed output that has a table.
+func (r *Reactor) updateWills() {
+	wills := make(map[wire.OutPoint]*willWork)
 	for _, l := range r.listing {
-		if d := r.dossiers[l.outPoint]; d != nil && d.table == l.table && d.isLate == l.isLate {
-			dossiers[l.outPoint] = d
+		if d := r.wills[l.outPoint]; d != nil && d.table == l.table && d.isLate == l.isLate {
+			wills[l.outPoint] = d
 		} else if l.table != noTable {
-			dossiers[l.outPoint] = &dossier{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
+			wills[l.outPoint] = &willWork{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
 		}
 	}
-	r.dossiers = dossiers
+	r.wills = wills
 }
 
-// advanceDossiers starts the jobs that compute and publish each output's will and table. It returns the next deadline.
-func (r *Reactor) advanceDossiers(now protocols.Time, out *module.Effects) protocols.Time {
+// advanceWills starts the jobs that compute and publish each output's will and table. It returns the next deadline.
+func (r *Reactor) advanceWills(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
 	for _, l := range r.listing {
-		switch d := r.dossiers[l.outPoint]; {
+		switch d := r.wills[l.outPoint]; {
 		case d == nil:
 		case !d.isStarted:
 			d.isStarted = true
-			startJob(&r.jobs, out, r.willJob(l.record), func(_ protocols.Time, p papers) { d.papers = p })
+			startJob(&r.jobs, out, r.willJob(l.record), func(_ protocols.Time, p willFiles) { d.willFiles = p })
 		case d.publication.isDone:
 			d.unsigned, d.files = nil, nil
 			if d.listedAt != protocols.Never && now < d.listedAt+r.cfg.PublishDelay {
 				deadline = min(deadline, d.listedAt+r.cfg.PublishDelay)
 			}
 		case d.isComputed() && r.signer.has(d.tasks) && !d.publication.isRunning:
-			deadline = min(deadline, d.publication.advance(&r.jobs, now, out, r.publishJob(d.papers)))
+			deadline = min(deadline, d.publication.advance(&r.jobs, now, out, r.publishJob(d.willFiles)))
 		}
 	}
 	return deadline
 }
 
 // willJob returns a job that computes the will and the files of an output.
-func (r *Reactor) willJob(output record) func() papers {
+func (r *Reactor) willJob(output record) func() willFiles {
 	key, isLive := r.state.chain.Key(output.key)
 	runs, terms := r.state.tables.runs(output.table), r.state.params.Terms
-	return func() (p papers) {
+	return func() (p willFiles) {
 		table := slices.Concat(runs...)
 		will, err := newWill(output.withTable(table), output.state, terms)
 		switch {
 		case errors.Is(err, pool.ErrNoWill) || !isLive || output.isLate:
 		case err != nil:
-			return papers{err: err}
+			return willFiles{err: err}
 		default:
 			if p.tasks, err = newTasks(key, will.Sighashes()...); err != nil {
-				return papers{err: err}
+				return willFiles{err: err}
 			}
 			p.unsigned, p.will = will, will.ID()
 		}
@@ -105,7 +105,7 @@ func (r *Reactor) willJob(output record) func() papers {
 }
 
 // publishJob returns a job that publishes a table with its signed will.
-func (r *Reactor) publishJob(p papers) func() error {
+func (r *Reactor) publishJob(p willFiles) func() error {
 	publisher, signatures := r.cfg.Publisher, r.signer.get(p.tasks)
 	return func() error {
 		if p.unsigned == nil {
@@ -128,7 +128,7 @@ func (r *Reactor) hold(local module.Local, p wallet.Payment) error {
 	}
 	for i := range a.Tx.TxOut {
 		output, _ := r.state.record(wire.OutPoint{Hash: a.TxID, Index: uint32(i)})
-		switch d := r.dossiers[output.outPoint]; {
+		switch d := r.wills[output.outPoint]; {
 		case output.table == noTable:
 		case d == nil || d.table != output.table || d.listedAt == protocols.Never:
 			return errUnpublished

@@ -26,8 +26,8 @@ const (
 // pay the pool in its coinbases, and those rewards stay undecided for ever.
 const maxOldQuestions = 16
 
-// An opinion is this member's view of the next table of one reward.
-type opinion struct {
+// A candidate is this member's view of the next table of one reward.
+type candidate struct {
 	reward   wire.OutPoint
 	revision int
 
@@ -71,75 +71,75 @@ func newAnswer(reward wire.OutPoint, revision int, table pool.Table) *answer {
 	return a
 }
 
-func (r *Reactor) findOpinion(reward wire.OutPoint) (int, bool) {
-	return slices.BinarySearchFunc(r.opinions, reward, func(o *opinion, op wire.OutPoint) int {
-		return bitcoin.CompareOutPoints(o.reward, op)
+func (r *Reactor) findCandidate(reward wire.OutPoint) (int, bool) {
+	return slices.BinarySearchFunc(r.candidates, reward, func(c *candidate, op wire.OutPoint) int {
+		return bitcoin.CompareOutPoints(c.reward, op)
 	})
 }
 
-// current returns the reward of an opinion, and false if the state has moved on.
-func (r *Reactor) current(o *opinion) (reward, bool) {
-	w, err := r.state.openReward(o.reward)
-	return w, err == nil && w.revision == o.revision
+// current returns the reward of a candidate, and false if the state has moved on.
+func (r *Reactor) current(c *candidate) (reward, bool) {
+	w, err := r.state.openReward(c.reward)
+	return w, err == nil && w.revision == c.revision
 }
 
-// updateOpinions drops the opinions that are out of date, and adds one for each undecided coinbase output.
+// updateCandidates drops the candidates that are out of date, and adds one for each undecided coinbase output.
 // After a new block the pool node is asked again, because it may have caught up or been repaired. Old rewards take
 // turns, so that their questions cannot crowd out the jobs that compute and publish wills (P5).
-func (r *Reactor) updateOpinions(now protocols.Time, isNewBlock bool) {
-	r.opinions = slices.DeleteFunc(r.opinions, func(o *opinion) bool { _, ok := r.current(o); return !ok })
-	type candidate struct {
-		*opinion
+func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
+	r.candidates = slices.DeleteFunc(r.candidates, func(c *candidate) bool { _, ok := r.current(c); return !ok })
+	type oldReward struct {
+		*candidate
 		value bitcoin.Sat
 	}
-	var old []candidate
+	var old []oldReward
 	for _, w := range r.state.rewards.All() {
 		if !w.isAutomatic() || !r.state.isUnspent(w) {
 			continue
 		}
-		i, found := r.findOpinion(w.outPoint)
+		i, found := r.findCandidate(w.outPoint)
 		if !found {
-			r.opinions = slices.Insert(r.opinions, i, &opinion{reward: w.outPoint, askAt: protocols.Never})
+			r.candidates = slices.Insert(r.candidates, i, &candidate{reward: w.outPoint, askAt: protocols.Never})
 		}
-		switch o := r.opinions[i]; {
+		switch c := r.candidates[i]; {
 		case found && !isNewBlock:
 		case r.state.chain.Depth(w.height) < chain.FinalDepth:
-			o.askAt, o.retries = now, 0
+			c.askAt, c.retries = now, 0
 		default:
-			old = append(old, candidate{o, w.value})
+			old = append(old, oldReward{c, w.value})
 		}
 	}
-	slices.SortStableFunc(old, func(a, b candidate) int {
+	slices.SortStableFunc(old, func(a, b oldReward) int {
 		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(b.value, a.value))
 	})
-	for _, o := range old[:min(len(old), maxOldQuestions)] {
-		o.askAt, o.retries, o.turn = now, maxRetries, r.state.chain.MaxHeight()
+	for _, c := range old[:min(len(old), maxOldQuestions)] {
+		c.askAt, c.retries, c.turn = now, maxRetries, r.state.chain.MaxHeight()
 	}
 }
 
-// advanceOpinions asks the pool node about the rewards whose time has come.
-func (r *Reactor) advanceOpinions(now protocols.Time, out *module.Effects) protocols.Time {
+// advanceCandidates asks the pool node about the rewards whose time has come.
+func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
-	for _, o := range r.opinions {
-		w, ok := r.current(o)
+	for _, c := range r.candidates {
+		w, ok := r.current(c)
 		switch {
-		case !ok || !w.isAutomatic() || o.isOperators || o.isAsking:
-		case now < o.askAt:
-			deadline = min(deadline, o.askAt)
+		case !ok || !w.isAutomatic() || c.isOperators || c.isAsking:
+		case now < c.askAt:
+			deadline = min(deadline, c.askAt)
 		default:
-			o.isAsking, o.askAt = true, protocols.Never
-			startJob(&r.jobs, out, r.newQuestion(w).ask, o.take)
+			c.isAsking, c.askAt = true, protocols.Never
+			startJob(&r.jobs, out, r.newQuestion(w).ask, c.take)
 		}
 	}
 	return deadline
 }
 
 // take stores the result of a job.
-func (o *opinion) take(now protocols.Time, a *answer) {
-	o.answer, o.isAsking = a, false
-	if (a.problem == ProblemSource || a.problem == ProblemBlock) && o.retries < maxRetries {
-		o.askAt = min(o.askAt, now+firstRetry<<o.retries)
-		o.retries++
+func (c *candidate) take(now protocols.Time, a *answer) {
+	c.answer, c.isAsking = a, false
+	if (a.problem == ProblemSource || a.problem == ProblemBlock) && c.retries < maxRetries {
+		c.askAt = min(c.askAt, now+firstRetry<<c.retries)
+		c.retries++
 	}
 }
 
@@ -219,23 +219,23 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
 	if a.table == w.table {
 		return fmt.Errorf("%w: this would not change the reward's table", ErrStale)
 	}
-	r.setOpinion(&opinion{reward: reward, revision: w.revision, answer: a, isOperators: true})
+	r.setCandidate(&candidate{reward: reward, revision: w.revision, answer: a, isOperators: true})
 	return nil
 }
 
 // WithdrawCorrection takes back this member's vote for a table that was given to [Reactor.Correct]. The driver must
 // call Advance afterwards.
 func (r *Reactor) WithdrawCorrection(reward wire.OutPoint) {
-	if i, found := r.findOpinion(reward); found && r.opinions[i].isOperators {
-		r.setOpinion(&opinion{reward: reward, revision: r.opinions[i].revision})
+	if i, found := r.findCandidate(reward); found && r.candidates[i].isOperators {
+		r.setCandidate(&candidate{reward: reward, revision: r.candidates[i].revision})
 	}
 }
 
-func (r *Reactor) setOpinion(o *opinion) {
-	if i, found := r.findOpinion(o.reward); found {
-		r.opinions[i] = o
+func (r *Reactor) setCandidate(c *candidate) {
+	if i, found := r.findCandidate(c.reward); found {
+		r.candidates[i] = c
 	} else {
-		r.opinions = slices.Insert(r.opinions, i, o)
+		r.candidates = slices.Insert(r.candidates, i, c)
 	}
 	r.isDirty = true
 }
@@ -243,43 +243,43 @@ func (r *Reactor) setOpinion(o *opinion) {
 // Problem returns why this member has no table for an undecided coinbase output, or nil. If the weights contradict the
 // coinbase, the error is a *pool.MismatchError, whose table an operator can still give to [Reactor.Correct].
 func (r *Reactor) Problem(reward wire.OutPoint) error {
-	i, found := r.findOpinion(reward)
-	if !found || r.opinions[i].answer == nil {
+	i, found := r.findCandidate(reward)
+	if !found || r.candidates[i].answer == nil {
 		return nil
 	}
-	return r.opinions[i].answer.err
+	return r.candidates[i].answer.err
 }
 
 // credits returns the next chunk of each table that this member wants. Votes for chunks are expensive to keep, so a
 // table waits until the reports show that it can reach the threshold (P5).
 func (r *Reactor) credits(threshold int) (findings [][]byte) {
-	for _, o := range r.opinions {
-		w, ok := r.current(o)
-		if !ok || o.answer == nil || o.answer.problem != NoProblem {
+	for _, c := range r.candidates {
+		w, ok := r.current(c)
+		if !ok || c.answer == nil || c.answer.problem != NoProblem {
 			continue
 		}
-		agrees := func(report Report) bool { return report.Problem == NoProblem && report.Table == o.answer.table }
+		agrees := func(report Report) bool { return report.Problem == NoProblem && report.Table == c.answer.table }
 		if protocols.Count(w.reports, agrees) < threshold {
 			continue
 		}
-		next := o.answer.table
+		next := c.answer.table
 		if w.upload.table == next {
 			next = w.upload.next
 		}
-		findings = append(findings, o.answer.findings[next])
+		findings = append(findings, c.answer.findings[next])
 	}
 	return findings
 }
 
 // reports returns the statements that tell the other members what this member wants.
 func (r *Reactor) reports(self module.MemberID) (statements [][]byte) {
-	for _, o := range r.opinions {
-		w, ok := r.current(o)
-		if !ok || o.answer == nil {
+	for _, c := range r.candidates {
+		w, ok := r.current(c)
+		if !ok || c.answer == nil {
 			continue
 		}
-		if !slices.Contains(w.reports, Report{Member: self, Problem: o.answer.problem, Table: o.answer.table}) {
-			report := reportStatement{o.reward, o.revision, o.answer.table, o.answer.problem}
+		if !slices.Contains(w.reports, Report{Member: self, Problem: c.answer.problem, Table: c.answer.table}) {
+			report := reportStatement{c.reward, c.revision, c.answer.table, c.answer.problem}
 			statements = append(statements, encode(&report))
 		}
 	}
