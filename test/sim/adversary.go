@@ -29,6 +29,9 @@ type Tactic struct {
 	// statement sees each statement of the node to package keys, and may change it. It returns false to hold it back.
 	statement func(a *agent, s *keysStatement) bool
 
+	// silences names a module to which the node's Core makes no statements, because the tactic makes them instead.
+	silences string
+
 	// command changes a command of the node, once for each receiver.
 	command func(a *agent, cmd *command)
 
@@ -40,6 +43,9 @@ type Tactic struct {
 
 	// send sees each message of the node last, and may change, delay or drop it.
 	send func(a *agent, m *message)
+
+	// watchMempool is called when the mempool or the fees may have changed, and mine is called before each block.
+	watchMempool, mine func(a *agent)
 }
 
 func (t Tactic) String() string { return t.Name }
@@ -83,6 +89,12 @@ type agent struct {
 
 	// moves counts the planned moves. Only the newest plan holds.
 	moves int
+
+	// pins and ambushes count the pins that the mempool has accepted, and the outdated attempts that were mined.
+	pins, ambushes int
+
+	// chances counts the calls of takesChance since a client last asked for a payout.
+	chances int
 }
 
 type round struct {
@@ -240,6 +252,11 @@ func (a *agent) sign(preimage []byte) [64]byte {
 func (a *agent) editStatement(op *replica.Op) bool {
 	if body, ok := statementOf(*op, membership.Name); ok && bytes.HasPrefix(body, []byte{membershipProof}) {
 		return false
+	}
+	for _, t := range a.tactics {
+		if _, ok := statementOf(*op, t.silences); ok && t.silences != "" {
+			return false
+		}
 	}
 	s, ok := parseKeysStatement(*op)
 	if !ok {

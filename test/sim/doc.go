@@ -5,6 +5,9 @@
 // [World.Sign] or [World.Join], disturbs it, such as with [Node.Crash] or [World.Partition], and lets time pass with
 // [World.Run] or [World.Settle].
 //
+// A world with [Money] also has a Bitcoin network of package market, clients who deposit and ask for payouts, and
+// optionally bonds and a mining pool with its keeper. It keeps its own books, from the chain and the clients' wishes.
+//
 // The world itself checks the federation's guarantees, and fails the test at the first violation. It checks safety
 // after every step. Each piece of work comes with a deadline, which runs while the network is calm, whatever the
 // faulty members do. docs/trust/testing.md lists the checks.

@@ -34,6 +34,7 @@ type ledger struct {
 	everUsable  []string       // the names of all keys, in the order in which they became usable
 	news        int            // number of decided news items
 	version     uint32         // of the board
+	isChanging  bool           // whether a reconfiguration runs
 	hasCause    map[*Node]bool // whether the node has had a cause for its removal
 	isDeparting map[*Node]bool // whether the node goes or went at a switch without being replaced
 	isOut       map[*Node]bool // whether the node has departed or was dropped
@@ -131,6 +132,9 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 	if hasApplied && n.IsHonest() {
 		l.checkShares(n)
 		n.checkWaits()
+		if w.economy != nil && n.isCaughtUp() {
+			w.economy.audit.checkState(n)
+		}
 	}
 }
 
@@ -161,6 +165,7 @@ func (l *ledger) checkOutcome(n *Node, applied replica.Applied, events []module.
 	l.recordCommands(l.entries[applied.Slot])
 	for _, event := range events {
 		l.record(event)
+		l.world.economy.record(event)
 		l.world.expectConsequences(event)
 	}
 }
@@ -174,6 +179,9 @@ func (l *ledger) recordCommands(e entry) {
 		}
 		l.lastCommands[author] = cmd
 		for _, op := range cmd.Ops {
+			if e := l.world.economy; e != nil {
+				e.audit.recordOp(author, op)
+			}
 			s, ok := parseKeysStatement(op)
 			if ok && s.kind == keysDealing && s.ceremony == l.ceremony.Number && s.session == 0 {
 				l.dealings = append(l.dealings, dealing{author, s.body})
@@ -192,10 +200,11 @@ func (l *ledger) record(event module.Event) {
 		l.recordEnd(event)
 	case replica.Switched:
 		l.committee, l.committees = event.Committee, append(l.committees, event.Committee)
-		l.switchSlot = uint64(w.Entries() - 1)
+		l.switchSlot, l.isChanging = uint64(w.Entries()-1), false
 		clear(l.lastCommands)
 		w.logf("slot %d: committee %d is %v", w.Entries()-1, l.committee.Number, w.Members())
 	case membership.TargetChosen:
+		l.isChanging = true
 		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, w.nodes(event.Target))
 	case membership.Admitted:
 		w.byID[event.Card.NodeID()].isAdmitted = true
@@ -259,6 +268,9 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 		w.logf("request %s to %s is %s (%v)", wanted.key, ended.Module, ended.Outcome, ended.Err)
 	}
 	approvers := filter(w.nodes(ended.Yes), func(n *Node) bool {
+		if isSpend(ended.Request) {
+			return w.economy.clients.hasApproved(n, ended.ID)
+		}
 		return wanted != nil || ended.Module == boardName && n.approves(ended.Body)
 	})
 	if ended.Outcome == replica.Approved && !w.haveQuorum(l.committee, approvers) {
@@ -280,9 +292,10 @@ func (l *ledger) recordCause(card *membership.Card, cause membership.Cause, cons
 func (w *World) checkCause(n *Node, reason membership.Reason) {
 	timeouts := w.cfg.Tuning.Timeouts
 	patience := map[membership.Reason]Time{
-		membership.Cheated: protocols.Never,
-		membership.Silent:  timeouts.Silence,
-		membership.Stalled: timeouts.MemberSteps,
+		membership.Cheated:  protocols.Never,
+		membership.Unbonded: timeouts.ApplicantDeposit,
+		membership.Silent:   timeouts.Silence,
+		membership.Stalled:  timeouts.MemberSteps,
 	}
 	if !n.IsMember() {
 		patience[membership.Stalled] = timeouts.ApplicantSteps

@@ -85,6 +85,10 @@ func (w *World) Settle() {
 		return len(w.goals.pending) == 0
 	}
 	w.Until("all work is done", 365*Day, isDone)
+	for w.economy != nil && len(w.economy.owed()) > 0 {
+		w.Run(blockInterval / 8)
+		w.Until("all work is done", 365*Day, isDone)
+	}
 	entries := uint64(w.Entries())
 	for _, n := range filter(w.Members(), (*Node).isCorrect) {
 		w.expect(fmt.Sprintf("%v has applied %d entries", n, entries), logLimit, func() bool {
@@ -132,6 +136,9 @@ func (w *World) signingLimit() Time { return 2*w.cfg.Validators.Max + 2*Minute }
 func (w *World) ceremonyLimit() Time {
 	blockers := protocols.Count(w.Nodes, func(n *Node) bool { return !n.isCorrect() && !w.ledger.hasLeft(n) })
 	perBlocker := w.cfg.Tuning.Timeouts.MemberSteps*5/4 + 3*w.cfg.Operators.Max + 2*logLimit
+	if w.economy != nil && w.economy.Bonds {
+		perBlocker += paymentLimit * blockInterval // for the bond of the replacement
+	}
 	return logLimit + Time(blockers)*perBlocker
 }
 
@@ -158,7 +165,10 @@ func (w *World) expectConsequences(event module.Event) {
 		w.expectCeremony("the next committee takes over", func() bool { return l.committee.Number > number })
 	case membership.Admitted:
 		n := w.byID[event.Card.NodeID()]
-		w.expectCeremony(fmt.Sprintf("%v enters or is dropped", n), func() bool { return n.IsMember() || l.hasLeft(n) })
+		if w.economy == nil || !w.economy.Bonds { // A bond comes first, and its deadline is in blocks.
+			isDone := func() bool { return n.IsMember() || l.hasLeft(n) }
+			w.expectCeremony(fmt.Sprintf("%v enters or is dropped", n), isDone)
+		}
 	case membership.Departing:
 		n := w.byID[event.Card.NodeID()]
 		w.expectCeremony(fmt.Sprintf("%v has departed (L3)", n), func() bool { return l.hasLeft(n) })

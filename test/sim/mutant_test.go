@@ -79,6 +79,52 @@ var mutants = []struct {
 		From: "protocols.Threshold(n)",
 		To:   "(n+1)/2",
 	}}},
+	{"fees have no ceiling", "TestWorstPinIsOutbidAndFeesStopAtTheCeiling", "I4:", []mutant.Patch{{
+		File: "modules/wallet/fee.go",
+		From: "2*weight + maxPinWeight",
+		To:   "100*weight + maxPinWeight",
+	}}},
+	{"the ceiling ignores pins", "TestWorstPinIsOutbidAndFeesStopAtTheCeiling", `\(I3\)`, []mutant.Patch{{
+		File: "modules/wallet/fee.go",
+		From: "2*weight + maxPinWeight",
+		To:   "2 * weight",
+	}}},
+	{"a lost coin ends a payment", "TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt", "I1:", []mutant.Patch{{
+		File: "modules/wallet/module.go",
+		From: "if p.State != Broken {",
+		To:   "if p.State == Orphaned {\nm.end(env, p, Dead)\n}\nif p.State != Broken {",
+	}}},
+	{"a deposit is spent at once", "TestCoinsSurviveALiarAndALeaverWhoSwitchesOff", "I2:", []mutant.Patch{{
+		File: "modules/wallet/coins.go",
+		From: "depth >= DepositDepth",
+		To:   "depth >= 1",
+	}}},
+	{"coins stay at older keys", "TestCoinsSurviveALiarAndALeaverWhoSwitchesOff", `\(L4\)`, []mutant.Patch{{
+		File: "modules/treasury/sweep.go",
+		From: "append(candidates, older)",
+		To:   "append(candidates, older[:0])",
+	}}},
+	{"the highest estimate counts", "TestPinnedPaymentsConfirmInASpikingMarket", "I4:", []mutant.Patch{{
+		File: "modules/chain/fees.go",
+		From: "rates[(len(rates)-1)/2]",
+		To:   "rates[len(rates)-1]",
+	}}},
+	{"a paused member spends", "TestPausesStopPaydaysAndPayoutsButNoRenewal", "S2:", []mutant.Patch{{
+		File: "modules/wallet/pause.go",
+		From: "return ErrPaused",
+		To:   "return nil",
+	}}},
+	{"members sign before wills are public", "TestKeeperPaysTheMinersWheneverAllMembersDie", "I10:", []mutant.Patch{{
+		File: "modules/wallet/sign.go",
+		From: "hold != nil {",
+		To:   "hold != nil && false {",
+	}}},
+	{"an applicant needs no bond", "TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice", "no deep bond",
+		[]mutant.Patch{{
+			File: "protocols/membership/admission.go",
+			From: "!m.gate.MayEnter(n.ID)",
+			To:   "!m.gate.MayEnter(n.ID) && false",
+		}}},
 }
 
 // TestMutantsAreCaught builds these tests once more with the broken rules in them. Without the flag -mutants it only

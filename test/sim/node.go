@@ -9,12 +9,15 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
 )
 
 // maxTicks is the number of ticks at one instant after which a process counts as spinning.
@@ -27,6 +30,10 @@ type Node struct {
 
 	// Core belongs to the running process, and is nil while there is none. Change it only within [Node.Do].
 	Core *core.Core
+
+	// Bitcoin is the node's Bitcoin node, and folder holds its public files. Both are nil in a world without money.
+	Bitcoin *market.Node
+	folder  folder
 
 	world      *World
 	keys       *memberkey.Keys
@@ -143,6 +150,7 @@ func (n *Node) Start() {
 		Keys:         n.keys,
 		Invitation:   n.invitation,
 		Modules:      []module.Instance{{Module: notices, Reactor: boardReactor{notices, n}}},
+		Bitcoin:      n.bitcoinConfig(),
 		HasValidator: true,
 		Rand:         rand.NewChaCha8([32]byte(w.randomBytes(32))),
 		Date:         w.date,
@@ -338,6 +346,12 @@ func (n *Node) handle(event module.Event) {
 		n.world.logf("%v takes a snapshot from slot %d to %d", n, event.From, event.To)
 	case signer.Validate:
 		n.validate(event)
+	case approval.Validate:
+		n.validateSpend(event)
+	case hub.Published:
+		if n.IsHonest() {
+			n.world.economy.pool.mirror(n)
+		}
 	case signer.Finished:
 		n.finishSigning(event.Status)
 	}

@@ -98,7 +98,7 @@ func (n *Node) isCaughtUp() bool {
 // review lets the operator vote on an open request in due course: yes if an honest member wants it, and otherwise no.
 func (n *Node) review(request replica.Request) {
 	w := n.world
-	if request.Module == boardName || !n.IsHonest() {
+	if request.Module == boardName || isSpend(request) || !n.IsHonest() {
 		return
 	}
 	isOpen := func() bool { return w.ledger.isOpen(request.ID) && !w.ledger.hasLeft(n) }

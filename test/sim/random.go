@@ -103,9 +103,13 @@ func (s *story) cast() {
 }
 
 func (s *story) patientTactics() []Tactic {
-	return filter(PatientTactics(), func(t Tactic) bool {
-		return s.chance(2) && (!t.isCostly || s.chance(4))
+	tactics := filter(PatientTactics(), func(t Tactic) bool {
+		return s.chance(2) && (!t.isCostly || s.economy == nil && s.chance(4))
 	})
+	if s.economy != nil {
+		tactics = append(tactics, filter(MoneyTactics(), func(Tactic) bool { return !s.chance(4) })...)
+	}
+	return tactics
 }
 
 func (s *story) episodes() []func() {
@@ -162,7 +166,9 @@ func (s *story) sleep() {
 
 func (s *story) sign() {
 	for range 1 + s.random.IntN(3) {
-		s.Sign(s.Author(), pick(s.World, s.signerKeys()).Name)
+		if signers := s.signerKeys(); len(signers) > 0 {
+			s.Sign(s.Author(), pick(s.World, signers).Name)
+		}
 	}
 }
 
@@ -297,18 +303,24 @@ func (s *story) restore() {
 	}
 }
 
-// stopAll stops every node for a month.
 func (s *story) stopAll() {
-	if !s.chance(3) {
-		return
+	if s.chance(3) {
+		s.StopAll(30 * Second)
 	}
-	s.isStopped = true
-	for _, n := range s.Nodes {
+}
+
+// StopAll stops every node for a month, in which all bonds and wills open. Each node then starts within lag.
+func (w *World) StopAll(lag Time) {
+	w.isStopped = true
+	for _, n := range w.Nodes {
 		n.Crash()
 	}
-	s.Run(30 * Day)
-	s.isStopped = false
-	for _, n := range s.Nodes {
-		s.After(s.outage(), n.Start)
+	if w.economy != nil {
+		w.outlast()
+	}
+	w.Run(30 * Day)
+	w.isStopped = false
+	for _, n := range w.Nodes {
+		w.After(w.draw(Range{0, lag}), n.Start)
 	}
 }

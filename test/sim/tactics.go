@@ -6,7 +6,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -65,7 +64,8 @@ var Babble = Tactic{Name: "babble", command: func(a *agent, cmd *command) {
 
 func (a *agent) randomOp() replica.Op {
 	w := a.world
-	name := pick(w, []string{replica.Name, membership.Name, keys.Name, signer.Name, boardName, "unknown"})
+	names := protocols.Map(w.Charter.Modules, func(spec membership.ModuleSpec) string { return spec.Name })
+	name := pick(w, slices.Concat([]string{replica.Name}, names, []string{"unknown"}))
 	junk := append([]byte{byte(w.random.IntN(8))}, w.randomBytes(w.random.IntN(200))...)
 	switch w.random.IntN(10) {
 	case 0:

@@ -57,6 +57,9 @@ type Config struct {
 
 	Tuning core.Tuning
 
+	// Money is nil for a federation that holds no bitcoin.
+	Money *Money
+
 	// Trace logs each line of the world's journal at once. Otherwise only a failure shows the last lines.
 	Trace bool
 }
@@ -67,6 +70,7 @@ func (c Config) withDefaults() Config {
 	timeouts.Silence = cmp.Or(timeouts.Silence, 3*Day)
 	timeouts.MemberSteps = cmp.Or(timeouts.MemberSteps, 3*Day)
 	timeouts.ApplicantSteps = cmp.Or(timeouts.ApplicantSteps, 6*Hour)
+	timeouts.ApplicantDeposit = cmp.Or(timeouts.ApplicantDeposit, 6*Hour)
 	return c
 }
 
@@ -94,6 +98,7 @@ type World struct {
 	ledger  ledger
 	nonces  *wiretap.Nonces
 	goals   goals
+	economy *economy // nil without money
 
 	// isStopped keeps all nodes from starting.
 	isStopped bool
@@ -115,7 +120,12 @@ func New(t testing.TB, cfg Config) *World {
 		w.addNode().isAdmitted = true
 	}
 	cards := protocols.Map(w.Nodes, func(n *Node) *membership.Card { return n.Card })
-	modules := append(core.BuiltinModules(), membership.ModuleSpec{Name: boardName, Version: 1})
+	modules := core.BuiltinModules()
+	if cfg.Money != nil {
+		w.economy = newEconomy(w, *cfg.Money)
+		modules = append(modules, w.economy.modules()...)
+	}
+	modules = append(modules, membership.ModuleSpec{Name: boardName, Version: 1})
 	w.Charter = must(membership.NewCharter("sim", "regtest", cards, modules))
 	w.Nodes = w.nodes(w.Charter.Committee().Members)
 	w.ledger = newLedger(w)

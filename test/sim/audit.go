@@ -1,0 +1,258 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// worthSweeping is a value from which a coin is worth its fee in every market of the simulator.
+const worthSweeping = BTC / 20
+
+// An audit checks what happens to the money. It learns from the log which transactions exist, and takes all else from
+// the chain and from what the clients have asked for. It derives the federation's scripts itself.
+type audit struct {
+	*economy
+
+	// keys holds the treasury keys, oldest first, and scripts the addresses of the treasury and the pool.
+	keys    []bitcoin.Key
+	scripts map[string]address
+	ours    []address // the values of scripts, in a fixed order
+
+	// blocks holds the hash of each block that has ever been in the best chain.
+	blocks map[chainhash.Hash]bool
+
+	// tip is the state's tip, and checkedTip is where the books were last compared with the chain.
+	tip, checkedTip chainhash.Hash
+
+	// booked holds the sum of the ledger's entries for each account.
+	booked map[string]bitcoin.Sat
+
+	// reports holds the newest estimate of each honest member. lowRate and highRate enclose the state's fee rate.
+	reports           map[*Node]bitcoin.SatPerKWU
+	lowRate, highRate bitcoin.SatPerKWU
+
+	// mayBeCapped is true if the rate was set before t honest members had reported, as it may be at the founding and
+	// after a switch. A faulty member's fee_max then holds until the next block.
+	mayBeCapped bool
+
+	payments []*payment // by number
+	attempts map[chainhash.Hash]*attempt
+}
+
+// An address is a script of the federation.
+type address struct {
+	script  []byte
+	account string
+	key     int // index into audit.keys
+}
+
+func newAudit(e *economy) audit {
+	_, genesis := e.market.Tip()
+	return audit{
+		economy: e, tip: genesis,
+		scripts: make(map[string]address), blocks: make(map[chainhash.Hash]bool),
+		booked: make(map[string]bitcoin.Sat), reports: make(map[*Node]bitcoin.SatPerKWU),
+		attempts: make(map[chainhash.Hash]*attempt),
+	}
+}
+
+func (a *audit) isAtTip() bool {
+	_, tip := a.market.Tip()
+	return a.tip == tip
+}
+
+// record takes an event of the newest entry.
+func (a *audit) record(event module.Event) {
+	w := a.world
+	switch event := event.(type) {
+	case keys.KeyUsable:
+		if event.Key.Kind == keys.Treasury {
+			a.addKey(event.Key)
+		}
+	case chain.Extended:
+		if !a.blocks[event.Hash] {
+			w.failf("S2: the state has connected block %d, which no honest node has seen", event.Height)
+		}
+		a.tip = event.Hash
+		a.boundRate()
+	case chain.Rewound:
+		a.tip = event.Hash
+	case wallet.Booked:
+		a.booked[event.Entry.Account] += event.Entry.Net()
+	case wallet.Unbooked:
+		a.booked[event.Entry.Account] -= event.Entry.Net()
+	case wallet.AttemptAdded:
+		a.addAttempt(event.Payment)
+	case wallet.StateChanged:
+		p := a.payments[event.Payment.ID-1]
+		p.state = event.Payment.State
+		w.logf("slot %d: %v is %v", w.Entries()-1, p, p.state)
+	case wallet.UnknownSpendSeen:
+		w.failf("all members pause for the transaction %v, although nothing was stolen", event.Spend.TxID)
+	}
+}
+
+// addKey derives the addresses of a new key. The coins at all older keys must now move (L4).
+func (a *audit) addKey(key keys.Key) {
+	a.keys = append(a.keys, must(bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)))
+	for _, coin := range a.unspent(treasury.Name) {
+		a.requireSweep(coin.OutPoint, coin.Value)
+	}
+	for index := range uint32(treasury.ChangeAddresses + 1) {
+		a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: index})
+	}
+	a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Pool})
+}
+
+// derive returns the script of an address, and counts its coins as the federation's from now on.
+func (a *audit) derive(key int, path bitcoin.Path) []byte {
+	added := address{script: must(a.keys[key].Derive(path)).Script, account: treasury.Name, key: key}
+	if path.Branch == bitcoin.Pool {
+		added.account = hub.Name
+	}
+	if _, isKnown := a.scripts[string(added.script)]; !isKnown {
+		a.scripts[string(added.script)], a.ours = added, append(a.ours, added)
+	}
+	return added.script
+}
+
+// unspent returns an account's UTXOs in the best chain, without dust.
+func (a *audit) unspent(account string) (coins []market.Coin) {
+	for _, address := range a.ours {
+		if address.account == account {
+			coins = append(coins, a.coins(address.script)...)
+		}
+	}
+	return filter(coins, func(coin market.Coin) bool { return coin.SpentAt == 0 && coin.Value >= chain.DustLimit })
+}
+
+func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {
+	if value >= worthSweeping {
+		what := fmt.Sprintf("the coin %v has left its older key (L4)", outpoint)
+		a.require(what, paymentLimit, func() bool { return !a.isUnspent(outpoint) })
+	}
+}
+
+// checkMined checks a transaction of a new block.
+func (a *audit) checkMined(tx *wire.MsgTx, id chainhash.Hash) {
+	for i, out := range tx.TxOut {
+		if to, ok := a.scripts[string(out.PkScript)]; ok && to.account == treasury.Name && to.key < len(a.keys)-1 {
+			a.requireSweep(outPoint(id, i), bitcoin.Sat(out.Value))
+		}
+		if a.clients.rows[string(out.PkScript)] != nil && len(a.coins(out.PkScript)) > 1 {
+			a.world.failf("S3: transaction %v pays a row for the second time", id)
+		}
+	}
+	if mined := a.attempts[id]; mined != nil && mined.payment.wait == 0 {
+		mined.payment.wait = int(a.market.Height() - mined.payment.begunAt)
+	}
+}
+
+// A feeReport is the statement of package chain.
+type feeReport struct {
+	rate, feeMax bitcoin.SatPerKWU
+	relaysTRUC   bool
+}
+
+func (r *feeReport) form(c *codec.Codec) {
+	codec.Int(c, 4, &r.rate, &r.feeMax)
+	c.Bool(&r.relaysTRUC)
+}
+
+// recordOp takes an operation of the newest entry, before its events.
+func (a *audit) recordOp(author *Node, op replica.Op) {
+	var r feeReport
+	if raw, ok := statementOf(op, chain.Name); ok && author.IsHonest() && codec.Read(raw, r.form) {
+		a.reports[author] = r.rate
+		if a.tip == a.market.BlockAt(0).BlockHash() {
+			a.boundRate() // The first rate does not wait for a block.
+			a.mayBeCapped = true
+		}
+	}
+}
+
+// boundRate sets the range of the honest estimates, when the state sets its fee rate. The state keeps its old rate if
+// too few members have reported, so the range then only grows.
+func (a *audit) boundRate() {
+	var rates []bitcoin.SatPerKWU
+	for _, n := range a.world.Members() {
+		if rate, ok := a.reports[n]; ok {
+			rates = append(rates, max(rate, bitcoin.MinFeeRate)) // A node without an estimate reports 0.
+		}
+	}
+	a.mayBeCapped = len(rates) < a.world.Committee().Threshold()
+	if a.mayBeCapped && a.highRate > 0 {
+		rates = append(rates, a.lowRate, a.highRate)
+	}
+	if len(rates) > 0 {
+		a.lowRate, a.highRate = slices.Min(rates), slices.Max(rates)
+	}
+}
+
+// checkState checks the state of an honest node that has applied the whole log, once for each tip of the best chain.
+func (a *audit) checkState(n *Node) {
+	if !a.isAtTip() || a.checkedTip == a.tip {
+		return
+	}
+	a.checkedTip = a.tip
+	w, b := a.world, n.Core.Bitcoin
+	rate, ok := b.Chain.FeeRate()
+	isCapped := a.mayBeCapped && rate == b.Chain.FeeMax()
+	if ok && (rate < a.lowRate && !isCapped || rate > a.highRate) {
+		w.failf("I4: the fee rate is %v, and honest members estimate %v to %v", rate, a.lowRate, a.highRate)
+	}
+	for _, account := range []string{treasury.Name, hub.Name} {
+		var balance bitcoin.Sat
+		for _, coin := range a.unspent(account) {
+			balance += coin.Value
+		}
+		if a.booked[account] != balance {
+			w.failf("the ledger of %s adds up to %v, and the chain holds %v", account, a.booked[account], balance)
+		}
+	}
+	for _, p := range filter(a.payments, (*payment).isUnconfirmed) {
+		if status, _ := b.WalletReactor.Status(n.local(wallet.Name), p.id); status.Wait.Reason == "" {
+			w.failf("I5: %v shows no reason why %v waits", n, p)
+		}
+	}
+	for _, p := range a.clients.payouts {
+		isWaiting := p.State == treasury.Queued || p.State == treasury.Paying
+		if isWaiting && len(b.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.Reference)) == 0 && !p.isDropped {
+			w.failf("I5: %v shows no reason why the payout %q waits", n, p.Reference)
+		}
+	}
+	a.pool.checkAccounts(n)
+}
+
+func (n *Node) local(name string) module.Local { return n.Core.Replica.Local(n.Now(), name) }
+
+// blocksToFinality returns the number of blocks until every payment that a conflict has ruled out is dead for good.
+func (a *audit) blocksToFinality() (blocks int) {
+	for _, p := range a.payments {
+		if depth := p.conflictDepth(); depth > 0 {
+			blocks = max(blocks, chain.FinalDepth-depth)
+		}
+	}
+	return blocks
+}
+
+// ConfirmationWaits returns for each payment that has confirmed how many blocks it took from its first attempt.
+func (w *World) ConfirmationWaits() []int {
+	waits := protocols.Map(w.economy.audit.payments, func(p *payment) int { return p.wait })
+	return filter(waits, func(wait int) bool { return wait > 0 })
+}

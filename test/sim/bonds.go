@@ -1,0 +1,247 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// bondParams returns the terms of mainnet with shorter periods, and with an entry fee that outlasts every spike.
+func bondParams() bonds.Params {
+	p := bonds.DefaultParams(BTC)
+	p.EntryFee, p.Renewal, p.Delay, p.DepositDelay, p.LeaveTimeout = BTC/10, renewalAge, lockTime, lockTime, lockTime
+	return p
+}
+
+// An escrow pays the nodes' deposits, and checks what becomes of their bonds. A nil escrow does nothing.
+type escrow struct {
+	*economy
+
+	// deposits holds the newest deposit of each node, and claims every output that a node can take alone in the end.
+	deposits map[*Node]wire.OutPoint
+	claims   []bond.UTXO
+
+	// transitions holds every attempt of a transition.
+	transitions []bond.State
+
+	// causes holds why nodes were removed.
+	causes []cause
+}
+
+type cause struct {
+	node   *Node
+	reason membership.Reason
+}
+
+func (s *escrow) federation() *bond.Federation { return must(bonds.FederationOf(s.world.Charter)) }
+
+// last returns the newest transition in the best chain, or nil.
+func (s *escrow) last() *bond.State {
+	for i, t := range slices.Backward(s.transitions) {
+		if s.isUnspent(t.OutPoint()) {
+			return &s.transitions[i]
+		}
+	}
+	return nil
+}
+
+// hasBond reports whether the best chain holds an unspent bond of a node.
+func (s *escrow) hasBond(n *Node) bool {
+	last := s.last()
+	if last == nil {
+		return false
+	}
+	i := slices.IndexFunc(last.Descriptor.Bonds, func(b bond.Bond) bool { return b.BondKey == n.Card.Bond })
+	return i >= 0 && s.isUnspent(last.BondOutPoint(i))
+}
+
+// owesDeposit reports whether a node that wants to stay has neither a bond nor a deposit that is still good.
+func (s *escrow) owesDeposit(n *Node) bool {
+	if !n.isAdmitted || n.isGone || s.world.ledger.hasCause[n] || s.world.ledger.hasLeft(n) || s.hasBond(n) {
+		return false
+	}
+	deposit := s.deposits[n]
+	isGood := s.isUnspent(deposit) && s.market.Depth(deposit.Hash) < lockTime/2
+	return !isGood && !s.market.InMempool(deposit.Hash)
+}
+
+// tend pays the deposits that are owed, to the address that an honest member shows. Faulty nodes pay too, so that they
+// can stay.
+func (s *escrow) tend() {
+	if s == nil {
+		return
+	}
+	w := s.world
+	member := protocols.Find(w.Members(), func(n *Node) bool { return n.IsHonest() && n.isCaughtUp() })
+	for _, n := range filter(w.Nodes, s.owesDeposit) {
+		if member == nil {
+			return
+		}
+		if address, err := member.Core.Bitcoin.Bonds.DepositAddress(n.Card); err == nil {
+			value := bondParams().Deposit()
+			s.deposits[n] = w.Deposit(address.Script, value)
+			s.claims = append(s.claims, bond.UTXO{OutPoint: s.deposits[n], Value: value, Lock: address.Lock})
+		}
+	}
+}
+
+// record takes an event of the newest entry.
+func (s *escrow) record(event module.Event) {
+	if s == nil {
+		return
+	}
+	w := s.world
+	switch event := event.(type) {
+	case membership.Admitted:
+		s.requireEntry(w.byID[event.Card.NodeID()])
+	case membership.TargetChosen:
+		s.checkTarget(event.Target)
+		if event.Number == 1 {
+			s.requireBonds()
+		}
+	case membership.Departing:
+		s.causes = append(s.causes, cause{w.byID[event.Card.NodeID()], event.Cause.Reason})
+	case membership.DepartureWaiting:
+		s.causes = append(s.causes, cause{w.byID[event.Card.NodeID()], event.Cause.Reason})
+	case membership.Dropped:
+		s.causes = append(s.causes, cause{w.byID[event.Card.NodeID()], event.Cause.Reason})
+		s.requireRefund(w.byID[event.Card.NodeID()])
+	case membership.Departed:
+		s.requireRefund(w.byID[event.Card.NodeID()])
+	case bonds.TransitionBuilt:
+		s.transitions = append(s.transitions, event.State)
+		s.claims = append(s.claims, s.federation().Outputs(&event.State)...)
+		w.After(0, func() { s.checkTransition(event.State) }) // The wallet's event for the attempt may come later.
+	}
+}
+
+// requireBonds sets the standing deadlines for the first transition, for each renewal, and for a bond after an exit.
+func (s *escrow) requireBonds() {
+	d := s.require("the bonds are renewed", paymentLimit, func() bool {
+		last := s.last()
+		return len(s.audit.keys) == 0 || last != nil && s.market.Depth(last.TxID) <= renewalAge
+	})
+	d.isStanding, d.ignoresPauses = true, true
+
+	d = s.require("each member that stays has a bond", paymentLimit, func() bool {
+		return !slices.ContainsFunc(s.world.Members(), func(n *Node) bool {
+			return len(s.audit.keys) > 0 && !n.isGone && !s.world.ledger.hasCause[n] && !s.hasBond(n)
+		})
+	})
+	d.isStanding, d.ignoresPauses = true, true
+}
+
+// requireEntry sets the deadline by which an applicant has passed the gate. The deadline of the ceremony follows.
+func (s *escrow) requireEntry(n *Node) {
+	l := &s.world.ledger
+	s.require(fmt.Sprintf("%v enters a target or is dropped", n), paymentLimit, func() bool {
+		isInLine := l.isChanging && s.hasBond(n) && s.market.Depth(s.last().TxID) >= bond.Confirmations
+		return n.IsMember() || l.hasLeft(n) || n.isGone || isInLine
+	}).ignoresPauses = true
+}
+
+func (s *escrow) requireRefund(n *Node) {
+	isRefunded := func() bool { return !s.hasBond(n) }
+	s.require(fmt.Sprintf("%v is refunded (L5)", n), paymentLimit, isRefunded).ignoresPauses = true
+}
+
+// checkTarget checks that each applicant in a target has had a deep bond.
+func (s *escrow) checkTarget(target []module.MemberID) {
+	for _, n := range filter(s.world.nodes(target), func(n *Node) bool { return !n.IsMember() }) {
+		isDeepBond := func(u bond.UTXO) bool {
+			seen := s.txs[u.OutPoint.Hash]
+			return u.Lock.Path == bond.BondPath && u.Lock.Owner == n.Card.Bond && seen != nil &&
+				max(seen.deepest, s.market.Depth(u.OutPoint.Hash)) >= bond.Confirmations
+		}
+		if !slices.ContainsFunc(s.claims, isDeepBond) {
+			s.world.failf("the applicant %v gets shares although it has had no deep bond", n)
+		}
+	}
+}
+
+// checkTransition checks that each node gets back what it puts in: as a bond, or as a refund once it has gone. It loses
+// only the entry fee, and a fine for a cause that the ledger has checked (S6).
+func (s *escrow) checkTransition(state bond.State) {
+	w, tx, params := s.world, s.audit.attempts[state.TxID].tx, bondParams()
+	for _, n := range w.Nodes {
+		var due, got bitcoin.Sat
+		for _, u := range s.claims {
+			if u.Lock.Owner != n.Card.Bond {
+				continue
+			}
+			if spends(tx, u.OutPoint) {
+				due = u.Value
+				if u.Lock.Path == bond.DepositPath {
+					due -= params.EntryFee
+				}
+			}
+			if u.OutPoint.Hash == state.TxID {
+				out := tx.TxOut[u.OutPoint.Index]
+				if bytes.Equal(out.PkScript, must(u.Lock.Output()).Script) {
+					got = bitcoin.Sat(out.Value)
+				}
+				if u.Lock.Path != bond.BondPath && !w.ledger.hasLeft(n) && !s.hasCause(n, membership.Left) {
+					w.failf("transition %v refunds %v before it has gone", state.TxID, n)
+				}
+			}
+		}
+		var fine bitcoin.Sat
+		switch {
+		case s.hasCause(n, membership.Cheated):
+			fine = due
+		case s.hasCause(n, membership.Silent):
+			fine = params.Fine(bond.Silence, due)
+		}
+		if got < due-fine || got > due {
+			w.failf("S6: transition %v takes %v of %v, and gives it %v", state.TxID, due, n, got)
+		}
+	}
+}
+
+func (s *escrow) hasCause(n *Node, reason membership.Reason) bool {
+	return slices.Contains(s.causes, cause{n, reason})
+}
+
+// exits returns the transactions with which a node takes those of its outputs whose delay has passed.
+func (s *escrow) exits(n *Node) (txs []*wire.MsgTx) {
+	for _, u := range s.claims {
+		if u.Lock.Owner == n.Card.Bond && s.isUnspent(u.OutPoint) && s.market.Depth(u.OutPoint.Hash) >= lockTime {
+			txs = append(txs, s.exit(n, u))
+		}
+	}
+	return txs
+}
+
+func (s *escrow) exit(n *Node, u bond.UTXO) *wire.MsgTx {
+	if !hasRealCurve { // Package bond runs the script of each exit that it signs.
+		return s.market.Spend([]wire.OutPoint{u.OutPoint}, market.Output(exitScript(n), u.Value-1000))
+	}
+	return must(must(bond.NewExit(u, exitScript(n), bitcoin.PerVByte(10))).Sign(&n.keys.Bond, [32]byte{}))
+}
+
+func exitScript(n *Node) []byte { return market.Script("exit of " + n.String()) }
+
+// checkExits checks that each member can take its bond alone, once the federation has been gone for long enough (L5).
+func (s *escrow) checkExits() {
+	if s == nil {
+		return
+	}
+	for _, n := range filter(s.world.Nodes, s.hasBond) {
+		for _, tx := range s.exits(n) {
+			s.mineAlone(tx)
+		}
+		if got := s.received(exitScript(n)); got < bondParams().Amount*99/100 {
+			s.world.failf("L5: %v has taken %v alone, want its bond", n, got)
+		}
+	}
+}

@@ -1,0 +1,358 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// patience is how long a client leaves a request open before it withdraws the request and asks again. A faulty member
+// can keep a request open for a week if one honest member has voted no.
+const patience = 6 * blockInterval
+
+// clients are the people who use the treasury, together with the members' validators and operators.
+type clients struct {
+	*economy
+
+	payouts []*Payout
+	rows    map[string]*row // by script
+
+	// approvals holds the honest nodes whose validators have approved each request.
+	approvals map[module.RequestID][]*Node
+
+	// openedIn holds the number of entries before each request.
+	openedIn map[module.RequestID]int
+
+	// pausing holds the honest members that pause or are about to. pausedIn holds the number of entries up to the entry
+	// that shows each pause.
+	pausing  []*Node
+	pausedIn map[*Node]int
+
+	// abandoning holds the operators' newest request to abandon each payment.
+	abandoning map[*payment]*Request
+}
+
+func newClients(e *economy) clients {
+	return clients{
+		economy: e, rows: make(map[string]*row), approvals: make(map[module.RequestID][]*Node),
+		openedIn: make(map[module.RequestID]int), pausedIn: make(map[*Node]int),
+		abandoning: make(map[*payment]*Request),
+	}
+}
+
+// A Payout is a list or a PSBT that somebody wants to be paid. No two rows of a world have the same payee.
+type Payout struct {
+	Reference string
+
+	// State is what the log has last said, or 0 before the log has accepted the payout.
+	State treasury.State
+
+	clients *clients
+	payees  []bitcoin.Payee // sorted by script
+	isPSBT  bool
+
+	// approvers says whose validators approve it; see Node.approves. approvedBy holds those that have done so.
+	approvers  byte
+	approvedBy []*Node
+
+	// isDropped is true from the operators' wish to drop it.
+	isDropped bool
+
+	askedAt Time
+}
+
+type row struct {
+	payout   *Payout
+	amount   bitcoin.Sat
+	attempts []*attempt // all that pay it
+}
+
+// IsPaid reports whether the best chain pays every row.
+func (p *Payout) IsPaid() bool {
+	isUnpaid := func(payee bitcoin.Payee) bool { return len(p.clients.coins(payee.Script)) == 0 }
+	return !slices.ContainsFunc(p.payees, isUnpaid)
+}
+
+// isApproved reports whether t-f honest validators of one committee have approved the payout.
+func (p *Payout) isApproved() bool {
+	w := p.clients.world
+	hasQuorum := func(c module.Committee) bool { return w.haveQuorum(c, p.approvedBy) }
+	return slices.ContainsFunc(w.ledger.committees, hasQuorum)
+}
+
+// Address returns one of the first receiving addresses of the current key.
+func (w *World) Address() []byte { return w.addressOf(len(w.economy.audit.keys) - 1) }
+
+// FirstAddress returns one of the first receiving addresses of the federation's first key.
+func (w *World) FirstAddress() []byte { return w.addressOf(0) }
+
+func (w *World) addressOf(key int) []byte {
+	return w.economy.audit.derive(key, bitcoin.Path{Branch: bitcoin.Receive, Index: w.random.Uint32N(margin)})
+}
+
+// Deposit lets a stranger pay to a script. The next block takes the payment.
+func (w *World) Deposit(script []byte, amount bitcoin.Sat) wire.OutPoint {
+	outpoint := w.Market().Pay(script, amount)
+	w.logf("a stranger pays %v in %v", amount, outpoint)
+	w.economy.require(fmt.Sprintf("the deposit %v is in a block", outpoint), 1, func() bool {
+		return !w.Market().InMempool(outpoint.Hash)
+	})
+	return outpoint
+}
+
+// DepositToNewAddress lets a member reserve an address, and a stranger pay to it.
+func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
+	token, isPaid := fmt.Sprintf("%x", w.randomBytes(8)), false
+	isNeeded := func() bool { return !isPaid && !n.isGone && !w.ledger.hasLeft(n) }
+	var ask func()
+	ask = func() {
+		if !isNeeded() {
+			return
+		}
+		w.After(retryDelay, ask)
+		if !n.isCaughtUp() {
+			return
+		}
+		if address, ok := n.Core.Bitcoin.Treasury.Reservation(n.ID, token); ok {
+			a, path := &w.economy.audit, bitcoin.Path{Branch: bitcoin.Receive, Index: address.Index}
+			key := slices.IndexFunc(a.keys, func(key bitcoin.Key) bool { return key.PublicKey() == address.Key })
+			w.Deposit(a.derive(key, path), amount)
+			isPaid = true
+			return
+		}
+		n.try(func() (replica.Ticket, error) {
+			return n.Core.Replica.Submit(n.Now(), treasury.Name, must(treasury.ReserveStatement(token, "")))
+		})
+	}
+	ask()
+	w.economy.require(fmt.Sprintf("%v gets an address", n), confirmationLimit, func() bool { return !isNeeded() })
+}
+
+// try does an act of the operator once. Its caller tries again if the log does not show the act.
+func (n *Node) try(act func() (replica.Ticket, error)) {
+	if n.process != nil {
+		n.Do(func(Time) core.Effects {
+			_, _ = act()
+			return core.Effects{}
+		})
+	}
+}
+
+// Pay asks for a list of rows with one amount, which every honest validator approves. The treasury must cover it.
+func (w *World) Pay(rows int, amount bitcoin.Sat) *Payout {
+	return w.economy.clients.demand(w.economy.clients.newPayout(rows, amount, everybody))
+}
+
+// PayByPSBT asks for a PSBT with one payee and a generous fee, which every honest validator approves.
+func (w *World) PayByPSBT(amount bitcoin.Sat) *Payout {
+	p := w.economy.clients.newPayout(1, amount, everybody)
+	p.isPSBT = true
+	return w.economy.clients.demand(p)
+}
+
+func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payout {
+	p := &Payout{Reference: fmt.Sprint("payout ", len(c.payouts)), clients: c, approvers: approvers}
+	for i := range rows {
+		script := market.Script(fmt.Sprint(p.Reference, " row ", i))
+		p.payees = append(p.payees, bitcoin.Payee{Script: script, Amount: amount})
+		c.rows[string(script)] = &row{payout: p, amount: amount}
+	}
+	p.payees = p.list().Payees
+	c.payouts = append(c.payouts, p)
+	return p
+}
+
+func (p *Payout) list() bitcoin.PayoutList {
+	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.Reference, p.payees))
+}
+
+// demand asks for a payout, and sets its deadline (L2). A PSBT ends unpaid if its coin is double-spent.
+func (c *clients) demand(p *Payout) *Payout {
+	c.world.logf("a client wants %q with %d rows (PSBT: %v)", p.Reference, len(p.payees), p.isPSBT)
+	c.require(fmt.Sprintf("%q is paid (L2)", p.Reference), paymentLimit, func() bool {
+		return p.IsPaid() || p.isDropped || p.isPSBT && p.State == treasury.Cancelled
+	})
+	for _, n := range filter(c.world.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
+		n.agent.chances = 0
+	}
+	p.pursue()
+	return p
+}
+
+// pursue asks a member for the payout, unless the log has accepted it or a recent request is open.
+func (p *Payout) pursue() {
+	w := p.clients.world
+	if p.approvers != everybody || p.State != 0 && p.State != treasury.Expired {
+		return
+	}
+	open := protocols.Find(w.ledger.open, func(r replica.Request) bool { return r.Key == p.Reference })
+	if n := w.byID[open.Author]; n != nil && n.IsHonest() {
+		if w.Now() > p.askedAt+patience {
+			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Withdraw(n.Now(), open.ID) })
+		}
+		return
+	}
+	n := w.Author()
+	n.try(func() (replica.Ticket, error) {
+		p.askedAt = w.Now()
+		return n.Core.Replica.Open(n.Now(), treasury.Name, p.request(n), replica.OpenOptions{Key: p.Reference})
+	})
+}
+
+// request returns the request for the payout. A PSBT spends the largest coin that is free in a node's state.
+func (p *Payout) request(n *Node) []byte {
+	if !p.isPSBT {
+		return must(treasury.PayoutRequest(p.list(), 0, nil))
+	}
+	c, payee := p.clients, p.payees[0]
+	coins := n.Core.Bitcoin.Wallet.Spendable(treasury.Name)
+	fee := feeFor(min(4*c.market.Fees().Estimate, chain.DefaultFeeMax), 150)
+	coin := protocols.Find(coins, func(coin chain.Output) bool { return coin.Value > 2*(payee.Amount+fee) })
+	if coin.Value == 0 {
+		return nil // The log refuses this, and the client asks again.
+	}
+	change := c.audit.derive(len(c.audit.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: treasury.ChangeAddresses})
+	return psbtRequest(p.Reference, coin.OutPoint,
+		market.Output(payee.Script, payee.Amount), market.Output(change, coin.Value-payee.Amount-fee))
+}
+
+func psbtRequest(reference string, coin wire.OutPoint, outputs ...*wire.TxOut) []byte {
+	input := &wire.TxIn{PreviousOutPoint: coin, Sequence: wallet.Sequence}
+	packet := must(psbt.NewFromUnsignedTx(&wire.MsgTx{Version: 3, TxIn: []*wire.TxIn{input}, TxOut: outputs}))
+	var raw bytes.Buffer
+	_ = packet.Serialize(&raw) // A buffer takes everything.
+	return must(treasury.PSBTRequest(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
+}
+
+// Drop asks to cancel a payout. The payout may be paid all the same, but at most once.
+func (w *World) Drop(p *Payout) *Request {
+	w.logf("the operators want to drop %q", p.Reference)
+	p.isDropped = true
+	return w.Request(w.Author(), treasury.Name, must(treasury.DropRequest(p.Reference)))
+}
+
+// Pause lets a member's operator pause for some time. That suspends the deadlines of all that a pause may hold up.
+func (w *World) Pause(n *Node, d Time) {
+	c, end := &w.economy.clients, w.Now()+d
+	if slices.Contains(c.pausing, n) {
+		return
+	}
+	w.logf("%v pauses for %v", n, duration(d))
+	c.pausing = append(c.pausing, n)
+	var order func()
+	order = func() {
+		isDue, isShown := w.Now() < end, c.pausedIn[n] > 0
+		if n.isGone || w.ledger.hasLeft(n) || w.Now() >= end+2*retryDelay && !isShown {
+			c.pausing = filter(c.pausing, func(other *Node) bool { return other != n })
+			return
+		}
+		n.call(wallet.Name, func(module.Local) module.Effects {
+			if reactor := n.Core.Bitcoin.WalletReactor; !isDue {
+				reactor.Unpause()
+			} else if !isShown {
+				_ = reactor.Pause("a drill") // The reason is valid.
+			}
+			return module.Effects{}
+		})
+		w.After(retryDelay, order)
+	}
+	order()
+}
+
+// wasPaused reports whether an honest member has been paused without a break since before an entry.
+func (c *clients) wasPaused(n *Node, entry int) bool {
+	return n.IsHonest() && c.pausedIn[n] > 0 && c.pausedIn[n] < entry
+}
+
+// tend does what clients and operators do between two blocks. Operators abandon a payment once a double spend of its
+// deposit is final, which the state cannot see.
+func (c *clients) tend() {
+	for _, p := range c.payouts {
+		p.pursue()
+	}
+	for _, p := range c.audit.payments {
+		last := c.abandoning[p]
+		if p.state == wallet.Orphaned && p.conflictDepth() >= chain.FinalDepth && (last == nil || last.IsDone()) {
+			c.abandoning[p] = c.world.Request(c.world.Author(), wallet.Name, wallet.AbandonRequest(p.id))
+		}
+	}
+}
+
+// record takes an event of the newest entry.
+func (c *clients) record(event module.Event) {
+	w := c.world
+	switch event := event.(type) {
+	case replica.Opened:
+		c.openedIn[event.ID] = w.Entries()
+	case treasury.PayoutChanged:
+		if p := c.payout(event.Payout.Reference); p != nil && p.State != event.Payout.State {
+			p.State = event.Payout.State
+			w.logf("slot %d: %q is %v", w.Entries()-1, p.Reference, p.State)
+			if p.State == treasury.Paid && !p.IsPaid() || p.State == treasury.Cancelled && p.IsPaid() {
+				w.failf("the state calls %q %v, and the chain shows otherwise", p.Reference, p.State)
+			}
+		}
+	case wallet.PauseChanged:
+		n := w.byID[event.Member]
+		delete(c.pausedIn, n)
+		if event.Paused {
+			c.pausedIn[n] = w.Entries()
+		}
+	}
+}
+
+func (c *clients) payout(reference string) *Payout {
+	return protocols.Find(c.payouts, func(p *Payout) bool { return p.Reference == reference })
+}
+
+// isSpend reports whether a request is for the validators rather than for the operators.
+func isSpend(request replica.Request) bool {
+	if request.Module == treasury.Name {
+		r, _ := treasury.ParseRequest(request.Body)
+		return r.Action == treasury.PayList || r.Action == treasury.PayPSBT || r.Action == treasury.Sweep
+	}
+	return request.Module == hub.Name && request.Author == ""
+}
+
+// hasApproved reports whether a node's yes on a spend is one that its validator gave and its pause allowed (S2, I8).
+func (c *clients) hasApproved(n *Node, request module.RequestID) bool {
+	return slices.Contains(c.approvals[request], n) && !c.wasPaused(n, c.openedIn[request])
+}
+
+// validateSpend runs the node's validator. It approves drafts, and the exact rows of a payout that a client wants. The
+// validator of a faulty node approves everything.
+func (n *Node) validateSpend(event approval.Validate) {
+	w, c := n.world, &n.world.economy.clients
+	n.after(n.slowness(w.cfg.Validators), func() {
+		isSame := func(a, b bitcoin.Payee) bool { return a.Amount == b.Amount && bytes.Equal(a.Script, b.Script) }
+		p := c.payout(event.Spend.Reference)
+		isWanted := p != nil && n.approves([]byte{p.approvers}) && event.Spend.Rest == nil &&
+			p.isPSBT == (event.Spend.Tx != nil) && slices.EqualFunc(p.payees, event.Spend.Payees, isSame)
+		verdict := approval.Verdict{Vote: approval.Refuse}
+		if isWanted || event.Author == "" || !n.IsHonest() {
+			verdict.Vote = approval.Approve
+			c.approvals[event.Request] = append(c.approvals[event.Request], n)
+		}
+		if isWanted {
+			p.approvedBy = append(p.approvedBy, n)
+		}
+		n.call(approval.Name, func(local module.Local) module.Effects {
+			return n.Core.Bitcoin.Approval.Verdict(local, event.Ticket, verdict)
+		})
+	})
+}

@@ -1,0 +1,5 @@
+//go:build exponents
+
+package sim
+
+const hasRealCurve = false

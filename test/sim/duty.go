@@ -1,0 +1,111 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+// The deadlines of money, in fair blocks; see economy.isFair.
+const (
+	// readingLimit is for the state to reach the tip.
+	readingLimit = 3
+
+	// confirmationLimit is for a payment that has begun, whatever its payees do.
+	confirmationLimit = 16
+
+	// paymentLimit is for something that may first need a deep deposit and the change of two earlier payments.
+	paymentLimit = chain.SafeDepth + 3*confirmationLimit
+)
+
+// unfairLimit is the number of blocks of any kind after which a duty fails, so that no excuse lasts for ever.
+const unfairLimit = 500
+
+// A duty is something that the federation must bring about in the chain, within a number of fair blocks. Unlike a goal,
+// it can be undone by a reorganisation, and is then owed again.
+type duty struct {
+	what  string
+	limit int
+	holds func() bool
+
+	// ignoresPauses is true if no pause excuses a delay. isStanding is true if the duty never ends.
+	ignoresPauses, isStanding bool
+
+	// waited counts the fair blocks since it was last seen to hold, and blocks counts the unfair blocks too.
+	waited, blocks int
+
+	// owedAt is the last height at which it did not hold.
+	owedAt bitcoin.Height
+}
+
+type duties struct {
+	open []*duty
+
+	// disturbedAt is the last time at which a Bitcoin node was failing, or at which the chain jumped.
+	disturbedAt Time
+}
+
+// require adds a duty. It ends once it has held for so long that no reorganisation can undo it.
+func (e *economy) require(what string, limit int, holds func() bool) *duty {
+	d := &duty{what: what, limit: limit, holds: holds, owedAt: e.market.Height()}
+	e.duties.open = append(e.duties.open, d)
+	return d
+}
+
+// restart gives every duty its whole limit again.
+func (ds *duties) restart() {
+	for _, d := range ds.open {
+		d.waited = 0
+	}
+}
+
+// owed returns the duties that do not hold.
+func (e *economy) owed() []*duty {
+	return filter(e.duties.open, func(d *duty) bool { return !d.holds() })
+}
+
+// checkDuties counts the next block against each duty that does not hold, and reports whether there is such a duty.
+func (e *economy) checkDuties() bool {
+	owed, height := e.owed(), e.market.Height()
+	isFair := len(owed) > 0 && e.isFair()
+	for _, d := range e.duties.open {
+		if !slices.Contains(owed, d) {
+			d.waited, d.blocks = 0, 0
+			continue
+		}
+		d.owedAt = height
+		if isFair && (d.ignoresPauses || len(e.clients.pausing) == 0) {
+			d.waited++
+		}
+		if d.waited > d.limit {
+			e.world.failf("liveness: after %d fair blocks, it is still not so that %s", d.limit, d.what)
+		}
+		if d.blocks++; d.blocks > unfairLimit {
+			e.world.failf("liveness: after %d blocks, it is still not so that %s", unfairLimit, d.what)
+		}
+	}
+	e.duties.open = slices.DeleteFunc(e.duties.open, func(d *duty) bool {
+		return !d.isStanding && height > d.owedAt+2*chain.FinalDepth
+	})
+	return len(owed) > 0
+}
+
+// isFair reports whether the next block counts against the federation. It does unless:
+//
+//   - the network or an honest member's Bitcoin node was disturbed since the last block;
+//   - the block asks for more than the honest members have estimated, or than a PSBT pays whose fee is fixed;
+//   - a reorganisation has ruled out a payment, and the conflict is not yet final.
+//
+// Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.
+func (e *economy) isFair() bool {
+	w, clearing := e.world, e.market.Fees().Clearing
+	if w.Now()-max(w.goals.calmSince, e.duties.disturbedAt) < blockInterval {
+		return false
+	}
+	isUnderpaid := func(p *payment) bool {
+		return p.isUnconfirmed() && p.newest().isFixed && !p.newest().pays(clearing)
+	}
+	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0 &&
+		!slices.ContainsFunc(e.audit.payments, isUnderpaid)
+}

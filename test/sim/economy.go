@@ -1,0 +1,396 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// BTC is one bitcoin.
+const BTC bitcoin.Sat = 100_000_000
+
+const (
+	// blockInterval is the time between two blocks. Even an idle network sends frames, so ten minutes would be slow to
+	// simulate. The federation must meet its deadlines in blocks all the same.
+	blockInterval = 30 * Second
+
+	// margin is the number of unused addresses that are watched. Each start of a process derives all of them.
+	margin = 8
+
+	// renewalAge and lockTime are in blocks, and hold for bonds and wills alike. The blocks between them outlast the
+	// deepest reorganisation and the wait for its conflicts to be final.
+	renewalAge = 120
+	lockTime   = 400
+
+	// foresight is the number of blocks for which the adversary knows the fees in advance.
+	foresight = 8
+)
+
+// Money describes the Bitcoin side of a world. The zero value is a treasury in a steady market.
+type Money struct {
+	Bonds, Pool bool
+
+	// SpikeInterval is the average number of blocks between two spikes of a [market.Forecast]. With 0 the market is
+	// steady.
+	SpikeInterval int
+
+	// Propagation is the time that a block takes to reach a member's Bitcoin node.
+	Propagation Range
+}
+
+// An economy is Bitcoin with all who use it, as far as they deal with the federation.
+type economy struct {
+	Money
+	world  *World
+	market *market.Market
+
+	// forecast is nil in a steady market. Otherwise upcoming holds the fees of the next blocks.
+	forecast *market.Forecast
+	upcoming []market.Fees
+
+	// fees are those of the next block. For jammed more blocks, the market asks for at least the rate jam instead.
+	fees   market.Fees
+	jammed int
+	jam    bitcoin.SatPerKWU
+
+	// txs holds every transaction that a block has ever held, and paidTo their outputs by script.
+	txs    map[chainhash.Hash]*sighting
+	paidTo map[string][]wire.OutPoint
+
+	duties  duties
+	audit   audit
+	clients clients
+	escrow  *escrow     // nil without bonds
+	pool    *miningPool // nil without a pool
+}
+
+// A sighting is a transaction that has been in a block.
+type sighting struct {
+	tx *wire.MsgTx
+
+	// deepest is the greatest depth that it has had before its last reorganisation.
+	deepest int
+}
+
+func newEconomy(w *World, cfg Money) *economy {
+	e := &economy{
+		Money: cfg, world: w,
+		market: market.New(market.Config{VerifyScripts: hasRealCurve}),
+		txs:    make(map[chainhash.Hash]*sighting), paidTo: make(map[string][]wire.OutPoint),
+	}
+	e.audit, e.clients, e.fees = newAudit(e), newClients(e), e.market.Fees()
+	if cfg.SpikeInterval > 0 {
+		e.forecast = market.NewForecast(w.cfg.Seed, cfg.SpikeInterval)
+		e.moveFees()
+	}
+	if cfg.Bonds {
+		e.escrow = &escrow{economy: e, deposits: make(map[*Node]wire.OutPoint)}
+	}
+	if cfg.Pool {
+		e.pool = &miningPool{economy: e}
+	}
+	e.require("the state has read the chain", readingLimit, e.audit.isAtTip).isStanding = true
+	w.After(blockInterval, e.tick)
+	return e
+}
+
+// modules returns what the charter lists for money.
+func (e *economy) modules() []membership.ModuleSpec {
+	height, hash := e.market.Tip()
+	specs := core.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: margin})
+	if e.Bonds {
+		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: bondParams().Encode()})
+	}
+	if e.Pool {
+		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: poolParams().Encode()})
+	}
+	return specs
+}
+
+// Market returns the chain and the mempool of a world with money. Add blocks only through the world.
+func (w *World) Market() *market.Market { return w.economy.market }
+
+// bitcoinConfig returns the settings for the node's next process, or nil in a world without money.
+func (n *Node) bitcoinConfig() *core.BitcoinConfig {
+	e := n.world.economy
+	if e == nil {
+		return nil
+	}
+	if n.Bitcoin == nil {
+		n.Bitcoin, n.folder = e.market.NewNode(), make(folder)
+		n.Bitcoin.OnSubmit = func(tx *wire.MsgTx, _ error) { e.submitted(tx) }
+	}
+	return &core.BitcoinConfig{
+		Node: n.Bitcoin, Poll: protocols.Never, HasValidator: true,
+		Pool: core.PoolConfig{Source: poolNode{n}, Publisher: n.folder, PublishDelay: publishDelay},
+	}
+}
+
+// record takes an event of the newest entry. A nil economy does nothing.
+func (e *economy) record(event module.Event) {
+	if e != nil {
+		e.audit.record(event)
+		e.clients.record(event)
+		e.escrow.record(event)
+		e.pool.record(event)
+	}
+}
+
+// submitted takes a transaction that a member has given to its Bitcoin node.
+func (e *economy) submitted(tx *wire.MsgTx) {
+	e.audit.checkSigned(tx)
+	e.world.After(0, func() { e.attack(func(t Tactic) func(*agent) { return t.watchMempool }) })
+}
+
+// call gives an input to one of the node's reactors, if the node is running.
+func (n *Node) call(name string, input func(module.Local) module.Effects) {
+	if n.process == nil {
+		return
+	}
+	n.Do(func(now Time) core.Effects {
+		// The only errors are those of a process that has stopped applying the log, which the ledger reports.
+		effects, _ := n.Core.Call(now, name, func(local module.Local) (module.Effects, error) {
+			return input(local), nil
+		})
+		return effects
+	})
+}
+
+// wake tells the running process that its Bitcoin node has changed.
+func (n *Node) wake() {
+	n.call(chain.Name, func(module.Local) module.Effects {
+		n.Core.Bitcoin.ChainReactor.Wake()
+		return module.Effects{}
+	})
+}
+
+// tick mines a block if the federation still owes something. Blocks for which nobody waits would only cost time.
+func (e *economy) tick() {
+	w := e.world
+	w.After(blockInterval, e.tick)
+	if w.isStopped || !e.checkDuties() {
+		return
+	}
+	e.clients.tend()
+	e.escrow.tend()
+	if blocks := e.audit.blocksToFinality(); blocks > 0 {
+		w.Mine(min(blocks, 25))
+	} else {
+		e.mine(market.Template{})
+		e.announce(1)
+	}
+}
+
+// Mine adds blocks at once. They count against no deadline, because the federation has no time to act between them.
+func (w *World) Mine(blocks int) {
+	e := w.economy
+	w.logf("%d blocks follow block %d at once", blocks, e.market.Height())
+	for range blocks {
+		e.mine(market.Template{})
+	}
+	e.announce(blocks)
+	e.duties.disturbedAt = w.Now()
+}
+
+// mine adds a block, after the keeper and the adversary have had their turns.
+func (e *economy) mine(template market.Template) *wire.MsgBlock {
+	e.pool.sendWills()
+	e.attack(func(t Tactic) func(*agent) { return t.watchMempool })
+	e.attack(func(t Tactic) func(*agent) { return t.mine })
+	block, err := e.market.MineBlock(template)
+	if err != nil {
+		e.world.failf("cannot mine a block: %v", err)
+	}
+	e.scan(block)
+	e.moveFees()
+	return block
+}
+
+// mineAlone adds a block with one transaction, and reports whether that transaction was valid.
+func (e *economy) mineAlone(tx *wire.MsgTx) bool {
+	block, err := e.market.MineBlock(market.Template{Txs: []*wire.MsgTx{tx}, IgnoreMempool: true})
+	if err == nil {
+		e.scan(block)
+	}
+	return err == nil
+}
+
+// attack calls one hook of every tactic of every faulty node. These hooks need no running process.
+func (e *economy) attack(hook func(Tactic) func(*agent)) {
+	for _, n := range filter(e.world.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
+		for _, t := range n.agent.tactics {
+			if act := hook(t); act != nil {
+				act(n.agent)
+			}
+		}
+	}
+}
+
+// Reorg replaces the newest blocks by a longer branch, which holds only txs. It reports whether these were valid.
+func (w *World) Reorg(depth int, txs ...*wire.MsgTx) bool {
+	e := w.economy
+	for id, s := range e.txs {
+		s.deepest = max(s.deepest, e.market.Depth(id))
+	}
+	if e.market.Reorg(depth, txs...) != nil {
+		return false
+	}
+	w.logf("a reorganisation replaces %d blocks, with %d chosen transactions", depth, len(txs))
+	for height := e.market.Height() - bitcoin.Height(depth); height <= e.market.Height(); height++ {
+		e.scan(e.market.BlockAt(height))
+	}
+	e.announce(1)
+	e.duties.restart()
+	return true
+}
+
+// scan takes note of the transactions of a new block.
+func (e *economy) scan(block *wire.MsgBlock) {
+	for _, tx := range block.Transactions {
+		id := tx.TxHash()
+		if e.txs[id] == nil {
+			e.txs[id] = &sighting{tx: tx}
+			for i, out := range tx.TxOut {
+				e.paidTo[string(out.PkScript)] = append(e.paidTo[string(out.PkScript)], outPoint(id, i))
+			}
+		}
+		e.audit.checkMined(tx, id)
+	}
+	e.audit.blocks[block.BlockHash()] = true
+}
+
+// announce lets the newest blocks reach each member's Bitcoin node.
+func (e *economy) announce(blocks int) {
+	w := e.world
+	for _, n := range filter(w.Nodes, func(n *Node) bool { return n.Bitcoin != nil && !n.isGone }) {
+		n.Bitcoin.Lag += blocks
+		w.After(n.slowness(e.Propagation), func() {
+			n.Bitcoin.Lag -= blocks
+			n.wake()
+		})
+	}
+}
+
+// moveFees sets the fees for the next block.
+func (e *economy) moveFees() {
+	if e.forecast != nil {
+		for len(e.upcoming) <= foresight {
+			e.upcoming = append(e.upcoming, e.forecast.Next())
+		}
+		e.fees, e.upcoming = e.upcoming[0], e.upcoming[1:]
+	}
+	e.jammed = max(0, e.jammed-1)
+	e.applyFees()
+}
+
+// FailBitcoinNode makes a member's Bitcoin node unreachable, or lets it sync, for some time. That suspends the
+// deadlines.
+func (w *World) FailBitcoinNode(n *Node, d Time) {
+	w.logf("the Bitcoin node of %v fails for %v", n, duration(d))
+	failure := pick(w, []*bool{&n.Bitcoin.Down, &n.Bitcoin.Syncing})
+	*failure = true
+	n.wake()
+	w.economy.duties.disturbedAt = max(w.economy.duties.disturbedAt, w.Now()+d)
+	w.After(d, func() {
+		*failure = false
+		n.wake()
+	})
+}
+
+// Mislead lets a member's Bitcoin node follow invented blocks for some time. These pay the federation a fortune. The
+// member counts among the f faulty members, so no deadline is suspended.
+func (w *World) Mislead(n *Node, d Time) {
+	w.logf("the Bitcoin node of %v invents blocks for %v", n, duration(d))
+	fork := w.Market().Fork()
+	_ = fork.Reorg(min(w.random.IntN(3), int(fork.Height()))) // Only chosen transactions can make it fail.
+	fork.Pay(w.Address(), 1000*BTC)
+	fork.Mine(10)
+	n.Bitcoin.Market = fork
+	n.wake()
+	w.After(d, func() {
+		n.Bitcoin.Market = w.Market()
+		n.wake()
+	})
+}
+
+// coins returns the outputs of the best chain that pay a script, spent or not.
+func (e *economy) coins(script []byte) (coins []market.Coin) {
+	for _, outpoint := range e.paidTo[string(script)] {
+		if coin, ok := e.market.Coin(outpoint); ok {
+			coins = append(coins, coin)
+		}
+	}
+	return coins
+}
+
+// received returns what the best chain has paid to a script.
+func (e *economy) received(script []byte) (sum bitcoin.Sat) {
+	for _, coin := range e.coins(script) {
+		sum += coin.Value
+	}
+	return sum
+}
+
+func (e *economy) isUnspent(outpoint wire.OutPoint) bool {
+	coin, ok := e.market.Coin(outpoint)
+	return ok && coin.SpentAt == 0
+}
+
+// conflictDepth returns the depth of the deepest transaction that keeps a spender from spending an output, because it
+// spends that output or an input of one of its ancestors. It returns 0 if there is none.
+func (e *economy) conflictDepth(outpoint wire.OutPoint, spender chainhash.Hash) (depth int) {
+	if coin, ok := e.market.Coin(outpoint); ok {
+		if coin.SpentBy == spender {
+			return 0
+		}
+		return e.market.Depth(coin.SpentBy)
+	}
+	if parent := e.txs[outpoint.Hash]; parent != nil {
+		for _, in := range parent.tx.TxIn {
+			depth = max(depth, e.conflictDepth(in.PreviousOutPoint, outpoint.Hash))
+		}
+	}
+	return depth
+}
+
+func outPoint(txid chainhash.Hash, index int) wire.OutPoint {
+	return wire.OutPoint{Hash: txid, Index: uint32(index)}
+}
+
+func spends(tx *wire.MsgTx, outpoint wire.OutPoint) bool {
+	return slices.ContainsFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == outpoint })
+}
+
+// Jam lets the next blocks ask for a fee rate that the estimates do not show yet, and raises the floor with it.
+func (w *World) Jam(blocks int, rate bitcoin.SatPerKWU) {
+	e := w.economy
+	w.logf("%d blocks ask for %v", blocks, rate)
+	e.jammed, e.jam = blocks, rate
+	e.applyFees()
+}
+
+func (e *economy) applyFees() {
+	fees := e.fees
+	if e.jammed > 0 {
+		fees.Clearing, fees.Floor = max(fees.Clearing, e.jam), max(fees.Floor, market.FeesAt(e.jam).Floor)
+	}
+	e.market.SetFees(fees)
+}
+
+// SetFeeRate makes the market steady at a fee rate.
+func (w *World) SetFeeRate(rate bitcoin.SatPerKWU) {
+	e := w.economy
+	e.forecast, e.upcoming, e.fees, e.jammed = nil, nil, market.FeesAt(rate), 0
+	e.applyFees()
+}

@@ -1,0 +1,193 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// This file holds what the adversary does about money.
+
+// MoneyTactics returns the patient tactics for a world with money.
+func MoneyTactics() []Tactic {
+	return []Tactic{BankSignatures, Pin, MisreportFees, GrabAddresses, Embezzle, Exit}
+}
+
+// BankSignatures broadcasts nothing, and keeps every signed attempt. With a miner's help it confirms an attempt that
+// the federation has replaced or given up, as soon as that is possible. With [WithholdSignatures] it may be the only
+// node that has such a signature.
+var BankSignatures = Tactic{Name: "bank signatures", move: (*agent).bank, mine: func(a *agent) {
+	e := a.world.economy
+	a.bank()
+	for _, p := range e.audit.payments {
+		for _, t := range p.attempts {
+			isOutdated := t != p.newest() || p.state != wallet.Pending
+			if t.signed != nil && isOutdated && p.mined() == nil && a.world.chance(2) && e.mineAlone(t.signed) {
+				a.world.logf("%v has the outdated attempt %v mined", a.node, t.id)
+				a.ambushes++
+			}
+		}
+	}
+}}
+
+// bank takes the signed attempts out of the node's own Core.
+func (a *agent) bank() {
+	n, audit := a.node, &a.world.economy.audit
+	n.Bitcoin.Swallows = true
+	for _, p := range filter(audit.payments, (*payment).isUnconfirmed) {
+		if n.process == nil || p.newest().signed != nil {
+			continue
+		}
+		if tx, ok := n.Core.Bitcoin.WalletReactor.Transaction(p.id); ok {
+			audit.checkSigned(tx)
+		}
+	}
+}
+
+// Pin owns every payee, and pins each attempt as soon as it is in the mempool. It knows what the next blocks will ask,
+// and stays just below that, so its pins cost it nothing.
+var Pin = Tactic{Name: "pin", watchMempool: func(a *agent) {
+	e := a.world.economy
+	below := e.market.Fees().Clearing
+	for _, fees := range e.upcoming {
+		below = min(below, fees.Clearing)
+	}
+	for _, p := range filter(e.audit.payments, (*payment).isUnconfirmed) {
+		for _, t := range p.attempts {
+			i := slices.IndexFunc(t.tx.TxOut, func(out *wire.TxOut) bool {
+				return slices.Contains(t.payees, string(out.PkScript))
+			})
+			if i >= 0 && e.market.InMempool(t.id) && e.market.Pin(outPoint(t.id, i), below) == nil {
+				a.pins++
+			}
+		}
+	}
+}}
+
+// MisreportFees sends an extreme estimate and fee limit with each command, and denies that its node relays TRUC.
+var MisreportFees = Tactic{Name: "misreport fees", silences: chain.Name, command: func(a *agent, cmd *command) {
+	w := a.world
+	extremes := []bitcoin.SatPerKWU{bitcoin.LowestFeeRate, bitcoin.MaxFeeRate}
+	report := feeReport{rate: pick(w, append(extremes, 0)), feeMax: pick(w, extremes)}
+	cmd.Ops = append(cmd.Ops, statementOp(chain.Name, codec.Write(report.form)))
+}}
+
+// GrabAddresses reserves more addresses than its quota allows with each command, and pauses and resumes at random.
+var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *command) {
+	w := a.world
+	if !a.takesChance() {
+		return
+	}
+	for range margin / 2 {
+		reservation := must(treasury.ReserveStatement(fmt.Sprintf("%x", w.randomBytes(8)), ""))
+		cmd.Ops = append(cmd.Ops, statementOp(treasury.Name, reservation))
+	}
+	isPausedWithoutReason := []byte{byte(w.random.IntN(2)), 0}
+	cmd.Ops = append(cmd.Ops, statementOp(wallet.Name, isPausedWithoutReason))
+}}
+
+// Embezzle opens well-formed requests that no honest member wants or that only some approve, and repeats those that
+// have been paid.
+var Embezzle = Tactic{Name: "embezzle", command: func(a *agent, cmd *command) {
+	if a.takesChance() && len(a.world.economy.audit.keys) > 0 {
+		cmd.Ops = append(cmd.Ops, a.greedyOp())
+	}
+}}
+
+// takesChance reports whether to add to a command. Each addition makes the honest members answer, and the answers make
+// the Core send further commands. So the agent adds ever less often until a client wants something new.
+func (a *agent) takesChance() bool {
+	a.chances++
+	return a.world.chance(2 + a.chances/4)
+}
+
+func (a *agent) greedyOp() replica.Op {
+	w, e := a.world, a.world.economy
+	thief := market.Script("adversary")
+	coin := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.Coin{Value: BTC}))
+	const maxPayouts = 20
+	if len(e.clients.payouts) == 0 || len(e.clients.payouts) < maxPayouts && w.chance(8) {
+		e.clients.newPayout(1, BTC/100, byte(w.random.IntN(everybody)))
+	}
+	payout := pick(w, e.clients.payouts)
+	list := payout.list()
+	switch w.random.IntN(10) {
+	case 0:
+		list = must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.Reference, list.Payees, thief))
+	case 1:
+		list.Reference = "once more"
+	case 2:
+		theft := market.Output(thief, coin.Value-min(coin.Value/10, 10_000))
+		return openOp(treasury.Name, psbtRequest(payout.Reference, coin.OutPoint, theft))
+	case 3:
+		return openOp(treasury.Name, must(treasury.DropRequest(payout.Reference)))
+	case 4:
+		return openOp(wallet.Name, wallet.AbandonRequest(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
+	case 5:
+		sweep := codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &coin.OutPoint) })
+		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
+	case 6:
+		return openOp(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, typo, thief)))
+	}
+	return openOp(treasury.Name, must(treasury.PayoutRequest(list, 0, nil)))
+}
+
+// Exit takes the node's bond and deposits as soon as their delay allows, even while a transition spends them.
+var Exit = Tactic{Name: "exit", mine: func(a *agent) {
+	if s := a.world.economy.escrow; s != nil {
+		for _, tx := range s.exits(a.node) {
+			if s.mineAlone(tx) {
+				a.world.logf("%v exits in %v", a.node, tx.TxHash())
+			}
+		}
+	}
+}}
+
+// SendDust lets a stranger pay many tiny amounts to the federation's addresses, some of them below the dust limit.
+func (w *World) SendDust(count int) {
+	audit := &w.economy.audit
+	var outputs []*wire.TxOut
+	for range count {
+		script := w.addressOf(w.random.IntN(len(audit.keys)))
+		if w.economy.Pool && w.chance(count) {
+			script = audit.derive(len(audit.keys)-1, bitcoin.Path{Branch: bitcoin.Pool})
+		}
+		outputs = append(outputs, market.Output(script, bitcoin.Sat(1+w.random.IntN(1000))))
+	}
+	w.logf("a stranger sends %d outputs of dust", count)
+	w.Market().PayMany(outputs...)
+}
+
+// DoubleSpend takes back a stranger's confirmed payment by a reorganisation. It reports whether that was possible,
+// which it is not once the payment is final.
+func (w *World) DoubleSpend(deposit wire.OutPoint) bool {
+	depth := w.Market().Depth(deposit.Hash)
+	return depth > 0 && depth < chain.FinalDepth && w.Reorg(depth, w.Market().DoubleSpend(deposit.Hash))
+}
+
+// SwapAttempt reorganises the chain so that another signed attempt of a confirmed payment takes the place of the
+// attempt in the block. That voids all that spends the change. It reports whether there was such a payment.
+func (w *World) SwapAttempt() bool {
+	for _, p := range w.economy.audit.payments {
+		mined := p.mined()
+		for _, t := range p.attempts {
+			if mined == nil || t == mined || t.signed == nil {
+				continue
+			}
+			if depth := w.Market().Depth(mined.id); depth < chain.FinalDepth && w.Reorg(depth, t.signed) {
+				return true
+			}
+		}
+	}
+	return false
+}

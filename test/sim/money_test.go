@@ -1,0 +1,350 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// funded returns a world whose treasury holds 12 BTC, and whose members have their bonds if it has any.
+func funded(t *testing.T, cfg Config, money Money) *World {
+	t.Helper()
+	t.Parallel()
+	cfg.Trace, cfg.Money = *trace, &money
+	w := New(t, cfg)
+	w.Settle()
+	w.Fund()
+	return w
+}
+
+// wantPaid waits until all work is done, and returns after how many blocks each payout was paid.
+func wantPaid(t *testing.T, w *World, payouts ...*Payout) (blocks int) {
+	t.Helper()
+	start := w.Market().Height()
+	for _, p := range payouts {
+		w.Until(fmt.Sprintf("%q is paid", p.Reference), Day, p.IsPaid)
+	}
+	return int(w.Market().Height() - start)
+}
+
+// wantSwept checks that the current key holds every coin of the treasury that is worth moving.
+func wantSwept(t *testing.T, w *World) {
+	t.Helper()
+	w.Settle()
+	audit := &w.economy.audit
+	for _, coin := range audit.unspent(treasury.Name) {
+		if key := audit.scripts[string(coin.Script)].key; key < len(audit.keys)-1 && coin.Value >= worthSweeping {
+			t.Errorf("%v lie at key %d of %d, want them at the newest", coin.Value, key+1, len(audit.keys))
+		}
+	}
+}
+
+func untilAttempts(w *World, count int) *payment {
+	first := len(w.economy.audit.payments)
+	w.Until(fmt.Sprintf("a payment has %d signed attempts", count), Day, func() bool {
+		payments := w.economy.audit.payments
+		return len(payments) > first && len(payments[first].attempts) >= count && payments[first].newest().signed != nil
+	})
+	return w.economy.audit.payments[first]
+}
+
+// TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice checks that it gains a faulty member nothing to keep signed
+// attempts and have them mined later: the payouts are paid once, and a newcomer joins with its bond meanwhile.
+func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{Bonds: true})
+	faulty := w.Nodes[0]
+	w.Corrupt(faulty, BankSignatures, WithholdSignatures)
+	joiner := w.Join(nil)
+	var payouts []*Payout
+	for faulty.agent.ambushes < 2 {
+		if len(payouts) == 10 {
+			t.Fatalf("%d outdated attempts were mined in ten jams, want the attack to work", faulty.agent.ambushes)
+		}
+		w.Jam(8, bitcoin.PerVByte(50))
+		payouts = append(payouts, w.Pay(3, BTC/10))
+		w.Run(8 * blockInterval)
+	}
+	wantPaid(t, w, payouts...)
+	wantSwept(t, w)
+	if !joiner.IsMember() || !w.economy.escrow.hasBond(joiner) {
+		t.Errorf("members = %v, want %v among them with a bond", w.Members(), joiner)
+	}
+}
+
+// TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice checks that a payout whose change vanishes is paid
+// afresh, but only once its first payment can never confirm.
+func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{})
+	w.Jam(3, bitcoin.PerVByte(50))
+	parent := w.Pay(1, 11*BTC)
+	untilAttempts(w, 2)
+	wantPaid(t, w, parent)
+	child := w.Pay(1, BTC/10)
+	wantPaid(t, w, child)
+	w.Mine(chain.FinalDepth - 5)
+	w.Settle()
+	if !w.SwapAttempt() || child.IsPaid() {
+		t.Fatal("the older attempt has not voided the child")
+	}
+	if blocks := wantPaid(t, w, child); blocks > chain.SafeDepth {
+		t.Errorf("the child took %d more blocks, want it paid once the conflict is final", blocks)
+	}
+}
+
+// TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt checks that nothing is paid afresh while the lost coin can
+// return, and that the wait ends afterwards.
+func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{})
+	deposit := w.Deposit(w.Address(), 5*BTC)
+	w.Mine(chain.SafeDepth)
+	w.Settle()
+	payout := w.Pay(1, BTC)
+	wantPaid(t, w, payout)
+	if !w.DoubleSpend(deposit) || payout.IsPaid() {
+		t.Fatal("the double spend has not voided the payout")
+	}
+	w.Run(10 * Second)
+	if !w.Nodes[0].waitsFor(wallet.WaitReorganised) {
+		t.Errorf("the waits are %v, want one that names the reorganisation", w.Nodes[0].describe())
+	}
+	wantPaid(t, w, payout)
+}
+
+// TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed requests for unknown keys, coins and payments
+// are skipped or refused, and that a faulty member moves no money and no fee rate.
+func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
+	skipped, ended := collect[replica.Skipped](w, w.Nodes[1]), collect[replica.Ended](w, w.Nodes[1])
+	reserved := collect[treasury.Reserved](w, w.Nodes[1])
+	unknownKeys := Tactic{Name: "name unknown keys", command: func(a *agent, cmd *command) {
+		cmd.Ops = append(cmd.Ops, openOp(keys.Name, keys.RetireRequest(fmt.Sprint(keys.TreasuryPrefix, cmd.Seq+1))))
+	}}
+	w.Corrupt(w.Nodes[0], unknownKeys, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
+	w.DepositToNewAddress(w.Nodes[1], BTC)
+	for range 2 {
+		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.PayByPSBT(BTC/10)); blocks > 3 {
+			t.Errorf("a list and a PSBT took %d blocks, want at most 3", blocks)
+		}
+	}
+	w.Settle()
+	isRefusedSpend := func(e replica.Ended) bool { return isSpend(e.Request) && e.Outcome == replica.Refused }
+	if len(*skipped) == 0 || len(*reserved) < 3 || !slices.ContainsFunc(*ended, isRefusedSpend) {
+		t.Errorf("%d commands were skipped, %d addresses reserved and no spend refused; want the attack to arrive",
+			len(*skipped), len(*reserved))
+	}
+}
+
+// TestCoinsSurviveALiarAndALeaverWhoSwitchesOff checks that the next committee can spend from the first key, also what
+// is paid to that key long afterwards, although the faulty member never signs.
+func TestCoinsSurviveALiarAndALeaverWhoSwitchesOff(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{})
+	w.Corrupt(w.Nodes[0], WithholdSignatures, BankSignatures)
+	leaver := w.Nodes[1]
+	w.Join(leaver)
+	w.Until("the leaver has switched off", Hour, leaver.IsGone)
+	wantSwept(t, w)
+	w.Rotate()
+	w.Settle()
+	w.Mine(2 * lockTime)
+	w.Deposit(w.FirstAddress(), 20*BTC)
+	wantPaid(t, w, w.Pay(1, 31*BTC))
+	wantSwept(t, w)
+}
+
+// TestSlowAnswersDelayNoPayoutAndFineNobody checks that a member that must catch up is not at the mercy of the faulty
+// member, which claims far slots and answers just before each time-out. The payout needs that member's signature.
+func TestSlowAnswersDelayNoPayoutAndFineNobody(t *testing.T) {
+	_, _, tuning := timeouts()
+	tuning.Timeouts.Silence = 5 * Minute
+	tuning.Heartbeat = Minute
+	w := funded(t, Config{Founders: 5, Tuning: tuning}, Money{Bonds: true})
+	victim := w.Nodes[1]
+	w.Corrupt(w.Nodes[0], Dawdle, ClaimFarSlots, Hoard, WithholdSignatures)
+	victim.Stop()
+	payout := w.Pay(1, BTC)
+	w.Mine(10)
+	w.Run(Minute)
+	victim.Start()
+	if took := w.Until("the payout is paid", Hour, payout.IsPaid); took > 2*blockInterval {
+		t.Errorf("the payout took %v after the member's return, want at most two blocks", duration(took))
+	}
+	w.Run(2 * tuning.Timeouts.Silence)
+	if w.ledger.hasCause[victim] || !w.economy.escrow.hasBond(victim) {
+		t.Errorf("%v has lost its place or its bond", victim)
+	}
+}
+
+// TestWhoeverCanSignCanAlsoRunTheLog checks that five members have one threshold of four. Three of them approve and
+// sign nothing and say why, and the fourth member's return is enough to pay.
+func TestWhoeverCanSignCanAlsoRunTheLog(t *testing.T) {
+	w := funded(t, Config{Founders: 5}, Money{})
+	w.Nodes[0].SwitchOff()
+	w.Nodes[1].Stop()
+	payout := w.Pay(1, BTC)
+	w.Run(4 * blockInterval)
+	if payout.State != 0 || !w.Nodes[2].waitsFor(replica.WaitCommand) {
+		t.Fatalf("with three members the payout is %v and %s; want a wait", payout.State, w.Nodes[2].describe())
+	}
+	w.Nodes[1].Start()
+	if blocks := wantPaid(t, w, payout); blocks > 3 {
+		t.Errorf("with four of five members the payout took %d blocks, want at most 3", blocks)
+	}
+}
+
+// TestMemberThatRefusesEverythingIsVotedOutAndRefunded checks that operators can remove a member that stays online and
+// leaves no proof. Payouts go on meanwhile, and it is not fined.
+func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
+	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
+	refuser := w.Nodes[0]
+	refuse := Tactic{Name: "refuse", command: func(a *agent, cmd *command) {
+		cmd.Findings, cmd.Ops = nil, protocols.Map(w.ledger.open, func(r replica.Request) replica.Op {
+			return requestOp(replica.OpNo, r.ID)
+		})
+	}, send: func(_ *agent, m *message) {
+		if m.protocol == protocols.Sign || m.protocol == protocols.Module || m.protocol == protocols.Echo {
+			m.body = nil
+		}
+	}}
+	w.Corrupt(refuser, refuse)
+	payout := w.Pay(1, BTC)
+	w.Until("the operators have decided", Minute, w.Remove(refuser).IsDone)
+	w.Until("the member has gone", Minute, func() bool { return !refuser.IsMember() })
+	refuser.SwitchOff()
+	wantPaid(t, w, payout)
+	wantSwept(t, w)
+	refund := must(w.economy.escrow.federation().RefundLock(refuser.Card.Bond).Output())
+	if got := w.economy.received(refund.Script); got != bondParams().Amount {
+		t.Errorf("the refund is %v, want the whole bond of %v", got, bondParams().Amount)
+	}
+}
+
+// TestPausesStopPaydaysAndPayoutsButNoRenewal checks that two paused members of four stop all spending, although the
+// faulty member approves and signs, and that no will opens meanwhile.
+func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{Pool: true})
+	renewals := collect[hub.RenewalBegun](w, w.Nodes[1])
+	miner := w.MineReward()
+	w.Corrupt(w.Nodes[0], BankSignatures)
+	w.Settle()
+	w.Pause(w.Nodes[1], 6*blockInterval)
+	w.Pause(w.Nodes[2], 6*blockInterval)
+	w.Run(10 * Second)
+	payout := w.Pay(1, BTC)
+	w.Mine(renewalAge)
+	w.Run(5 * blockInterval)
+	if payout.State != 0 || w.economy.received(miner) > 0 || len(*renewals) != 1 {
+		t.Fatalf("during the pause the payout is %v, the miner has %v, and %d renewals began; want only one renewal",
+			payout.State, w.economy.received(miner), len(*renewals))
+	}
+	w.Settle()
+	if !payout.IsPaid() || w.economy.received(miner) == 0 {
+		t.Error("the payout or the miner is unpaid after the pause")
+	}
+}
+
+// TestKeeperPaysTheMinersWheneverAllMembersDie checks the wills at each step of a payday, and that the members can take
+// their bonds alone.
+func TestKeeperPaysTheMinersWheneverAllMembersDie(t *testing.T) {
+	steps := map[string]func(*World) bool{
+		"fan-out signed": func(w *World) bool { return len(w.Market().Mempool()) > 0 },
+	}
+	if *full {
+		steps["before the payday"] = func(*World) bool { return true }
+		steps["payday decided"] = func(w *World) bool { return w.economy.pool.lastPayday > 0 }
+		steps["page paid"] = func(w *World) bool { return w.economy.received(market.Script("bob")) > 0 }
+	}
+	for name, isReached := range steps {
+		t.Run(name, func(t *testing.T) {
+			w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
+			w.MineReward()
+			w.Mine(chain.FinalDepth / 2)
+			w.MineReward()
+			w.Settle()
+			w.Mine(chain.FinalDepth / 2)
+			w.Until(name, Hour, func() bool { return isReached(w) })
+			w.Perish()
+		})
+	}
+}
+
+// TestMembersReturnAfterWillsAndAnExit checks that members who were off until all locks opened read the chain before
+// they sign, pause for nothing, and take a new deposit from the member that has exited.
+func TestMembersReturnAfterWillsAndAnExit(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
+	faulty, miner := w.Nodes[0], w.MineReward()
+	w.Corrupt(faulty, Exit)
+	w.Settle()
+	w.StopAll(0)
+	if w.economy.received(miner) == 0 || w.economy.escrow.hasBond(faulty) {
+		t.Fatal("no will was executed, or the faulty member has not exited")
+	}
+	wantPaid(t, w, w.Pay(1, BTC))
+	w.Settle()
+	w.Until("the faulty member has a new bond", Hour, func() bool { return w.economy.escrow.hasBond(faulty) })
+}
+
+// TestWorstPinIsOutbidAndFeesStopAtTheCeiling checks that a payment confirms within 16 blocks although the market has
+// doubled and a payee attaches the largest pin, and that its fee does not run away while no block takes it.
+func TestWorstPinIsOutbidAndFeesStopAtTheCeiling(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{})
+	faulty := w.Nodes[0]
+	w.Corrupt(faulty, Pin)
+	payout := w.Pay(1, BTC)
+	untilAttempts(w, 1)
+	w.SetFeeRate(bitcoin.PerVByte(4))
+	if blocks := wantPaid(t, w, payout); blocks < 6 || blocks > confirmationLimit || faulty.agent.pins == 0 {
+		t.Errorf("with %d pins the payout took %d blocks, want a pin that holds for 6 to 16", faulty.agent.pins, blocks)
+	}
+	w.Jam(16, bitcoin.PerVByte(400))
+	w.Pay(1, BTC)
+	isAtLimit := func() bool { return w.Nodes[1].waitsFor(wallet.WaitAtLimit) }
+	w.Until("the fee is at its ceiling", 15*blockInterval, isAtLimit)
+	w.Settle()
+}
+
+// TestPinnedPaymentsConfirmInASpikingMarket reports how long payments wait while a payee pins each attempt, the market
+// spikes, and a member misreports fees. The world checks the deadline of 16 fair blocks; the figure counts all blocks.
+func TestPinnedPaymentsConfirmInASpikingMarket(t *testing.T) {
+	w := funded(t, Config{Founders: 4, Seed: *start}, Money{SpikeInterval: 50})
+	faulty := w.Nodes[0]
+	w.Corrupt(faulty, Pin, MisreportFees)
+	count := 4
+	if *full {
+		count = 200
+	}
+	for i := range count {
+		if !*full && i%4 == 0 {
+			w.Jam(2, bitcoin.PerVByte(15))
+		}
+		wantPaid(t, w, w.Pay(2, BTC/100))
+	}
+	waits := slices.Sorted(slices.Values(w.ConfirmationWaits()))
+	t.Logf("%d payments, %d pins; blocks until confirmed: median %d, 99th percentile %d, worst %d",
+		len(waits), faulty.agent.pins, waits[len(waits)/2], waits[len(waits)*99/100], slices.Max(waits))
+	if faulty.agent.pins == 0 {
+		t.Error("the mempool has accepted no pin, want the attack to arrive")
+	}
+}
+
+// TestLyingAndLaggingNodesMoveNoMoney checks that one member's node cannot make the federation believe in a deposit,
+// and that blocks which reach each node at another time hold up nothing.
+func TestLyingAndLaggingNodesMoveNoMoney(t *testing.T) {
+	w := funded(t, Config{Founders: 4}, Money{Propagation: Range{0, 20 * Second}})
+	w.Mislead(w.Nodes[0], Hour)
+	w.SendDust(50)
+	payout := w.Pay(1, BTC)
+	if blocks := wantPaid(t, w, payout); blocks > 3 || !w.Nodes[0].waitsFor(chain.WaitFork, chain.WaitBehind) {
+		t.Errorf("the payout took %d blocks, and %s; want at most 3, and a wait", blocks, w.Nodes[0].describe())
+	}
+	w.Settle()
+}

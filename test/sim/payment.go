@@ -1,0 +1,219 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/blockchain"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// Sizes in vB.
+const (
+	maxFirstAttempt = 9000
+	maxPin          = 1000
+)
+
+// A payment is the audit's record of a wallet.Payment.
+type payment struct {
+	audit    *audit
+	id       wallet.PaymentID
+	owner    string
+	conflict wire.OutPoint
+	state    wallet.State
+	attempts []*attempt
+
+	// begunAt is the height at its first attempt, and wait is the number of blocks until an attempt was first mined.
+	begunAt bitcoin.Height
+	wait    int
+}
+
+// An attempt is a transaction that the log has made. It counts as signed and public from then on.
+type attempt struct {
+	payment *payment
+	id      chainhash.Hash
+	tx      *wire.MsgTx // with witnesses of the right size
+	signed  *wire.MsgTx // nil until somebody has shown the signatures
+	isFixed bool
+
+	input, fee bitcoin.Sat
+	payees     []string // the scripts of the outputs that leave the treasury or the pool
+
+	// entry is the number of entries before it.
+	entry int
+}
+
+func (p *payment) String() string      { return fmt.Sprintf("payment %d of %s", p.id, p.owner) }
+func (p *payment) newest() *attempt    { return p.attempts[len(p.attempts)-1] }
+func (p *payment) hasEnded() bool      { return p.state == wallet.Settled || p.state == wallet.Dead }
+func (p *payment) isUnconfirmed() bool { return p.state.IsUnconfirmed() }
+
+func (t *attempt) pays(rate bitcoin.SatPerKWU) bool { return t.fee >= feeFor(rate, market.Size(t.tx)) }
+
+func feeFor(rate bitcoin.SatPerKWU, size int64) bitcoin.Sat {
+	return rate.Fee(bitcoin.Weight(4 * size))
+}
+
+// mined returns the attempt that is in the best chain, or nil.
+func (p *payment) mined() *attempt {
+	return protocols.Find(p.attempts, func(t *attempt) bool { return p.audit.market.Depth(t.id) > 0 })
+}
+
+// conflictDepth returns the depth of the transaction that rules out all attempts of an open payment, or 0.
+func (p *payment) conflictDepth() int {
+	if p.hasEnded() || p.mined() != nil {
+		return 0
+	}
+	return p.audit.conflictDepth(p.conflict, chainhash.Hash{})
+}
+
+// isExempt reports whether the payment goes on during a pause: it is a transition of the bonds, or a renewal.
+func (p *payment) isExempt() bool {
+	first := p.attempts[0]
+	return p.owner == bonds.Name || p.owner == hub.Name && p.audit.pool.isRenewal(first)
+}
+
+// ceiling returns twice the market's fee, plus the fee of the largest pin.
+func (a *audit) ceiling(t *attempt) bitcoin.Sat {
+	return feeFor(a.highRate, 2*market.Size(t.tx)+maxPin)
+}
+
+// addAttempt checks the newest attempt of a payment.
+func (a *audit) addAttempt(state wallet.Payment) {
+	w, newest := a.world, state.Newest()
+	if int(state.ID) > len(a.payments) {
+		a.addPayment(state)
+	}
+	p := a.payments[state.ID-1]
+	t := &attempt{payment: p, id: newest.Tx.TxHash(), tx: newest.Tx.Copy(), isFixed: newest.Fixed, entry: w.Entries()}
+	for _, in := range t.tx.TxIn {
+		if len(in.Witness) == 0 {
+			in.Witness = wire.TxWitness{make([]byte, 64)}
+		}
+		t.input += a.checkInput(t, in.PreviousOutPoint)
+	}
+	t.fee = t.input
+	for _, out := range t.tx.TxOut {
+		t.fee -= bitcoin.Sat(out.Value)
+		if a.scripts[string(out.PkScript)].account != p.owner && p.owner != bonds.Name {
+			t.payees = append(t.payees, string(out.PkScript))
+			a.checkPayee(t, out)
+		}
+	}
+	w.logf("slot %d: attempt %d of %v is %v: %d inputs, %d outputs, %v for %d vB",
+		w.Entries()-1, len(p.attempts)+1, p, t.id, len(t.tx.TxIn), len(t.tx.TxOut), t.fee, market.Size(t.tx))
+	if !spends(t.tx, p.conflict) {
+		w.failf("I1: attempt %v of %v lacks the input that the other attempts share", t.id, p)
+	}
+	if !t.isFixed {
+		a.checkForm(t)
+		a.checkFee(t)
+	}
+	p.attempts, p.state, a.attempts[t.id] = append(p.attempts, t), wallet.Pending, t
+}
+
+// addPayment sets the deadline of a new payment (I3). It applies while the budget allows the ceiling. The smallest
+// budget is a twentieth of the inputs.
+func (a *audit) addPayment(state wallet.Payment) {
+	p := &payment{audit: a, id: state.ID, owner: state.Owner, conflict: state.Conflict, begunAt: a.market.Height()}
+	a.payments = append(a.payments, p)
+	a.require(fmt.Sprintf("%v is in a block (I3)", p), confirmationLimit, func() bool {
+		return p.hasEnded() || p.mined() != nil || p.conflictDepth() > 0 || p.newest().input < 20*a.ceiling(p.newest())
+	}).ignoresPauses = state.Exempt
+}
+
+// checkInput checks that an input was deep enough (I2) and belongs to the payment's owner. It returns the value.
+func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
+	w, source := a.world, a.txs[outpoint.Hash]
+	if source == nil {
+		w.failf("I2: attempt %v spends %v, which has never been in a block", t.id, outpoint)
+	}
+	needed := chain.SafeDepth
+	switch {
+	case blockchain.IsCoinBaseTx(source.tx):
+		needed = chain.FinalDepth
+	case a.attempts[outpoint.Hash] != nil:
+		needed = 1
+	}
+	if depth := max(source.deepest, a.market.Depth(outpoint.Hash)); depth < needed {
+		w.failf("I2: attempt %v spends %v at a depth of %d, want %d", t.id, outpoint, depth, needed)
+	}
+	out := source.tx.TxOut[outpoint.Index]
+	if from, ok := a.scripts[string(out.PkScript)]; ok && from.account != t.payment.owner {
+		w.failf("S2: %v spends %v, which belongs to %s", t.payment, outpoint, from.account)
+	}
+	return bitcoin.Sat(out.Value)
+}
+
+// checkPayee checks that money leaves only as honest members have approved (S2), and that no other attempt which pays
+// the same row can confirm as well (I1).
+func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
+	w, r := a.world, a.clients.rows[string(out.PkScript)]
+	switch {
+	case t.payment.owner == hub.Name && a.pool.isMiner(out.PkScript):
+		return
+	case t.payment.owner != treasury.Name || r == nil || r.amount != bitcoin.Sat(out.Value) || !r.payout.isApproved():
+		w.failf("S2: attempt %v of %v pays %d sat that nobody has approved", t.id, t.payment, out.Value)
+	}
+	for _, other := range r.attempts {
+		isShared := func(in *wire.TxIn) bool { return spends(t.tx, in.PreviousOutPoint) }
+		isLost := func(in *wire.TxIn) bool { return a.conflictDepth(in.PreviousOutPoint, other.id) >= chain.FinalDepth }
+		if !slices.ContainsFunc(other.tx.TxIn, isShared) && !slices.ContainsFunc(other.tx.TxIn, isLost) {
+			w.failf("I1: the attempts %v and %v pay the same row of %q, and both can confirm",
+				other.id, t.id, r.payout.Reference)
+		}
+	}
+	r.attempts = append(r.attempts, t)
+}
+
+// checkForm checks that nodes relay an attempt, and that a pin cannot be large (I2).
+func (a *audit) checkForm(t *attempt) {
+	err, size := market.CheckStandard(t.tx), market.Size(t.tx)
+	if err != nil || t.tx.Version != 3 || len(t.payment.attempts) == 0 && size > maxFirstAttempt {
+		a.world.failf("I2: attempt %v has version %d and %d vB (%v)", t.id, t.tx.Version, size, err)
+	}
+}
+
+// checkFee checks the limits of a fee (I4). An attempt that cancels rows must outbid the last attempt at any rate.
+func (a *audit) checkFee(t *attempt) {
+	p, size := t.payment, market.Size(t.tx)
+	limit := a.ceiling(t)
+	switch {
+	case len(p.attempts) == 0:
+		limit = feeFor(a.highRate, size)
+	case p.newest().isFixed || !slices.Equal(p.newest().payees, t.payees):
+		limit = max(limit, 2*p.newest().fee)
+	}
+	// Change that would be dust goes to the fee, and so does the fee that its output would have cost.
+	slack := bitcoin.P2TR.Dust() + feeFor(a.highRate, 2*43)
+	if limit = min(limit, feeFor(chain.DefaultFeeMax, size)); t.fee > limit+slack {
+		a.world.failf("I4: attempt %v of %v pays %v, and the limit is %v", t.id, p, t.fee, limit)
+	}
+}
+
+// checkSigned checks a transaction for which somebody has the signatures. It must be an attempt (S2), so members send
+// no will. It must not have been signed while too many members were paused (I8).
+func (a *audit) checkSigned(tx *wire.MsgTx) {
+	w, t := a.world, a.attempts[tx.TxHash()]
+	switch {
+	case t == nil:
+		w.failf("S2: a member has signed the transaction %v, which the log has not made", tx.TxHash())
+	case t.signed != nil:
+		return
+	}
+	t.signed = tx.Copy()
+	paused := filter(w.Members(), func(n *Node) bool { return a.clients.wasPaused(n, t.entry) })
+	if len(w.Members())-len(paused) < w.Committee().Threshold() && !t.payment.isExempt() {
+		w.failf("I8: attempt %v of %v was signed while %v were paused", t.id, t.payment, paused)
+	}
+}

@@ -1,0 +1,331 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+const (
+	paydayEvery = 12 // blocks
+
+	// publishDelay is how long wills are public before members sign. The keeper copies them within half of that time.
+	publishDelay = 4 * Second
+
+	// typo is the name of a miner that is no address. Its credit stays in the carry for ever.
+	typo = "a typo"
+
+	// largeUTXO is a value from which a UTXO of the pool has a will and is worth renewing in every market.
+	largeUTXO = BTC / 10
+)
+
+func poolParams() hub.Params {
+	terms := pool.Terms{WillDelay: lockTime, RungDelay: 5, IdleAfter: 10 * lockTime}
+	return hub.Params{PaydayEvery: paydayEvery, RenewAfter: renewalAge, Terms: terms}
+}
+
+// A miningPool is a pool with its miners and one keeper. It keeps its own accounts. A nil miningPool does nothing.
+type miningPool struct {
+	*economy
+
+	rewards []*reward
+	miners  []string // the names that have had a credit
+
+	keeper *pool.Keeper // nil until a member has published something
+	store  folder
+
+	// renewals holds the UTXOs whose renewal has begun.
+	renewals []wire.OutPoint
+
+	// lastPayday is the state's greatest height at the last payday, and height is that height at present.
+	lastPayday, height bitcoin.Height
+
+	// mayOpen is true once all members have been off for so long that wills open.
+	mayOpen bool
+}
+
+// A reward is a coinbase that pays everything to the federation. Its weights are satoshis, so they are the credits.
+type reward struct {
+	outpoint wire.OutPoint
+	block    chainhash.Hash
+	weights  map[string]uint64
+	hasTable bool
+}
+
+// MineReward mines a block whose coinbase pays a pool address of the federation, which may be that of an older key. The
+// reward belongs to two regular miners, a tiny miner, a name that is no address, and a miner that has no other credit.
+// It returns the script of that last miner.
+func (w *World) MineReward() []byte {
+	p := w.economy.pool
+	own := fmt.Sprint("miner of reward ", len(p.rewards))
+	r := &reward{weights: map[string]uint64{
+		market.Address(own):              uint64(BTC),
+		market.Address("alice") + ".rig": uint64(BTC) + w.random.Uint64N(1000),
+		market.Address("bob"):            uint64(BTC) / 2,
+		market.Address("tiny"):           700,
+		typo:                             3000,
+	}}
+	var value bitcoin.Sat
+	for _, name := range slices.Sorted(maps.Keys(r.weights)) {
+		value += bitcoin.Sat(r.weights[name])
+		if !slices.Contains(p.miners, name) {
+			p.miners = append(p.miners, name)
+		}
+	}
+	key := max(0, len(p.audit.keys)-1-w.random.IntN(4)/3)
+	output := market.Output(p.audit.derive(key, bitcoin.Path{Branch: bitcoin.Pool}), value)
+	block := p.mine(market.Template{Coinbase: []*wire.TxOut{output}})
+	r.outpoint, r.block = outPoint(block.Transactions[0].TxHash(), 0), block.BlockHash()
+	if p.rewards = append(p.rewards, r); len(p.rewards) == 1 {
+		d := p.require("the keeper has a will for each large UTXO of the pool", confirmationLimit, p.hasAllWills)
+		d.isStanding, d.ignoresPauses = true, true
+	}
+	p.announce(1)
+	w.logf("block %d pays %v to the pool", p.market.Height(), value)
+	d := p.require(fmt.Sprintf("the %s is paid", own), paydayEvery+paymentLimit, func() bool {
+		return p.market.Depth(r.outpoint.Hash) < chain.FinalDepth || p.received(market.Script(own)) > 0
+	})
+	d.isStanding = true // It holds for long before the reward is mature.
+	return market.Script(own)
+}
+
+// scriptOf returns the script of a miner, or nil if its name is no address.
+func scriptOf(miner string) []byte {
+	address, _, _ := strings.Cut(miner, ".")
+	script, _ := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	return script
+}
+
+func (p *miningPool) isMiner(script []byte) bool {
+	return slices.ContainsFunc(p.miners, func(name string) bool { return slices.Equal(scriptOf(name), script) })
+}
+
+// isRenewal reports whether an attempt moves one UTXO because a renewal was decided.
+func (p *miningPool) isRenewal(t *attempt) bool {
+	return len(t.payees) == 0 && len(t.tx.TxOut) == 1 && slices.Contains(p.renewals, t.payment.conflict)
+}
+
+// credit returns what a miner has earned with the rewards in the best chain that have a table.
+func (p *miningPool) credit(miner string) (sum bitcoin.Sat) {
+	for _, r := range p.rewards {
+		if r.hasTable && p.market.Depth(r.outpoint.Hash) > 0 {
+			sum += bitcoin.Sat(r.weights[miner])
+		}
+	}
+	return sum
+}
+
+// A poolNode is a member's pool node. That of a faulty member gives most of each reward to the adversary.
+type poolNode struct{ node *Node }
+
+func (s poolNode) Shares(block chainhash.Hash) (pool.Shares, error) {
+	r := protocols.Find(s.node.world.economy.pool.rewards, func(r *reward) bool { return r.block == block })
+	if r == nil {
+		return pool.Shares{}, errors.New("the pool has not found this block")
+	}
+	weights := maps.Clone(r.weights)
+	if !s.node.IsHonest() {
+		weights[market.Address("adversary")] = uint64(10 * BTC)
+	}
+	return pool.Shares{Weights: weights}, nil
+}
+
+// record takes an event of the newest entry, and checks that paydays are a day apart (I8).
+func (p *miningPool) record(event module.Event) {
+	if p == nil {
+		return
+	}
+	switch event := event.(type) {
+	case chain.Extended:
+		p.height = max(p.height, event.Height)
+	case hub.TableDecided:
+		r := protocols.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
+		if r == nil || event.Revision > 0 {
+			p.world.failf("I7: %v gets table %d, which no honest member wants", event.Reward, event.Revision)
+		}
+		r.hasTable = true
+	case hub.RenewalBegun:
+		p.renewals = append(p.renewals, event.UTXO)
+	case hub.PaydayDecided:
+		if p.lastPayday > 0 && p.height < p.lastPayday+paydayEvery {
+			p.world.failf("I8: paydays were decided at the heights %d and %d", p.lastPayday, p.height)
+		}
+		p.lastPayday = p.height
+	}
+}
+
+// checkAccounts checks that each table adds up to its UTXO (I6), and that no satoshi has changed its owner (I7): what a
+// miner was paid and still owns is at most its credit. So all that is missing went to fees, of which no miner bears
+// more than 30 %. The carry pays nothing, except for renewals and wills.
+func (p *miningPool) checkAccounts(n *Node) {
+	if p == nil {
+		return
+	}
+	w, owned := p.world, make(map[pool.AccountID]bitcoin.Sat)
+	for _, coin := range p.audit.unspent(hub.Name) {
+		table := n.Core.Bitcoin.Hub.Table(coin.OutPoint)
+		if len(table) > 0 && table.Sum() != coin.Value {
+			w.failf("I6: the table of %v adds up to %v, want %v", coin.OutPoint, table.Sum(), coin.Value)
+		}
+		for _, account := range table {
+			owned[account.ID] += account.Amount
+		}
+	}
+	for _, miner := range p.miners {
+		id, credit := pool.ParseAccount(bitcoin.Regtest, miner), p.credit(miner)
+		has, least := owned[id]+p.received(scriptOf(miner)), credit*7/10
+		switch {
+		case p.mayOpen && credit < largeUTXO:
+			least = 0 // A will gives a carry below the dust limit to its fee.
+		case miner == typo && len(p.renewals) == 0:
+			least = credit
+		}
+		if has > credit || has < least {
+			w.failf("I6: the miner %q has earned %v, and has received or owns %v", miner, credit, has)
+		}
+		delete(owned, id)
+	}
+	if len(owned) > 0 {
+		w.failf("I7: %d accounts own money that they have not earned", len(owned))
+	}
+}
+
+// A folder holds public files. It is a member's hub.Publisher, and the keeper's pool.Store.
+type folder map[string][]byte
+
+func (f folder) Publish(files []pool.File) error {
+	for _, file := range files {
+		f[file.Name] = file.Data
+	}
+	return nil
+}
+
+func (f folder) Retain([]string)               {}
+func (f folder) Put(file pool.File) error      { return f.Publish([]pool.File{file}) }
+func (f folder) Has(name string) (bool, error) { return f[name] != nil, nil }
+
+func (f folder) Fetch(name string, limit int) ([]byte, error) {
+	if data, ok := f[name]; ok && len(data) <= limit {
+		return data, nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (f folder) Remove(name string) error {
+	maps.DeleteFunc(f, func(file string, _ []byte) bool { return file == name || strings.HasPrefix(file, name+"/") })
+	return nil
+}
+
+// mirror lets the keeper copy what an honest member has published, unless the member is off by then.
+func (p *miningPool) mirror(n *Node) {
+	w := p.world
+	n.after(w.draw(Range{0, publishDelay / 2}), func() {
+		federation := pool.Hash(w.Charter.ID())
+		if p.keeper == nil {
+			p.store = make(folder)
+			p.keeper = must(pool.NewKeeper(federation, p.store))
+		}
+		id := must(pool.FetchLatest(n.folder))
+		if latest, _ := p.keeper.Latest(); id == latest {
+			return
+		}
+		statement, err := pool.FetchStatement(n.folder, federation, id)
+		isNewer := false
+		if err == nil {
+			isNewer, err = p.keeper.Adopt(statement)
+		}
+		if isNewer {
+			err = pool.Copy(n.folder, p.store, statement.Statement.Entries)
+		}
+		if err != nil {
+			w.failf("the keeper cannot copy what %v has published: %v", n, err)
+		}
+	})
+}
+
+func (p *miningPool) hasAllWills() bool {
+	var entries []pool.Entry
+	if p.keeper != nil {
+		entries = p.keeper.Entries()
+	}
+	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(coin market.Coin) bool {
+		hasWill := func(e pool.Entry) bool { return e.OutPoint == coin.OutPoint && e.Will != pool.Hash{} }
+		return coin.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasWill)
+	})
+}
+
+// Output implements pool.Node for the keeper.
+func (p *miningPool) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
+	coin, ok := p.market.Coin(outpoint)
+	if !ok || coin.SpentAt != 0 {
+		return nil, nil
+	}
+	depth := uint32(p.market.Depth(outpoint.Hash))
+	return &pool.Unspent{Value: coin.Value, Script: coin.Script, Confirmations: depth}, nil
+}
+
+// sendWills lets the keeper send what is due. While the members run, no will of a large UTXO opens (I9).
+func (p *miningPool) sendWills() {
+	if p == nil || p.keeper == nil {
+		return
+	}
+	txs, err := p.keeper.Due(p, p.market.Height(), p.market.Fees().Estimate)
+	if err = errors.Join(err, p.keeper.Prune(p, p.market.Height())); err != nil {
+		p.world.failf("the keeper fails: %v", err)
+	}
+	for _, tx := range txs {
+		if coin, _ := p.market.Coin(tx.TxIn[0].PreviousOutPoint); coin.Value >= largeUTXO && !p.mayOpen {
+			p.world.failf("I9: the will of %v is open although the members run", coin.OutPoint)
+		}
+		_ = p.market.Submit(tx) // The keeper sends it again after the next block.
+	}
+}
+
+// checkWills checks that the keeper alone has paid every large miner, once the federation is gone (I10).
+func (p *miningPool) checkWills() {
+	if p == nil {
+		return
+	}
+	for _, miner := range p.miners {
+		credit, paid := p.credit(miner), p.received(scriptOf(miner))
+		if paid > credit || credit >= largeUTXO && paid < credit*7/10 {
+			p.world.failf("I10: the miner %q has earned %v, and has received %v", miner, credit, paid)
+		}
+	}
+}
+
+// Perish switches all nodes off for ever, and lets so many blocks pass that all locks open. It checks that the keeper
+// pays the miners, and that each member can take its bond.
+func (w *World) Perish() {
+	e := w.economy
+	w.isStopped = true
+	for _, n := range w.Nodes {
+		n.SwitchOff()
+	}
+	w.SetFeeRate(bitcoin.PerVByte(3))
+	w.outlast()
+	e.pool.checkWills()
+	e.escrow.checkExits()
+}
+
+// outlast mines until all bonds and wills have opened. All nodes must be off.
+func (w *World) outlast() {
+	if p := w.economy.pool; p != nil {
+		p.mayOpen = true
+	}
+	w.Mine(lockTime + 40)
+}

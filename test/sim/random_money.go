@@ -1,0 +1,164 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// RandomMoneyConfig returns the world with money of a seed.
+func RandomMoneyConfig(seed uint64) Config {
+	cfg, random := RandomConfig(seed), rand.New(rand.NewPCG(seed, 2))
+	cfg.Line, cfg.Founders = false, max(4, cfg.Founders)
+	cfg.Validators, cfg.Operators = Range{0, Time(random.IntN(3)) * 5 * Second}, Range{0, 20 * Second}
+	cfg.Tuning.Timeouts = membership.Timeouts{
+		Silence: 20 * Minute, MemberSteps: 20 * Minute, ApplicantSteps: 10 * Minute,
+	}
+	cfg.Tuning.Heartbeat = 2 * Minute
+	cfg.Money = &Money{
+		Bonds: random.IntN(2) == 0, Pool: random.IntN(2) == 0,
+		SpikeInterval: []int{0, 30, 100}[random.IntN(3)], Propagation: Range{0, Time(random.IntN(3)) * 4 * Second},
+	}
+	return cfg
+}
+
+// Fund gives the treasury three coins of 4 BTC, and returns once no reorganisation can take them back.
+func (w *World) Fund() {
+	w.t.Helper()
+	for range 3 {
+		w.Deposit(w.Address(), 4*BTC)
+	}
+	w.economy.escrow.tend()
+	w.Mine(chain.FinalDepth)
+	w.Settle()
+}
+
+// PlayMoney is [Play] for a world with money. The story ends with the death of all members.
+func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
+	s := &moneyStory{story: &story{World: New(t, cfg)}}
+	s.logf("%+v %+v", cfg, *cfg.Money)
+	s.cast()
+	s.OnEvent = s.ambush
+	s.Settle()
+	s.reward()
+	s.Fund()
+	for range episodes {
+		pick(s.World, s.episodes())()
+		if s.chance(6) {
+			s.Settle()
+		} else {
+			s.Run(s.draw(Range{0, pick(s.World, []Time{40 * cfg.Latency.Max, 4 * blockInterval})}))
+		}
+	}
+	s.pay()
+	s.Settle()
+	s.Mine(chain.FinalDepth)
+	s.Run(s.draw(Range{0, 3 * blockInterval}))
+	s.Perish()
+	return s.World
+}
+
+// A moneyStory is a story about money.
+type moneyStory struct {
+	*story
+
+	deposits []wire.OutPoint
+	reorgs   int
+}
+
+func (s *moneyStory) episodes() []func() {
+	return []func(){
+		s.pay, s.pay, s.pay, s.pay, s.payByPSBT, s.drop, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
+		s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
+		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
+	}
+}
+
+// pay asks for some lists. A long list needs several transactions.
+func (s *moneyStory) pay() {
+	for range 1 + s.random.IntN(2) {
+		rows := pick(s.World, []int{1, 1, 1, 5, 5, 5, 5, 400})
+		s.Pay(rows, BTC/10/bitcoin.Sat(rows))
+	}
+}
+
+func (s *moneyStory) payByPSBT() { s.PayByPSBT(BTC / 10) }
+
+func (s *moneyStory) drop() {
+	if payouts := s.economy.clients.payouts; len(payouts) > 0 {
+		s.Drop(payouts[len(payouts)-1])
+	}
+}
+
+// deposit pays to any key. A large deposit is the first coin that payouts take, so its loss hurts.
+func (s *moneyStory) deposit() {
+	amount := pick(s.World, []bitcoin.Sat{BTC / 10, 5 * BTC})
+	if s.chance(4) {
+		s.DepositToNewAddress(s.Author(), amount)
+		return
+	}
+	s.deposits = append(s.deposits, s.Deposit(s.addressOf(s.random.IntN(len(s.economy.audit.keys))), amount))
+	if s.chance(2) {
+		s.Mine(chain.SafeDepth)
+	}
+}
+
+func (s *moneyStory) dust() { s.SendDust(1 + s.random.IntN(40)) }
+
+func (s *moneyStory) reward() {
+	if s.economy.Pool {
+		s.MineReward()
+	}
+}
+
+// age lets rewards mature, payments settle and renewals fall due.
+func (s *moneyStory) age() {
+	s.Settle()
+	s.Mine(1 + s.random.IntN(renewalAge))
+}
+
+// jam makes the next blocks ask for more than the estimates show, so that payments are bumped and pinned.
+func (s *moneyStory) jam() {
+	s.Jam(pick(s.World, []int{2, 6}), bitcoin.PerVByte(pick(s.World, []int64{10, 60})))
+	s.pay()
+}
+
+// reorganise replaces up to 99 blocks. Each reorganisation can hold up a renewal for 200 blocks, so the story lets the
+// federation recover in between.
+func (s *moneyStory) reorganise() {
+	e := s.economy
+	if s.reorgs++; s.reorgs > 1 && (e.Bonds || e.Pool) {
+		s.Settle()
+	}
+	victims := slices.Clone(s.deposits)
+	for _, n := range filter(s.Nodes, func(n *Node) bool { return !n.IsHonest() && e.Bonds }) {
+		victims = append(victims, e.escrow.deposits[n])
+	}
+	switch {
+	case s.chance(2) && s.SwapAttempt():
+	case s.chance(2) && len(victims) > 0 && s.DoubleSpend(pick(s.World, victims)):
+	default:
+		s.Reorg(pick(s.World, []int{1, 2, 7, 1 + s.random.IntN(chain.FinalDepth-1), chain.FinalDepth - 1}))
+	}
+}
+
+func (s *moneyStory) pause() {
+	for _, n := range filter(s.Members(), func(n *Node) bool { return n.isCorrect() && s.chance(2) }) {
+		s.Pause(n, s.draw(Range{0, 6 * blockInterval}))
+	}
+}
+
+func (s *moneyStory) failNode() { s.FailBitcoinNode(s.Author(), s.draw(Range{0, 4 * blockInterval})) }
+
+// mislead lies to a member that counts among the f faulty members anyway.
+func (s *moneyStory) mislead() {
+	if nodes := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() || n == s.fragile }); len(nodes) > 0 {
+		s.Mislead(pick(s.World, nodes), s.draw(Range{0, 20 * blockInterval}))
+	}
+}
