@@ -3,7 +3,7 @@ SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
 
-.PHONY: help check test race sim exhaust model lab timing fuzz e2e demo bench cover gen release ci
+.PHONY: help check test race sim exhaust model lab timing fuzz e2e legacy demo bench cover gen release ci
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
@@ -41,8 +41,11 @@ timing: ## whether multiplications by secrets take a time that depends on them; 
 fuzz: ## every fuzz target for TIME
 	.ci/fuzz $(TIME)
 
-e2e: ## five processes and a Bitcoin node, three times
-	go test ./test/e2e -count=3 -v
+e2e: ## whole federations beside a real Bitcoin node: fees, bonds and a pool
+	go test ./test/e2e -run 'Fee|OnBtcd|EverySatoshi' -full -count=1 -v
+
+legacy: ## the long tests of the old core, which CI leaves out
+	go run ./test/report -timeout=30m ./test/e2e ./internal/legacy/epoch -full
 
 demo: ## the main job in one process
 	go run ./cmd/node demo
