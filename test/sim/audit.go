@@ -190,7 +190,7 @@ func (a *audit) recordOp(author *Node, op replica.Op) {
 // too few members have reported, so the range then only grows.
 func (a *audit) boundRate() {
 	var rates []bitcoin.SatPerKWU
-	for _, n := range a.world.Members() {
+	for _, n := range filter(a.world.Members(), (*Node).isCorrect) {
 		if rate, ok := a.reports[n]; ok {
 			rates = append(rates, max(rate, bitcoin.MinFeeRate)) // A node without an estimate reports 0.
 		}
@@ -241,7 +241,7 @@ func (a *audit) checkState(n *Node) {
 
 func (n *Node) local(name string) module.Local { return n.Core.Replica.Local(n.Now(), name) }
 
-// blocksToFinality returns the number of blocks until every payment that a conflict has ruled out is dead for good.
+// blocksToFinality returns the number of blocks until every payment that a conflict has ruled out is finally dead.
 func (a *audit) blocksToFinality() (blocks int) {
 	for _, p := range a.payments {
 		if depth := p.conflictDepth(); depth > 0 {

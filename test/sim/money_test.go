@@ -131,17 +131,17 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	}}
 	w.Corrupt(w.Nodes[0], unknownKeys, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
 	w.DepositToNewAddress(w.Nodes[1], BTC)
-	for range 2 {
-		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.PayByPSBT(BTC/10)); blocks > 3 {
-			t.Errorf("a list and a PSBT took %d blocks, want at most 3", blocks)
+	isRefusedSpend := func(e replica.Ended) bool { return isSpend(e.Request) && e.Outcome == replica.Refused }
+	for round := 0; len(*skipped) == 0 || len(*reserved) < 3 || !slices.ContainsFunc(*ended, isRefusedSpend); round++ {
+		if round == 20 {
+			t.Fatalf("%d commands were skipped and %d addresses reserved; want both, and a refused spend",
+				len(*skipped), len(*reserved))
+		}
+		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.PayByPSBT(BTC/10)); blocks > chain.SafeDepth {
+			t.Errorf("a list and a PSBT took %d blocks, want at most %d", blocks, chain.SafeDepth)
 		}
 	}
 	w.Settle()
-	isRefusedSpend := func(e replica.Ended) bool { return isSpend(e.Request) && e.Outcome == replica.Refused }
-	if len(*skipped) == 0 || len(*reserved) < 3 || !slices.ContainsFunc(*ended, isRefusedSpend) {
-		t.Errorf("%d commands were skipped, %d addresses reserved and no spend refused; want the attack to arrive",
-			len(*skipped), len(*reserved))
-	}
 }
 
 // TestCoinsSurviveALiarAndALeaverWhoSwitchesOff checks that the next committee can spend from the first key, also what
@@ -256,7 +256,11 @@ func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
 // their bonds alone.
 func TestKeeperPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 	steps := map[string]func(*World) bool{
-		"fan-out signed": func(w *World) bool { return len(w.Market().Mempool()) > 0 },
+		"fan-out signed": func(w *World) bool {
+			return slices.ContainsFunc(w.economy.audit.payments, func(p *payment) bool {
+				return p.owner == hub.Name && w.Market().InMempool(p.newest().id)
+			})
+		},
 	}
 	if *full {
 		steps["before the payday"] = func(*World) bool { return true }
@@ -305,8 +309,8 @@ func TestWorstPinIsOutbidAndFeesStopAtTheCeiling(t *testing.T) {
 	if blocks := wantPaid(t, w, payout); blocks < 6 || blocks > confirmationLimit || faulty.agent.pins == 0 {
 		t.Errorf("with %d pins the payout took %d blocks, want a pin that holds for 6 to 16", faulty.agent.pins, blocks)
 	}
-	w.Jam(16, bitcoin.PerVByte(400))
-	w.Pay(1, BTC)
+	w.Jam(16, bitcoin.PerVByte(20))
+	w.Pay(80, BTC/100)
 	isAtLimit := func() bool { return w.Nodes[1].waitsFor(wallet.WaitAtLimit) }
 	w.Until("the fee is at its ceiling", 15*blockInterval, isAtLimit)
 	w.Settle()

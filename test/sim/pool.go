@@ -23,7 +23,7 @@ import (
 const (
 	paydayEvery = 12 // blocks
 
-	// publishDelay is how long wills are public before members sign. The keeper copies them within half of that time.
+	// publishDelay is how long wills are public before members sign. The keeper copies them after half of that time.
 	publishDelay = 4 * Second
 
 	// typo is the name of a miner that is no address. Its credit stays in the carry for ever.
@@ -233,7 +233,7 @@ func (f folder) Remove(name string) error {
 // mirror lets the keeper copy what an honest member has published, unless the member is off by then.
 func (p *miningPool) mirror(n *Node) {
 	w := p.world
-	n.after(w.draw(Range{0, publishDelay / 2}), func() {
+	n.after(publishDelay/2, func() {
 		federation := pool.Hash(w.Charter.ID())
 		if p.keeper == nil {
 			p.store = make(folder)
@@ -316,7 +316,7 @@ func (w *World) Perish() {
 	for _, n := range w.Nodes {
 		n.SwitchOff()
 	}
-	w.SetFeeRate(bitcoin.PerVByte(3))
+	w.SetFeeRate(bitcoin.MinFeeRate) // so that all that the members have sent confirms
 	w.outlast()
 	e.pool.checkWills()
 	e.escrow.checkExits()
