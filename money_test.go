@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
@@ -31,6 +34,36 @@ func newChain(t *testing.T, miner byte) *regtest.Chain {
 	return c
 }
 
+// A signetChain claims the first block of signet.
+type signetChain struct{ *regtest.Chain }
+
+func (c signetChain) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash, error) {
+	if height == 0 {
+		return *chaincfg.SigNetParams.GenesisHash, nil
+	}
+	return c.Chain.BlockHashAt(ctx, height)
+}
+
+func TestPayNamesTheBadPayee(t *testing.T) {
+	t.Parallel()
+	const address = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	w := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin()).Member("member1").Wallet()
+	for _, test := range []struct {
+		second bitcoin.Sat
+		want   error
+		text   string
+	}{
+		{100, bitcoin.ErrDust, "payee 2, " + address},
+		{2000, bitcoin.ErrDuplicatePayee, "payees 1 and 2"},
+	} {
+		payees := []frostfed.Payee{{Address: address, Amount: 1000}, {Address: address, Amount: test.second}}
+		_, err := w.Pay(t.Context(), frostfed.Order{Reference: "week 47", Payees: payees})
+		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.text) {
+			t.Errorf("Pay returned %v, want %q with %q", err, test.want, test.text)
+		}
+	}
+}
+
 func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
@@ -42,11 +75,13 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	}
 	wantError(t, "Found without a chain", found(without, "regtest", frostfed.Terms{Birthday: 1}), frostfed.ErrNoChain)
 	wantError(t, "Found at depth 99", found(with, "regtest", frostfed.Terms{Birthday: 2}), frostfed.ErrBirthday)
-	wantError(t, "Found without a birthday", found(with, "signet", frostfed.Terms{}), frostfed.ErrBirthday)
+	signet := with
+	signet.Chain = signetChain{newChain(t, 0)}
+	wantError(t, "Found without a birthday", found(signet, "signet", frostfed.Terms{}), frostfed.ErrBirthday)
 	tiny := frostfed.Terms{Bonds: new(bonds.DefaultParams(1))}
 	wantError(t, "Found with tiny bonds", found(with, "regtest", tiny), bond.ErrTerms)
-	if found(with, "signet", frostfed.Terms{Birthday: 1}) == nil {
-		t.Error("Found on signet with a regtest node succeeded, want an error")
+	if err := found(with, "signet", frostfed.Terms{}); err == nil || !strings.Contains(err.Error(), "network signet") {
+		t.Errorf("Found on signet with a regtest node returned %v, want an error about the network", err)
 	}
 
 	must(t, "Found", found(with, "regtest", frostfed.Terms{Birthday: 1}))

@@ -103,11 +103,22 @@ func (o Order) list(networkName string) (list bitcoin.PayoutList, _ error) {
 		return list, fmt.Errorf("%w: the order has no reference", bitcoin.ErrFormat)
 	}
 	payees := make([]bitcoin.Payee, len(o.Payees))
+	numbers := make(map[string]int, len(o.Payees)) // by script
 	for i, payee := range o.Payees {
 		payees[i].Amount = payee.Amount
 		if payees[i].Script, err = bitcoin.ParseDefinedAddress(network, payee.Address); err != nil {
 			return list, fmt.Errorf("payee %d: %w", i+1, err)
 		}
+		// The whole list is checked only after it has been sorted, so that error could not name the payee.
+		if _, err := bitcoin.NewPayoutList(network, "", payees[i:i+1]); err != nil {
+			return list, fmt.Errorf("payee %d, %s: %w", i+1, payee.Address, err)
+		}
+		script := string(payees[i].Script)
+		if first, seen := numbers[script]; seen {
+			return list, fmt.Errorf("%w: payees %d and %d are both %s; add up their amounts",
+				bitcoin.ErrDuplicatePayee, first, i+1, payee.Address)
+		}
+		numbers[script] = i + 1
 	}
 	var rest []byte
 	if o.Rest != "" {

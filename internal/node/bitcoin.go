@@ -123,6 +123,12 @@ func (b Bitcoin) chainParams(ctx context.Context, networkName string, terms Term
 	if err != nil {
 		return params, err
 	}
+	// The network comes first, because the later checks would blame the node's chain or the birthday.
+	if genesis, err := b.Chain.BlockHashAt(ctx, 0); err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
+	} else if genesis != *network.Params().GenesisHash {
+		return params, fmt.Errorf("the Bitcoin node is not on the network %v", network)
+	}
 	node := chainnode.New(ctx, b.Chain, network)
 	status, err := node.Status()
 	if err != nil {
@@ -137,11 +143,6 @@ func (b Bitcoin) chainParams(ctx context.Context, networkName string, terms Term
 			ErrBirthday, terms.Birthday, chain.FinalDepth, newest)
 	case terms.Birthday == 0 && network != bitcoin.Regtest:
 		return params, fmt.Errorf("%w: the members would read the whole chain; choose block %d", ErrBirthday, newest)
-	}
-	if genesis, err := b.Chain.BlockHashAt(ctx, 0); err != nil {
-		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
-	} else if genesis != *network.Params().GenesisHash {
-		return params, fmt.Errorf("the Bitcoin node is not on the network %v", network)
 	}
 	if params.BirthdayHash, err = node.BlockHash(terms.Birthday); err != nil {
 		return params, fmt.Errorf("ask the Bitcoin node for block %d: %w", terms.Birthday, err)
