@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v2"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 var proposalFields = []string{"state", "module", "author.name"}
@@ -62,6 +63,24 @@ func FuzzPage(f *testing.F) {
 			p.add(1, new(pb.Proposal))
 		} else if !errors.Is(err, errInvalid) {
 			t.Errorf("newPage = %v, want success or an invalid argument", err)
+		}
+	})
+}
+
+func FuzzMoneyFields(f *testing.F) {
+	r := roster{network: bitcoin.Regtest}
+	f.Fuzz(func(t *testing.T, text, address string, amount int64) {
+		_, txidErr := parseTxID(text)
+		_, outPointErr := parseOutPoint(text)
+		_, keyErr := parseTreasuryKey([]byte(text))
+		_, cardErr := parseCard(text)
+		_, listErr := r.parseList("id", &pb.Order{
+			Payees: []*pb.Payee{{Address: address, AmountSat: amount}}, RestAddress: text,
+		})
+		for _, err := range []error{txidErr, outPointErr, keyErr, cardErr, listErr} {
+			if err != nil && !errors.Is(err, errInvalid) {
+				t.Errorf("error = %v, want success or an invalid argument", err)
+			}
 		}
 	})
 }

@@ -76,6 +76,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		w.Members[0].App.reactor.Describe(data)
+		hub.ParseRequest(data)
 		if !hub.IsCanonical(data) {
 			t.Errorf("%x decodes to a value that has another encoding", data)
 		}
