@@ -132,3 +132,22 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 		t.Error("WatchRequest accepts a lookahead above the chain's limit")
 	}
 }
+
+// TestSingleReservationsRarelyChangeTheWatchedRange checks rule T10: each change ends a batch of blocks, so a member
+// must not be able to cause a change with every block.
+func TestSingleReservationsRarelyChangeTheWatchedRange(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	ranges := make(map[uint32]bool)
+	for reserved := uint32(1); reserved <= margin; reserved++ {
+		must(w.reserve(w.Members[0]))
+		w.mine(1)
+		watched := w.node().chain.Watched(bitcoin.Receive)
+		ranges[watched] = true
+		if watched < reserved+margin {
+			t.Fatalf("%d addresses are watched after %d reservations, want %d more", watched, reserved, margin)
+		}
+	}
+	if len(ranges) > 2 {
+		t.Errorf("%d reservations in as many blocks led to %d ranges, want at most 2", margin, len(ranges))
+	}
+}

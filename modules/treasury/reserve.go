@@ -21,7 +21,7 @@ const (
 
 // A Quota limits the addresses that members reserve (T10).
 type Quota struct {
-	// Lookahead is the number of addresses that are watched beyond the reserved addresses. Each of n members can
+	// Lookahead is the least number of addresses that are watched beyond the reserved addresses. Each of n members can
 	// reserve Lookahead/n addresses between two blocks. It starts as the charter's gap limit (chain.Params.Margin), and
 	// is at most chain.MaxMargin.
 	Lookahead uint32
@@ -148,8 +148,13 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 
 // watchAddresses keeps the watched range ahead of the reserved addresses. It runs only after a block or a decision,
 // because a change of the watched scripts voids the members' votes for the next block (R7).
+//
+// The range grows in steps, because a change also ends a batch of blocks. Otherwise a member that reserves one address
+// in each entry would make a federation that is behind read one block at a time.
 func (m *Module) watchAddresses() {
-	m.chain.WatchBranch(Name, bitcoin.Receive, uint32(m.addresses.Len())+m.quota.Lookahead)
+	step := max(1, m.quota.Lookahead/2)
+	steps := (uint32(m.addresses.Len()) + step - 1) / step
+	m.chain.WatchBranch(Name, bitcoin.Receive, steps*step+m.quota.Lookahead)
 }
 
 // Switch forgets the quotas of departed members. Their addresses stay.
