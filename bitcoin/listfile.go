@@ -129,10 +129,10 @@ func (p *listParser) add(line int, addr string, amount Sat, label string) {
 	} else {
 		p.lines[string(script)] = line
 	}
-	switch amount {
-	case 0:
+	switch {
+	case amount == 0:
 		return
-	case restAmount:
+	case amount == restAmount:
 		if p.rest != nil {
 			p.fail(line, fmt.Errorf("%w: line %d has it too", ErrRest, p.lines[string(p.rest)]))
 		}

@@ -33,7 +33,7 @@ func Payout(cfg Config, network bitcoin.Network, list *bitcoin.PayoutList, ours 
 		return refuse(WrongNetwork, "the list is for %v, this member is on %v", list.Network, network)
 	}
 	if list.Rest != nil {
-		return refuse(PayeeLimit, `the amount "rest" is unknown in advance, so it exceeds every limit: write the amount`)
+		return refuse(PayeeLimit, `the amount "rest" is not known yet, so it exceeds every limit: write the amount`)
 	}
 	for i, payee := range list.Payees {
 		// Such an output would count as a payment and yet leave nobody paid.

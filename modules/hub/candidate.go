@@ -19,7 +19,7 @@ import (
 // repeated a few times, first after firstRetry and then after twice as long each time.
 const (
 	firstRetry protocols.Time = 2000
-	maxRetries                = 6
+	maxRetries int            = 6
 )
 
 // maxOldQuestions is the number of rewards with a final block that a member asks about after each block. Any miner can

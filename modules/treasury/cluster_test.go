@@ -23,10 +23,9 @@ import (
 
 var full = flag.Bool("full", false, "run the longer forms of the tests")
 
-const (
-	btc    bitcoin.Sat = 100_000_000
-	margin             = 8
-)
+const btc bitcoin.Sat = 100_000_000
+
+const margin = 8
 
 // A node holds the modules and reactors of one member.
 type node struct {

@@ -182,7 +182,7 @@ func (m *Module) checkForm(a Attempt) error {
 	case a.Fixed:
 		return nil
 	case slices.ContainsFunc(a.Tx.TxIn, func(in *wire.TxIn) bool { return in.Sequence != Sequence }):
-		return fmt.Errorf("%w: an input has another sequence number than %#x", ErrForm, uint32(Sequence))
+		return fmt.Errorf("%w: an input has another sequence number than %#x", ErrForm, Sequence)
 	case a.Tx.LockTime > uint32(m.chain.MaxHeight()):
 		return fmt.Errorf("%w: it is locked", ErrForm)
 	}

@@ -179,7 +179,8 @@ func (b *Bitcoin) bitcoind(t *testing.T) []string {
 	}
 	// Bitcoin Knots refuses the lock time 21, which wallets and members choose on a short chain. Bitcoin Core ignores this line.
 	conf := []byte("rejectparasites=0\n" + strings.Join(b.Conf, "\n") + "\n")
-	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(filepath.Join(b.Dir, "bitcoin.conf"), conf, 0o600)); err != nil {
+	confPath := filepath.Join(b.Dir, "bitcoin.conf")
+	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(confPath, conf, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-regtest", "-server", "-datadir=" + b.Dir, "-printtoconsole", "-nodebuglogfile", "-dbcache=4", "-acceptnonstdtxn=0",
