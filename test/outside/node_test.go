@@ -59,17 +59,21 @@ func (n *node) open(ctx context.Context, t *testing.T, peers []*node) {
 	n.Member = m
 }
 
-// backUp stops the member, copies its folder, and starts it again. It returns the copy, which does not run.
-func (n *node) backUp(ctx context.Context, t *testing.T, peers []*node) *node {
+// backUp stops all nodes, copies their folders, and starts the nodes again. It returns the copies, which do not run.
+// Copies of different moments would be restored backups, of which a federation tolerates only f.
+func backUp(ctx context.Context, t *testing.T, nodes []*node) (copies []*node) {
 	t.Helper()
-	check(t, "Close "+n.name, n.Close())
-	backup := &node{name: "the copy of " + n.name, card: n.card, config: n.config}
-	backup.config.Dir = filepath.Join(t.TempDir(), n.name)
-	check(t, "copy the folder", os.CopyFS(backup.config.Dir, os.DirFS(n.config.Dir)))
+	each(t, "Close", nodes, (*node).Close)
 	makePrivate := func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, os.Chmod(path, 0o700)) }
-	check(t, "make the copy private", filepath.WalkDir(backup.config.Dir, makePrivate))
-	n.open(ctx, t, peers)
-	return backup
+	for _, n := range nodes {
+		backup := &node{name: "the copy of " + n.name, card: n.card, config: n.config}
+		backup.config.Dir = filepath.Join(t.TempDir(), n.name)
+		check(t, "copy the folder", os.CopyFS(backup.config.Dir, os.DirFS(n.config.Dir)))
+		check(t, "make the copy private", filepath.WalkDir(backup.config.Dir, makePrivate))
+		copies = append(copies, backup)
+		n.open(ctx, t, nodes)
+	}
+	return copies
 }
 
 // each calls f for all nodes at once.

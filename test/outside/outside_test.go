@@ -31,10 +31,7 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 	ca := issue(ctx, t, makeKey(ctx, t, founders, "ca", frostfed.WithSuite(frostfed.Ed25519)), nil)
 
 	// The founders keep copies of their folders, as dishonest members would.
-	var copies []*node
-	for _, founder := range founders {
-		copies = append(copies, founder.backUp(ctx, t, founders))
-	}
+	copies := backUp(ctx, t, founders)
 
 	// Replaced founders keep running, and their validators go on approving everything.
 	members := slices.Clone(founders)
