@@ -45,7 +45,8 @@ e2e: ## whole federations beside a real Bitcoin node: fees, bonds and a pool
 	go test ./test/e2e -run 'Fee|OnBtcd|EverySatoshi' -full -count=1 -v
 
 legacy: ## the long tests of the old core, which CI leaves out
-	go run ./test/report -timeout=30m ./test/e2e ./internal/legacy/epoch -full
+	go run ./test/report -timeout=30m ./cmd/node ./internal/legacy/api ./internal/legacy/demo \
+		./internal/legacy/epoch ./test/clients ./test/e2e -full
 
 demo: ## the main job in one process
 	go run ./cmd/node demo
