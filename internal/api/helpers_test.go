@@ -138,9 +138,16 @@ func refuseNotFound[Q, R any](t *testing.T, method func(context.Context, Q) (R, 
 // catchUp returns when a member has applied all that any member had applied before the call.
 func (f federation) catchUp(t *testing.T, name string) {
 	t.Helper()
-	health := call(t, f.client(name).CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(time.Minute)})
-	if !health.Healthy {
-		t.Fatalf("CheckHealth at %s = {%v}, want healthy", name, health)
+	// After a start or a switch a member abstains until it has heard from the others, and is not healthy meanwhile.
+	// Each call waits for an entry of the log, so this loop does not spin.
+	for ctx := patient(t); ; {
+		health := call(t, f.client(name).CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(time.Minute)})
+		if health.Healthy {
+			return
+		}
+		if health.Latency == nil || ctx.Err() != nil {
+			t.Fatalf("CheckHealth at %s = {%v}, want healthy", name, health)
+		}
 	}
 }
 
