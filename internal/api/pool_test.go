@@ -75,12 +75,15 @@ func (b *bank) testPool(t *testing.T) {
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}})
 	call(t, b.one.PauseSpending, new(pb.PauseSpendingRequest)) // so that the payday stays open
 	b.Mine(100)
+	b.AwaitBroadcast() // A corrected reward is renewed first, which voids any draft until then.
+	b.Mine(1)
+	amount := 40_000_000 - b.entries(t, "kind = KIND_RENEWAL")[0].FeeSat
 	pooled = until(t, b.one.GetPool, new(pb.GetPoolRequest), func(p *pb.Pool) bool { return p.PaydayProposal != "" })
 	wantEqual(t, "the assignment", pooled.Assignments[0], assignment)
 	draft := call(t, b.one.GetProposal, &pb.GetProposalRequest{Name: pooled.PaydayProposal})
 	payees := call(t, b.one.ListTableRows,
 		&pb.ListTableRowsRequest{Parent: draft.Name, Filter: "miner = " + address("ben")})
-	if d := draft.GetPayday(); d.GetPayeeCount() != 2 || d.GetAmountSat() != 40_000_000 || len(payees.TableRows) != 1 {
+	if d := draft.GetPayday(); d.GetPayeeCount() != 2 || d.GetAmountSat() != amount || len(payees.TableRows) != 1 {
 		t.Errorf("the payday = {%v} with the rows {%v}, want it to pay ann and ben", draft, payees)
 	}
 	call(t, b.one.UnpauseSpending, new(pb.UnpauseSpendingRequest))
