@@ -76,7 +76,8 @@ func Payday(coins []Table, rate bitcoin.SatPerKWU, height bitcoin.Height) Paymen
 	for n := int64(len(balance)); n > 0; {
 		var candidates Table
 		for _, a := range balance {
-			if f := fee(perKVB, a.Script, n, fixed); !waits[a.Script] && f*10_000 <= a.Amount*limit(a) && a.Amount-f >= dust(a.Script) {
+			if f := fee(perKVB, a.Script, n, fixed); !waits[a.Script] && f*10_000 <= a.Amount*limit(a) &&
+				a.Amount-f >= dust(a.Script) {
 				candidates = append(candidates, a)
 			}
 		}

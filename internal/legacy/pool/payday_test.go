@@ -33,7 +33,9 @@ func TestAffords(t *testing.T) {
 // Only an account that earned nothing for Idle blocks pays more than Cap, whatever height its table names.
 func TestIdlePaysMore(t *testing.T) {
 	const height = 900_000
-	for credited, idle := range map[bitcoin.Height]bool{0: true, height - Idle - 1: true, height - Idle: false, height: false, math.MaxUint32: false} {
+	for credited, idle := range map[bitcoin.Height]bool{
+		0: true, height - Idle - 1: true, height - Idle: false, height: false, math.MaxUint32: false,
+	} {
 		small := Account{Script: "\x00\x14" + strings.Repeat("a", 20), Amount: 2000, Credited: credited} // its fee is 7%
 		if paid := len(Payday([]Table{{small}}, bitcoin.PerVByte(1), height).Paid) > 0; paid != idle {
 			t.Errorf("earned at block %d: paid is %v", credited, paid)

@@ -79,7 +79,9 @@ func Apportion(amount bitcoin.Sat, weights Weights) Table {
 		parts = append(parts, part{Account{Script: script, Amount: bitcoin.Sat(floor)}, lost})
 		rest -= bitcoin.Sat(floor)
 	}
-	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(cmp.Compare(b.lost, a.lost), strings.Compare(a.Script, b.Script)) })
+	slices.SortFunc(parts, func(a, b part) int {
+		return cmp.Or(cmp.Compare(b.lost, a.lost), strings.Compare(a.Script, b.Script))
+	})
 	out := make(Table, 0, len(parts))
 	for i, p := range parts {
 		if bitcoin.Sat(i) < rest {

@@ -126,7 +126,8 @@ var mutants = []struct {
 		{"internal/legacy/federation/treasury/pool.go", "return id == o.Owners }) >= s.rules.Threshold", "return id == o.Owners }) >= 1"},
 	}},
 	{name: "miners that were paid own a part of the change again", by: "P2 P3", knobs: "Pool=4", quick: true, patches: []mutant.Patch{
-		{"internal/legacy/pool/payday.go", "p.Left.Sum() >= hubDust {\n", "p.Left.Sum() >= hubDust {\n\t\t\tp.Left = balance.Scale(p.Left.Sum())\n"},
+		{"internal/legacy/pool/payday.go", "p.Left.Sum() >= hubDust {\n",
+			"p.Left.Sum() >= hubDust {\n\t\t\tp.Left = balance.Scale(p.Left.Sum())\n"},
 	}},
 	{name: "miners pay up to half of their balance in fees", by: "P2", knobs: "Pool=4,Price=40", patches: []mutant.Patch{
 		{"internal/legacy/pool/payday.go", "return Cap\n", "return 5000\n"},
