@@ -72,9 +72,6 @@ linters:
       # These tests sleep on the virtual clock of testing/synctest, which takes no real time.
       - path: ^p2p/(hostile|lobby|seed)_test\.go
         linters: [forbidigo]
-      # The old core is frozen and will be deleted, so its style stays as it is.
-      - path: ^internal/legacy/
-        linters: [lll, errorlint, unconvert, unused, nolintlint]
       # A struct tag cannot be wrapped.
       - source: '`[a-z]+:".*"`$'
         linters: [lll]

@@ -86,7 +86,7 @@ type Config struct {
 
 	// ServeAPI makes the member serve the API of [Member.Client] to other processes, on the Unix socket "api.sock" in
 	// Dir. The socket has mode 0600, and whoever can open it acts with all rights of the member. Go programs connect
-	// with package api/v2/client.
+	// with package api/client.
 	ServeAPI bool
 
 	// Restored must be true at the first Open after Dir was restored from a backup, or its database was lost.

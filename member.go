@@ -5,8 +5,8 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/frostfed/frostfed/api/v2/client"
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
@@ -45,8 +45,8 @@ func (m *Member) Close() error {
 
 // Client returns the member's RPC client, which works inside this process and needs no socket. It has all that the
 // methods of Member leave out: the proposals of other members, votes, lists, health and limits. docs/library/api.md is
-// its reference, and package api/v2/client explains its errors.
-func (m *Member) Client() frostfedv2connect.MemberServiceClient { return m.api.Client() }
+// its reference, and package api/client explains its errors.
+func (m *Member) Client() frostfedv1connect.MemberServiceClient { return m.api.Client() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
 func (m *Member) Done() <-chan struct{} { return m.node.Done() }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v2"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 

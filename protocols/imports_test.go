@@ -22,7 +22,7 @@ const (
 	application = machine + "protocols/module "
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
-		"internal/process internal/repeat internal/store "
+		"internal/process internal/repeat internal/store internal/textfile "
 	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... protocols/..."
 )
 
@@ -62,8 +62,6 @@ var layers = map[string]layer{
 	"internal":           {imports: shell + "protocols crypto/..."},
 	"internal/chainnode": {imports: "bitcoin bitcoin/chain modules/chain"},
 	"internal/codec":     {pure: true},
-	"internal/policy":    {pure: true, imports: "bitcoin crypto/..."},
-	"internal/poolnode":  {imports: shell + "bitcoin internal/legacy/pool"},
 	"internal/core":      {pure: true, imports: pureCore},
 	"internal/archive":   {pure: true, imports: pureCore},
 	"internal/daemon":    {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
@@ -76,10 +74,8 @@ var layers = map[string]layer{
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
 	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
 
-	// Only the command and the tests may use the old core.
-	"internal/legacy": {imports: everything + " test/..."},
-	"cmd":             {imports: everything + " test/lab"},
-	"test":            {imports: everything + " test/..."},
+	"cmd":  {imports: everything + " test/lab"},
+	"test": {imports: everything + " test/..."},
 }
 
 // layerOf returns the layer of a folder. A folder outside the table may import nothing.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Generates the Go code in api/v2 from the files in this folder. Run it with `go generate ./api`.
+# Generates the Go code in api/v1 from the files in this folder. Run it with `go generate ./api`.
 set -eu
 cd "$(dirname "$0")"
 
@@ -9,4 +9,4 @@ protoc \
   --plugin=protoc-gen-connect-go="$(go tool -C ../../test/tools -n protoc-gen-connect-go)" \
   --go_out=.. --go_opt=module=$module \
   --connect-go_out=.. --connect-go_opt=module=$module,simple \
-  frostfed/v2/*.proto
+  frostfed/v1/*.proto

@@ -55,7 +55,7 @@ Generated from the program by ` + "`go test ./cmd/node -run TestReference -updat
 
 Results go to standard output, errors and hints to standard error. With ` + "`--json`" + ` a
 command prints one object, or one per event. Objects named "of the API" are those of
-` + "`api/v1/frostfed.proto`" + `, as its server answers them in JSON: names in
+` + "`api/proto`" + `, as its server answers them in JSON: names in
 lowerCamelCase, amounts in satoshi, 64-bit numbers as strings, zeros and empty lists
 spelled out.
 `)

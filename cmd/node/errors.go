@@ -12,20 +12,26 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/legacy/api"
-	"github.com/frostfed/frostfed/internal/legacy/archive"
-	"github.com/frostfed/frostfed/internal/legacy/daemon"
-	"github.com/frostfed/frostfed/internal/legacy/federation"
-	"github.com/frostfed/frostfed/internal/legacy/membership"
-	"github.com/frostfed/frostfed/internal/legacy/node"
-	"github.com/frostfed/frostfed/internal/process"
-	"github.com/frostfed/frostfed/internal/store"
 )
 
-// failure is an error with an exit code and a hint of its own.
+// The exit codes. Scripts and service managers rely on them.
+const (
+	exitOK       = 0
+	exitError    = 1
+	exitUsage    = 2 // the command line is not understood
+	exitNotReady = 3 // the same command may succeed later
+	exitRefused  = 4 // this member's policy or the other members have said no
+	exitHalted   = 5 // the daemon has stopped for safety, and a person must act before it starts again
+	exitConfig   = 6 // the daemon cannot start until a person corrects its configuration or its files
+	exitUnknown  = 7 // the command may have taken effect, or still may
+)
+
+// A failure is an error with an exit code and a hint of its own.
 type failure struct {
 	code int
 	err  error
@@ -35,17 +41,17 @@ type failure struct {
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// usage is an error of the command line. Without a hint it points to the help.
+// usage returns an error about the command line. Without a hint it points to the help.
 func usage(err error, hint string, args ...any) error {
-	return &failure{api.ExitUsage, err, fmt.Sprintf(hint, args...)}
+	return &failure{exitUsage, err, fmt.Sprintf(hint, args...)}
 }
 
 func notReady(err error, hint string, args ...any) error {
-	return &failure{api.ExitNotReady, err, fmt.Sprintf(hint, args...)}
+	return &failure{exitNotReady, err, fmt.Sprintf(hint, args...)}
 }
 
 func hinted(err error, hint string, args ...any) error {
-	return &failure{api.ExitError, err, fmt.Sprintf(hint, args...)}
+	return &failure{exitError, err, fmt.Sprintf(hint, args...)}
 }
 
 // withCode is one or more problems, joined by hint.Join, with the exit code for all of them.
@@ -72,7 +78,7 @@ func problemsOf(err error) []error {
 // report prints each problem in err with its hint, and returns the exit code.
 func (a *app) report(err error) int {
 	if err == nil {
-		return api.ExitOK
+		return exitOK
 	}
 	if !errors.As(err, new(logged)) {
 		a.printProblems("error", err)
@@ -87,7 +93,7 @@ func (a *app) report(err error) int {
 func (a *app) printProblems(label string, err error) {
 	for _, problem := range problemsOf(err) {
 		code, text, hint := a.explain(problem)
-		if hint == "" && code == api.ExitUsage {
+		if hint == "" && code == exitUsage {
 			hint = fmt.Sprintf("run '%s --help'", a.command)
 		}
 		for line := range strings.SplitSeq(text, "\n") { // the error about a payout list has a line for each row
@@ -99,7 +105,7 @@ func (a *app) printProblems(label string, err error) {
 	}
 }
 
-// explain finds the exit code of an error, its text and its hint.
+// explain returns the exit code of an error, its text and its hint.
 func (a *app) explain(err error) (code int, text, next string) {
 	var f *failure
 	var list *bitcoin.ListError
@@ -107,77 +113,58 @@ func (a *app) explain(err error) (code int, text, next string) {
 	switch {
 	case errors.As(err, &f):
 		return f.code, err.Error(), cmp.Or(f.hint, hint.Of(err))
-	case errors.Is(err, context.Canceled), connect.CodeOf(err) == connect.CodeCanceled:
-		return api.ExitError, "interrupted", ""
 	case errors.As(err, &call):
 		return a.explainCall(call)
+	case errors.Is(err, context.Canceled):
+		return exitError, "interrupted", ""
 	case errors.As(err, &list):
-		return api.ExitError, strings.TrimSuffix(err.Error(), ": "+list.Hint()), list.Hint()
-	case errors.Is(err, node.ErrNoCharter):
-		code = api.ExitNotReady
-	case errors.Is(err, daemon.ErrCloned), errors.Is(err, daemon.ErrDisk), errors.Is(err, store.ErrCorrupt), errors.Is(err, federation.ErrRecords):
-		code = api.ExitHalted
-	case errors.Is(err, store.ErrOwner), errors.Is(err, store.ErrSchema):
-		code = api.ExitConfig
-	default:
-		code = api.ExitError
+		return exitError, strings.TrimSuffix(err.Error(), ": "+list.Hint()), list.Hint()
 	}
-	next = hint.Of(err)
-	for _, h := range hints {
-		if next == "" && errors.Is(err, h.err) {
-			next = h.hint
+	for _, known := range knownErrors {
+		if errors.Is(err, known.err) {
+			return known.code, err.Error(), cmp.Or(hint.Of(err), known.hint)
 		}
 	}
-	return code, err.Error(), next
+	return exitError, err.Error(), hint.Of(err)
 }
 
-// hints say what to do about errors that do not say it themselves.
-var hints = []struct {
+// knownErrors gives the exit codes and hints for errors of the library, which names no command itself.
+var knownErrors = []struct {
 	err  error
+	code int
 	hint string
 }{
-	{store.ErrLocked, "one daemon runs on a data folder: 'frostfed status' asks it, 'frostfed stop' ends it"},
-	{store.ErrOwner, "put back the charter, the seed or the database that belongs in this folder"},
-	{store.ErrSchema, "run the newer version again"},
-	{process.ErrStopTimeout, "check the disk; the next start continues from what was written"},
-	{federation.ErrRecords, "if frostfed was updated, run the version before again, and do not delete the database: " +
-		"see Upgrade in docs/run/install.md"},
-	{daemon.ErrDisk, "check the disk before you start again: see Disk in docs/run/recover.md"},
-	{node.ErrNoCharter, "'frostfed charter adopt FILE' takes the charter that the members agreed on"},
-	{node.ErrConfig, "'frostfed config default' shows every key with a comment; 'frostfed config check' checks the file"},
-	{membership.ErrFull, "ask the founder that started it: --members must count everybody"},
-	{membership.ErrTaken, "choose another name in config.toml, and run the command again"},
-	{membership.ErrDeclined, "nothing was written. Somebody saw another check, or other members: find out why before you start again"},
-	{membership.ErrUnsteady, "nothing was written. Start again with a new code, and run the command once on each machine"},
-	{membership.ErrFounded, "copy charter.toml from the data folder of another member, compare the federation ID, and run 'frostfed charter adopt FILE'"},
-	{membership.ErrStopped, "nothing was written. Enter the next code when there is one"},
-	{membership.ErrRefused, "run the same version as the others, and one member per data folder"},
-	{membership.ErrDeceived, "nothing was written. Talk to the others before you start again, or exchange cards as files: 'frostfed card'"},
-	{membership.ErrCode, "enter it as the founder that started reads it out, with what follows @"},
-	{node.ErrNoMeeting, "compare code and address, and see that 'frostfed found' still runs where the code comes from"},
-	{node.ErrSilent, "ask that founder. If others have a charter by now, copy charter.toml from one of them and run 'frostfed charter adopt FILE'"},
-	{archive.ErrArchive, "move this file away: the member gets it again from the others"},
-	{membership.ErrCharter, "correct the file, or make it again with 'frostfed charter new'"},
-	{membership.ErrCard, "'frostfed init --help' explains what a member needs"},
-	{memberkey.ErrErased, "a card is to found or join a federation, and this member did; 'frostfed epoch' shows it"},
-	{fs.ErrNotExist, "check the path"},
-	{syscall.ENOTDIR, "check the path"},
-	{fs.ErrPermission, "run this as the user who owns the file"},
+	{frostfed.ErrDisk, exitHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
+	{fs.ErrNotExist, exitError, "check the path"},
+	{syscall.ENOTDIR, exitError, "check the path"},
+	{fs.ErrPermission, exitError, "run this as the user who owns the file"},
 }
 
-// explainCall does so for what the daemon answered, or that it did not.
-func (a *app) explainCall(err *connect.Error) (code int, text, hint string) {
-	code, hint = api.ExitCode(err), api.Hint(err)
-	if dir, bad := a.dir(); bad == nil && a.api.Address == "" && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
-		hint = fmt.Sprintf("start it with 'frostfed run --dir %s'; if you did, wait until it has opened its seed", dir)
-		if _, err := os.Stat(string(dir)); errors.Is(err, os.ErrNotExist) {
-			hint = fmt.Sprintf("there is no such folder: name the member's with --dir, or make one with 'frostfed init --dir %s'", dir)
+// explainCall is explain for a failed call of the API.
+func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
+	if dir, bad := a.dir(); bad == nil && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
+		next = fmt.Sprintf("start it with 'frostfed run --dir %s'", dir)
+		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+			next = "that folder does not exist: name your member's data folder with --dir"
 		}
-		return code, fmt.Sprintf("no daemon runs on %s", dir), hint
+		return exitNotReady, "no daemon runs on " + dir, next
 	}
-	text, aboutFile := strings.CutSuffix(err.Message(), ": "+hint)
-	if aboutFile && hint != "" && code == api.ExitUsage { // and not about the command line
-		code = api.ExitError
+	info := client.ErrorInfo(err)
+	text = strings.TrimSuffix(strings.TrimSuffix(err.Message(), "; "+info.GetHint()), ": "+info.GetHint())
+	code, known := exitCodes[info.GetReason()]
+	if !known {
+		code = exitError
 	}
-	return code, strings.TrimSuffix(text, "; "+hint), hint
+	return code, text, info.GetHint()
+}
+
+// exitCodes holds the reasons of the API whose exit code is not exitError.
+var exitCodes = map[pb.ErrorInfo_Reason]int{
+	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: exitUnknown,
+	pb.ErrorInfo_REASON_LIMIT_REACHED:   exitNotReady,
+	pb.ErrorInfo_REASON_STOPPED:         exitNotReady,
+	pb.ErrorInfo_REASON_TIMEOUT:         exitNotReady,
+	pb.ErrorInfo_REASON_BITCOIN_NODE:    exitNotReady,
+	pb.ErrorInfo_REASON_POLICY:          exitRefused,
+	pb.ErrorInfo_REASON_NOT_APPROVED:    exitRefused,
 }

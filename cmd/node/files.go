@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/legacy/node"
+	"github.com/frostfed/frostfed/internal/textfile"
 )
 
 // readFile reads a file of at most limit bytes; "-" is standard input.
@@ -39,14 +39,14 @@ func (a *app) readText(name string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := node.PlainText(file)
+	text, err := textfile.Decode(file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil
 }
 
-// writeNew writes a file that is either absent or whole, and replaces none.
+// writeNew writes a file atomically. It never replaces an existing file.
 func writeNew(path string, body []byte) error {
 	err := durable.Create(path, body, 0o644)
 	if errors.Is(err, fs.ErrExist) {

@@ -2,13 +2,8 @@ package main
 
 import (
 	"bytes"
-	"crypto/ed25519"
-	"encoding/hex"
-	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"net"
 	"os"
 	"regexp"
@@ -19,7 +14,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/legacy/archive/archivetest"
 	"github.com/frostfed/frostfed/test/kit"
 )
 
@@ -31,31 +25,24 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs testdata/*.txt: real processes, their output and exit codes.
 func TestScripts(t *testing.T) {
-	commands := bonds{t}.commands()
-	maps.Copy(commands, map[string]func(*testscript.TestScript, bool, []string){
-		"fails":  fails,
-		"checks": checks,
-		"swap":   swap,
-		"until":  until,
-		"ports":  func(ts *testscript.TestScript, _ bool, names []string) { ports(t, ts, names) },
-	})
-	maps.Copy(commands, doctorCommands)
+	commands := map[string]func(*testscript.TestScript, bool, []string){
+		"fails": fails,
+		"swap":  swap,
+		"until": until,
+		"ports": func(ts *testscript.TestScript, _ bool, names []string) { ports(t, ts, names) },
+	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("FROSTFED_PASSPHRASE_FILE", env.WorkDir+"/pass")
-			env.Values[bondsKey{}] = new(*archivetest.Federation)
-			return errors.Join(os.WriteFile(env.WorkDir+"/pass", []byte("correct horse battery\n"), 0o600),
-				os.CopyFS(env.WorkDir+"/evidence", os.DirFS("../../internal/legacy/evidence/testdata")))
+			return os.WriteFile(env.WorkDir+"/pass", []byte("correct horse battery\n"), 0o600)
 		},
 		Cmds: commands,
 		Condition: func(name string) (bool, error) {
 			switch name {
 			case "full":
 				return *full, nil
-			case "mounts":
-				return canMount(), nil
 			}
 			return false, fmt.Errorf("unknown condition %q", name)
 		},
@@ -86,31 +73,6 @@ func fails(ts *testscript.TestScript, neg bool, args []string) {
 	printed := strings.Contains(text, "frostfed: error: ") && strings.Contains(text, "\nfrostfed: hint: ")
 	if !printed && !loggedWithHint.MatchString(text) {
 		ts.Fatalf("no error with a hint: %q", text)
-	}
-}
-
-// checks SUITE KEY SIGNATURE MESSAGE verifies a signature with verify-signature,
-// and an ed25519 one with crypto/ed25519; a changed message must fail.
-func checks(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 4 {
-		ts.Fatalf("usage: checks SUITE KEY SIGNATURE MESSAGE")
-	}
-	ts.Check(ts.Exec("frostfed", "key", "show", args[1], "--json"))
-	var key struct{ PublicKey string }
-	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &key))
-	verify := []string{"verify-signature", "--suite", args[0], "--public-key", key.PublicKey, "--signature-file", args[2], "--message-file"}
-	ts.Check(ts.Exec("frostfed", append(verify, args[3])...))
-	other := ts.MkAbs("other.txt")
-	ts.Check(os.WriteFile(other, append([]byte(ts.ReadFile(args[3])), '!'), 0o600))
-	fails(ts, false, append(append([]string{"1", "frostfed"}, verify...), other))
-	if args[0] == "ed25519" {
-		public, err := hex.DecodeString(key.PublicKey)
-		ts.Check(err)
-		sig, err := hex.DecodeString(strings.TrimSpace(ts.ReadFile(args[2])))
-		ts.Check(err)
-		if !ed25519.Verify(public, []byte("frostfed/v1/message\n"+ts.ReadFile(args[3])), sig) {
-			ts.Fatalf("crypto/ed25519 refuses the signature")
-		}
 	}
 }
 
@@ -166,8 +128,8 @@ func walk(c *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// TestHelp wants every command explained, with an example of itself.
-func TestHelp(t *testing.T) {
+// TestEveryCommandHasHelpAndAnExample wants every command explained, with an example of itself.
+func TestEveryCommandHasHelpAndAnExample(t *testing.T) {
 	a := &app{env: os.Getenv}
 	walk(a.root(), func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
@@ -187,8 +149,8 @@ func TestHelp(t *testing.T) {
 	})
 }
 
-// TestExamples parses every example, so that none shows a flag that is gone.
-func TestExamples(t *testing.T) {
+// TestExamplesParse parses every example, so that none shows a flag that is gone.
+func TestExamplesParse(t *testing.T) {
 	a := &app{env: os.Getenv}
 	walk(a.root(), func(c *cobra.Command) {
 		text := strings.ReplaceAll(c.Example, "\\\n", " ")
@@ -212,7 +174,7 @@ func TestExamples(t *testing.T) {
 			if err == nil {
 				err = target.ParseFlags(rest)
 			}
-			if err == nil && target.HasSubCommands() && target.Name() != "pool" {
+			if err == nil && target.HasSubCommands() {
 				err = os.ErrNotExist
 			}
 			if err != nil {
@@ -222,8 +184,8 @@ func TestExamples(t *testing.T) {
 	})
 }
 
-// TestClean feeds what a peer might choose as a name or reason.
-func TestClean(t *testing.T) {
+// TestHostileTextDoesNotReachTheTerminal prints what a peer might choose as a name or reason.
+func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
 	hostile := "\x1b[2Jpwned\x07\r\n\u009b31m\u202egnp.exe\x00"
 	var out bytes.Buffer
 	table(&out, "NAME", [][]string{{hostile}})
@@ -241,20 +203,17 @@ func TestClean(t *testing.T) {
 		t.Errorf("JSON lost characters: %s", out.String())
 	}
 	if got := clean("proto:\u00a0syntax error"); got != "proto: syntax error" {
-		t.Errorf("%q", got)
+		t.Errorf("a non-breaking space became %q, want a plain space", got)
 	}
 }
 
-func TestAmount(t *testing.T) {
-	for _, c := range []struct {
-		sat  int64
-		want string
-	}{
-		{0, "0 sat"}, {546, "546 sat"}, {999_999, "999999 sat"}, {1_000_000, "0.01000000 BTC"},
-		{2_100_000_000_000_000, "21000000.00000000 BTC"}, {-1, "-1 sat"}, {-150_000_000, "-1.50000000 BTC"},
+func TestAmountsAreInBTC(t *testing.T) {
+	for sat, want := range map[int64]string{
+		0: "0.00000000 BTC", 546: "0.00000546 BTC", 2_100_000_000_000_000: "21000000.00000000 BTC",
+		-1: "-0.00000001 BTC", -150_000_000: "-1.50000000 BTC",
 	} {
-		if got := amount(c.sat); got != c.want {
-			t.Errorf("amount(%d) = %q, want %q", c.sat, got, c.want)
+		if got := amount(sat); got != want {
+			t.Errorf("amount(%d) = %q, want %q", sat, got, want)
 		}
 	}
 }

@@ -17,9 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// show prints a result: v as JSON if --json is given, else what human writes.
-// Messages of the API print as the API itself answers in JSON, so that there is
-// one schema for both: api/v1/frostfed.proto.
+// show prints a result: v as JSON if --json is given, and otherwise what human writes. A message of the API has the
+// same JSON as in the API itself, so api/proto is the schema of both.
 func (a *app) show(v any, human func(w io.Writer)) error {
 	var out bytes.Buffer
 	if a.json {
@@ -115,16 +114,21 @@ func fields(w io.Writer, rows [][2]string) {
 	t.Flush() // w is memory
 }
 
-// amount shows small amounts in satoshi, others in BTC.
-func amount(sat int64) string {
-	if sat > -1_000_000 && sat < 1_000_000 {
-		return strconv.FormatInt(sat, 10) + " sat"
-	}
+// btc formats an amount in satoshi as bitcoin, without the unit. Tables use it under a header that names the unit.
+func btc(sat int64) string {
 	sign := ""
 	if sat < 0 {
 		sign, sat = "-", -sat
 	}
-	return fmt.Sprintf("%s%d.%08d BTC", sign, sat/1e8, sat%1e8)
+	return fmt.Sprintf("%s%d.%08d", sign, sat/1e8, sat%1e8)
+}
+
+// amount formats an amount in satoshi for people. The unit is always BTC, so that all amounts can be compared.
+func amount(sat int64) string { return btc(sat) + " BTC" }
+
+// word turns the name of an enum value, such as STATE_NOT_SIGNED with the prefix STATE_, into "not signed".
+func word(value fmt.Stringer, prefix string) string {
+	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", " ")
 }
 
 func when(t *timestamppb.Timestamp) string {

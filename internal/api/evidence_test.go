@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	pb "github.com/frostfed/frostfed/api/v2"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/evidence"

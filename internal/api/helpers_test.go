@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v2"
-	"github.com/frostfed/frostfed/api/v2/client"
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -38,7 +38,7 @@ func newFederation(t *testing.T) federation {
 	}))}
 }
 
-func (f federation) client(name string) frostfedv2connect.MemberServiceClient {
+func (f federation) client(name string) frostfedv1connect.MemberServiceClient {
 	return f.Member(name).Client()
 }
 
@@ -182,7 +182,7 @@ func (f federation) decide(t *testing.T, change *pb.Proposal) {
 }
 
 // stream opens a stream of events, and returns a function that reads up to the next event of a type.
-func stream(t *testing.T, c frostfedv2connect.MemberServiceClient, filter string) func(pb.Event_Type) *pb.Event {
+func stream(t *testing.T, c frostfedv1connect.MemberServiceClient, filter string) func(pb.Event_Type) *pb.Event {
 	t.Helper()
 	events := call(t, c.StreamEvents, &pb.StreamEventsRequest{Filter: filter})
 	if !events.Receive() || events.Msg().Type != pb.Event_TYPE_STARTED {

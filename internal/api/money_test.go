@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v2"
-	"github.com/frostfed/frostfed/api/v2/client"
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/repeat"
@@ -29,7 +29,7 @@ const bondAmount = 1_000_000
 // needs both operators.
 type bank struct {
 	federation
-	one, two frostfedv2connect.MemberServiceClient
+	one, two frostfedv1connect.MemberServiceClient
 
 	// ledger is member1's ledger from its first entry on. sums and last are what it has sent so far.
 	ledger *connect.ServerStreamForClient[pb.StreamLedgerResponse]
@@ -141,7 +141,7 @@ func refusePrecondition[Q, R any](
 
 // atBoth makes the same call at both members at once.
 func atBoth[Q, R any](
-	t *testing.T, b *bank, method func(frostfedv2connect.MemberServiceClient, context.Context, Q) (R, error), request Q,
+	t *testing.T, b *bank, method func(frostfedv1connect.MemberServiceClient, context.Context, Q) (R, error), request Q,
 ) {
 	t.Helper()
 	b.catchUp(t, "member1")

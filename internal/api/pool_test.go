@@ -5,8 +5,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	pb "github.com/frostfed/frostfed/api/v2"
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
@@ -39,7 +39,7 @@ func (b *bank) testPool(t *testing.T) {
 	refuseNotFound(t, b.one.GetReward, &pb.GetRewardRequest{Name: "rewards/" + wire.OutPoint{}.String()})
 	refuseNotFound(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String()})
 	weighed := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, Mismatched: true}).TableRows
-	atBoth(t, b, frostfedv2connect.MemberServiceClient.CorrectReward, correct(weighed...))
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(weighed...))
 	first := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageSize: 1})
 	wantEqual(t, "the first row", first.TableRows[0], weighed[0])
 
@@ -54,7 +54,7 @@ func (b *bank) testPool(t *testing.T) {
 	if got := call(t, b.one.GetReward, &pb.GetRewardRequest{Name: reward.Name}); !got.Decided || got.Revision != 1 {
 		t.Fatalf("the reward = {%v}, want its first table", got)
 	}
-	atBoth(t, b, frostfedv2connect.MemberServiceClient.CorrectReward, correct(
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(
 		&pb.TableRow{Miner: "ben.rig1", AmountSat: 5_000_000},
 		&pb.TableRow{Miner: address("ann"), AmountSat: 25_000_000},
 		&pb.TableRow{Miner: "ben.rig2", AmountSat: 10_000_000},

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	pb "github.com/frostfed/frostfed/api/v2"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/protocols"

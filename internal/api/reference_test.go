@@ -12,19 +12,19 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	pb "github.com/frostfed/frostfed/api/v2"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/test/docblock"
 )
 
 var update = flag.Bool("update", false, "write the reference in docs/library/api.md")
 
-const protoPackage = "frostfed.v2."
+const protoPackage = "frostfed.v1."
 
 // TestReferenceIsCurrent compares the page with the API. It takes the structure from the generated code and the
 // comments from the .proto files, so it also fails if a declaration is in only one of the two.
 func TestReferenceIsCurrent(t *testing.T) {
 	r := &reference{t: t, comments: make(map[string]string)}
-	paths, err := filepath.Glob("../../api/proto/frostfed/v2/*.proto")
+	paths, err := filepath.Glob("../../api/proto/frostfed/v1/*.proto")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	r.service(pb.File_frostfed_v2_service_proto.Services().Get(0))
 	r.printf("\n## Types\n")
 	for _, path := range paths {
-		file, err := protoregistry.GlobalFiles.FindFileByPath("frostfed/v2/" + filepath.Base(path))
+		file, err := protoregistry.GlobalFiles.FindFileByPath("frostfed/v1/" + filepath.Base(path))
 		if err != nil {
 			t.Fatalf("%s: %v; run go generate ./api", path, err)
 		}

@@ -1,4 +1,4 @@
-// Package api serves version 2 of a member's API: in the same process, and on a Unix socket.
+// Package api serves a member's API: in the same process, and on a Unix socket.
 //
 // The handlers only translate. They hold no state, and all that must survive a restart belongs to the daemon. The files
 // in api/proto define the API, and docs/library/api.md states its rules.
@@ -15,7 +15,7 @@ import (
 	"connectrpc.com/grpcreflect"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/node"
@@ -48,13 +48,13 @@ type service struct {
 // New returns the API of a running member.
 func New(n *node.Node, dir node.Dir) *Server {
 	mux := http.NewServeMux()
-	mux.Handle(frostfedv2connect.NewMemberServiceHandler(&service{node: n, dir: dir},
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{node: n, dir: dir},
 		connect.WithInterceptors(connect.UnaryInterceptorFunc(intercept)),
 		connect.WithReadMaxBytes(maxRequestSize),
 		connect.WithCodec(strictJSON{"json"}),
 		connect.WithCodec(strictJSON{"json; charset=utf-8"}),
 	))
-	reflector := grpcreflect.NewStaticReflector(frostfedv2connect.MemberServiceName)
+	reflector := grpcreflect.NewStaticReflector(frostfedv1connect.MemberServiceName)
 	mux.Handle(grpcreflect.NewHandlerV1(reflector))
 	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
 
@@ -65,8 +65,8 @@ func New(n *node.Node, dir node.Dir) *Server {
 
 // Client returns a client that calls the handlers without a connection. Its messages are still encoded, so it behaves
 // like any other client and shares no memory with the member.
-func (s *Server) Client() frostfedv2connect.MemberServiceClient {
-	return frostfedv2connect.NewMemberServiceClient(inProcess{s.handler}, "http://frostfed",
+func (s *Server) Client() frostfedv1connect.MemberServiceClient {
+	return frostfedv1connect.NewMemberServiceClient(inProcess{s.handler}, "http://frostfed",
 		connect.WithAcceptCompression("gzip", nil, nil))
 }
 

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v2"
-	"github.com/frostfed/frostfed/api/v2/client"
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -99,21 +99,21 @@ func testSocket(t *testing.T, f federation) {
 	defer transport.CloseIdleConnections()
 	h2 := &http.Client{Transport: transport}
 
-	grpc := frostfedv2connect.NewMemberServiceClient(h2, "http://frostfed", connect.WithGRPC())
+	grpc := frostfedv1connect.NewMemberServiceClient(h2, "http://frostfed", connect.WithGRPC())
 	refuseNotFound(t, grpc.GetProposal, &pb.GetProposalRequest{Name: "proposals/9999"})
 
 	reflection := grpcreflect.NewClient(h2, "http://frostfed", connect.WithGRPC()).NewStream(patient(t))
 	services, err := reflection.ListServices()
 	must(t, "list the services", err)
-	files, err := reflection.FileContainingSymbol(frostfedv2connect.MemberServiceName)
-	if err != nil || len(files) == 0 || len(services) != 1 || services[0] != frostfedv2connect.MemberServiceName {
+	files, err := reflection.FileContainingSymbol(frostfedv1connect.MemberServiceName)
+	if err != nil || len(files) == 0 || len(services) != 1 || services[0] != frostfedv1connect.MemberServiceName {
 		t.Errorf("reflection shows %v in %d files, %v; want MemberService", services, len(files), err)
 	}
 	_, err = reflection.Close()
 	must(t, "end the reflection", err)
 
 	for body, want := range map[string]int{`{"pageSize": 1}`: http.StatusOK, `{"pagesize": 1}`: http.StatusBadRequest} {
-		url := "http://frostfed" + frostfedv2connect.MemberServiceListMembersProcedure
+		url := "http://frostfed" + frostfedv1connect.MemberServiceListMembersProcedure
 		response, err := h2.Post(url, "application/json", strings.NewReader(body))
 		must(t, "post JSON", err)
 		var answer any

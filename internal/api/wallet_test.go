@@ -12,8 +12,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	pb "github.com/frostfed/frostfed/api/v2"
-	"github.com/frostfed/frostfed/api/v2/frostfedv2connect"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
@@ -106,7 +106,7 @@ func (b *bank) testPayout(t *testing.T) {
 			return len(r.Proposals) == 1 && r.Proposals[0].OwnWait.GetReason() == pb.Wait_REASON_OPERATOR
 		}).Proposals[0]
 	wantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(), request.Payout.Order)
-	atBoth(t, b, frostfedv2connect.MemberServiceClient.CreatePayout, request)
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, request)
 	next(pb.Event_TYPE_PAYOUT_CHANGED)
 	refuse(t, b.one.CreatePayout, payout("week 47", pay("ann", 100_001)),
 		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED)
@@ -168,7 +168,7 @@ func (b *bank) testLimits(t *testing.T) {
 	if got := b.awaitPayout(t, "huge", pb.Payout_STATE_QUEUED); got.Waits[0].Reason != pb.Wait_REASON_FUNDS {
 		t.Errorf("the payout = {%v}, want it to wait for funds", got)
 	}
-	atBoth(t, b, frostfedv2connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/huge"})
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/huge"})
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
 	call(t, b.two.SetLimits, &pb.SetLimitsRequest{Limits: new(pb.Limits)})
 
@@ -293,7 +293,7 @@ func (b *bank) testImport(t *testing.T) {
 func (b *bank) testRest(t *testing.T) {
 	all := b.balance(t).SpendableSat
 	order := &pb.Order{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}
-	atBoth(t, b, frostfedv2connect.MemberServiceClient.CreatePayout, payout("all", order))
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, payout("all", order))
 	b.awaitPayout(t, "all", pb.Payout_STATE_PAYING)
 	p := call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/all"})
 	for ; p.State == pb.Payout_STATE_PAYING; p = call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: p.Name}) {

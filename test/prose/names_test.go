@@ -41,19 +41,11 @@ func TestNamedTests(t *testing.T) {
 	}
 }
 
-// TestNamedFiles wants the files to exist that the comment of a package names. That of federation names all.
+// TestNamedFiles wants the files to exist that the comment of a package names.
 func TestNamedFiles(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join(root, "internal/legacy/federation/doc.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	walk(t, func(path, source string) {
 		dir, name := filepath.Split(path)
 		if name != "doc.go" {
-			isSource := !strings.HasSuffix(name, "_test.go")
-			if dir == "internal/legacy/federation/" && isSource && find(string(doc), name) == nil {
-				t.Errorf("internal/legacy/federation/doc.go does not say what %s is for", name)
-			}
 			return
 		}
 		for _, m := range neighbour.FindAllStringSubmatch(source, -1) {

@@ -26,7 +26,7 @@ func TestEveryRuleIsCitedByATest(t *testing.T) {
 				}
 				pages[m[1]] = path
 			}
-		case strings.HasSuffix(path, "_test.go") && !strings.HasPrefix(path, "internal/legacy/"):
+		case strings.HasSuffix(path, "_test.go"):
 			for _, m := range testComment.FindAllStringSubmatch(source, -1) {
 				if strings.Contains(m[1], " rule") {
 					for _, label := range ruleLabel.FindAllString(m[1], -1) {

@@ -69,7 +69,7 @@ func TestGoTest(t *testing.T) {
 	for _, c := range []struct{ args, want []string }{
 		{nil, []string{"test", "-json", "./..."}},
 		{[]string{"-short", "-run=X"}, []string{"test", "-json", "-short", "-run=X", "./..."}},
-		{[]string{"-race", "./internal/legacy/sim"}, []string{"test", "-json", "-race", "./internal/legacy/sim"}},
+		{[]string{"-race", "./test/sim"}, []string{"test", "-json", "-race", "./test/sim"}},
 	} {
 		if got := goTest(c.args); !slices.Equal(got, c.want) {
 			t.Errorf("%q: %q, want %q", c.args, got, c.want)

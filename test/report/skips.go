@@ -17,7 +17,7 @@ type outcome struct {
 	Skipped string `json:",omitempty"` // the reason that the test logged; empty if the test passed
 }
 
-// testName returns the folder and name of an event's test, such as "internal/legacy/sim:TestSeeds/7".
+// testName returns the folder and name of an event's test, such as "test/sim:TestSeeds/7".
 func testName(e event) string {
 	return strings.TrimPrefix(e.Package, "github.com/frostfed/frostfed/") + ":" + e.Test
 }

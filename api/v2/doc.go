@@ -1,5 +1,0 @@
-// Package frostfedv2 holds the messages of version 2 of a member's API. They are generated from the files in api/proto.
-//
-// frostfed.Member.Client returns a client inside the member's process, and package client connects from another
-// process. docs/library/api.md is the reference.
-package frostfedv2

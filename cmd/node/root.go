@@ -1,0 +1,67 @@
+package main
+
+import "github.com/spf13/cobra"
+
+// A section is a heading in the help, with the top-level commands below it.
+type section struct {
+	title    string
+	commands []*cobra.Command
+}
+
+func (a *app) sections() []section {
+	return []section{
+		{"Set up a member:", []*cobra.Command{
+			// init, found, join
+		}},
+		{"Run it:", []*cobra.Command{
+			// run, status, open, doctor, admin
+		}},
+		{"Use it:", []*cobra.Command{
+			// proposal, payout, wallet, key, sign, member, pool
+		}},
+		{"Without a running member:", []*cobra.Command{
+			// demo, verify, backup, rescue, relay, dev
+			a.versionCmd(),
+		}},
+	}
+}
+
+func (a *app) root() *cobra.Command {
+	root := &cobra.Command{
+		Use:   "frostfed",
+		Short: "Hold a Bitcoin key together with others, and sign with t of n",
+		Long: `frostfed is one member of a federation that holds keys together. Any t of its n
+members can sign, and fewer learn nothing. Each member runs its own daemon on its
+own data folder, and checks what it signs against its own Bitcoin node.
+
+This version has not been audited. Do not use it with real money.
+
+Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
+6 wrong configuration, 7 outcome unknown.`,
+		Example: `  frostfed init --name alice --network regtest
+  frostfed found --name pool --members 5    # prints a code; the others run 'frostfed found' and enter it
+  frostfed run`,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+	}
+	root.SetIn(a.in)
+	root.SetOut(a.out)
+	root.SetErr(a.err)
+	flags := root.PersistentFlags()
+	flags.StringVar(&a.folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
+	flags.BoolVar(&a.json, "json", false, "print JSON: one object, or one for each event")
+
+	for _, s := range a.sections() {
+		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})
+		for _, c := range s.commands {
+			c.GroupID = s.title
+			root.AddCommand(c)
+		}
+	}
+	onlyCommands(root)
+	a.prepare(root)
+	return root
+}
+
+// Commands appear in the help in the order in which they are added.
+func init() { cobra.EnableCommandSorting = false }

@@ -1,0 +1,30 @@
+// Package textfile reads files that a person has written, with whatever program.
+package textfile
+
+import (
+	"fmt"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/frostfed/frostfed/internal/durable"
+)
+
+// Decode returns the text of a file as UTF-8 without a byte order mark. Some editors and spreadsheets put that mark
+// before the text, and some write UTF-16.
+func Decode(file []byte) ([]byte, error) {
+	out, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
+	if err != nil {
+		return nil, fmt.Errorf("text cannot be read: %w", err)
+	}
+	return out, nil
+}
+
+// Read returns the decoded text of a file of at most limit bytes.
+func Read(path string, limit int64) ([]byte, error) {
+	file, err := durable.Read(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	return Decode(file)
+}
