@@ -62,6 +62,7 @@ var layers = map[string]layer{
 	"internal":           {imports: shell + "protocols crypto/..."},
 	"internal/chainnode": {imports: "bitcoin bitcoin/chain modules/chain"},
 	"internal/codec":     {pure: true},
+	"internal/config":    {imports: shell + "bitcoin bitcoin/chain/rpc p2p"},
 	"internal/core":      {pure: true, imports: pureCore},
 	"internal/archive":   {pure: true, imports: pureCore},
 	"internal/daemon":    {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},

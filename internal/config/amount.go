@@ -1,0 +1,34 @@
+package config
+
+import (
+	"fmt"
+	"math/big"
+	"regexp"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// An Amount is a positive number with a unit, such as "0.5btc" or "2000 sat". The empty text means no amount.
+type Amount string
+
+var amountPattern = regexp.MustCompile(`^([0-9]{1,16}(?:\.[0-9]{1,8})?) ?(btc|sat)$`)
+
+// Sat returns the amount in satoshi, or 0 for the empty text.
+func (a Amount) Sat() (bitcoin.Sat, error) {
+	if a == "" {
+		return 0, nil
+	}
+	match := amountPattern.FindStringSubmatch(strings.ToLower(string(a)))
+	if match == nil {
+		return 0, fmt.Errorf(`%.40q is not an amount with a unit, such as "0.5btc" or "2000sat"`, string(a))
+	}
+	sat, _ := new(big.Rat).SetString(match[1]) // the pattern admits only decimal numbers
+	if match[2] == "btc" {
+		sat.Mul(sat, big.NewRat(1e8, 1))
+	}
+	if !sat.IsInt() || sat.Sign() == 0 || sat.Cmp(big.NewRat(int64(bitcoin.MaxMoney), 1)) > 0 {
+		return 0, fmt.Errorf("%q is not a whole number of satoshi between 1 sat and 21 million BTC", string(a))
+	}
+	return bitcoin.Sat(sat.Num().Int64()), nil
+}

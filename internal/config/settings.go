@@ -1,0 +1,184 @@
+package config
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// DefaultPort is the TCP port on which a member listens for other members, unless it is told otherwise.
+const DefaultPort = 9470
+
+// A Setting is one key of a [File].
+type Setting struct {
+	Key        string // with its section, such as "chain.url"
+	Doc        string // whole sentences
+	Env        string // the environment variable that overrides the key, or ""
+	Reloadable bool   // whether a change takes effect without a restart
+
+	field, standard reflect.Value // the field in the File, and its default
+}
+
+// Value returns the setting's value in the file that has listed it.
+func (s Setting) Value() any { return s.field.Interface() }
+
+func setting[T any](key string, field *T, standard T, doc ...string) Setting {
+	return Setting{
+		Key: key, Doc: strings.Join(doc, " "), field: reflect.ValueOf(field).Elem(), standard: reflect.ValueOf(standard),
+	}
+}
+
+func (s Setting) env(name string) Setting { s.Env = name; return s }
+func (s Setting) reloadable() Setting     { s.Reloadable = true; return s }
+
+// Sections describes the sections of the file.
+var Sections = map[string]string{
+	"api":    "Ways to this member beside the socket api.sock in the data folder, which has all rights.",
+	"chain":  "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
+	"policy": `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
+}
+
+// Settings lists all keys in the order of the file. Some defaults depend on f.Network.
+func (f *File) Settings() []Setting {
+	var none []string
+	poll := 5
+	if f.Network == "regtest" {
+		poll = 1
+	}
+	return []Setting{
+		setting("network", &f.Network, f.Network,
+			"Bitcoin network, as in the charter: mainnet, testnet4, signet or regtest."),
+		setting("listen", &f.Listen, ListenOn(DefaultPort),
+			"Multiaddrs on which to listen for other members. A machine without IPv6, or without IPv4, leaves out",
+			"the wildcard address of that version.").env("FROSTFED_LISTEN"),
+		setting("announce", &f.Announce, none,
+			"Multiaddrs at which others reach this member, if that is no address of this machine, such as",
+			"/dns4/alice.example.org/tcp/9470."),
+		setting("seeds", &f.Seeds, none,
+			"Nodes to connect to first: multiaddrs that end in /p2p/ID, or /dnsaddr/NAME. They are needed only if",
+			"the addresses on the members' cards lead nowhere.").env("FROSTFED_SEEDS"),
+		setting("reachability", &f.Reachability, "auto",
+			"Whether others can dial this member: public, private, or auto, which asks other nodes to try. A private",
+			"member is reached through relays and by hole punching."),
+		setting("quic", &f.QUIC, false,
+			"Allow QUIC addresses (/udp/PORT/quic-v1). QUIC is encrypted with TLS 1.3, and TCP with Noise."),
+		setting("lan", &f.LAN, false,
+			"All members are in one private network, so private addresses may be published and dialed."),
+		setting("port_mapping", &f.PortMapping, false, "Ask the router to forward the port, by UPnP or NAT-PMP."),
+		setting("relay", &f.Relay, true, "While public, relay for other members, and a little for non-members."),
+		setting("neighbours", &f.Neighbours, none,
+			"For tests: the only members to connect to, by a founder's name or by peer ID. Empty: all members."),
+		setting("metrics", &f.Metrics, "",
+			"IP address and port for /metrics, /livez and /readyz, such as 127.0.0.1:9471. Anyone who reaches the",
+			"port can read them. Empty: off.").env("FROSTFED_METRICS"),
+		setting("log_level", &f.LogLevel, "info", "debug, info, warn or error.").env("FROSTFED_LOG_LEVEL").reloadable(),
+
+		setting("api.read_socket", &f.API.ReadSocket, "read.sock",
+			"Unix socket with mode 0660 that can only read. The path is relative to the data folder. Empty: none."),
+		setting("api.listen", &f.API.Listen, "",
+			"IP address and port for callers with a token, such as 127.0.0.1:9472. It uses TLS unless only this",
+			"machine can reach it. Empty: off.").env("FROSTFED_API_LISTEN"),
+		setting("api.page", &f.API.Page, "",
+			"IP address and port of the member's page, such as 0.0.0.0:9473 in a container. It uses TLS unless only",
+			"this machine can reach it. Empty: a free port of 127.0.0.1.").env("FROSTFED_API_PAGE"),
+		setting("api.hosts", &f.API.Hosts, none,
+			"Host names by which callers reach api.listen and api.page. IP addresses and localhost always work."),
+		setting("api.cert_file", &f.API.CertFile, "",
+			"TLS certificate for api.listen and api.page, in PEM. Empty: the member makes api.crt in the data",
+			"folder, which clients must then be given."),
+		setting("api.key_file", &f.API.KeyFile, "", "Private key of api.cert_file, in PEM."),
+
+		setting("chain.backend", &f.Chain.Backend, BackendRPC,
+			"rpc for your own Bitcoin Core, Knots or btcd. neutrino for a light client, which is meant for tests."),
+		setting("chain.url", &f.Chain.URL, rpcURLs[f.Network],
+			"URL of the node's JSON-RPC interface.").env("FROSTFED_CHAIN_URL"),
+		setting("chain.cookie_file", &f.Chain.CookieFile, "",
+			"Bitcoin Core's cookie file, which is read for each call. It takes precedence over chain.user."),
+		setting("chain.user", &f.Chain.User, "", "RPC user, together with chain.password_file."),
+		setting("chain.password_file", &f.Chain.PasswordFile, "", "File whose first line is the RPC password."),
+		setting("chain.cert_file", &f.Chain.CertFile, "",
+			"The node's TLS certificate, for an https URL. No other certificate is then trusted."),
+		setting("chain.peers", &f.Chain.Peers, none,
+			"For neutrino: the only nodes to ask for compact filters, as HOST or HOST:PORT. Empty: use DNS seeds."),
+		setting("chain.light_signer", &f.Chain.LightSigner, false,
+			"Allow neutrino on mainnet, although its peers can deceive this member."),
+		setting("chain.poll_seconds", &f.Chain.PollSeconds, poll,
+			"Seconds between two questions for the node's tip, 1 to 600."),
+
+		setting("policy.fee_max", &f.Policy.FeeMax, 500,
+			"Highest fee rate that this member allows, 1 to 10000 sat/vB. The highest rate that t members allow",
+			"binds all members."),
+		setting("policy.payee_limit", &f.Policy.PayeeLimit, "",
+			"Most that one address may get in one spend. Empty: no limit.").reloadable(),
+		setting("policy.spend_limit", &f.Policy.SpendLimit, "",
+			"Most that may leave in one spend. Empty: no limit.").reloadable(),
+		setting("policy.daily_limit", &f.Policy.DailyLimit, "",
+			"Most that may leave within 144 blocks, including fees. Empty: no limit.").reloadable(),
+		setting("policy.fee_limit", &f.Policy.FeeLimit, "",
+			"Highest fee of a PSBT, a sweep or a payday. Empty: no limit.").reloadable(),
+		setting("policy.allow_list", &f.Policy.AllowList, none,
+			"The only addresses that payouts and PSBTs may pay, at most 1000. Empty: all addresses.").reloadable(),
+		setting("policy.external", &f.Policy.External, none,
+			"Your validator: a program and its arguments. It decides about requests for signer keys. Empty: this",
+			"member refuses all such requests."),
+		setting("policy.external_stays", &f.Policy.ExternalStays, false,
+			"The validator keeps running, and answers each request with one line."),
+		setting("policy.external_spends", &f.Policy.ExternalSpends, false,
+			"The validator also decides about spends of the federation's own funds that are within the limits.",
+			"Its approval is this member's vote: no operator is asked."),
+		setting("policy.external_timeout", &f.Policy.ExternalTimeout, 10,
+			"Seconds that the validator has for an answer, 1 to 600. After a timeout it is asked again."),
+	}
+}
+
+var rpcURLs = map[string]string{
+	"mainnet": "http://127.0.0.1:8332", "testnet4": "http://127.0.0.1:48332",
+	"signet": "http://127.0.0.1:38332", "regtest": "http://127.0.0.1:18443",
+}
+
+// ListenOn returns the multiaddrs of a TCP port on all interfaces.
+func ListenOn(port uint16) []string {
+	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", port), fmt.Sprintf("/ip6/::/tcp/%d", port)}
+}
+
+// Default returns the settings of a new member on a Bitcoin network.
+func Default(network string) File {
+	f := File{Network: network}
+	for _, s := range f.Settings() {
+		s.field.Set(s.standard)
+	}
+	return f
+}
+
+// ApplyEnv replaces each setting whose environment variable is not empty. Commas separate the items of a list.
+func (f *File) ApplyEnv(getenv func(string) string) {
+	for _, s := range f.Settings() {
+		if s.Env == "" {
+			continue
+		}
+		switch value := getenv(s.Env); {
+		case value == "":
+		case s.field.Kind() == reflect.Slice:
+			s.field.Set(reflect.ValueOf(strings.Split(value, ",")))
+		default:
+			s.field.SetString(value)
+		}
+	}
+}
+
+// Reload copies the reloadable settings of next into f. It returns the keys that it has changed, and the other keys
+// that differ, which need a restart.
+func (f *File) Reload(next File) (applied, restart []string) {
+	wanted := next.Settings()
+	for i, s := range f.Settings() {
+		switch {
+		case s.Text() == wanted[i].Text():
+		case s.Reloadable:
+			s.field.Set(wanted[i].field)
+			applied = append(applied, s.Key)
+		default:
+			restart = append(restart, s.Key)
+		}
+	}
+	return applied, restart
+}

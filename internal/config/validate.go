@@ -1,0 +1,184 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+const maxAllowList = 1000
+
+// Validate returns all values that are wrong on any machine, joined by hint.Join. Each problem names its key.
+func (f File) Validate() error {
+	_, isLevel := logLevels[f.LogLevel]
+	_, isNetwork := rpcURLs[f.Network]
+	problems := []error{
+		oneOf("network", f.Network, isNetwork, "mainnet, testnet4, signet or regtest"),
+		f.checkPeering(),
+		f.checkListeners(),
+		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
+		f.API.check(),
+		f.checkPaths(),
+	}
+	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
+		problems = append(problems, f.Chain.Validate(network), f.Policy.check(network))
+	}
+	return hint.Join(problems...)
+}
+
+func oneOf(key, value string, isKnown bool, choices string) error {
+	if isKnown {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("%s: %q is unknown", key, value), "use %s", choices)
+}
+
+func within[N int | int64](key string, value, least, most N) error {
+	if value < least || value > most {
+		return fmt.Errorf("%s: %d is not between %d and %d", key, value, least, most)
+	}
+	return nil
+}
+
+// about puts a key before each problem in err.
+func about(key string, err error) error {
+	return hint.Wrap(err, func(err error) error { return fmt.Errorf("%s: %w", key, err) })
+}
+
+func (f File) checkPeering() error {
+	var problems []error
+	if len(f.Listen) == 0 {
+		problems = append(problems, errors.New("listen: a multiaddr is needed, such as /ip4/0.0.0.0/tcp/9470"))
+	}
+	for _, addr := range f.Listen {
+		problems = append(problems, about("listen", p2p.CheckListen(addr, f.QUIC)))
+	}
+	for _, addr := range f.Announce {
+		problems = append(problems, about("announce", p2p.CheckAnnounce(addr, f.QUIC)))
+	}
+	for _, addr := range f.Seeds {
+		problems = append(problems, about("seeds", p2p.CheckSeed(addr, f.QUIC)))
+	}
+	reach := p2p.Reachability(f.Reachability)
+	isKnown := reach == p2p.ReachAuto || reach == p2p.ReachPublic || reach == p2p.ReachPrivate
+	return hint.Join(append(problems, oneOf("reachability", f.Reachability, isKnown, "auto, public or private"))...)
+}
+
+// checkPaths refuses paths that begin with a tilde. No other kind of value begins with that character.
+func (f File) checkPaths() error {
+	var problems []error
+	for _, s := range f.Settings() {
+		if path, ok := s.Value().(string); ok && strings.HasPrefix(path, "~") {
+			err := fmt.Errorf("%s: only a shell expands the ~ in %q", s.Key, path)
+			problems = append(problems, hint.Add(err, "write the whole path"))
+		}
+	}
+	return hint.Join(problems...)
+}
+
+func (a API) check() error {
+	var problems []error
+	if filepath.Clean(a.ReadSocket) == "api.sock" {
+		problems = append(problems, hint.New("api.read_socket: api.sock is the socket with all rights",
+			"choose another name, such as read.sock"))
+	}
+	for _, host := range a.Hosts {
+		if host == "" || strings.ContainsAny(host, ":/ *") {
+			problems = append(problems, fmt.Errorf("api.hosts: %q is not a host name, such as pool.example.org", host))
+		}
+	}
+	if (a.CertFile == "") != (a.KeyFile == "") {
+		problems = append(problems, hint.New("api.cert_file and api.key_file belong together", "give both or neither"))
+	}
+	return hint.Join(problems...)
+}
+
+// Validate is [File.Validate] for this section alone.
+func (c Chain) Validate(network bitcoin.Network) error {
+	poll := within("chain.poll_seconds", c.PollSeconds, 1, 600)
+	switch c.Backend {
+	case BackendRPC:
+		return hint.Join(poll, c.checkRPC())
+	case BackendNeutrino:
+		return hint.Join(poll, c.checkNeutrino(network))
+	}
+	return hint.Join(poll, oneOf("chain.backend", c.Backend, false, "rpc or neutrino"))
+}
+
+// checkRPC also refuses keys that would silently have no effect.
+func (c Chain) checkRPC() error {
+	problems := []error{about("chain.url", rpc.CheckURL(c.URL))}
+	if len(c.Peers) > 0 {
+		problems = append(problems, hint.New("chain.peers: only neutrino has peers",
+			`set chain.backend = "neutrino", or remove the peers`))
+	}
+	if c.CookieFile == "" && (c.User == "") != (c.PasswordFile == "") {
+		problems = append(problems, hint.New("chain.user and chain.password_file belong together",
+			"give both, or chain.cookie_file"))
+	}
+	if c.CertFile != "" && strings.HasPrefix(strings.ToLower(c.URL), "http:") {
+		problems = append(problems, hint.New("chain.cert_file is set, but chain.url uses http, which is not encrypted",
+			"use https in chain.url, or remove chain.cert_file"))
+	}
+	return hint.Join(problems...)
+}
+
+func (c Chain) checkNeutrino(network bitcoin.Network) error {
+	var problems []error
+	if len(c.Peers) == 0 && network == bitcoin.Regtest {
+		problems = append(problems, hint.New("chain.peers: regtest has no DNS seeds",
+			"name a node, such as 127.0.0.1:18444"))
+	}
+	if network == bitcoin.Mainnet && !c.LightSigner {
+		problems = append(problems, hint.New(
+			"chain.backend: neutrino believes any chain with enough work, which is not safe for signing on mainnet",
+			"run a node and use rpc, or set chain.light_signer = true to accept the risk"))
+	}
+	for _, peer := range c.Peers {
+		host, port, err := net.SplitHostPort(peer)
+		if err != nil {
+			host, port = peer, "0"
+		}
+		_, badPort := strconv.ParseUint(port, 10, 16)
+		if host == "" || badPort != nil || strings.ContainsAny(host, " /:[]") && net.ParseIP(host) == nil {
+			problems = append(problems, fmt.Errorf("chain.peers: %q is not HOST or HOST:PORT", peer))
+		}
+	}
+	return hint.Join(problems...)
+}
+
+func (p Policy) check(network bitcoin.Network) error {
+	amount := func(key string, a Amount) error {
+		_, err := a.Sat()
+		return about(key, err)
+	}
+	problems := []error{
+		within("policy.fee_max", p.FeeMax, 1, 10_000),
+		amount("policy.payee_limit", p.PayeeLimit),
+		amount("policy.spend_limit", p.SpendLimit),
+		amount("policy.daily_limit", p.DailyLimit),
+		amount("policy.fee_limit", p.FeeLimit),
+		within("policy.allow_list: the number of addresses", len(p.AllowList), 0, maxAllowList),
+		within("policy.external_timeout", p.ExternalTimeout, 1, 600),
+	}
+	for _, address := range p.AllowList {
+		_, err := bitcoin.ParseAddress(network, address)
+		problems = append(problems, about(fmt.Sprintf("policy.allow_list: %.100q", address), err))
+	}
+	switch {
+	case len(p.External) > 0 && p.External[0] == "":
+		problems = append(problems, errors.New("policy.external: the first item must name a program"))
+	case len(p.External) == 0 && (p.ExternalStays || p.ExternalSpends):
+		problems = append(problems, hint.New("policy.external_stays and policy.external_spends need policy.external",
+			"name the validator, or set both to false"))
+	}
+	return hint.Join(problems...)
+}
