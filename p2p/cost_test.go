@@ -27,7 +27,7 @@ import (
 func BenchmarkWorkOfStrangers(t *testing.B) {
 	const n = 5
 	alice := start(t, config(t, "alice", nil))
-	alice.AnswerStrangers(InfoProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+	alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 	dialed := 0
 	dial := func() *wild.Conn { // limits are per address, too
 		dialed++
@@ -65,7 +65,7 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 			c := dial()
 			defer c.Close()
 			for range 100 {
-				if s, err := c.Open(t.Context(), wireID(InfoProtocol)); err == nil {
+				if s, err := c.Open(t.Context(), wireID(HistoryProtocol)); err == nil {
 					s.Reset()
 				} // else it was refused already, which is work, too
 			}
@@ -79,7 +79,7 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 	c := dial()
 	defer c.Close()
 	measure("tiny frames", strangersBytes/(2*readCost), MaxQuestion, func() { // of each, header and body are read
-		s, err := c.Open(t.Context(), wireID(InfoProtocol))
+		s, err := c.Open(t.Context(), wireID(HistoryProtocol))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -180,7 +180,7 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	for _, id := range []protocol.ID{heartbeatID, gossipID, clockID} {
 		set(id, all, own)
 	}
-	for _, p := range []protocols.Protocol{InfoProtocol, JoinProtocol, FoundProtocol, HistoryProtocol} {
+	for _, p := range []protocols.Protocol{FoundProtocol, HistoryProtocol} {
 		questions := func(n int) rcmgr.BaseLimit {
 			return rcmgr.BaseLimit{StreamsInbound: n, StreamsOutbound: n, Streams: 2 * n, Memory: questionsMemory}
 		}

@@ -24,24 +24,21 @@ import (
 //
 // in each direction, then both sides close. Bodies are for the layer above.
 const (
-	InfoProtocol protocols.Protocol = "info/1" // what the federation publishes
-	JoinProtocol protocols.Protocol = "join/1" // applications to join it
-
-	// FoundProtocol is for founders of a federation that is not there yet: see membership.Meeting.
+	// FoundProtocol is for founders of a federation that does not exist yet; see package founding.
 	FoundProtocol protocols.Protocol = "found/1"
 
 	// HistoryProtocol is for a node that has missed changes of members. Its former peers may no longer list it, and
 	// it does not list the new members, so it cannot catch up over the protocols of members.
 	HistoryProtocol protocols.Protocol = "history/1"
 
-	// MaxQuestion is the longest body of a question: an application with its card.
+	// MaxQuestion is the longest body of a question, which has room for a card.
 	MaxQuestion = 4 << 10
-	// MaxAnswer is the longest body of an answer: a page of a proof.
+	// MaxAnswer is the longest body of an answer.
 	MaxAnswer = 60 << 10
 )
 
 // Strangers get little: at most maxQuestions are open at once on each protocol, four per
-// address (IPv4, or IPv6 /56), and of one peer one to join. There is a rate per address,
+// address (IPv4, or IPv6 /56). There is a rate per address,
 // and one for all: a burst of 8 MiB of answers (128 * 60 KiB), then 1 MiB per second.
 const (
 	maxQuestions    = 32
@@ -70,10 +67,9 @@ type Answer func(ctx context.Context, from protocols.NodeID, question []byte) []
 
 // strangers serves questions.
 type strangers struct {
-	rate    *rate.Limiter
-	mu      sync.Mutex
-	open    map[netip.Prefix]int // questions that are open, by address
-	joining map[peer.ID]bool     // peers with a question to join that is open
+	rate *rate.Limiter
+	mu   sync.Mutex
+	open map[netip.Prefix]int // questions that are open, by address
 }
 
 // AnswerStrangers begins to answer questions. Before, and with nil, the protocol is
@@ -83,7 +79,7 @@ func (h *Host) AnswerStrangers(p protocols.Protocol, answer Answer) {
 		h.host.RemoveStreamHandler(wireID(p))
 		return
 	}
-	handle := func(s network.Stream) { h.answer(h.running, p, s, answer) }
+	handle := func(s network.Stream) { h.answer(h.running, s, answer) }
 	if h.lobby == nil { // a lobby limits each connection by itself
 		handle = h.strangers.rate.Limit(handle)
 	}
@@ -102,38 +98,32 @@ func (h *Host) Answerers(p protocols.Protocol) []protocols.NodeID {
 }
 
 func newStrangers() strangers {
-	return strangers{open: make(map[netip.Prefix]int), joining: make(map[peer.ID]bool),
+	return strangers{open: make(map[netip.Prefix]int),
 		rate: &rate.Limiter{GlobalLimit: strangersRate, SubnetRateLimiter: peers.Rate(strangerRate)}}
 }
 
-// enter admits questionsPerIP questions from one address, and one to join per peer.
-func (s *strangers) enter(p protocols.Protocol, c network.Conn) bool {
-	from, id := peers.Customer(c.RemoteMultiaddr()), c.RemotePeer()
+// enter admits questionsPerIP questions from one address.
+func (s *strangers) enter(c network.Conn) bool {
+	from := peers.Customer(c.RemoteMultiaddr())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open[from] >= questionsPerIP || p == JoinProtocol && s.joining[id] {
+	if s.open[from] >= questionsPerIP {
 		return false
 	}
 	s.open[from]++
-	if p == JoinProtocol {
-		s.joining[id] = true
-	}
 	return true
 }
 
-func (s *strangers) leave(p protocols.Protocol, c network.Conn) {
+func (s *strangers) leave(c network.Conn) {
 	from := peers.Customer(c.RemoteMultiaddr())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open[from]--; s.open[from] == 0 {
 		delete(s.open, from)
 	}
-	if p == JoinProtocol {
-		delete(s.joining, c.RemotePeer())
-	}
 }
 
-func (h *Host) answer(ctx context.Context, p protocols.Protocol, s network.Stream, answer Answer) {
+func (h *Host) answer(ctx context.Context, s network.Stream, answer Answer) {
 	if !h.enter() {
 		s.ResetWithError(network.StreamShutdown)
 		return
@@ -141,11 +131,11 @@ func (h *Host) answer(ctx context.Context, p protocols.Protocol, s network.Strea
 	defer h.wg.Done()
 	from := s.Conn().RemotePeer()
 	if h.link(from) == nil && h.lobby == nil { // members may share an address
-		if !h.strangers.enter(p, s.Conn()) {
+		if !h.strangers.enter(s.Conn()) {
 			s.ResetWithError(network.StreamRateLimited)
 			return
 		}
-		defer h.strangers.leave(p, s.Conn())
+		defer h.strangers.leave(s.Conn())
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.timing.body)
 	defer cancel()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/netip"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -39,10 +38,10 @@ func TestStrangersAsk(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		frank := outsider(t, "frank")
-		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), InfoProtocol, []byte("?")); err == nil {
+		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err == nil {
 			t.Error("answered before anybody can answer")
 		}
-		alice.AnswerStrangers(InfoProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
+		alice.AnswerStrangers(HistoryProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
 			switch {
 			case from != frank.ID():
 				t.Errorf("asked by %q", from)
@@ -56,28 +55,28 @@ func TestStrangersAsk(t *testing.T) {
 			return append([]byte("re: "), question...)
 		})
 		for question, want := range map[string]int{"hello": len("re: hello"), "much": MaxAnswer, strings.Repeat("x", MaxQuestion): MaxQuestion + 4} {
-			got, err := frank.Ask(t.Context(), alice.ID(), nil, InfoProtocol, []byte(question))
+			got, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte(question))
 			if err != nil || len(got) != want {
 				t.Errorf("%.10q: %d bytes, %v; want %d", question, len(got), err, want)
 			}
 		}
 		for _, question := range []string{"nothing", "too much", strings.Repeat("x", MaxQuestion+1)} {
-			if got, err := frank.Ask(t.Context(), alice.ID(), nil, InfoProtocol, []byte(question)); err == nil {
+			if got, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte(question)); err == nil {
 				t.Errorf("%.10q: %d bytes", question, len(got))
 			}
 		}
 		if alice.frames() != 0 || len(alice.Peers()) != 1 {
 			t.Error("the stranger reached the members")
 		}
-		alice.AnswerStrangers(InfoProtocol, nil)
-		if _, err := frank.Ask(t.Context(), alice.ID(), nil, InfoProtocol, []byte("?")); err == nil {
+		alice.AnswerStrangers(HistoryProtocol, nil)
+		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err == nil {
 			t.Error("answered although the handler was removed")
 		}
 	})
 }
 
 // TestStrangersAreLimited floods a member with questions. The rate holds, members do
-// not notice, and one peer has one question to join open.
+// not notice.
 func TestStrangersAreLimited(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -87,33 +86,12 @@ func TestStrangersAreLimited(t *testing.T) {
 		bob.awaitUp(ids...)
 		frank := outsider(t, "frank")
 
-		inside, release := make(chan struct{}), make(chan struct{})
-		var once sync.Once
-		free := func() { once.Do(func() { close(release) }) }
-		defer free()
-		alice.AnswerStrangers(JoinProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
-			inside <- struct{}{}
-			<-release
-			return []byte("welcome")
+		alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
+			return make([]byte, MaxAnswer)
 		})
-		first := make(chan error, 1)
-		go func() {
-			_, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), JoinProtocol, []byte("me"))
-			first <- err
-		}()
-		<-inside
-		if _, err := frank.Ask(t.Context(), alice.ID(), nil, JoinProtocol, []byte("me")); !errors.Is(err, ErrBusy) {
-			t.Errorf("a second application at once: %v", err)
-		}
-		free()
-		// Its answer may be late for the impatient timing of tests; that it was admitted
-		// alone is what counts.
-		<-first
-
-		alice.AnswerStrangers(InfoProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return make([]byte, MaxAnswer) })
 		var busy, answered int
 		for range strangerRate.Burst * 3 / 2 {
-			switch _, err := frank.Ask(t.Context(), alice.ID(), nil, InfoProtocol, []byte("?")); {
+			switch _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); {
 			case err == nil:
 				answered++
 			case errors.Is(err, ErrBusy):
@@ -138,9 +116,11 @@ func TestStrangersAreLimited(t *testing.T) {
 func TestQuietStrangers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
-		alice.AnswerStrangers(InfoProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return []byte("here") })
+		alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
+			return []byte("here")
+		})
 		frank := outsider(t, "frank")
-		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), InfoProtocol, []byte("?")); err != nil {
+		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err != nil {
 			t.Fatal(err)
 		}
 		var conns []*wild.Conn
@@ -154,7 +134,7 @@ func TestQuietStrangers(t *testing.T) {
 		}
 		for _, c := range conns {
 			for range 4 {
-				if _, err := c.Open(t.Context(), wireID(InfoProtocol)); err != nil {
+				if _, err := c.Open(t.Context(), wireID(HistoryProtocol)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -164,7 +144,7 @@ func TestQuietStrangers(t *testing.T) {
 			defer alice.strangers.mu.Unlock()
 			return alice.strangers.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
 		})
-		if _, err := frank.Ask(t.Context(), alice.ID(), nil, InfoProtocol, []byte("?")); err != nil {
+		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
 			t.Errorf("silent strangers at another address: %v", err)
 		}
 	})
@@ -175,7 +155,7 @@ func TestStrangersAnswerBadly(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		mallory := stranger(t, "mallory")
 		frank := outsider(t, "frank")
-		mallory.SetStreamHandler(wireID(InfoProtocol), func(s network.Stream) {
+		mallory.SetStreamHandler(wireID(HistoryProtocol), func(s network.Stream) {
 			question, err := readBody(s, MaxQuestion)
 			if err != nil {
 				return
@@ -194,7 +174,7 @@ func TestStrangersAnswerBadly(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, question := range []string{"long", "empty", "cut", "silence"} {
-			got, err := frank.Ask(t.Context(), protocols.NodeID(mallory.ID()), nil, InfoProtocol, []byte(question))
+			got, err := frank.Ask(t.Context(), protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte(question))
 			if err == nil {
 				t.Errorf("%s: %q", question, got)
 			}
@@ -211,7 +191,7 @@ func TestAskerGivesUp(t *testing.T) {
 		mallory := stranger(t, "mallory")
 		frank := outsider(t, "frank")
 		ctx, giveUp := context.WithCancel(t.Context())
-		mallory.SetStreamHandler(wireID(InfoProtocol), func(s network.Stream) {
+		mallory.SetStreamHandler(wireID(HistoryProtocol), func(s network.Stream) {
 			if _, err := readBody(s, MaxQuestion); err != nil {
 				t.Error(err)
 			}
@@ -221,7 +201,7 @@ func TestAskerGivesUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		begin := time.Now()
-		if got, err := frank.Ask(ctx, protocols.NodeID(mallory.ID()), nil, InfoProtocol, []byte("?")); err == nil {
+		if got, err := frank.Ask(ctx, protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte("?")); err == nil {
 			t.Errorf("%q", got)
 		}
 		if took := time.Since(begin); took >= frank.timing.body {

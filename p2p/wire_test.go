@@ -33,9 +33,7 @@ func TestWireFormsAreComplete(t *testing.T) {
 		cfg := config(t, "alice", ids)
 		cfg.Cards = testCards{ids[0]}
 		alice := start(t, cfg)
-		for _, p := range []protocols.Protocol{InfoProtocol, JoinProtocol} {
-			alice.AnswerStrangers(p, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
-		}
+		alice.AnswerStrangers(FoundProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 		var spoken []protocols.Protocol
 		for _, id := range alice.host.Mux().Protocols() {
 			if strings.HasPrefix(string(id), Prefix) {

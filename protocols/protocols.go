@@ -32,16 +32,15 @@ type Protocol string
 const (
 	Echo       Protocol = "echo/3"       // reliable broadcast, and on it key generation
 	Sign       Protocol = "sign/4"       // signing sessions
-	Federation Protocol = "federation/5" // status and notices among members
+	Federation Protocol = "federation/5" // the hash of each node's roster
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other
 	Log        Protocol = "log/12"       // agreement on the entries of the log
-	Treasury   Protocol = "treasury/12"  // what members want the log to say, and what it names by hash
 	Module     Protocol = "module/1"     // messages between the reactors of one module
 )
 
 // Acknowledged returns the channels whose messages package acked carries: all but Overlay.
 func Acknowledged() []Protocol {
-	return []Protocol{Echo, Sign, Federation, Log, Treasury, Module}
+	return []Protocol{Echo, Sign, Federation, Log, Module}
 }
 
 // Record is one durable key-value pair of a machine. A nil Value deletes Key. Keys are relative to the machine; a
