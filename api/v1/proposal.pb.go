@@ -207,6 +207,7 @@ type Proposal struct {
 	//	*Proposal_AssignMiner
 	//	*Proposal_Sweep_
 	//	*Proposal_Payday_
+	//	*Proposal_BumpFee_
 	Change        isProposal_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -498,6 +499,15 @@ func (x *Proposal) GetPayday() *Proposal_Payday {
 	return nil
 }
 
+func (x *Proposal) GetBumpFee() *Proposal_BumpFee {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_BumpFee_); ok {
+			return x.BumpFee
+		}
+	}
+	return nil
+}
+
 type isProposal_Change interface {
 	isProposal_Change()
 }
@@ -582,6 +592,11 @@ type Proposal_Payday_ struct {
 	Payday *Proposal_Payday `protobuf:"bytes,35,opt,name=payday,proto3,oneof"`
 }
 
+type Proposal_BumpFee_ struct {
+	// Raise the fee of a payment.
+	BumpFee *Proposal_BumpFee `protobuf:"bytes,36,opt,name=bump_fee,json=bumpFee,proto3,oneof"`
+}
+
 func (*Proposal_AdmitMember_) isProposal_Change() {}
 
 func (*Proposal_RemoveMember_) isProposal_Change() {}
@@ -613,6 +628,8 @@ func (*Proposal_AssignMiner) isProposal_Change() {}
 func (*Proposal_Sweep_) isProposal_Change() {}
 
 func (*Proposal_Payday_) isProposal_Change() {}
+
+func (*Proposal_BumpFee_) isProposal_Change() {}
 
 // The request of CreateProposal.
 type CreateProposalRequest struct {
@@ -1564,6 +1581,63 @@ func (x *Proposal_AbandonPayment) GetPayment() string {
 	return ""
 }
 
+// Replaces the transaction of a payment in STATE_PENDING at once, without waiting for the automatic fee bump. The
+// new fee is at least half as much again as the old fee, as far as the limits on fees allow.
+type Proposal_BumpFee struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: "payments/{number}".
+	Payment string `protobuf:"bytes,1,opt,name=payment,proto3" json:"payment,omitempty"`
+	// Required: above the rate of the newest attempt, and at most WalletStatus.max_fee_rate_sat_per_kvb. It is rounded
+	// up to a multiple of 4.
+	FeeRateSatPerKvb int64 `protobuf:"varint,2,opt,name=fee_rate_sat_per_kvb,json=feeRateSatPerKvb,proto3" json:"fee_rate_sat_per_kvb,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Proposal_BumpFee) Reset() {
+	*x = Proposal_BumpFee{}
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_BumpFee) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_BumpFee) ProtoMessage() {}
+
+func (x *Proposal_BumpFee) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_BumpFee.ProtoReflect.Descriptor instead.
+func (*Proposal_BumpFee) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11}
+}
+
+func (x *Proposal_BumpFee) GetPayment() string {
+	if x != nil {
+		return x.Payment
+	}
+	return ""
+}
+
+func (x *Proposal_BumpFee) GetFeeRateSatPerKvb() int64 {
+	if x != nil {
+		return x.FeeRateSatPerKvb
+	}
+	return 0
+}
+
 // Tracks unspent outputs that the federation has missed, because they were too small or their addresses were not
 // watched. After the approval, each member looks them up in its node.
 type Proposal_ImportOutputs struct {
@@ -1576,7 +1650,7 @@ type Proposal_ImportOutputs struct {
 
 func (x *Proposal_ImportOutputs) Reset() {
 	*x = Proposal_ImportOutputs{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1662,7 @@ func (x *Proposal_ImportOutputs) String() string {
 func (*Proposal_ImportOutputs) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1675,7 @@ func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ImportOutputs.ProtoReflect.Descriptor instead.
 func (*Proposal_ImportOutputs) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12}
 }
 
 func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
@@ -1622,7 +1696,7 @@ type Proposal_Sweep struct {
 
 func (x *Proposal_Sweep) Reset() {
 	*x = Proposal_Sweep{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1708,7 @@ func (x *Proposal_Sweep) String() string {
 func (*Proposal_Sweep) ProtoMessage() {}
 
 func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1721,7 @@ func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Sweep.ProtoReflect.Descriptor instead.
 func (*Proposal_Sweep) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13}
 }
 
 func (x *Proposal_Sweep) GetOutpoints() []string {
@@ -1672,7 +1746,7 @@ type Proposal_Payday struct {
 
 func (x *Proposal_Payday) Reset() {
 	*x = Proposal_Payday{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1758,7 @@ func (x *Proposal_Payday) String() string {
 func (*Proposal_Payday) ProtoMessage() {}
 
 func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1771,7 @@ func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Payday.ProtoReflect.Descriptor instead.
 func (*Proposal_Payday) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14}
 }
 
 func (x *Proposal_Payday) GetHeight() int32 {
@@ -1736,7 +1810,7 @@ type Proposal_Spend struct {
 
 func (x *Proposal_Spend) Reset() {
 	*x = Proposal_Spend{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1822,7 @@ func (x *Proposal_Spend) String() string {
 func (*Proposal_Spend) ProtoMessage() {}
 
 func (x *Proposal_Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1835,7 @@ func (x *Proposal_Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Spend.ProtoReflect.Descriptor instead.
 func (*Proposal_Spend) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 15}
 }
 
 func (x *Proposal_Spend) GetPayees() []*Payee {
@@ -1802,7 +1876,7 @@ type Proposal_ImportOutputs_Output struct {
 
 func (x *Proposal_ImportOutputs_Output) Reset() {
 	*x = Proposal_ImportOutputs_Output{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1888,7 @@ func (x *Proposal_ImportOutputs_Output) String() string {
 func (*Proposal_ImportOutputs_Output) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1901,7 @@ func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ImportOutputs_Output.ProtoReflect.Descriptor instead.
 func (*Proposal_ImportOutputs_Output) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11, 0}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12, 0}
 }
 
 func (x *Proposal_ImportOutputs_Output) GetOutpoint() string {
@@ -1862,7 +1936,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe4\x17\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf5\x18\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -1901,7 +1975,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x13raise_address_quota\x18  \x01(\v2\x19.frostfed.v1.AddressQuotaH\x00R\x11raiseAddressQuota\x12<\n" +
 	"\fassign_miner\x18! \x01(\v2\x17.frostfed.v1.AssignmentH\x00R\vassignMiner\x123\n" +
 	"\x05sweep\x18\" \x01(\v2\x1b.frostfed.v1.Proposal.SweepH\x00R\x05sweep\x126\n" +
-	"\x06payday\x18# \x01(\v2\x1c.frostfed.v1.Proposal.PaydayH\x00R\x06payday\x1am\n" +
+	"\x06payday\x18# \x01(\v2\x1c.frostfed.v1.Proposal.PaydayH\x00R\x06payday\x12:\n" +
+	"\bbump_fee\x18$ \x01(\v2\x1d.frostfed.v1.Proposal.BumpFeeH\x00R\abumpFee\x1am\n" +
 	"\vAdmitMember\x12\x12\n" +
 	"\x04card\x18\x01 \x01(\tR\x04card\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\tR\breplaces\x12.\n" +
@@ -1928,7 +2003,10 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0eResumeSpending\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x1a*\n" +
 	"\x0eAbandonPayment\x12\x18\n" +
-	"\apayment\x18\x01 \x01(\tR\apayment\x1a\xcc\x01\n" +
+	"\apayment\x18\x01 \x01(\tR\apayment\x1aS\n" +
+	"\aBumpFee\x12\x18\n" +
+	"\apayment\x18\x01 \x01(\tR\apayment\x12.\n" +
+	"\x14fee_rate_sat_per_kvb\x18\x02 \x01(\x03R\x10feeRateSatPerKvb\x1a\xcc\x01\n" +
 	"\rImportOutputs\x12D\n" +
 	"\aoutputs\x18\x01 \x03(\v2*.frostfed.v1.Proposal.ImportOutputs.OutputR\aoutputs\x1au\n" +
 	"\x06Output\x12\x1a\n" +
@@ -2001,7 +2079,7 @@ func file_frostfed_v1_proposal_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_proposal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(Vote)(0),                             // 0: frostfed.v1.Vote
 	(Proposal_State)(0),                   // 1: frostfed.v1.Proposal.State
@@ -2024,33 +2102,34 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*Proposal_CancelPayout)(nil),         // 18: frostfed.v1.Proposal.CancelPayout
 	(*Proposal_ResumeSpending)(nil),       // 19: frostfed.v1.Proposal.ResumeSpending
 	(*Proposal_AbandonPayment)(nil),       // 20: frostfed.v1.Proposal.AbandonPayment
-	(*Proposal_ImportOutputs)(nil),        // 21: frostfed.v1.Proposal.ImportOutputs
-	(*Proposal_Sweep)(nil),                // 22: frostfed.v1.Proposal.Sweep
-	(*Proposal_Payday)(nil),               // 23: frostfed.v1.Proposal.Payday
-	(*Proposal_Spend)(nil),                // 24: frostfed.v1.Proposal.Spend
-	(*Proposal_ImportOutputs_Output)(nil), // 25: frostfed.v1.Proposal.ImportOutputs.Output
-	(*MemberRef)(nil),                     // 26: frostfed.v1.MemberRef
-	(*Wait)(nil),                          // 27: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),         // 28: google.protobuf.Timestamp
-	(*AddressQuota)(nil),                  // 29: frostfed.v1.AddressQuota
-	(*Assignment)(nil),                    // 30: frostfed.v1.Assignment
-	(*durationpb.Duration)(nil),           // 31: google.protobuf.Duration
-	(*Deposit)(nil),                       // 32: frostfed.v1.Deposit
-	(Suite)(0),                            // 33: frostfed.v1.Suite
-	(*Order)(nil),                         // 34: frostfed.v1.Order
-	(*Payee)(nil),                         // 35: frostfed.v1.Payee
+	(*Proposal_BumpFee)(nil),              // 21: frostfed.v1.Proposal.BumpFee
+	(*Proposal_ImportOutputs)(nil),        // 22: frostfed.v1.Proposal.ImportOutputs
+	(*Proposal_Sweep)(nil),                // 23: frostfed.v1.Proposal.Sweep
+	(*Proposal_Payday)(nil),               // 24: frostfed.v1.Proposal.Payday
+	(*Proposal_Spend)(nil),                // 25: frostfed.v1.Proposal.Spend
+	(*Proposal_ImportOutputs_Output)(nil), // 26: frostfed.v1.Proposal.ImportOutputs.Output
+	(*MemberRef)(nil),                     // 27: frostfed.v1.MemberRef
+	(*Wait)(nil),                          // 28: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),         // 29: google.protobuf.Timestamp
+	(*AddressQuota)(nil),                  // 30: frostfed.v1.AddressQuota
+	(*Assignment)(nil),                    // 31: frostfed.v1.Assignment
+	(*durationpb.Duration)(nil),           // 32: google.protobuf.Duration
+	(*Deposit)(nil),                       // 33: frostfed.v1.Deposit
+	(Suite)(0),                            // 34: frostfed.v1.Suite
+	(*Order)(nil),                         // 35: frostfed.v1.Order
+	(*Payee)(nil),                         // 36: frostfed.v1.Payee
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
-	26, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
-	26, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
-	26, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
-	27, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
-	28, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
-	28, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
-	28, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
-	24, // 8: frostfed.v1.Proposal.spend:type_name -> frostfed.v1.Proposal.Spend
-	27, // 9: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
+	27, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
+	27, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
+	27, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
+	28, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
+	29, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
+	29, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
+	29, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
+	25, // 8: frostfed.v1.Proposal.spend:type_name -> frostfed.v1.Proposal.Spend
+	28, // 9: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
 	10, // 10: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
 	11, // 11: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
 	12, // 12: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
@@ -2062,25 +2141,26 @@ var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	18, // 18: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
 	19, // 19: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
 	20, // 20: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	21, // 21: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	29, // 22: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	30, // 23: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
-	22, // 24: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	23, // 25: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	2,  // 26: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 27: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	0,  // 28: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
-	31, // 29: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	32, // 30: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
-	33, // 31: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	34, // 32: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	25, // 33: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	35, // 34: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	22, // 21: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	30, // 22: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	31, // 23: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
+	23, // 24: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	24, // 25: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	21, // 26: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 27: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 28: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	0,  // 29: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
+	32, // 30: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	33, // 31: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
+	34, // 32: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	35, // 33: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	26, // 34: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	36, // 35: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }
@@ -2112,6 +2192,7 @@ func file_frostfed_v1_proposal_proto_init() {
 		(*Proposal_AssignMiner)(nil),
 		(*Proposal_Sweep_)(nil),
 		(*Proposal_Payday_)(nil),
+		(*Proposal_BumpFee_)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2119,7 +2200,7 @@ func file_frostfed_v1_proposal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_proposal_proto_rawDesc), len(file_frostfed_v1_proposal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

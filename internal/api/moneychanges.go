@@ -35,6 +35,13 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	case *pb.Proposal_AbandonPayment_:
 		id, err := numberID(paymentCollection, change.AbandonPayment.GetPayment(), 64)
 		return wallet.Name, wallet.AbandonRequest(wallet.PaymentID(id)), err
+	case *pb.Proposal_BumpFee_:
+		id, err := numberID(paymentCollection, change.BumpFee.GetPayment(), 64)
+		rate := change.BumpFee.GetFeeRateSatPerKvb()
+		if rate <= 0 || rate > perKVB(bitcoin.MaxFeeRate) {
+			return "", nil, invalid("fee_rate_sat_per_kvb must be from 1 to %d", perKVB(bitcoin.MaxFeeRate))
+		}
+		return wallet.Name, wallet.BumpRequest(wallet.PaymentID(id), bitcoin.SatPerKWU((rate+3)/4)), err
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
 		return chain.Name, body, err
@@ -133,6 +140,9 @@ func setWalletChange(p *pb.Proposal, request wallet.Request) {
 	case wallet.Abandon:
 		change := &pb.Proposal_AbandonPayment{Payment: paymentName(request.Payment)}
 		p.Change = &pb.Proposal_AbandonPayment_{AbandonPayment: change}
+	case wallet.Bump:
+		change := &pb.Proposal_BumpFee{Payment: paymentName(request.Payment), FeeRateSatPerKvb: perKVB(request.Rate)}
+		p.Change = &pb.Proposal_BumpFee_{BumpFee: change}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -26,14 +27,20 @@ const (
 
 	// Resume ends the pause that unknown spends have caused (W10).
 	Resume
+
+	// Bump replaces the transaction of a pending payment at once, at a fee rate that the operators have chosen (W5).
+	Bump
 )
 
 // A Request is the content of a request to this module.
 type Request struct {
 	Action Action
 
-	// Payment is the payment to abandon.
+	// Payment is the payment to abandon or to bump.
 	Payment PaymentID
+
+	// Rate is the fee rate of a bump. It is positive.
+	Rate bitcoin.SatPerKWU
 
 	// TxID is the newest unknown spend that the operators have seen. Resume is refused if another has followed.
 	TxID chainhash.Hash
@@ -46,6 +53,10 @@ func (r *Request) form(c *codec.Codec) {
 		codec.Int(c, 8, &r.Payment)
 	case Resume:
 		c.Fixed(r.TxID[:])
+	case Bump:
+		codec.Int(c, 8, &r.Payment)
+		codec.Int(c, 8, &r.Rate)
+		c.Check(r.Rate > 0)
 	default:
 		c.Check(false)
 	}
@@ -59,6 +70,11 @@ func AbandonRequest(id PaymentID) []byte {
 // ResumeRequest encodes the request to resume, given the last element of [Module.UnknownSpends].
 func ResumeRequest(txid chainhash.Hash) []byte {
 	return codec.Write((&Request{Action: Resume, TxID: txid}).form)
+}
+
+// BumpRequest encodes the request to raise the fee rate of a payment. The rate must be positive.
+func BumpRequest(id PaymentID, rate bitcoin.SatPerKWU) []byte {
+	return codec.Write((&Request{Action: Bump, Payment: id, Rate: rate}).form)
 }
 
 // ParseRequest decodes a request, or returns ErrMalformed.
@@ -110,6 +126,8 @@ func (m *Module) prepare(p module.Proposal) (func(module.Env), error) {
 		return nil, ErrMalformed
 	case r.Action == Abandon:
 		return m.prepareAbandon(r.Payment)
+	case r.Action == Bump:
+		return m.prepareRequestedBump(r)
 	}
 	return m.prepareResume(r.TxID)
 }
@@ -120,6 +138,15 @@ func (m *Module) prepareBump(f bumpFinding) (func(module.Env), error) {
 		return nil, ErrStale
 	}
 	next, err := m.bump(p)
+	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, err
+}
+
+func (m *Module) prepareRequestedBump(r Request) (func(module.Env), error) {
+	p, ok := m.Payment(r.Payment)
+	if !ok {
+		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, r.Payment)
+	}
+	next, err := m.requestedBump(p, r.Rate)
 	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, err
 }
 

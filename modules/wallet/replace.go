@@ -13,14 +13,34 @@ var (
 	ErrFixed  = errors.New("wallet: the transaction was built elsewhere, so the wallet cannot change it")
 	ErrNotDue = errors.New("wallet: no fee bump is due")
 	ErrPayees = errors.New("wallet: a fee bump must keep the payees, and pay them no more")
+	ErrRate   = errors.New("wallet: the requested fee rate is not usable")
 )
 
 // bump returns the attempt that a fee bump would add now (W5).
 func (m *Module) bump(p Payment) (Attempt, error) {
+	if p.State != Pending || m.chain.MaxHeight() < p.NextBump {
+		return Attempt{}, ErrNotDue
+	}
+	return m.bumpTo(p, 0)
+}
+
+// requestedBump returns the attempt that the operators' request for a fee rate would add now (W5).
+func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
+	switch newest := p.Newest(); {
+	case p.State != Pending:
+		return Attempt{}, fmt.Errorf("%w: payment %d is %v, not pending", ErrState, p.ID, p.State)
+	case rate > m.chain.FeeMax():
+		return Attempt{}, fmt.Errorf("%w: %v is above fee_max, which is %v", ErrRate, rate, m.chain.FeeMax())
+	case rate.Fee(newest.Weight()) <= newest.Fee():
+		return Attempt{}, fmt.Errorf("%w: the transaction already pays %v or more", ErrRate, rate)
+	}
+	return m.bumpTo(p, rate)
+}
+
+// bumpTo returns the next attempt of a pending payment. It takes rate for the market's fee rate if that is higher.
+func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	newest := p.Newest()
 	switch {
-	case p.State != Pending || m.chain.MaxHeight() < p.NextBump:
-		return Attempt{}, ErrNotDue
 	case newest.Fixed:
 		return Attempt{}, ErrFixed
 	case len(p.Attempts) >= MaxAttempts/2:
@@ -30,7 +50,7 @@ func (m *Module) bump(p Payment) (Attempt, error) {
 	if err != nil {
 		return Attempt{}, err
 	}
-	quote.isBump = true
+	quote.Rate, quote.isBump = max(quote.Rate, rate), true
 	if _, err := quote.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {
 		return Attempt{}, err
 	}
