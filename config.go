@@ -89,6 +89,9 @@ type Config struct {
 	// with package api/client.
 	ServeAPI bool
 
+	// API adds further listeners: for callers with fewer rights, for the member's page, and for metrics.
+	API APIConfig
+
 	// Restored must be true at the first Open after Dir was restored from a backup, or its database was lost.
 	// Otherwise the member could contradict votes that it has forgotten, and be expelled for cheating.
 	Restored bool

@@ -3,12 +3,14 @@ package frostfed
 import (
 	"context"
 	"errors"
-	"path/filepath"
 
-	"github.com/frostfed/frostfed/api/client"
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/access"
 	"github.com/frostfed/frostfed/internal/api"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/metrics"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -16,22 +18,31 @@ import (
 
 // A Member is a running member of a federation. It is safe for concurrent use.
 type Member struct {
-	node *node.Node
-	api  *api.Server
+	node    *node.Node
+	api     *api.Server
+	access  *access.Server
+	metrics *metrics.Monitor // nil without APIConfig.Metrics
 }
 
 // Open starts the member in cfg.Dir, which [Found] or [Join] has prepared. It returns once the member listens, without
 // waiting for other members. ctx limits only the start: the member runs until [Member.Close].
 func Open(ctx context.Context, cfg Config) (*Member, error) {
-	n, err := node.Open(ctx, cfg.node())
+	if err := cfg.access().Check(); err != nil {
+		return nil, hint.Inline(err)
+	}
+	nodeConfig := cfg.node()
+	var registry *prometheus.Registry
+	if cfg.API.Metrics != "" {
+		registry = prometheus.NewRegistry()
+		nodeConfig.Metrics = registry
+	}
+	n, err := node.Open(ctx, nodeConfig)
 	if err != nil {
 		return nil, hint.Inline(err)
 	}
-	m := &Member{node: n, api: api.New(n, node.Dir(cfg.Dir))}
-	if cfg.ServeAPI {
-		if err := m.api.Listen(filepath.Join(cfg.Dir, client.SocketName), cfg.Logger); err != nil {
-			return nil, errors.Join(err, m.Close())
-		}
+	m := &Member{node: n}
+	if err := m.serve(cfg, registry); err != nil {
+		return nil, errors.Join(hint.Inline(err), m.Close())
 	}
 	return m, nil
 }
@@ -39,8 +50,11 @@ func Open(ctx context.Context, cfg Config) (*Member, error) {
 // Close stops the member and releases its data folder. Calls that are waiting return [ErrClosed]. Close does not wait
 // for validators. It may be called more than once.
 func (m *Member) Close() error {
-	m.api.Close() // first, so that the socket is gone before another process can take the folder
-	return m.node.Close()
+	err := m.access.Close() // first, so that the socket is gone before another process can take the folder
+	if m.metrics != nil {
+		m.metrics.Close()
+	}
+	return errors.Join(err, m.node.Close())
 }
 
 // Client returns the member's RPC client, which works inside this process and needs no socket. It has all that the

@@ -70,7 +70,9 @@ var layers = map[string]layer{
 		"bitcoin/chain internal/chainnode internal/core internal/daemon p2p/... pool/..."},
 	"internal/api": {imports: pureCore + shell + "internal/archive " +
 		"internal/core internal/daemon internal/node api/..."},
-	".": {imports: pureCore + shell +
+	"internal/access":  {imports: shell + "api/..."},
+	"internal/metrics": {imports: shell + "api/..."},
+	".": {imports: pureCore + shell + "internal/access internal/metrics internal/web " +
 		"bitcoin/chain internal/api internal/archive internal/core internal/daemon internal/node api/... p2p pool"},
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
 	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},

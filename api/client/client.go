@@ -3,9 +3,7 @@
 package client
 
 import (
-	"context"
 	"errors"
-	"net"
 	"net/http"
 	"path/filepath"
 
@@ -21,13 +19,8 @@ const SocketName = "api.sock"
 // New returns a client of the member with a data folder. It connects for each call, so there is nothing to close, and a
 // member that does not run shows as an error with the code UNAVAILABLE.
 func New(dir string, options ...connect.ClientOption) frostfedv1connect.MemberServiceClient {
-	transport := &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, SocketName))
-		},
-	}
-	return frostfedv1connect.NewMemberServiceClient(&http.Client{Transport: transport}, "http://frostfed", options...)
+	transport := socketTransport(filepath.Join(dir, SocketName))
+	return frostfedv1connect.NewMemberServiceClient(&http.Client{Transport: transport}, socketURL, options...)
 }
 
 // ErrorInfo returns the detail of an error from either kind of client. It returns nil if the error is not the member's

@@ -70,6 +70,14 @@ const (
 	ErrorInfo_REASON_BAD_DEPOSIT ErrorInfo_Reason = 20
 	// UNAVAILABLE. This member's Bitcoin node has not given what the call needs.
 	ErrorInfo_REASON_BITCOIN_NODE ErrorInfo_Reason = 21
+	// UNAUTHENTICATED. The token is missing, unknown, expired or revoked.
+	ErrorInfo_REASON_BAD_TOKEN ErrorInfo_Reason = 30
+	// PERMISSION_DENIED. The caller's right does not allow the call.
+	ErrorInfo_REASON_RIGHT_MISSING ErrorInfo_Reason = 31
+	// PERMISSION_DENIED. The header Host names another server, or a page of another site has made the call.
+	ErrorInfo_REASON_WRONG_SITE ErrorInfo_Reason = 32
+	// UNIMPLEMENTED. The program that runs the member does not offer the call.
+	ErrorInfo_REASON_UNSUPPORTED ErrorInfo_Reason = 33
 )
 
 // Enum value maps for ErrorInfo_Reason.
@@ -97,6 +105,10 @@ var (
 		19: "REASON_NOT_APPROVED",
 		20: "REASON_BAD_DEPOSIT",
 		21: "REASON_BITCOIN_NODE",
+		30: "REASON_BAD_TOKEN",
+		31: "REASON_RIGHT_MISSING",
+		32: "REASON_WRONG_SITE",
+		33: "REASON_UNSUPPORTED",
 	}
 	ErrorInfo_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":       0,
@@ -121,6 +133,10 @@ var (
 		"REASON_NOT_APPROVED":      19,
 		"REASON_BAD_DEPOSIT":       20,
 		"REASON_BITCOIN_NODE":      21,
+		"REASON_BAD_TOKEN":         30,
+		"REASON_RIGHT_MISSING":     31,
+		"REASON_WRONG_SITE":        32,
+		"REASON_UNSUPPORTED":       33,
 	}
 )
 
@@ -228,13 +244,13 @@ var File_frostfed_v1_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\xa2\x05\n" +
+	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\x81\x06\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\x8e\x04\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\xed\x04\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -258,7 +274,11 @@ const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\rREASON_POLICY\x10\x12\x12\x17\n" +
 	"\x13REASON_NOT_APPROVED\x10\x13\x12\x16\n" +
 	"\x12REASON_BAD_DEPOSIT\x10\x14\x12\x17\n" +
-	"\x13REASON_BITCOIN_NODE\x10\x15B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x13REASON_BITCOIN_NODE\x10\x15\x12\x14\n" +
+	"\x10REASON_BAD_TOKEN\x10\x1e\x12\x18\n" +
+	"\x14REASON_RIGHT_MISSING\x10\x1f\x12\x15\n" +
+	"\x11REASON_WRONG_SITE\x10 \x12\x16\n" +
+	"\x12REASON_UNSUPPORTED\x10!B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_error_proto_rawDescOnce sync.Once

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
@@ -14,11 +13,11 @@ type memberClient = frostfedv1connect.MemberServiceClient
 
 // client returns a client of the member that the global flags name.
 func (a *app) client() (memberClient, error) {
-	dir, err := a.dir()
+	c, err := a.dial()
 	if err != nil {
 		return nil, err
 	}
-	return client.New(dir), nil
+	return c, nil
 }
 
 // A method is a call of the API, such as memberClient.GetStatus.

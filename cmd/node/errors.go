@@ -135,6 +135,9 @@ var knownErrors = []struct {
 	hint string
 }{
 	{frostfed.ErrDisk, exitHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
+	{client.ErrAddress, exitUsage, "give --api the path of a socket, or a URL such as https://192.0.2.1:9472"},
+	{client.ErrPlainHTTP, exitUsage, "use https://, or forward the port to this machine with ssh -L"},
+	{client.ErrCertificate, exitError, "copy api.crt from the member's data folder"},
 	{fs.ErrNotExist, exitError, "check the path"},
 	{syscall.ENOTDIR, exitError, "check the path"},
 	{fs.ErrPermission, exitError, "run this as the user who owns the file"},
@@ -142,6 +145,9 @@ var knownErrors = []struct {
 
 // explainCall is explain for a failed call of the API.
 func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
+	if code, next := a.explainConnection(err); next != "" {
+		return code, err.Message(), next
+	}
 	if dir, bad := a.dir(); bad == nil && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
 		next = fmt.Sprintf("start it with 'frostfed run --dir %s'", dir)
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
@@ -155,7 +161,7 @@ func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
 	if !known {
 		code = exitError
 	}
-	return code, text, info.GetHint()
+	return code, text, cmp.Or(accessHints[info.GetReason()], info.GetHint())
 }
 
 // exitCodes holds the reasons of the API whose exit code is not exitError.

@@ -54,6 +54,7 @@ type app struct {
 	// Global flags.
 	folder string
 	json   bool
+	remote remoteFlags
 
 	command string // the path of the running command, such as "frostfed payout add"
 	begun   bool   // whether the command line has been accepted

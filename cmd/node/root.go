@@ -50,6 +50,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
 	flags.BoolVar(&a.json, "json", false, "print JSON: one object, or one for each event")
+	a.remote.register(flags)
 
 	for _, s := range a.sections() {
 		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})

@@ -32,7 +32,9 @@ func TestReferenceIsCurrent(t *testing.T) {
 		r.readComments(path)
 	}
 
-	r.service(pb.File_frostfed_v2_service_proto.Services().Get(0))
+	r.service("Calls", pb.File_frostfed_v1_service_proto.Services().Get(0))
+	r.printf("\n")
+	r.service("Administration", pb.File_frostfed_v1_admin_proto.Services().Get(0))
 	r.printf("\n## Types\n")
 	for _, path := range paths {
 		file, err := protoregistry.GlobalFiles.FindFileByPath("frostfed/v1/" + filepath.Base(path))
@@ -99,8 +101,8 @@ func (r *reference) comment(d protoreflect.Descriptor) string {
 	return strings.NewReplacer("<", `\<`, "*", `\*`, "|", `\|`).Replace(text)
 }
 
-func (r *reference) service(s protoreflect.ServiceDescriptor) {
-	r.printf("## Calls\n\n%s\n\n| Call | Returns | |\n|---|---|---|\n", r.comment(s))
+func (r *reference) service(title string, s protoreflect.ServiceDescriptor) {
+	r.printf("## %s\n\n%s\n\n| Call | Returns | |\n|---|---|---|\n", title, r.comment(s))
 	for i := range s.Methods().Len() {
 		m := s.Methods().Get(i)
 		output := link(localName(m.Output()), m.Output())

@@ -1,4 +1,4 @@
-// Package api serves a member's API: in the same process, and on a Unix socket.
+// Package api implements a member's API. Package access serves it to other processes.
 //
 // The handlers only translate. They hold no state, and all that must survive a restart belongs to the daemon. The files
 // in api/proto define the API, and docs/library/api.md states its rules.
@@ -6,9 +6,7 @@ package api
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
-	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,8 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -31,13 +27,7 @@ const (
 )
 
 // A Server is the API of one member.
-type Server struct {
-	handler http.Handler
-
-	ctx    context.Context // ends at Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup // the goroutine that serves the socket
-}
+type Server struct{ handler http.Handler }
 
 // service implements the calls. Its methods may return any error; see toStatus.
 type service struct {
@@ -45,55 +35,36 @@ type service struct {
 	dir  node.Dir
 }
 
-// New returns the API of a running member.
-func New(n *node.Node, dir node.Dir) *Server {
+// New returns the API of a running member. outer runs around every call.
+func New(n *node.Node, dir node.Dir, outer connect.Interceptor) *Server {
 	mux := http.NewServeMux()
 	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{node: n, dir: dir},
-		connect.WithInterceptors(connect.UnaryInterceptorFunc(intercept)),
+		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
+		connect.WithHandlerOptions(Encoding()...),
+	))
+	reflector := grpcreflect.NewStaticReflector(frostfedv1connect.MemberServiceName, frostfedv1connect.AdminServiceName)
+	mux.Handle(grpcreflect.NewHandlerV1(reflector))
+	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
+	return &Server{handler: mux}
+}
+
+// Encoding returns the options with which all services of a member decode requests.
+func Encoding() []connect.HandlerOption {
+	return []connect.HandlerOption{
 		connect.WithReadMaxBytes(maxRequestSize),
 		connect.WithCodec(strictJSON{"json"}),
 		connect.WithCodec(strictJSON{"json; charset=utf-8"}),
-	))
-	reflector := grpcreflect.NewStaticReflector(frostfedv1connect.MemberServiceName)
-	mux.Handle(grpcreflect.NewHandlerV1(reflector))
-	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
-
-	s := &Server{handler: mux}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	return s
+	}
 }
+
+// Handler returns the handler of MemberService and of reflection. It checks no rights.
+func (s *Server) Handler() http.Handler { return s.handler }
 
 // Client returns a client that calls the handlers without a connection. Its messages are still encoded, so it behaves
 // like any other client and shares no memory with the member.
 func (s *Server) Client() frostfedv1connect.MemberServiceClient {
 	return frostfedv1connect.NewMemberServiceClient(inProcess{s.handler}, "http://frostfed",
 		connect.WithAcceptCompression("gzip", nil, nil))
-}
-
-// Listen serves the API on a Unix socket until Close. The caller must hold the lock of the data folder. log may be nil.
-func (s *Server) Listen(path string, log *slog.Logger) error {
-	listener, err := listen(path)
-	if err != nil {
-		return err
-	}
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	server := httpd.Server{
-		Name: "API socket", Handler: s.handler, HTTP2: true, Trusted: true, Stopped: daemon.ErrClosed, Log: log,
-	}
-	s.wg.Go(func() {
-		if err := server.Serve(s.ctx, listener); err != nil {
-			log.Error("the API socket has failed", "err", err)
-		}
-	})
-	return nil
-}
-
-// Close ends the calls on the socket, and removes the socket.
-func (s *Server) Close() {
-	s.cancel()
-	s.wg.Wait()
 }
 
 // intercept does what all unary calls have in common.

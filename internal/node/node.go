@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/core"
@@ -39,6 +40,7 @@ type Config struct {
 	Modules    []module.Instance
 	Bitcoin    Bitcoin
 	Restored   bool
+	Metrics    prometheus.Registerer // for the metrics of package p2p; nil: none
 }
 
 // A Node is a running member. Its operations are those of its daemon.
@@ -157,6 +159,7 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 		return nil, err
 	}
 	pc.Federation = n.Charter.ID()
+	pc.Registerer = cfg.Metrics
 	pc.Capacity = daemon.MaxLinks
 	pc.Cards, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
 	pc.Logger = logging.Limit(cfg.Log)

@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+)
+
+// Errors of Dial.
+var (
+	ErrAddress     = errors.New("the address is neither the absolute path of a socket nor a URL of a host")
+	ErrPlainHTTP   = errors.New("without TLS, anybody on the way to another machine could read the token")
+	ErrCertificate = errors.New("the file holds no certificate")
+)
+
+// A Target says where a member's API is, and how to authenticate.
+type Target struct {
+	// Address is the absolute path of a Unix socket, or a URL such as "https://192.0.2.1:9472".
+	Address string
+
+	// Token is required for a URL. On the operator's socket it lowers the caller's right to that of the token.
+	Token string
+
+	// CertFile holds the only certificates to trust, in PEM, such as a copy of the member's api.crt. If it is empty,
+	// the system's certificates are trusted.
+	CertFile string
+}
+
+// A Client has the calls of both services of a member.
+type Client struct {
+	frostfedv1connect.MemberServiceClient
+	frostfedv1connect.AdminServiceClient
+}
+
+// Dial returns a client of a target. Like [New], it connects for each call, so there is nothing to close. It sends the
+// token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect.
+func Dial(t Target, options ...connect.ClientOption) (*Client, error) {
+	transport, base := &http.Transport{DisableKeepAlives: true}, t.Address
+	if filepath.IsAbs(t.Address) {
+		transport, base = socketTransport(t.Address), socketURL
+	} else if err := checkURL(t.Address); err != nil {
+		return nil, err
+	}
+	if t.CertFile != "" {
+		file, err := os.ReadFile(t.CertFile)
+		if err != nil {
+			return nil, fmt.Errorf("read the certificate: %w", err)
+		}
+		trusted := x509.NewCertPool()
+		if !trusted.AppendCertsFromPEM(file) {
+			return nil, fmt.Errorf("%s: %w", t.CertFile, ErrCertificate)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: trusted}
+	}
+	c := &http.Client{
+		Transport:     bearer{transport, t.Token},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return &Client{
+		frostfedv1connect.NewMemberServiceClient(c, base, options...),
+		frostfedv1connect.NewAdminServiceClient(c, base, options...),
+	}, nil
+}
+
+// checkURL leaves the address out of its errors, because somebody may have put a secret into it.
+func checkURL(address string) error {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		strings.ContainsAny(address, "?#") || strings.Trim(u.Path, "/") != "" {
+		return ErrAddress
+	}
+	if u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+		return ErrPlainHTTP
+	}
+	return nil
+}
+
+// socketURL is the base URL of calls over a socket.
+const socketURL = "http://frostfed"
+
+func socketTransport(path string) *http.Transport {
+	return &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", path)
+		},
+	}
+}
+
+// bearer sends a token with each request.
+type bearer struct {
+	http.RoundTripper
+	token string
+}
+
+func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if b.token != "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+b.token)
+	}
+	return b.RoundTripper.RoundTrip(r)
+}

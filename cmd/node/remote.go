@@ -1,0 +1,87 @@
+package main
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/filemode"
+)
+
+// remoteFlags are the global flags that name another way to the member than the socket in its data folder.
+type remoteFlags struct{ address, tokenFile, certFile string }
+
+func (r *remoteFlags) register(flags *pflag.FlagSet) {
+	flags.StringVar(&r.address, "api", "", "call the member at this `ADDRESS`: a URL, or the path of a socket")
+	flags.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token for calls to the member")
+	flags.StringVar(&r.certFile, "api-cert", "", "trust only the TLS certificate in this `FILE`, such as its api.crt")
+}
+
+// dial returns a client of both services of the member that the global flags name.
+func (a *app) dial() (_ *client.Client, err error) {
+	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
+	switch {
+	case target.Address == "":
+		target.Address, err = a.dir()
+		target.Address = filepath.Join(target.Address, client.SocketName)
+	case !strings.Contains(target.Address, "://"):
+		target.Address, err = filepath.Abs(target.Address)
+	}
+	if err == nil && a.remote.tokenFile != "" {
+		target.Token, err = a.readToken(a.remote.tokenFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return client.Dial(target)
+}
+
+// maxTokenFile is in bytes. A token has 26 characters.
+const maxTokenFile = 1024
+
+var tokenText = regexp.MustCompile(`^[!-~]+$`)
+
+func (a *app) readToken(path string) (string, error) {
+	if err := filemode.CheckPrivate(path); err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	text, err := a.readText(path, maxTokenFile)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	token := strings.TrimSpace(string(text))
+	if !tokenText.MatchString(token) {
+		return "", hinted(fmt.Errorf("%s holds no token", path), "save the line that 'frostfed admin token new' prints")
+	}
+	return token, nil
+}
+
+// accessHints replaces hints of the API, which names no command.
+var accessHints = map[pb.ErrorInfo_Reason]string{
+	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token new' on the member's machine, " +
+		"and give its file as --token-file",
+}
+
+// explainConnection returns the exit code and the hint for a call that has not reached the member. The hint is empty
+// for all other errors, and for a data folder on which no daemon runs.
+func (a *app) explainConnection(err error) (code int, hint string) {
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return exitError, "copy api.crt from the member's data folder, and give it as --api-cert"
+	case errors.As(err, new(x509.HostnameError)):
+		return exitError, "call the member by a name in its certificate, or add this name to its api.hosts"
+	case errors.Is(err, syscall.EACCES):
+		return exitError, "run this as the user who runs the daemon"
+	case a.remote.address != "" && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)):
+		return exitNotReady, "check that the member runs, and that --api is its api.listen or one of its sockets"
+	}
+	return exitError, ""
+}

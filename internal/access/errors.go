@@ -1,0 +1,106 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// A refusal is an error of this package that a caller gets. It has changed nothing.
+type refusal struct {
+	reason     pb.ErrorInfo_Reason
+	text, hint string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+func refuse(reason pb.ErrorInfo_Reason, hint, format string, args ...any) *refusal {
+	return &refusal{reason, fmt.Sprintf(format, args...), hint}
+}
+
+func invalid(format string, args ...any) error {
+	return refuse(pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", format, args...)
+}
+
+const (
+	badToken     = pb.ErrorInfo_REASON_BAD_TOKEN
+	rightMissing = pb.ErrorInfo_REASON_RIGHT_MISSING
+	wrongSite    = pb.ErrorInfo_REASON_WRONG_SITE
+
+	askOperator = "get a new token or session from the member's operator"
+)
+
+var (
+	errNoToken = refuse(badToken, "send a token from the member's operator as 'Authorization: Bearer TOKEN'",
+		"this address only answers callers with a token")
+	errUnknown = refuse(badToken, "check that it is complete and for this member; sessions end at a restart",
+		"this member does not know the token")
+	errExpired = refuse(badToken, askOperator, "the token has expired")
+	errRevoked = refuse(badToken, askOperator, "the token was revoked")
+	errSecret  = refuse(badToken, "create another session, and use it at once",
+		"the secret was already used, or is older than a minute")
+	errOrigin = refuse(wrongSite, "serve the page from the address that it calls; a proxy must pass on the header Host",
+		"a page of another site has made this call")
+	errIssue = refuse(rightMissing, "call the socket in the member's data folder, without a token",
+		"only the operator's socket can create tokens and sessions")
+)
+
+func errRight(what string, need pb.Right) error {
+	if need == issue {
+		return errIssue
+	}
+	return refuse(rightMissing, "use a token with that right, or the socket in the member's data folder",
+		"%s needs the right %s", what, rightName(need))
+}
+
+func rightName(r pb.Right) string { return strings.ToLower(strings.TrimPrefix(r.String(), "RIGHT_")) }
+
+var codes = map[pb.ErrorInfo_Reason]connect.Code{
+	badToken:                             connect.CodeUnauthenticated,
+	rightMissing:                         connect.CodePermissionDenied,
+	wrongSite:                            connect.CodePermissionDenied,
+	pb.ErrorInfo_REASON_INTERNAL:         connect.CodeInternal,
+	pb.ErrorInfo_REASON_INVALID_ARGUMENT: connect.CodeInvalidArgument,
+	pb.ErrorInfo_REASON_LIMIT_REACHED:    connect.CodeResourceExhausted,
+	pb.ErrorInfo_REASON_NAME_TAKEN:       connect.CodeAlreadyExists,
+	pb.ErrorInfo_REASON_NOT_FOUND:        connect.CodeNotFound,
+	pb.ErrorInfo_REASON_REJECTED:         connect.CodeFailedPrecondition,
+	pb.ErrorInfo_REASON_TIMEOUT:          connect.CodeDeadlineExceeded,
+	pb.ErrorInfo_REASON_UNSUPPORTED:      connect.CodeUnimplemented,
+}
+
+// maxErrorText bounds the text of an error in bytes, as it may quote the request.
+const maxErrorText = 1024
+
+// toStatus gives an error its code and its ErrorInfo, unless it has them.
+func toStatus(err error) error {
+	if err == nil || errors.As(err, new(*connect.Error)) {
+		return err
+	}
+	r := refuse(pb.ErrorInfo_REASON_INTERNAL, "check the member's log and its data folder", "%v", err)
+	errors.As(err, &r)
+	info := &pb.ErrorInfo{Reason: r.reason, Hint: clip(r.hint, maxErrorText)}
+	status := connect.NewError(codes[r.reason], fmt.Errorf("%s; %s", clip(r.text, maxErrorText), info.Hint))
+	if detail, err := connect.NewErrorDetail(info); err == nil { // fails only for invalid UTF-8, which clip removes
+		status.AddDetail(detail)
+	}
+	return status
+}
+
+// clip shortens a text that a caller may have chosen to about limit bytes, and makes it printable.
+func clip(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "..."
+	}
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {
+			return '?'
+		}
+		return r
+	}, text)
+}

@@ -1,0 +1,133 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// Interceptor returns the interceptor that the handler of MemberService must run before all others. It checks the
+// content of each call that has come through a listener, and records the call. Calls inside the process pass unchanged.
+func (s *Server) Interceptor() connect.Interceptor { return guard{s} }
+
+type guard struct{ *Server }
+
+func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, request connect.AnyRequest) (response connect.AnyResponse, err error) {
+		c, isOutside := ctx.Value(callerKey{}).(caller)
+		if !isOutside {
+			return next(ctx, request)
+		}
+		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && c.Right < admin {
+			return g.checkHealth(ctx, check)
+		}
+		refused := toStatus(g.restrict(ctx, c, request.Any()))
+		entry, err := g.audit.begin(c, request.Spec().Procedure, request.Any())
+		// The operator must be able to pause and to stop even if the audit log is broken.
+		if err != nil && c.grant != operatorGrant {
+			return nil, toStatus(err)
+		}
+		if err = refused; err == nil {
+			response, err = next(ctx, request)
+		}
+		if err != nil {
+			err = explainEnd(ctx, toStatus(err))
+			g.audit.finish(entry, nil, err)
+			return nil, err
+		}
+		g.audit.finish(entry, response.Any(), nil)
+		return response, nil
+	}
+}
+
+func (g guard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		err := explainEnd(ctx, next(ctx, conn))
+		if c, isOutside := ctx.Value(callerKey{}).(caller); isOutside {
+			if _, isListed := needs[conn.Spec().Procedure]; isListed {
+				g.audit.record(c, conn.Spec().Procedure, err)
+			}
+		}
+		return err
+	}
+}
+
+func (guard) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
+}
+
+// explainEnd replaces the error of a call whose token has ended meanwhile. An unknown outcome matters more, and stays.
+func explainEnd(ctx context.Context, err error) error {
+	var ended *refusal
+	if err != nil && errors.As(context.Cause(ctx), &ended) &&
+		client.ErrorInfo(err).GetReason() != pb.ErrorInfo_REASON_OUTCOME_UNKNOWN {
+		return toStatus(ended)
+	}
+	return err
+}
+
+// restrict holds a request to the caller's right, where the method alone does not decide. It may change the request.
+func (g guard) restrict(ctx context.Context, c caller, request any) error {
+	if r, ok := request.(interface{ GetOverridePolicy() bool }); ok && r.GetOverridePolicy() && c.Right < admin {
+		return errRight("override_policy", admin)
+	}
+	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && len(c.SigningKeys) > 0 {
+		if key := r.GetSigningRequest().GetKey(); !slices.Contains(c.SigningKeys, key) {
+			return refuse(rightMissing, "use a token for that key", "the token cannot ask for signatures of %q", key)
+		}
+	}
+	if c.Right != propose {
+		return nil
+	}
+	switch r := request.(type) {
+	case *pb.CreateProposalRequest:
+		r.SkipVote, r.RequestId = true, c.ownID(r.RequestId)
+	case *pb.CreateSigningRequestRequest:
+		r.RequestId = c.ownID(r.RequestId)
+	case *pb.WithdrawProposalRequest:
+		p, err := g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name})
+		return cmp.Or(forward(err), c.checkOwner(r.Name, p.GetRequestId()))
+	case *pb.CancelSigningRequestRequest:
+		s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: r.Name})
+		return cmp.Or(forward(err), c.checkOwner(r.Name, s.GetRequestId()))
+	}
+	return nil
+}
+
+// forward turns the error of a call to the member into an error for the caller, without the headers of the response.
+func forward(err error) error {
+	var inner *connect.Error
+	if !errors.As(err, &inner) {
+		return err
+	}
+	outer := connect.NewError(inner.Code(), errors.New(inner.Message()))
+	for _, detail := range inner.Details() {
+		outer.AddDetail(detail)
+	}
+	return outer
+}
+
+// idPrefix begins the request_ids of a caller with the right propose. The member stores a request_id with the resource,
+// so the prefix records the owner durably. It also keeps the caller from using up the request_ids of other callers.
+func (g *grant) idPrefix() string { return "token/" + g.Name + "/" }
+
+// ownID gives a request_id the caller's prefix. It keeps an existing prefix, so that the caller can repeat a call with
+// the request_id of a response or of an error.
+func (g *grant) ownID(id string) string {
+	return g.idPrefix() + strings.TrimPrefix(cmp.Or(id, rand.Text()), g.idPrefix())
+}
+
+func (g *grant) checkOwner(resource, requestID string) error {
+	if !strings.HasPrefix(requestID, g.idPrefix()) {
+		return errRight("this token has not created "+resource+", and ending it", approve)
+	}
+	return nil
+}

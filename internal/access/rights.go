@@ -1,0 +1,147 @@
+package access
+
+import (
+	"net/http"
+	"net/url"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+)
+
+// The rights, in rising order. A caller may make every call that needs its right or a lower right.
+const (
+	anybody = pb.Right_RIGHT_UNSPECIFIED // needs no token
+	read    = pb.Right_RIGHT_READ
+	propose = pb.Right_RIGHT_PROPOSE
+	approve = pb.Right_RIGHT_APPROVE
+	admin   = pb.Right_RIGHT_ADMIN
+
+	// issue creates credentials. Only the operator's socket has this right, so no credential can outlive its
+	// revocation by creating another.
+	issue = admin + 1
+)
+
+// needs is the only place that says who may call which method. A method that is missing here needs admin, and fails a
+// test. Whatever casts this member's vote needs at least approve. guard.restrict holds the rules about content.
+var needs = map[string]pb.Right{
+	rpc.AdminServiceTradeSessionProcedure: anybody,
+
+	rpc.MemberServiceCheckHealthProcedure:            read,
+	rpc.MemberServiceGetBalanceProcedure:             read,
+	rpc.MemberServiceGetBondStatusProcedure:          read,
+	rpc.MemberServiceGetDepositAddressProcedure:      read,
+	rpc.MemberServiceGetEvidenceProcedure:            read,
+	rpc.MemberServiceGetExitDataProcedure:            read,
+	rpc.MemberServiceGetInvitationProcedure:          read,
+	rpc.MemberServiceGetKeyProcedure:                 read,
+	rpc.MemberServiceGetLimitsProcedure:              read,
+	rpc.MemberServiceGetMemberProcedure:              read,
+	rpc.MemberServiceGetMinerProcedure:               read,
+	rpc.MemberServiceGetPaymentProcedure:             read,
+	rpc.MemberServiceGetPayoutProcedure:              read,
+	rpc.MemberServiceGetPoolProcedure:                read,
+	rpc.MemberServiceGetProposalProcedure:            read,
+	rpc.MemberServiceGetReceivingAddressProcedure:    read,
+	rpc.MemberServiceGetRewardProcedure:              read,
+	rpc.MemberServiceGetSigningRequestProcedure:      read,
+	rpc.MemberServiceGetStatusProcedure:              read,
+	rpc.MemberServiceGetTransitionProcedure:          read,
+	rpc.MemberServiceGetWalletStatusProcedure:        read,
+	rpc.MemberServiceListAddressesProcedure:          read,
+	rpc.MemberServiceListBondsProcedure:              read,
+	rpc.MemberServiceListEvidenceProcedure:           read,
+	rpc.MemberServiceListKeysProcedure:               read,
+	rpc.MemberServiceListLedgerEntriesProcedure:      read,
+	rpc.MemberServiceListMembersProcedure:            read,
+	rpc.MemberServiceListPaymentsProcedure:           read,
+	rpc.MemberServiceListPayoutsProcedure:            read,
+	rpc.MemberServiceListPoolUtxosProcedure:          read,
+	rpc.MemberServiceListProposalsProcedure:          read,
+	rpc.MemberServiceListReceivingAddressesProcedure: read,
+	rpc.MemberServiceListRewardsProcedure:            read,
+	rpc.MemberServiceListSigningRequestsProcedure:    read,
+	rpc.MemberServiceListTableRowsProcedure:          read,
+	rpc.MemberServiceListTransitionsProcedure:        read,
+	rpc.MemberServiceListUtxosProcedure:              read,
+	rpc.MemberServiceStreamEventsProcedure:           read,
+	rpc.MemberServiceStreamLedgerProcedure:           read,
+	rpc.MemberServiceVerifyDepositProcedure:          read,
+	rpc.MemberServiceWaitPayoutProcedure:             read,
+	rpc.MemberServiceWaitProposalProcedure:           read,
+	rpc.MemberServiceWaitSigningRequestProcedure:     read,
+
+	rpc.MemberServiceCancelSigningRequestProcedure:   propose,
+	rpc.MemberServiceCreateProposalProcedure:         propose,
+	rpc.MemberServiceCreateReceivingAddressProcedure: propose,
+	rpc.MemberServiceCreateSigningRequestProcedure:   propose, // this member's validator is asked like all others
+	rpc.MemberServiceWithdrawProposalProcedure:       propose,
+
+	rpc.MemberServiceCancelPayoutProcedure:       approve,
+	rpc.MemberServiceCorrectRewardProcedure:      approve,
+	rpc.MemberServiceCreatePayoutProcedure:       approve, // it is the operator's approval, not only a proposal
+	rpc.MemberServicePauseSpendingProcedure:      approve,
+	rpc.MemberServiceVoteProposalProcedure:       approve,
+	rpc.MemberServiceWithdrawCorrectionProcedure: approve,
+
+	rpc.AdminServiceListAuditEntriesProcedure: admin,
+	rpc.AdminServiceListTokensProcedure:       admin,
+	rpc.AdminServiceReloadProcedure:           admin,
+	rpc.AdminServiceRevokeTokenProcedure:      admin,
+	rpc.AdminServiceStopProcedure:             admin,
+	rpc.MemberServiceLeaveProcedure:           admin,
+	rpc.MemberServiceSetLimitsProcedure:       admin,
+	rpc.MemberServiceUnpauseSpendingProcedure: admin, // a pause is also the answer to a stolen token
+
+	rpc.AdminServiceCreateSessionProcedure: issue,
+	rpc.AdminServiceCreateTokenProcedure:   issue,
+}
+
+// needOf returns the right that a method needs.
+func needOf(procedure string) pb.Right {
+	if need, isListed := needs[procedure]; isListed {
+		return need
+	}
+	return admin
+}
+
+// The largest bodies of requests in bytes, except on the operator's socket.
+const (
+	anonymousBody = 1 << 10  // holds the secret of a session
+	smallBody     = 16 << 10 // for requests without a file or a list
+	orderBody     = 2 << 20  // holds the largest order, also as base64 in JSON
+	signingBody   = 3 << 20  // the same for a signing request
+	tableBody     = 16 << 20 // holds a table of 100,000 miners
+)
+
+// largeBodies lists the methods for which smallBody is too small.
+var largeBodies = map[string]int64{
+	rpc.MemberServiceCorrectRewardProcedure:        tableBody,
+	rpc.MemberServiceCreatePayoutProcedure:         orderBody,
+	rpc.MemberServiceCreateProposalProcedure:       orderBody,
+	rpc.MemberServiceCreateSigningRequestProcedure: signingBody,
+	rpc.MemberServiceSetLimitsProcedure:            orderBody,
+}
+
+// maxBody returns how much of a request's body is read. That is nothing if the caller may not make the call.
+func maxBody(right pb.Right, procedure string) int64 {
+	switch need, isListed := needs[procedure]; {
+	case !isListed || right < need:
+		return 0
+	case need == anybody:
+		return anonymousBody
+	}
+	return max(smallBody, largeBodies[procedure])
+}
+
+// isCompressed reports whether a request is compressed, which would let it grow beyond maxBody.
+func isCompressed(header http.Header, query url.Values) bool {
+	for _, name := range []string{
+		header.Get("Content-Encoding"), header.Get("Connect-Content-Encoding"), header.Get("Grpc-Encoding"),
+		query.Get("compression"),
+	} {
+		if name != "" && name != "identity" {
+			return true
+		}
+	}
+	return false
+}

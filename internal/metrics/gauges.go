@@ -1,0 +1,193 @@
+package metrics
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// descriptions holds all gauges of this file.
+var descriptions []*prometheus.Desc
+
+func gauge(name, help string, labels ...string) *prometheus.Desc {
+	desc := prometheus.NewDesc("frostfed_"+name, help, labels, nil)
+	descriptions = append(descriptions, desc)
+	return desc
+}
+
+// The gauges. docs/run/metrics.md is generated from their help texts.
+var (
+	unready = gauge("unready", "1 while a check of /readyz fails: daemon, log or chain.", "check")
+	info    = gauge("info", "Always 1.", "version", "network", "role")
+	waits   = gauge("waits", "Present waits, by Wait.Reason of the API. Every reason has a series.", "reason")
+	used    = gauge("bound_used", "The use of a limited resource, by Usage.Bound of the API.", "bound")
+	limit   = gauge("bound_limit", "How much of the resource may be in use.", "bound")
+
+	committee = gauge("committee_number", "The number of the current committee.")
+	size      = gauge("committee_members", "n, the number of members.")
+	threshold = gauge("committee_threshold", "t, the number of members that decide and sign.")
+	reachable = gauge("committee_reachable", "Members that answer, including this member.")
+	memberUp  = gauge("member_up", "1 if a member answers, directly or through other members.", "member")
+
+	applied     = gauge("log_applied_entries", "Entries that this member has applied.")
+	committed   = gauge("log_committed_entries", "Entries that this member knows to be decided.")
+	lastCommand = gauge("log_last_command_timestamp_seconds", "Unix time of this member's last command in the log.")
+	proposals   = gauge("open_proposals", "Proposals on which the members are voting, up to 500.")
+
+	height     = gauge("chain_height", "The newest block that the federation has read.")
+	nodeHeight = gauge("chain_node_height", "The tip of this member's Bitcoin node.")
+	lag        = gauge("chain_lag_blocks", "The node's tip minus the federation's. It is negative if the node is behind.")
+	feeRate    = gauge("fee_rate_sat_per_kvb", "The fee rate of new payments.")
+	hold       = gauge("spending_held", "1 while this member does not spend: paused, unknown_spend, chain_behind.", "hold")
+	paused     = gauge("paused_members", "Members whose operators have paused spending.")
+	treasury   = gauge("treasury_sat", "The treasury's funds: spendable, immature or reserved.", "state")
+	queued     = gauge("queued_payouts_sat", "Accepted payouts that no transaction pays yet.")
+	balance    = gauge("balance_sat", "The value of the UTXOs of an account.", "account")
+	payments   = gauge("unconfirmed_payments", "Payments that no block has decided, up to 500.")
+	paymentAge = gauge("unconfirmed_payment_age_blocks", "Blocks since the first attempt of the oldest such payment.")
+
+	reserve    = gauge("bonds_reserve_sat", "The fee reserve of the bonds.")
+	reserveLow = gauge("bonds_reserve_low", "1 if the fee reserve pays for fewer than four renewals.")
+	renewalDue = gauge("bonds_renewal_overdue_blocks", "Blocks since the renewal of the bonds became due, or 0.")
+
+	undecided    = gauge("pool_undecided_rewards", "Rewards without a table, up to 500.")
+	undecidedAge = gauge("pool_undecided_reward_age_blocks", "The age of the oldest such reward.")
+	paydayDue    = gauge("pool_payday_overdue_blocks", "Blocks since the next payday became due, or 0.")
+)
+
+// label turns the name of an enum value into the value of a label.
+func label(value fmt.Stringer, prefix string) string {
+	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
+}
+
+// A collector turns the last sample into gauges.
+type collector struct{ last *atomic.Pointer[sample] }
+
+func (collector) Describe(ch chan<- *prometheus.Desc) {
+	for _, desc := range descriptions {
+		ch <- desc
+	}
+}
+
+func (c collector) Collect(ch chan<- prometheus.Metric) {
+	s := c.last.Load()
+	failures := s.failures()
+	for _, check := range checks {
+		setFlag(ch, unready, slices.ContainsFunc(failures, func(f failure) bool { return f.Check == check }), check)
+	}
+	if s.status != nil {
+		s.collectStatus(ch)
+		s.collectMembers(ch)
+	}
+	if s.wallet != nil {
+		s.collectWallet(ch)
+	}
+	if s.bonds != nil {
+		set(ch, reserve, s.bonds.ReserveSat)
+		setFlag(ch, reserveLow, s.bonds.ReserveLow)
+		set(ch, renewalDue, s.blocksSince(s.bonds.RenewalHeight))
+	}
+	if s.pool != nil {
+		var age int32
+		for _, reward := range s.rewards.GetRewards() {
+			age = max(age, s.blocksSince(reward.Height))
+		}
+		set(ch, undecided, len(s.rewards.GetRewards()))
+		set(ch, undecidedAge, age)
+		set(ch, paydayDue, s.blocksSince(s.pool.NextPaydayHeight))
+	}
+}
+
+func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
+	status := s.status
+	set(ch, info, 1, status.LibraryVersion, status.Network, label(status.Role, "ROLE_"))
+	counts := make(map[pb.Wait_Reason]int)
+	for _, w := range status.Waits {
+		counts[w.Reason]++
+	}
+	for number := range pb.Wait_Reason_name {
+		if reason := pb.Wait_Reason(number); reason != pb.Wait_REASON_UNSPECIFIED {
+			set(ch, waits, counts[reason], label(reason, "REASON_"))
+		}
+	}
+	for _, u := range status.Usage {
+		set(ch, used, u.Used, label(u.Bound, "BOUND_"))
+		set(ch, limit, u.Limit, label(u.Bound, "BOUND_"))
+	}
+	set(ch, applied, status.Log.GetAppliedCount())
+	set(ch, committed, status.Log.GetCommittedCount())
+	set(ch, lastCommand, status.Log.GetLastCommandTime().GetSeconds())
+	set(ch, proposals, len(s.proposals.GetProposals()))
+}
+
+func (s *sample) collectMembers(ch chan<- prometheus.Metric) {
+	c := s.status.Committee
+	set(ch, committee, c.GetNumber())
+	set(ch, size, len(c.GetMembers()))
+	set(ch, threshold, c.GetThreshold())
+	set(ch, reachable, c.GetReachableCount())
+	for _, m := range s.members.GetMembers() {
+		// Only within the committee are the display names unique.
+		if slices.ContainsFunc(c.GetMembers(), func(ref *pb.MemberRef) bool { return ref.Name == m.Name }) {
+			isUp := m.Reachability != pb.Member_REACHABILITY_SILENT &&
+				m.Reachability != pb.Member_REACHABILITY_UNREACHABLE
+			setFlag(ch, memberUp, isUp, m.DisplayName)
+		}
+	}
+}
+
+func (s *sample) collectWallet(ch chan<- prometheus.Metric) {
+	set(ch, height, s.wallet.Height)
+	if node := s.wallet.Node; node.GetFailure() == "" {
+		set(ch, nodeHeight, node.GetHeight())
+		set(ch, lag, node.GetHeight()-s.wallet.Height)
+	}
+	set(ch, feeRate, s.wallet.FeeRateSatPerKvb)
+	for number := range pb.WalletStatus_Hold_name {
+		if h := pb.WalletStatus_Hold(number); h > pb.WalletStatus_HOLD_NONE {
+			setFlag(ch, hold, h == s.wallet.Hold, label(h, "HOLD_"))
+		}
+	}
+	set(ch, paused, len(s.wallet.Pauses))
+
+	set(ch, treasury, s.balance.GetSpendableSat(), "spendable")
+	set(ch, treasury, s.balance.GetImmatureSat(), "immature")
+	set(ch, treasury, s.balance.GetReservedSat(), "reserved")
+	set(ch, queued, s.balance.GetQueuedSat())
+	for _, account := range s.balance.GetAccounts() {
+		set(ch, balance, account.ValueSat, account.Account)
+	}
+	var age int32
+	for _, payment := range s.payments.GetPayments() {
+		if len(payment.Attempts) > 0 {
+			age = max(age, s.blocksSince(payment.Attempts[0].StartHeight))
+		}
+	}
+	set(ch, payments, len(s.payments.GetPayments()))
+	set(ch, paymentAge, age)
+}
+
+// blocksSince returns 0 for a height that lies ahead, and for the height 0, which stands for none.
+func (s *sample) blocksSince(height int32) int32 {
+	if height == 0 {
+		return 0
+	}
+	return max(0, s.wallet.GetHeight()-height)
+}
+
+func set[N int | int32 | int64](ch chan<- prometheus.Metric, desc *prometheus.Desc, value N, labels ...string) {
+	ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), labels...)
+}
+
+func setFlag(ch chan<- prometheus.Metric, desc *prometheus.Desc, isSet bool, labels ...string) {
+	value := 0
+	if isSet {
+		value = 1
+	}
+	set(ch, desc, value, labels...)
+}

@@ -1,0 +1,101 @@
+package metrics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+)
+
+// maxItems is the largest page of the API. Metrics that count the items of a list stop counting there.
+const maxItems = 500
+
+var errStarting = errors.New("the member is starting")
+
+// A sample holds the member's answers to one poll. An answer is nil if the federation lacks that part.
+type sample struct {
+	err error // why the poll has failed; all other fields are then nil
+
+	status    *pb.Status
+	members   *pb.ListMembersResponse
+	proposals *pb.ListProposalsResponse // only open proposals
+	wallet    *pb.WalletStatus
+	balance   *pb.Balance
+	payments  *pb.ListPaymentsResponse
+	bonds     *pb.BondStatus
+	pool      *pb.Pool
+	rewards   *pb.ListRewardsResponse // only undecided rewards
+}
+
+func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClient) *sample {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	s := new(sample)
+	s.status = get(ctx, s, member.GetStatus, new(pb.GetStatusRequest))
+	s.members = get(ctx, s, member.ListMembers, &pb.ListMembersRequest{PageSize: maxItems})
+	s.proposals = get(ctx, s, member.ListProposals,
+		&pb.ListProposalsRequest{PageSize: maxItems, Filter: "state = STATE_OPEN"})
+	s.wallet = get(ctx, s, member.GetWalletStatus, new(pb.GetWalletStatusRequest))
+	s.balance = get(ctx, s, member.GetBalance, new(pb.GetBalanceRequest))
+	s.payments = get(ctx, s, member.ListPayments, &pb.ListPaymentsRequest{PageSize: maxItems})
+	s.bonds = get(ctx, s, member.GetBondStatus, new(pb.GetBondStatusRequest))
+	s.pool = get(ctx, s, member.GetPool, new(pb.GetPoolRequest))
+	s.rewards = get(ctx, s, member.ListRewards, &pb.ListRewardsRequest{PageSize: maxItems, Filter: "decided = false"})
+	if s.err != nil {
+		return &sample{err: s.err}
+	}
+	return s
+}
+
+// get makes one call of a poll, unless an earlier call has failed.
+func get[Request, Response any](
+	ctx context.Context, s *sample, call func(context.Context, *Request) (*Response, error), request *Request,
+) *Response {
+	if s.err != nil {
+		return nil
+	}
+	response, err := call(ctx, request)
+	if reason := client.ErrorInfo(err).GetReason(); reason != pb.ErrorInfo_REASON_NOT_IN_CHARTER &&
+		reason != pb.ErrorInfo_REASON_NOT_MEMBER { // a newcomer has no state yet
+		s.err = err
+	}
+	return response
+}
+
+// The checks of readiness.
+const (
+	checkDaemon = "daemon" // the member answers
+	checkLog    = "log"    // the member is in the committee and votes, and the log moves, which needs t votes
+	checkChain  = "chain"  // the member's Bitcoin node answers, and both it and the federation have reached the tip
+)
+
+var checks = []string{checkDaemon, checkLog, checkChain}
+
+// A failure is one reason why a member is not ready.
+type failure struct {
+	Check  string `json:"check"`
+	Reason string `json:"reason"`
+}
+
+// failures returns the failed checks. The result is not nil, so that its JSON is a list.
+//
+// The reasons are for anybody who can connect. So they leave out the node's errors, which can name its address.
+func (s *sample) failures() []failure {
+	if s.err != nil {
+		return []failure{{checkDaemon, s.err.Error()}}
+	}
+	failures := []failure{}
+	if c := s.status.Committee; !s.status.Ready || c.ReachableCount < c.Threshold {
+		failures = append(failures, failure{checkLog, fmt.Sprintf("%d members answer", c.ReachableCount)})
+	}
+	switch {
+	case s.wallet.GetNode().GetFailure() != "":
+		failures = append(failures, failure{checkChain, "the Bitcoin node cannot be used"})
+	case s.wallet.GetHold() == pb.WalletStatus_HOLD_CHAIN_BEHIND:
+		failures = append(failures, failure{checkChain, "the federation or the Bitcoin node has not reached the tip"})
+	}
+	return failures
+}
