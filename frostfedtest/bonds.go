@@ -19,8 +19,12 @@ func (c *Cluster) deposit(name string) wire.OutPoint {
 	defer cancel()
 	deposit, err := c.Member(name).DepositAddress(ctx)
 	c.check("ask for the deposit address of "+name, err)
-	return c.Send(deposit.Address, deposit.Amount)
+	c.deposits[name] = c.Send(deposit.Address, deposit.Amount)
+	return c.deposits[name]
 }
+
+// Deposit returns the output with which the cluster has paid for the bond of a member.
+func (c *Cluster) Deposit(name string) wire.OutPoint { return c.deposits[name] }
 
 // lockFoundersBonds pays the founders' deposits, and mines until they have become bonds.
 func (c *Cluster) lockFoundersBonds() {

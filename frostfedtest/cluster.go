@@ -26,6 +26,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/keystore"
@@ -37,11 +39,11 @@ const timeout = 2 * time.Minute
 // A Cluster is a federation on the regtest network. It stops when its test ends.
 type Cluster struct {
 	settings
-	t   owner
-	dir string
+	t owner
 
-	faucet faucet
-	funded int // how many addresses Fund has reserved
+	faucet   faucet
+	funded   int                      // how many addresses Fund has reserved
+	deposits map[string]wire.OutPoint // for the bonds, by the member's name
 
 	created int                         // how many members have been created
 	names   []string                    // the current members, oldest first
@@ -56,7 +58,8 @@ func NewCluster(t testing.TB, n int, options ...Option) *Cluster {
 
 func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: dir, running: make(map[string]*frostfed.Member)}
+	c := &Cluster{t: t, running: make(map[string]*frostfed.Member), deposits: make(map[string]wire.OutPoint)}
+	c.dir = dir
 	for _, option := range options {
 		option(&c.settings)
 	}
@@ -76,6 +79,9 @@ func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 		}
 		c.check("found as "+name, frostfed.Found(t.Context(), c.Config(name), founding))
 		c.Start(name)
+	}
+	if c.started != nil {
+		c.check("watch the founding", c.started(c))
 	}
 	c.Settle()
 	if c.terms != nil {
@@ -196,7 +202,7 @@ func (c *Cluster) Replace(old string) string {
 		return m.Replace(ctx, old, card, options...)
 	})
 	c.names = append(c.names, name)
-	c.dismiss(old)
+	c.AwaitDeparture(old)
 	return name
 }
 
@@ -204,7 +210,7 @@ func (c *Cluster) Replace(old string) string {
 func (c *Cluster) Remove(name string) {
 	c.t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Remove(ctx, name) })
-	c.dismiss(name)
+	c.AwaitDeparture(name)
 }
 
 // Leave has a member leave, and stops it once it has gone. At least four other members must remain, and be running.
@@ -213,7 +219,18 @@ func (c *Cluster) Leave(name string) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 	c.check("leave as "+name, c.Member(name).Leave(ctx))
-	c.dismiss(name)
+	c.AwaitDeparture(name)
+}
+
+// AwaitDeparture waits until a member has gone, for example because it was caught cheating, and then stops it.
+func (c *Cluster) AwaitDeparture(name string) {
+	c.t.Helper()
+	c.names = slices.DeleteFunc(c.names, func(other string) bool { return other == name })
+	c.Settle()
+	if c.running[name] != nil {
+		c.Stop(name)
+	}
+	c.confirmTransition()
 }
 
 // Stop closes a member. Its data folder stays, and its keys stop working.
@@ -257,6 +274,9 @@ func (c *Cluster) create() (name string, card frostfed.Card) {
 	c.t.Helper()
 	c.created++
 	name = fmt.Sprintf("member%d", c.created)
+	if c.created <= len(c.given) {
+		name = c.given[c.created-1]
+	}
 	card, err := frostfed.Init(c.Config(name), name)
 	c.check("create "+name, err)
 	return name, card
@@ -271,17 +291,6 @@ func (c *Cluster) apply() (name string, card frostfed.Card) {
 	c.check("join as "+name, frostfed.Join(c.Config(name), invitation))
 	c.Start(name)
 	return name, card
-}
-
-// dismiss waits until a member that was voted out has gone, and stops it.
-func (c *Cluster) dismiss(name string) {
-	c.t.Helper()
-	c.names = slices.DeleteFunc(c.names, func(other string) bool { return other == name })
-	c.Settle()
-	if c.running[name] != nil {
-		c.Stop(name)
-	}
-	c.confirmTransition()
 }
 
 func (c *Cluster) oldest() *frostfed.Member {

@@ -19,6 +19,11 @@ type Option func(*settings)
 type settings struct {
 	configure []func(name string, cfg *frostfed.Config)
 
+	// given holds the names of WithNames, and dir the folder of WithDir. started is the function of WithStart, or nil.
+	given   []string
+	dir     string
+	started func(*Cluster) error
+
 	// terms is nil unless the federation holds bitcoin. chain is nil for the embedded chain, until that is open.
 	terms *frostfed.Terms
 	chain Chain
@@ -32,6 +37,16 @@ type settings struct {
 func WithConfig(change func(name string, cfg *frostfed.Config)) Option {
 	return func(s *settings) { s.configure = append(s.configure, change) }
 }
+
+// WithNames names the members in the order of their creation, founders first. Further members get the usual names.
+func WithNames(names ...string) Option { return func(s *settings) { s.given = names } }
+
+// WithDir puts the members' data folders into a folder, where they stay after the cluster has stopped.
+func WithDir(dir string) Option { return func(s *settings) { s.dir = dir } }
+
+// WithStart calls a function as soon as all founders run, so that it can watch the founding. The cluster mines and
+// pays nothing until the function has returned.
+func WithStart(started func(*Cluster) error) Option { return func(s *settings) { s.started = started } }
 
 // WithValidator gives all members the same validator. Without this option, they approve every request to sign.
 func WithValidator(validator frostfed.Validator) Option {
