@@ -74,8 +74,9 @@ var layers = map[string]layer{
 	"internal/metrics": {imports: shell + "api/..."},
 	".": {imports: pureCore + shell + "internal/access internal/metrics internal/web " +
 		"bitcoin/chain internal/api internal/archive internal/core internal/daemon internal/node api/... p2p pool"},
-	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
-	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
+	"internal/demo": {imports: everything},
+	"frostfedtest":  {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
+	"examples":      {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
 
 	"cmd":  {imports: everything + " test/lab"},
 	"test": {imports: everything + " test/..."},

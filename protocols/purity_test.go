@@ -102,7 +102,7 @@ func TestCoreIsPure(t *testing.T) {
 
 // Members of a demonstration, of the simulator and of tests lie. What a signer runs holds no code for that.
 func TestOnlyDemonstrationsLie(t *testing.T) {
-	liars := []string{"internal/legacy/puppet", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
+	liars := []string{"internal/demo/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
@@ -111,9 +111,9 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 			switch {
 			case slices.Contains(liars, target):
 				found++
-				allowed = isBelow(dir, []string{"internal/legacy/demo", "internal/legacy/sim", "test"}) ||
+				allowed = isBelow(dir, []string{"internal/demo", "test"}) ||
 					isBelow(dir, liars) || dir == "crypto/internal/memcheck/cases"
-			case target == "internal/legacy/demo":
+			case target == "internal/demo":
 				allowed = dir == "cmd/node"
 			}
 			if !allowed {
@@ -136,7 +136,7 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	all, release := packages(""), packages("release")
-	for _, name := range []string{"test/lab", "internal/legacy/demo", "internal/legacy/puppet",
+	for _, name := range []string{"test/lab", "internal/demo", "internal/demo/cheat", "frostfedtest",
 		"crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)

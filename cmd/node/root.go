@@ -20,7 +20,8 @@ func (a *app) sections() []section {
 			// proposal, payout, wallet, key, sign, member, pool
 		}},
 		{"Without a running member:", []*cobra.Command{
-			// demo, verify, backup, rescue, relay, dev
+			a.demoCmd(),
+			// verify, backup, rescue, relay, dev
 			a.versionCmd(),
 		}},
 	}

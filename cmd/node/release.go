@@ -1,0 +1,25 @@
+//go:build release
+
+package main
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+)
+
+// A binary that signs for real bitcoin is built with -tags release, and contains no code that cheats or mines.
+
+func (a *app) demoCmd() *cobra.Command { return leftOut("demo", "demo") }
+func (a *app) labCmd() *cobra.Command  { return leftOut("lab", "dev lab") }
+
+// leftOut returns a command that says where to find it. path is its whole name.
+func leftOut(name, path string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Hidden: true, Args: cobra.ArbitraryArgs, DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error {
+			err := errors.New("releases contain no code that cheats or mines, and so no demos or experiments")
+			return usage(err, "run it from the source code: go run ./cmd/node %s", path)
+		},
+	}
+}

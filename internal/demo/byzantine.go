@@ -1,0 +1,182 @@
+package demo
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/demo/cheat"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+)
+
+// byzantine is a federation in which three members cheat, one after the other.
+type byzantine struct {
+	*stage
+	cheats map[string]*cheat.Member
+	key    *frostfed.Key // the Ed25519 key, as a key of alice
+}
+
+// Byzantine tells how a federation of seven survives three cheats, one after the other: a wrong partial signature, a
+// bad share in a key generation, and two different broadcasts.
+func Byzantine(ctx context.Context, options Options) error {
+	b := &byzantine{
+		stage:  newStage(ctx, options),
+		cheats: map[string]*cheat.Member{"mallory": {}, "oscar": {}, "trudy": {}},
+	}
+	b.step("Seven members found a federation, and generate an Ed25519 key")
+	return b.play(7, nil, []func() error{b.makeKey, b.signBadly, b.dealBadShare, b.equivocate, b.signAgain},
+		frostfedtest.WithNames("alice", "bob", "carol", "dave", "mallory", "oscar", "trudy"),
+		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+			if member := b.cheats[name]; member != nil {
+				b.hosts.attach(name, cfg, member.Tap)
+			}
+		}))
+}
+
+func (b *byzantine) makeKey() error {
+	b.key = b.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	status, err := b.status()
+	if err != nil {
+		return err
+	}
+	b.fact("%s: %x", committee(status), b.key.PublicKey())
+	return nil
+}
+
+func (b *byzantine) signBadly() error {
+	b.step("mallory sends a wrong partial signature")
+	if err := b.catchBadSigner("mallory", b.cheats["mallory"], b.key); err != nil {
+		return err
+	}
+	return b.awaitExpulsion("mallory")
+}
+
+func (b *byzantine) dealBadShare() error {
+	b.step("In a key generation, oscar deals a bad share that only alice can decrypt")
+	return b.cheatInKeyGeneration("oscar", dkg.FaultShare, b.cheats["oscar"].DealBadShare)
+}
+
+func (b *byzantine) equivocate() error {
+	b.step("In a key generation, trudy shows alice another broadcast than everybody else")
+	arm := func(secrets *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) error {
+		b.cheats["trudy"].Equivocate(secrets, ceremony, victim)
+		return nil
+	}
+	return b.cheatInKeyGeneration("trudy", echo.FaultEquivocation, arm)
+}
+
+// cheatInKeyGeneration arms a cheat against alice, and has the honest members make a Bitcoin key and sign with it.
+func (b *byzantine) cheatInKeyGeneration(
+	name, offence string, arm func(*memberkey.Keys, evidence.Ceremony, protocols.NodeID) error,
+) error {
+	ceremony, err := b.nextCeremony()
+	if err != nil {
+		return err
+	}
+	secrets, err := b.secretsOf(name)
+	if err != nil {
+		return err
+	}
+	victim, err := b.cardOf("alice")
+	if err != nil {
+		return err
+	}
+	if err := arm(secrets, ceremony, victim.NodeID()); err != nil {
+		return err
+	}
+
+	// The calls return only when the key exists, which may be after the expulsion.
+	ctx, cancel := context.WithCancel(b.ctx)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer cancel()
+	keyName := "despite-" + name
+	for _, m := range b.Members() {
+		calls.Go(func() { _, _ = m.Key(ctx, keyName) }) // the call below reports a failure
+	}
+	var c conviction
+	if err := b.await(func() (err error) {
+		c, err = b.convictionOf(name, offence)
+		return err
+	}); err != nil {
+		return err
+	}
+	b.fact("%s is caught by the signatures on the messages", name)
+	b.reportEvidence(c)
+	if err := b.awaitExpulsion(name); err != nil {
+		return err
+	}
+	key := b.Key(keyName)
+	if err := b.signBIP340(key); err != nil {
+		return err
+	}
+	b.fact("the key is made all the same, and btcec accepts its signature: %x...", key.PublicKey()[:8])
+	return nil
+}
+
+// nextCeremony returns the scope of the next key generation, without its number.
+func (b *byzantine) nextCeremony() (ceremony evidence.Ceremony, _ error) {
+	status, err := b.status()
+	if err != nil {
+		return ceremony, err
+	}
+	for _, member := range status.Members {
+		card, err := b.cardOf(member.Name)
+		if err != nil {
+			return ceremony, err
+		}
+		participant := evidence.Participant{ID: card.NodeID(), HostKey: card.Host}
+		ceremony.Participants = append(ceremony.Participants, participant)
+	}
+	_, err = hex.Decode(ceremony.Federation[:], []byte(status.Federation))
+	return ceremony, err
+}
+
+func (b *byzantine) awaitExpulsion(name string) error {
+	b.AwaitDeparture(name)
+	status, err := b.status()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(status.Members, func(p frostfed.Peer) bool { return p.Name == name }) {
+		return fmt.Errorf("%s is still a member", name)
+	}
+	b.fact("%s is expelled without any operator, and all keys are reshared to %s", name, committee(status))
+	return nil
+}
+
+func (b *byzantine) signAgain() error {
+	b.step("%s sign with the first key", list(b.Names()))
+	signature, err := b.signEd25519(b.key, "still here")
+	if err != nil {
+		return err
+	}
+	b.fact("crypto/ed25519 accepts %x... under the key from the founding", signature[:8])
+	return nil
+}
+
+// signBIP340 has the federation sign a hash, and verifies the signature with btcec.
+func (s *stage) signBIP340(key *frostfed.Key) error {
+	hash := memberkey.Hash("demo", []byte(key.Name()))
+	raw, err := key.Sign(s.ctx, hash[:])
+	if err != nil {
+		return err
+	}
+	public, keyErr := schnorr.ParsePubKey(key.PublicKey())
+	signature, err := schnorr.ParseSignature(raw)
+	if err = errors.Join(keyErr, err); err == nil && !signature.Verify(hash[:], public) {
+		err = fmt.Errorf("btcec refuses the signature %x", raw)
+	}
+	return err
+}

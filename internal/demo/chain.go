@@ -1,0 +1,90 @@
+package demo
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+const (
+	milliBTC bitcoin.Sat = 100_000
+	oneBTC               = 1000 * milliBTC
+
+	// safeDepth is the depth from which a federation spends a deposit.
+	safeDepth = 6
+)
+
+// blocks is the chain as an outsider reads it. The stories check payments here, and not in the members' books.
+type blocks struct {
+	txs      map[chainhash.Hash]*wire.MsgTx
+	spenders map[wire.OutPoint]*wire.MsgTx
+	received map[string]bitcoin.Sat // by address
+}
+
+// readBlocks reads the whole chain.
+func (s *stage) readBlocks() (blocks, error) {
+	b := blocks{
+		txs:      make(map[chainhash.Hash]*wire.MsgTx),
+		spenders: make(map[wire.OutPoint]*wire.MsgTx),
+		received: make(map[string]bitcoin.Sat),
+	}
+	tip, err := s.Regtest().Tip(s.ctx)
+	if err != nil {
+		return b, err
+	}
+	for hash, height := tip.Hash, tip.Height; height > 0; height-- {
+		block, err := s.Regtest().Block(s.ctx, hash)
+		if err != nil {
+			return b, err
+		}
+		for _, tx := range block.Transactions {
+			b.add(tx)
+		}
+		hash = block.Header.PrevBlock
+	}
+	return b, nil
+}
+
+func (b blocks) add(tx *wire.MsgTx) {
+	b.txs[tx.TxHash()] = tx
+	for _, in := range tx.TxIn {
+		b.spenders[in.PreviousOutPoint] = tx
+	}
+	for _, out := range tx.TxOut {
+		if address, err := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript); err == nil {
+			b.received[address] += bitcoin.Sat(out.Value)
+		}
+	}
+}
+
+// value returns the value of an output, or 0 if no block holds it.
+func (b blocks) value(output wire.OutPoint) bitcoin.Sat {
+	if tx := b.txs[output.Hash]; tx != nil && int(output.Index) < len(tx.TxOut) {
+		return bitcoin.Sat(tx.TxOut[output.Index].Value)
+	}
+	return 0
+}
+
+// mineAlone mines blocks without waiting for any member.
+func (s *stage) mineAlone(count int) error {
+	_, err := s.Regtest().Mine(count, []byte{txscript.OP_TRUE})
+	return err
+}
+
+// addressOf returns a P2WPKH address for a person outside the federation. Nobody has its key.
+func addressOf(person string) string {
+	hash := sha256.Sum256([]byte(person))
+	script := append([]byte{txscript.OP_0, txscript.OP_DATA_20}, hash[:20]...)
+	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, script) // every P2WPKH script has an address
+	return address
+}
+
+// btc formats an amount that is not negative.
+func btc(amount bitcoin.Sat) string {
+	return fmt.Sprintf("%d.%08d BTC", int64(amount/oneBTC), int64(amount%oneBTC))
+}

@@ -1,0 +1,194 @@
+package demo
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/control"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// lineMessage is signed on the line. The story searches all frames for it.
+const lineMessage = "only the two ends of a route can read this"
+
+// A line is a federation in which each member can connect only to the members before and after it.
+type line struct {
+	*stage
+	names  []string
+	places sync.Map // the index in names, by peer ID
+
+	mu      sync.Mutex
+	traffic map[string]*traffic // what each member has sent since the last call of takeTraffic
+}
+
+// traffic counts the frames of one member.
+type traffic struct{ direct, overlay frames }
+
+type frames struct {
+	count, bytes int
+	readable     int // frames that show lineMessage
+}
+
+// Multihop tells how five members in a line make a key and sign, although most of them have no connection to each
+// other.
+func Multihop(ctx context.Context, options Options) error {
+	l := &line{stage: newStage(ctx, options), names: []string{"alice", "bob", "carol", "dave", "erin"}}
+	l.takeTraffic()
+	l.step("Five members start behind firewalls that allow only a line: %s", strings.Join(l.names, " - "))
+	return l.play(len(l.names), l.findRoutes, []func() error{l.sign},
+		frostfedtest.WithNames(l.names...), frostfedtest.WithConfig(l.configure))
+}
+
+func (l *line) configure(name string, cfg *frostfed.Config) {
+	place := slices.Index(l.names, name)
+	count := func(_ protocols.NodeID, p protocols.Protocol, frame []byte) bool {
+		l.count(name, p, frame)
+		return true
+	}
+	if l.hosts.attach(name, cfg, count, libp2p.ConnectionGater(firewall{l, place})); cfg.Host != nil {
+		l.places.Store(cfg.Host.ID(), place)
+	}
+}
+
+func (l *line) count(sender string, p protocols.Protocol, frame []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sent := &l.traffic[sender].direct
+	if p == protocols.Overlay {
+		sent = &l.traffic[sender].overlay
+	}
+	sent.count++
+	sent.bytes += len(frame)
+	if bytes.Contains(frame, []byte(lineMessage)) {
+		sent.readable++
+	}
+}
+
+// takeTraffic returns the counts, and begins anew.
+func (l *line) takeTraffic() map[string]*traffic {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	taken := l.traffic
+	l.traffic = make(map[string]*traffic)
+	for _, name := range l.names {
+		l.traffic[name] = new(traffic)
+	}
+	return taken
+}
+
+func (l *line) findRoutes() error {
+	if err := l.await(l.checkRoutes); err != nil {
+		return err
+	}
+	n := len(l.names)
+	l.fact("%d of the %d pairs have a libp2p connection", n-1, n*(n-1)/2)
+	l.fact("alice reaches erin through %s", list(l.names[1:n-1]))
+	l.step("They generate keys, which needs reliable broadcast among all five")
+	return nil
+}
+
+// checkRoutes returns nil if the connections form the line, and each member reaches all others along it.
+func (l *line) checkRoutes() error {
+	for from, name := range l.names {
+		for _, id := range l.hosts.byName[name].Network().Peers() {
+			if !(firewall{l, from}).allows(id) {
+				return fmt.Errorf("%s has a connection to %v, which is no neighbour", name, id)
+			}
+		}
+		listed, err := l.Member(name).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
+		if err != nil {
+			return err
+		}
+		for _, other := range listed.Members {
+			to := slices.Index(l.names, other.DisplayName)
+			if to == from {
+				continue
+			}
+			want := slices.Clone(l.names[min(from, to)+1 : max(from, to)])
+			if to < from {
+				slices.Reverse(want)
+			}
+			got := protocols.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
+			answers := other.Reachability == pb.Member_REACHABILITY_DIRECT ||
+				other.Reachability == pb.Member_REACHABILITY_FORWARDED
+			if !answers || !slices.Equal(got, want) {
+				return fmt.Errorf("%s sees %s as %v through %v", name, other.DisplayName, other.Reachability, got)
+			}
+		}
+	}
+	return nil
+}
+
+func (l *line) sign() error {
+	key := l.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	if err := l.await(l.checkRoutes); err != nil {
+		return err
+	}
+	status, err := l.status()
+	if err != nil {
+		return err
+	}
+	l.fact("Ed25519, %s: %x", committee(status), key.PublicKey())
+	sent := l.takeTraffic()
+	for _, name := range l.names {
+		t := sent[name]
+		l.fact("%-5s has sent %4d frames (%3d kB) to neighbours, and %4d frames (%3d kB) on longer routes",
+			name, t.direct.count, t.direct.bytes/1000, t.overlay.count, t.overlay.bytes/1000)
+	}
+
+	l.step("alice asks for a signature, and the story listens on every link")
+	signature, err := l.signEd25519(key, lineMessage)
+	if err != nil {
+		return err
+	}
+	l.fact("crypto/ed25519 accepts %x...; at least two signers have no connection to alice", signature[:8])
+	var forwarded, readable, control int
+	for _, t := range l.takeTraffic() {
+		forwarded += t.overlay.count
+		readable += t.overlay.readable
+		control += t.direct.readable
+	}
+	switch {
+	case forwarded == 0 || control == 0:
+		return errors.New("the taps have missed the request")
+	case readable > 0:
+		return fmt.Errorf("%d forwarded frames show the message", readable)
+	}
+	l.fact("%d frames took longer routes, and no forwarder could see the message in them (Noise KK)", forwarded)
+	return nil
+}
+
+// A firewall lets the member at one place of the line connect only to its neighbours. It is a
+// connmgr.ConnectionGater.
+type firewall struct {
+	line  *line
+	place int
+}
+
+func (f firewall) allows(id peer.ID) bool {
+	place, _ := f.line.places.Load(id)
+	return place == f.place-1 || place == f.place+1
+}
+
+func (f firewall) InterceptPeerDial(id peer.ID) bool                 { return f.allows(id) }
+func (firewall) InterceptAddrDial(peer.ID, multiaddr.Multiaddr) bool { return true }
+func (firewall) InterceptAccept(network.ConnMultiaddrs) bool         { return true }
+
+func (f firewall) InterceptSecured(_ network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
+	return f.allows(id)
+}
+
+func (firewall) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }

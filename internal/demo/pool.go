@@ -1,0 +1,218 @@
+package demo
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+const (
+	// MaxMiners is the largest pool of the story. Up to that size, every miner's part is worth paying.
+	MaxMiners = 5000
+
+	coinbaseMaturity = 100
+
+	// maxFeePercent is how much of its part a miner may lose to fees before the story fails.
+	maxFeePercent = 2
+)
+
+// poolParams has periods of hours where mainnet has weeks, so that the story needs only a few hundred blocks.
+var poolParams = hub.Params{
+	PaydayEvery: 20, RenewAfter: 150, Terms: pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 10_000},
+}
+
+// A miningPool is a federation that holds the rewards of a pool.
+type miningPool struct {
+	*stage
+	federation pool.Hash
+	keeper     *keeper.Keeper
+
+	// weights holds each miner's part of every reward, by address. smallest is the miner with the lowest weight.
+	weights  map[string]uint64
+	smallest string
+
+	// earned holds each miner's part of the rewards so far, rounded down, and rewards the number of rewards.
+	earned  map[string]bitcoin.Sat
+	rewards int
+
+	// paid and payments are what the blocks had paid to all miners at the last audit, and in how many transactions.
+	paid     bitcoin.Sat
+	payments int
+}
+
+// Pool tells how a federation pays the miners of a pool, and how last wills pay them after all members have vanished.
+// There are 1 to MaxMiners miners. With [Options.Keep], the story ends before the members vanish.
+func Pool(ctx context.Context, options Options, miners int) error {
+	p := &miningPool{
+		stage: newStage(ctx, options), weights: make(map[string]uint64), earned: make(map[string]bitcoin.Sat),
+	}
+	for i := range miners { // a few large miners and many small miners, as in real pools
+		p.smallest = addressOf(fmt.Sprint("miner ", i))
+		p.weights[p.smallest] = uint64(1_000_000 / (i + 1))
+	}
+	steps := []func() error{p.found, p.findBlock, p.payday, p.findBlock}
+	if !options.Keep {
+		steps = append(steps, p.vanish, p.payByWills)
+	}
+	p.step("Four members found a federation that holds the rewards of a pool with %d miners", miners)
+	return p.play(4, nil, steps,
+		frostfedtest.WithNames("alice", "bob", "carol", "dave"), frostfedtest.WithPool(poolParams))
+}
+
+func (p *miningPool) found() error {
+	status, err := p.status()
+	if err != nil {
+		return err
+	}
+	address, err := p.Member("alice").PoolAddress(p.ctx)
+	if err != nil {
+		return err
+	}
+	p.fact("%s: %s", committee(status), address)
+	_, err = hex.Decode(p.federation[:], []byte(status.Federation))
+	return err
+}
+
+func (p *miningPool) publicFiles() keeper.Folder {
+	return keeper.Folder(filepath.Join(p.Config("alice").Dir, "public"))
+}
+
+func (p *miningPool) findBlock() error {
+	p.step("The pool finds a block, whose coinbase has a single output")
+	block, err := p.Regtest().Block(p.ctx, p.MineReward(p.weights))
+	if err != nil {
+		return err
+	}
+	reward, total := uint64(block.Transactions[0].TxOut[0].Value), uint64(0)
+	for _, weight := range p.weights {
+		total += weight
+	}
+	for miner, weight := range p.weights {
+		p.earned[miner] += bitcoin.Sat(reward * weight / total)
+	}
+	p.rewards++
+
+	part := bitcoin.Sat(reward * p.weights[p.smallest] / total)
+	query := pool.Query{Federation: p.federation, Miner: p.smallest, Node: keeper.Node(p.ctx, p.Regtest())}
+	var report *pool.Report
+	if err := p.await(func() (err error) {
+		if report, err = pool.Check(p.publicFiles(), query); err != nil {
+			return err
+		}
+		if report.Provisional < part || report.Provisional > part+1 || report.Uncovered > 0 {
+			return fmt.Errorf("the smallest miner has %s, of which %s has no will; want %s with a will",
+				btc(report.Provisional), btc(report.Uncovered), btc(part))
+		}
+		return report.Err()
+	}); err != nil {
+		return err
+	}
+	p.fact("the members divide %s by the shares, and sign last wills that pay every miner", btc(bitcoin.Sat(reward)))
+	p.fact("the smallest miner verifies its %s and its will from public files", btc(report.Provisional))
+	return nil
+}
+
+func (p *miningPool) payday() error {
+	p.step("%d blocks later the reward is mature, and it is payday", coinbaseMaturity)
+	p.Mine(coinbaseMaturity - 1)
+	for {
+		p.AwaitBroadcast()
+		p.Mine(1)
+		chain, err := p.readBlocks()
+		if err != nil {
+			return err
+		}
+		if err := p.audit(chain); err == nil || p.ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// audit checks that the blocks have paid every miner all that it has earned, less fees. If so, it reports what has been
+// paid since the last audit.
+func (p *miningPool) audit(chain blocks) error {
+	var paid bitcoin.Sat
+	for miner, part := range p.earned {
+		got := chain.received[miner]
+		if got > part+bitcoin.Sat(p.rewards) || got < part-part*maxFeePercent/100 {
+			return fmt.Errorf("the blocks pay %s to %s, which has earned %s", btc(got), miner, btc(part))
+		}
+		paid += got
+	}
+	var payments int
+	for _, tx := range chain.txs {
+		if slices.ContainsFunc(tx.TxOut, p.paysMiner) {
+			payments++
+		}
+	}
+	p.fact("%d transactions pay %s, and the blocks show that all %d miners have their part",
+		payments-p.payments, btc(paid-p.paid), len(p.earned))
+	p.paid, p.payments = paid, payments
+	return nil
+}
+
+func (p *miningPool) paysMiner(out *wire.TxOut) bool {
+	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript)
+	return err == nil && p.weights[address] > 0
+}
+
+func (p *miningPool) vanish() error {
+	p.step("A keeper, which has no key, copies the public files. Then all members vanish")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Handler: p.publicFiles(), ReadHeaderTimeout: patience}
+	go func() { _ = server.Serve(listener) }() // it ends with Close, and the keeper reports any earlier failure
+	p.keeper, err = keeper.New(keeper.Config{
+		Federation: p.federation, Mirrors: []string{"http://" + listener.Addr().String()},
+		Folder: keeper.Folder(p.Config("keeper").Dir), Backend: p.Regtest(), Timeout: patience,
+	})
+	if err == nil {
+		err = p.await(func() error { return p.keeper.Sync(p.ctx) })
+	}
+	if err := errors.Join(err, server.Close()); err != nil {
+		return err
+	}
+	for _, name := range p.Names() {
+		p.Stop(name)
+		if err := os.RemoveAll(p.Config(name).Dir); err != nil {
+			return err
+		}
+	}
+	p.fact("%s are stopped, and their folders with all key shares are deleted", list(p.Names()))
+	return nil
+}
+
+func (p *miningPool) payByWills() error {
+	delay := poolParams.Terms.WillDelay
+	p.step("After %d blocks (%d on mainnet) the wills open, and the keeper sends them",
+		delay, pool.DefaultTerms().WillDelay)
+	if err := p.mineAlone(int(delay)); err != nil {
+		return err
+	}
+	for range 2 { // a will is one transaction that splits the UTXO, and then those that pay the miners
+		if err := errors.Join(p.keeper.Send(p.ctx), p.mineAlone(1)); err != nil {
+			return err
+		}
+	}
+	chain, err := p.readBlocks()
+	if err != nil {
+		return err
+	}
+	return p.audit(chain)
+}

@@ -1,0 +1,312 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/demo/cheat"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+const bondAmount = 10 * milliBTC
+
+// A tour is the life of one federation.
+type tour struct {
+	*stage
+	seeds   []string
+	mallory cheat.Member
+
+	// books holds the orders that each honest member expects, by reference. It never changes.
+	books map[string]frostfed.Order
+
+	address string        // the federation's first address
+	key     *frostfed.Key // the Ed25519 key, as a key of alice
+}
+
+// Tour tells the life of a federation. Its members find each other, make keys, refuse a tampered payout, pay, admit a
+// newcomer, expel a cheat, are paid at their first address again, and make an Ed25519 signature.
+func Tour(ctx context.Context, options Options) (err error) {
+	t := &tour{stage: newStage(ctx, options), books: map[string]frostfed.Order{
+		"week 1": {Reference: "week 1", Payees: []frostfed.Payee{
+			{Address: addressOf("ann"), Amount: 300 * milliBTC},
+			{Address: addressOf("ben"), Amount: 200 * milliBTC},
+			{Address: addressOf("cleo"), Amount: 100 * milliBTC},
+		}},
+		"week 2": {Reference: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: 2 * oneBTC}}},
+	}}
+	seed, err := startSeed(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, seed.Close()) }()
+	t.seeds = seed.Addrs()
+
+	t.step("Four members start, and each knows only the address of one seed node")
+	steps := []func() error{t.fund, t.refuse, t.pay, t.admit, t.expel, t.receiveAgain, t.sign}
+	return t.play(4, t.found, steps,
+		frostfedtest.WithNames("alice", "bob", "carol", "mallory", "dave"),
+		frostfedtest.WithBonds(bonds.DefaultParams(bondAmount)),
+		frostfedtest.WithConfig(t.configure))
+}
+
+func (t *tour) configure(name string, cfg *frostfed.Config) {
+	cfg.Seeds, cfg.ValidateSpends = t.seeds, true
+	if name == "mallory" {
+		t.hosts.attach(name, cfg, t.mallory.Tap)
+	} else {
+		cfg.Validator = t.validate
+	}
+}
+
+// validate is the policy of the honest members. It approves messages and sweeps, and compares payouts with the books.
+func (t *tour) validate(_ context.Context, r frostfed.Request) error {
+	if r.Kind != frostfed.KindSpend || r.Spend.Kind == "sweep" {
+		return nil
+	}
+	order, isKnown := t.books[r.Spend.Reference]
+	if !isKnown {
+		return frostfed.Later("it is not in the books, so the operator decides")
+	}
+	byAddress := func(payees []frostfed.Payee) map[string]bitcoin.Sat {
+		amounts := make(map[string]bitcoin.Sat)
+		for _, payee := range payees {
+			amounts[payee.Address] += payee.Amount
+		}
+		return amounts
+	}
+	if r.Spend.Rest != "" || !reflect.DeepEqual(byAddress(r.Spend.Payees), byAddress(order.Payees)) {
+		return errors.New("it differs from the books")
+	}
+	return nil
+}
+
+func (t *tour) found() error {
+	// The seed is no member, and the cards must hold no addresses. Then members can meet only through the DHT.
+	for _, name := range t.Names() {
+		card, err := t.cardOf(name)
+		if err != nil {
+			return err
+		}
+		if len(card.Addrs) > 0 {
+			return fmt.Errorf("the card of %s gives away the addresses %v", name, card.Addrs)
+		}
+	}
+	t.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Await(ctx, func(s frostfed.Status) bool {
+			isMissing := func(p frostfed.Peer) bool { return !p.Connected && p.Name != s.Name }
+			return len(s.Members) > 0 && !slices.ContainsFunc(s.Members, isMissing)
+		})
+		return err
+	})
+	t.fact("%s find each other through the libp2p DHT", list(t.Names()))
+
+	t.step("They generate keys, without a dealer or a coordinator")
+	t.Settle()
+	status, err := t.status()
+	if err != nil {
+		return err
+	}
+	if t.address, err = t.Member("alice").Wallet().Address(t.ctx, "first address"); err != nil {
+		return err
+	}
+	t.fact("Taproot, %s: %s", committee(status), t.address)
+	t.key = t.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	t.fact("Ed25519, %s: %x", committee(status), t.key.PublicKey())
+
+	t.step("Each member locks a bond on a regtest chain, and a customer pays the address")
+	return nil
+}
+
+func (s *stage) cardOf(name string) (*membership.Card, error) {
+	text, err := frostfed.ReadCard(s.Config(name))
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseCard(string(text))
+}
+
+func (t *tour) fund() error {
+	for _, name := range t.Names() {
+		if _, _, err := t.lockOf(name); err != nil {
+			return err
+		}
+	}
+	t.Send(t.address, oneBTC)
+	t.Mine(safeDepth)
+	balance, err := t.Member("bob").Wallet().Balance(t.ctx)
+	if err != nil || balance.Spendable != oneBTC {
+		return errors.Join(err, fmt.Errorf("the wallet can spend %s, want %s", btc(balance.Spendable), btc(oneBTC)))
+	}
+	t.fact("%d bonds of %s are locked, and the wallet holds %s", len(t.Names()), btc(bondAmount), btc(oneBTC))
+	return nil
+}
+
+// lockOf returns the mined transaction that spends a member's deposit, and the bond that it creates for that member.
+func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
+	chain, err := t.readBlocks()
+	if err != nil {
+		return nil, nil, err
+	}
+	tx := chain.spenders[t.Deposit(name)]
+	if tx == nil {
+		return nil, nil, fmt.Errorf("no block spends the deposit of %s", name)
+	}
+	all, err := t.Member("alice").Client().ListTransitions(t.ctx, &pb.ListTransitionsRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, transition := range all.Transitions {
+		for _, held := range transition.Bonds {
+			bond, err := wire.NewOutPointFromString(held.Outpoint)
+			if err == nil && held.DisplayName == name && bond.Hash == tx.TxHash() && chain.value(*bond) == bondAmount {
+				return tx, bond, nil
+			}
+		}
+	}
+	return nil, nil, fmt.Errorf("transaction %v holds no bond of %s", tx.TxHash(), name)
+}
+
+func (t *tour) refuse() error {
+	t.step("mallory proposes a payout in which she has replaced one address by her own")
+	order := t.books["week 1"]
+	order.Payees = slices.Clone(order.Payees)
+	order.Payees[0].Address = addressOf("mallory")
+	if _, err := t.Member("mallory").Wallet().Pay(t.ctx, order); !errors.Is(err, frostfed.ErrRefused) {
+		return errors.Join(err, errors.New("the tampered payout was not refused"))
+	}
+	t.fact("refused: each member compares a payout with its own books")
+	return nil
+}
+
+func (t *tour) pay() error {
+	t.step("alice proposes the true payout")
+	tx, err := t.payOrder("alice", "week 1")
+	if err != nil {
+		return err
+	}
+	t.fact("3 payees are paid, and the chain sees one ordinary 64-byte Schnorr signature")
+	t.fact("txid %v", tx.TxHash())
+	return nil
+}
+
+// payOrder has a member propose an order from the books, and mines it. It checks that the payees have their amounts,
+// that mallory has nothing, and that the transaction looks like that of a single owner.
+func (t *tour) payOrder(proposer, reference string) (*wire.MsgTx, error) {
+	order, wallet := t.books[reference], t.Member(proposer).Wallet()
+	payout, err := wallet.Pay(t.ctx, order)
+	for err == nil && payout.State != frostfed.PayoutConfirmed {
+		t.AwaitBroadcast()
+		t.Mine(1)
+		payout, err = wallet.Payout(t.ctx, reference)
+	}
+	if err != nil {
+		return nil, err
+	}
+	chain, err := t.readBlocks()
+	if err != nil {
+		return nil, err
+	}
+	for _, payee := range append(slices.Clone(order.Payees), frostfed.Payee{Address: addressOf("mallory")}) {
+		if got := chain.received[payee.Address]; got != payee.Amount {
+			return nil, fmt.Errorf("the blocks pay %s to %s, want %s", btc(got), payee.Address, btc(payee.Amount))
+		}
+	}
+	tx := chain.txs[payout.TxIDs[0]]
+	isOtherSpend := func(in *wire.TxIn) bool { return len(in.Witness) != 1 || len(in.Witness[0]) != 64 }
+	if tx == nil || slices.ContainsFunc(tx.TxIn, isOtherSpend) {
+		return nil, fmt.Errorf("transaction %v is not a mined spend of Taproot key paths", payout.TxIDs[0])
+	}
+	return tx, nil
+}
+
+func (t *tour) admit() error {
+	t.step("dave joins by a Bitcoin transaction")
+	name := t.Add()
+	tx, bond, err := t.lockOf(name)
+	if err != nil {
+		return err
+	}
+	status, err := t.status()
+	if err != nil {
+		return err
+	}
+	input := slices.IndexFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == t.Deposit(name) })
+	t.fact("input %d is his deposit, and output %d is his bond; all keys are reshared to %s",
+		input, bond.Index, committee(status))
+	t.fact("txid %v", tx.TxHash())
+	return nil
+}
+
+func (t *tour) expel() error {
+	t.step("mallory sends a wrong partial signature")
+	if err := t.catchBadSigner("mallory", &t.mallory, t.key); err != nil {
+		return err
+	}
+	t.AwaitDeparture("mallory")
+	status, err := t.status()
+	if err != nil {
+		return err
+	}
+	listed, err := t.Member("alice").Client().ListBonds(t.ctx, &pb.ListBondsRequest{})
+	if err != nil {
+		return err
+	}
+	chain, err := t.readBlocks()
+	if err != nil {
+		return err
+	}
+	for _, bond := range listed.Bonds {
+		output, err := wire.NewOutPointFromString(bond.Outpoint)
+		if err != nil || bond.Member.GetDisplayName() != "mallory" || bond.Stage != pb.Bond_STAGE_REFUNDED {
+			continue
+		}
+		if refund := chain.value(*output); refund > 0 && refund < bondAmount {
+			t.fact("she is expelled and loses %s of her bond; all keys are reshared to %s",
+				btc(bondAmount-refund), committee(status))
+			return nil
+		}
+	}
+	return fmt.Errorf("no block holds a fined refund for mallory; the bonds are %v", listed.Bonds)
+}
+
+func (t *tour) receiveAgain() error {
+	t.step("The customer pays the first address again")
+	const amount = 2 * oneBTC
+	output := t.Send(t.address, amount)
+	t.Mine(safeDepth)
+	if _, err := t.payOrder("dave", "week 2"); err != nil {
+		return err
+	}
+	chain, err := t.readBlocks()
+	if err != nil {
+		return err
+	}
+	tx := chain.spenders[output]
+	if tx == nil {
+		return fmt.Errorf("no block spends the payment %v", output)
+	}
+	t.fact("the address has outlived both changes: %s spend the %s", list(t.Names()), btc(amount))
+	t.fact("txid %v", tx.TxHash())
+	return nil
+}
+
+func (t *tour) sign() error {
+	const message = "hello, frostfed"
+	t.step("They sign %q with their Ed25519 key (RFC 9591, by bytemare/frost)", message)
+	signature, err := t.signEd25519(t.key, message)
+	if err != nil {
+		return err
+	}
+	t.fact("crypto/ed25519 accepts %x... under the key from the founding", signature[:8])
+	return nil
+}
