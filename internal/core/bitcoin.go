@@ -107,7 +107,9 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 	b.Chain = chain.New(c.Keys, network, params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(c.Keys, b.Chain)
-	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{Chain: b.ChainReactor, Node: cfg.Node})
+	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
+		Chain: b.ChainReactor, Node: cfg.Node, Name: c.memberName,
+	})
 	b.Approval = approval.NewReactor(approval.ReactorConfig{
 		Network: network, Wallet: b.Wallet, Guard: b.WalletReactor, Limits: cfg.Limits, HasValidator: cfg.HasValidator,
 	})
@@ -175,4 +177,12 @@ func paramsOf[P any](charter *membership.Charter, name string, decode func([]byt
 		err = fmt.Errorf("the charter's settings for module %q: %w", name, err)
 	}
 	return params, true, err
+}
+
+// memberName returns the name on a node's card, or "" if the state does not have the card.
+func (c *Core) memberName(id module.MemberID) string {
+	if card := c.Membership.Card(id); card != nil {
+		return card.Name
+	}
+	return ""
 }

@@ -181,24 +181,15 @@ func (r *Reactor) ReviewSpend(local module.Local, request module.Proposal, spend
 // obstacle returns what keeps this member from approving a spend that is within its limits. The reason is empty if
 // nothing does.
 func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
-	wait := func(reason, until string, args ...any) module.Wait {
-		until = fmt.Sprintf("request %d: %s", v.id, fmt.Sprintf(until, args...))
-		return module.Wait{Reason: reason, Until: until, Members: []module.MemberID{local.Self()}}
-	}
-	if err := r.cfg.Guard.MaySpend(local); err != nil {
-		return wait(WaitHeld, "this member may spend again (%v)", err)
+	wait := func(reason, until string, args ...any) module.Wait { return ownWait(local, reason, until, args...) }
+	if hold := r.Hold(local, v.spend); hold.Reason == WaitHeld || hold.Reason != "" && !v.approved {
+		return hold
 	}
 	if v.approved {
 		return module.Wait{}
 	}
-	if limit := r.cfg.Limits.Daily; limit > 0 {
-		if used := r.Used(); used+v.spend.Leaving() > limit {
-			return wait(WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
-				v.spend.Leaving(), limit, used)
-		}
-	}
 	switch q := &v.validation; {
-	case !r.cfg.HasValidator && v.author != "" && !r.consented[v.id]:
+	case r.NeedsOperator(v.id, v.author):
 		return wait(WaitOperator, "the operator approves")
 	case !r.cfg.HasValidator || q.approved:
 		return module.Wait{}
@@ -206,6 +197,31 @@ func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 		return wait(WaitValidator, "the validator approves; it has said: %s", q.reason)
 	}
 	return wait(WaitValidator, "the validator answers")
+}
+
+// Hold returns the wait that a spend would have now because of a pause, this member's node or the daily limit. The
+// reason is empty if none of these holds the spend back.
+func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
+	if err := r.cfg.Guard.MaySpend(local); err != nil {
+		return ownWait(local, WaitHeld, "this member may spend again (%v)", err)
+	}
+	if limit := r.cfg.Limits.Daily; limit > 0 {
+		if used := r.Used(); used+spend.Leaving() > limit {
+			return ownWait(local, WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
+				spend.Leaving(), limit, used)
+		}
+	}
+	return module.Wait{}
+}
+
+// NeedsOperator reports whether this member votes for a spend only after a call of [Reactor.Approve] that has not been
+// made (V4). The author is empty for a draft.
+func (r *Reactor) NeedsOperator(id module.RequestID, author module.MemberID) bool {
+	return !r.cfg.HasValidator && author != "" && !r.consented[id]
+}
+
+func ownWait(local module.Local, reason, until string, args ...any) module.Wait {
+	return module.Wait{Reason: reason, Until: fmt.Sprintf(until, args...), Members: []module.MemberID{local.Self()}}
 }
 
 // undecided is module.ErrUndecided with the reason.
@@ -291,7 +307,9 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	for _, v := range r.reviews {
 		if v.wait.Reason != "" && local.IsOpen(v.id) {
-			waits = append(waits, v.wait)
+			wait := v.wait
+			wait.Until = fmt.Sprintf("request %d: %s", v.id, wait.Until)
+			waits = append(waits, wait)
 		}
 	}
 	return waits

@@ -22,7 +22,7 @@ const maxUnknownSpends = 16
 // Errors that tell why a member spends nothing.
 var (
 	ErrPaused       = errors.New("wallet: this member is paused")
-	ErrUnknownSpend = errors.New("wallet: an unknown transaction has spent coins")
+	ErrUnknownSpend = errors.New("wallet: an unknown transaction has spent UTXOs")
 	ErrChainBehind  = errors.New("wallet: the state or this member's node is behind the chain")
 )
 

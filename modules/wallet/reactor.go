@@ -35,6 +35,9 @@ type Node interface {
 type ReactorConfig struct {
 	Chain ChainReactor
 	Node  Node
+
+	// Name returns the name of a member for the text of a wait, or "". It may be nil.
+	Name func(module.MemberID) string
 }
 
 // A Hold lets an owner's reactor delay this member's signature of p.Newest(). It returns why the member does not sign
@@ -158,7 +161,7 @@ func (r *Reactor) Review(module.Local, module.Proposal) error { return module.Er
 func (r *Reactor) Describe(request []byte) string {
 	switch parsed, _ := ParseRequest(request); parsed.Action {
 	case Abandon:
-		return fmt.Sprintf("abandon payment %d; if its lost coin returns, its payees can be paid twice", parsed.Payment)
+		return fmt.Sprintf("abandon payment %d; if its lost UTXO returns, its payees can be paid twice", parsed.Payment)
 	case Resume:
 		return fmt.Sprintf("resume spending after the unknown transaction %v; first drop what it has paid", parsed.TxID)
 	case Bump:

@@ -1,9 +1,9 @@
 package wallet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -144,10 +144,18 @@ func (r *Reactor) membersWait(reason, until string, isExempt bool) module.Wait {
 	if isExempt || len(r.module.pauses) == 0 {
 		return wait
 	}
-	var reasons []string
 	for _, pause := range r.module.pauses {
-		wait.Members, reasons = append(wait.Members, pause.Member), append(reasons, fmt.Sprintf("%q", pause.Reason))
+		wait.Members = append(wait.Members, pause.Member)
+		wait.Until += "; " + r.DescribePause(pause)
 	}
-	wait.Until += "; members have paused with the reasons " + strings.Join(reasons, ", ")
 	return wait
+}
+
+// DescribePause returns a clause that names the paused member and its reason.
+func (r *Reactor) DescribePause(p Pause) string {
+	var name string
+	if r.cfg.Name != nil {
+		name = r.cfg.Name(p.Member)
+	}
+	return fmt.Sprintf("%s has paused with the reason %q", cmp.Or(name, "a member"), p.Reason)
 }
