@@ -36,6 +36,9 @@ type book struct {
 	// byReference holds the newest number of each reference. Only an expired payout leaves its reference to another.
 	byReference map[string]uint64
 
+	// byClass holds the numbers of the payouts of each class, in ascending order.
+	byClass map[Class][]uint64
+
 	// begun and waiting hold the numbers of the payouts with queued rows, in ascending order.
 	begun, waiting []uint64
 
@@ -51,6 +54,7 @@ func newBook() *book {
 		payouts:     blobmap.New(encodePayout, decodePayout),
 		lists:       blobmap.New(bitcoin.PayoutList.Encode, bitcoin.DecodePayoutList),
 		byReference: make(map[string]uint64),
+		byClass:     make(map[Class][]uint64),
 	}
 }
 
@@ -79,11 +83,8 @@ func (b *book) queue() []uint64 { return slices.Concat(b.begun, b.waiting) }
 func (b *book) put(p *payout) {
 	if p.number == b.nextNumber() {
 		b.all = append(b.all, p)
-	} else if old := b.get(p.number); len(old.queued) > 0 {
-		line := b.line(old)
-		i, _ := slices.BinarySearch(*line, old.number)
-		*line = slices.Delete(*line, i, i+1)
-		b.queuedAmount -= old.queuedAmount
+	} else {
+		b.unindex(b.get(p.number))
 	}
 	b.payouts.Set(numberKey(p.number), p)
 	b.index(p)
@@ -96,12 +97,31 @@ func (b *book) put(p *payout) {
 func (b *book) index(p *payout) {
 	b.all[p.number-1] = p
 	b.byReference[p.reference] = max(p.number, b.byReference[p.reference])
+	b.byClass[p.class()] = withNumber(b.byClass[p.class()], p.number)
 	if len(p.queued) > 0 {
-		line := b.line(p)
-		i, _ := slices.BinarySearch(*line, p.number)
-		*line = slices.Insert(*line, i, p.number)
+		*b.line(p) = withNumber(*b.line(p), p.number)
 		b.queuedAmount += p.queuedAmount
 	}
+}
+
+func (b *book) unindex(p *payout) {
+	b.byClass[p.class()] = withoutNumber(b.byClass[p.class()], p.number)
+	if len(p.queued) > 0 {
+		*b.line(p) = withoutNumber(*b.line(p), p.number)
+		b.queuedAmount -= p.queuedAmount
+	}
+}
+
+// withNumber inserts a number into a sorted list.
+func withNumber(list []uint64, number uint64) []uint64 {
+	i, _ := slices.BinarySearch(list, number)
+	return slices.Insert(list, i, number)
+}
+
+// withoutNumber deletes a number that a sorted list holds.
+func withoutNumber(list []uint64, number uint64) []uint64 {
+	i, _ := slices.BinarySearch(list, number)
+	return slices.Delete(list, i, i+1)
 }
 
 func (b *book) line(p *payout) *[]uint64 {

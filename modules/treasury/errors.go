@@ -19,7 +19,7 @@ var (
 	ErrPSBT    = errors.New("treasury: the PSBT cannot be accepted")
 	ErrUnknown = errors.New("treasury: no payout has this reference")
 	ErrTooLate = errors.New("treasury: nothing of the payout is left to drop")
-	ErrSweep   = errors.New("treasury: the coins of the sweep are not free, or not worth their fee")
+	ErrSweep   = errors.New("treasury: the UTXOs of the sweep are not free, or not worth their fee")
 
 	ErrNoKey     = errors.New("treasury: the federation has no usable key yet")
 	ErrQuota     = errors.New("treasury: this member may reserve no further address at present")

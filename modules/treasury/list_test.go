@@ -196,8 +196,8 @@ func TestQueuedPayoutsShareAPaymentAndKeepTheirOrder(t *testing.T) {
 	w.fund(btc, 1_000_000)
 	w.pay(list("first", 50_000))
 	second, third := w.pay(list("second", btc/2)), w.pay(list("third", 50_000))
-	w.wantWait("second", treasury.WaitCoinsBusy, "payment 1 confirms")
-	w.wantWait("third", treasury.WaitCoinsBusy, `"second"`)
+	w.wantWait("second", treasury.WaitUTXOsBusy, "payment 1 confirms")
+	w.wantWait("third", treasury.WaitUTXOsBusy, `"second"`)
 	w.mine(1)
 	if a, b := w.payment("second"), w.payment("third"); a.ID != b.ID {
 		t.Errorf("two waiting payouts are in the payments %d and %d, want one payment", a.ID, b.ID)
@@ -235,7 +235,7 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 	w.fund(btc, btc/2, btc/4)
 	w.pay(list("earlier", 50_000))
 	l := w.pay(listWithRest("all", 70_000))
-	w.wantWait("all", treasury.WaitCoinsBusy, "payment 1 confirms")
+	w.wantWait("all", treasury.WaitUTXOsBusy, "payment 1 confirms")
 	w.pay(list("later", 50_000))
 	w.mine(1)
 	first := w.payout("all").Parts[1]

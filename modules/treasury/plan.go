@@ -142,3 +142,17 @@ func (f *funds) admitRest() obstacle {
 	}
 	return noObstacle
 }
+
+// Estimate returns the fee of a list at the present fee rate, and the amount that the treasury would lack for the list
+// after paying all queued rows. The fee is that of a single transaction with change.
+func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
+	f := m.funds()
+	amount, weight := measure(list.Payees)
+	feeWith := func(inputs int) bitcoin.Sat { return f.rate.Fee(txWeight(max(1, inputs), weight+changeWeight)) }
+	var inputs int
+	var sum bitcoin.Sat
+	for ; inputs < len(f.coins) && (list.Rest != nil || sum < amount+feeWith(inputs)); inputs++ {
+		sum += f.coins[inputs].Value
+	}
+	return feeWith(inputs), max(0, f.missing(m.book.queuedAmount+amount, weight))
+}

@@ -166,7 +166,7 @@ func TestLockedPSBTKeepsItsCoinUntilItIsDropped(t *testing.T) {
 	w.MustDecide(treasury.Name, psbtRequest("locked", packet))
 	waiting := w.pay(list("waiting", 60_000))
 	w.step(3)
-	w.wantWait("waiting", treasury.WaitCoinsBusy, "payment 1")
+	w.wantWait("waiting", treasury.WaitUTXOsBusy, "payment 1")
 
 	w.drop("locked")
 	w.setRate(20)

@@ -136,7 +136,7 @@ func (r *Reactor) Describe(request []byte) string {
 			decoded.Quota.Lookahead, decoded.Quota.Unpaid)
 	case Sweep:
 	}
-	return fmt.Sprintf("sweep %d coins to the current key, for a fee of about %v", len(decoded.Coins), spend.Fee)
+	return fmt.Sprintf("sweep %d UTXOs to the current key, for a fee of about %v", len(decoded.Coins), spend.Fee)
 }
 
 func (r *Reactor) describePayees(payees []bitcoin.Payee) string {

@@ -43,6 +43,19 @@ func (q *Quota) check() error {
 // Quota returns the quota in force.
 func (m *Module) Quota() Quota { return m.quota }
 
+// PerBlock returns the number of addresses that each member of a committee can reserve between two blocks.
+func (q Quota) PerBlock(committee module.Committee) uint32 {
+	return max(1, q.Lookahead/uint32(len(committee.Members)))
+}
+
+// QuotaUsed returns the number of a member's addresses since the last block, and of its addresses without a payment.
+func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
+	if i, found := m.findAllowance(member); found {
+		return m.allowances[i].inBlock, m.allowances[i].unpaid
+	}
+	return 0, 0
+}
+
 type memberToken struct {
 	member module.MemberID
 	token  string
@@ -105,7 +118,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 }
 
 func (m *Module) checkQuota(committee module.Committee, used allowance) error {
-	switch perBlock := max(1, m.quota.Lookahead/uint32(len(committee.Members))); {
+	switch perBlock := m.quota.PerBlock(committee); {
 	case used.unpaid >= m.quota.Unpaid:
 		return fmt.Errorf("%w: it has %d unpaid addresses; a payment or a Watch request makes room",
 			ErrQuota, used.unpaid)

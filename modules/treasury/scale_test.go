@@ -87,7 +87,7 @@ func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
 		w.pay(list(fmt.Sprint(i), 600))
 	}
 	last := fmt.Sprint(wallet.MaxUnconfirmed)
-	w.wantWait(last, treasury.WaitCoinsBusy, "256 unconfirmed payments")
+	w.wantWait(last, treasury.WaitUTXOsBusy, "256 unconfirmed payments")
 	for _, m := range w.Members {
 		m.HoldsJobs = false
 	}

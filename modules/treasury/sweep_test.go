@@ -176,7 +176,7 @@ func TestManySmallCoinsPayALargeList(t *testing.T) {
 		w := newWorld(t, options{founders: 2, validate: func(approval.Validate) approval.Vote { return vote }})
 		w.fund(repeat(1000, count)...) // too small for a routine sweep
 		w.pay(l)
-		w.wantWait("a", treasury.WaitCoinsBusy, "approve the sweep")
+		w.wantWait("a", treasury.WaitUTXOsBusy, "approve the sweep")
 		vote = approval.Approve
 		w.Run(1000)
 		blocks := w.stepUntilConfirmed("a", 4)

@@ -16,7 +16,7 @@ import (
 const (
 	WaitVotes     = "votes"      // the request has too few votes
 	WaitFunds     = "funds"      // the UTXOs do not cover the payout
-	WaitCoinsBusy = "coins_busy" // change must confirm, or a sweep must consolidate the UTXOs
+	WaitUTXOsBusy = "utxos_busy" // change must confirm, or a sweep must consolidate the UTXOs
 	WaitTooSmall  = "too_small"  // the fee would be out of proportion
 	WaitReplaced  = "replaced"   // an attempt without these rows is the newest, or is in a block
 )
@@ -60,11 +60,11 @@ func (r *Reactor) RequestWait(local module.Local, request module.OpenRequest) mo
 		committee.Threshold(), len(request.Yes), len(request.No))}
 	for _, pause := range r.m.wallet.Pauses() {
 		if slices.Contains(wait.Members, pause.Member) {
-			details = append(details, fmt.Sprintf("a member has paused with the reason %q", pause.Reason))
+			details = append(details, r.cfg.Wallet.DescribePause(pause))
 		}
 	}
 	if own, ok := r.cfg.Approval.Wait(request.ID); ok {
-		details = append(details, "this member has not voted on "+own.Until)
+		details = append(details, "this member has not voted, and waits until "+own.Until)
 	}
 	wait.Until = strings.Join(details, "; ")
 	return wait
@@ -116,7 +116,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case errors.Is(err, wallet.ErrUnknownSpend):
 		return waitUntil(wallet.WaitUnknownSpend, "operators decide to resume: %v", err)
 	case errors.Is(err, wallet.ErrTooManyPayments):
-		return waitUntil(WaitCoinsBusy, "one of the treasury's %d unconfirmed payments confirms", wallet.MaxUnconfirmed)
+		return waitUntil(WaitUTXOsBusy, "one of the treasury's %d unconfirmed payments confirms", wallet.MaxUnconfirmed)
 	case err != nil:
 		return waitUntil(wallet.WaitChainBehind, "the federation has a key and a fee rate: %v", err)
 	}
@@ -129,7 +129,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	switch {
 	case found != noObstacle:
 	case r.m.isBehindBlocker(p):
-		return waitUntil(WaitCoinsBusy, "the older payout %q has its coins; it waits until payment %d confirms",
+		return waitUntil(WaitUTXOsBusy, "the older payout %q has its UTXOs; it waits until payment %d confirms",
 			r.m.book.get(r.m.blocker).reference, f.pending.oldest)
 	case p.isRest(rows):
 		found, missing = f.admitRest(), f.restMissing()
@@ -141,13 +141,13 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case lacksFunds:
 		return r.fundsWait(p, missing)
 	case coinsBusy:
-		return waitUntil(WaitCoinsBusy, "payment %d confirms", f.pending.oldest)
+		return waitUntil(WaitUTXOsBusy, "payment %d confirms", f.pending.oldest)
 	case needsSweep:
 		return r.sweepWait(f)
 	case tooSmall, noObstacle:
 	}
 	if found == noObstacle && f.isDue(p) {
-		return waitUntil(WaitCoinsBusy, "the next block, after which the queue is served again")
+		return waitUntil(WaitUTXOsBusy, "the next block, after which the queue is served again")
 	}
 	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
 	if p.isRest(rows) {
@@ -196,14 +196,14 @@ func (r *Reactor) sweepWait(f *funds) module.Wait {
 	const need = "it needs more than %d inputs, so "
 	switch sweep := r.m.sweep; {
 	case sweep.draft != 0:
-		return waitUntil(WaitCoinsBusy, need+"the members approve the sweep in request %d", MaxInputs, sweep.draft)
+		return waitUntil(WaitUTXOsBusy, need+"the members approve the sweep in request %d", MaxInputs, sweep.draft)
 	case r.m.chain.MaxHeight() < sweep.notBefore:
-		return waitUntil(WaitCoinsBusy, need+"a sweep is drafted at block %d; the members have refused the last sweep",
+		return waitUntil(WaitUTXOsBusy, need+"a sweep is drafted at block %d; the members have refused the last sweep",
 			MaxInputs, sweep.notBefore)
 	case f.pending.payments > 0:
-		return waitUntil(WaitCoinsBusy, need+"payment %d confirms and the next sweep follows",
+		return waitUntil(WaitUTXOsBusy, need+"payment %d confirms and the next sweep follows",
 			MaxInputs, f.pending.oldest)
 	}
-	return waitUntil(WaitTooSmall, need+"the fee rate of %v falls until a sweep costs at most a quarter of its coins",
+	return waitUntil(WaitTooSmall, need+"the fee rate of %v falls until a sweep costs at most a quarter of its UTXOs",
 		MaxInputs, f.rate)
 }
