@@ -16,7 +16,7 @@ import (
 // A founder calls it after [Open], and waits until the founding is complete. A newcomer calls it before its admission,
 // and gives the outpoint of its payment to the members; see [WithDeposit]. The error can be [ErrNoBonds].
 func (m *Member) DepositAddress(ctx context.Context) (Payee, error) {
-	deposit, err := m.node.DepositAddress(ctx, m.node.Card)
+	deposit, err := m.node.Bonds().DepositAddress(ctx, m.node.Card)
 	return Payee{Address: deposit.Address, Amount: deposit.Amount}, err
 }
 

@@ -152,7 +152,7 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 		return err
 	}
 	if len(opts) > 0 {
-		return m.node.AdmitWithDeposit(ctx, parsed, replaces, opts[len(opts)-1].deposit)
+		return m.node.Bonds().AdmitWithDeposit(ctx, parsed, replaces, opts[len(opts)-1].deposit)
 	}
 	return m.node.Admit(ctx, parsed, replaces)
 }

@@ -1,6 +1,8 @@
 package frostfed
 
 import (
+	"context"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/node"
@@ -44,6 +46,13 @@ type Limits struct {
 
 	// Allowed lists the only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
 	Allowed []string
+}
+
+// SetLimits replaces [Config.Limits] in the running member, as after a change of its configuration. Nothing is
+// stored: the next [Open] uses its own Config.Limits. The new limits apply to the spends on which the member has not
+// voted yet. The error can be [ErrNoBitcoin].
+func (m *Member) SetLimits(ctx context.Context, limits Limits) error {
+	return m.node.SetLimits(ctx, Config{Limits: limits}.bitcoin())
 }
 
 // A WalletModule is a module of your own that holds funds, as the pool does. Its addresses are on a branch from

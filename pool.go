@@ -31,4 +31,4 @@ type PoolConfig struct {
 
 // PoolAddress returns the address that the pool's coinbases should pay, or [ErrNoPool]. It waits until the founding is
 // complete. Each change of members brings a new address, and older addresses work until operators retire their keys.
-func (m *Member) PoolAddress(ctx context.Context) (string, error) { return m.node.PoolAddress(ctx) }
+func (m *Member) PoolAddress(ctx context.Context) (string, error) { return m.node.Pool().Address(ctx) }

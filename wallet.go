@@ -33,7 +33,7 @@ func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 	if label == "" || len(label) > treasury.MaxToken {
 		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxToken, len(label))
 	}
-	address, err := w.node.NewAddress(ctx, label, label)
+	address, err := w.node.Wallet().NewAddress(ctx, label, label)
 	return address.Text, err
 }
 
@@ -49,7 +49,7 @@ type Balance struct {
 
 // Balance returns the balance at the newest block that the federation has read.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
-	b, err := w.node.Balance(ctx)
+	b, err := w.node.Wallet().Balance(ctx)
 	return Balance{b.Height, b.Confirmed, b.Immature, b.Reserved, b.Queued}, err
 }
 
@@ -90,7 +90,7 @@ func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
 	if err != nil {
 		return Payout{}, err
 	}
-	payout, err := w.node.Pay(ctx, list, order.LastHeight, order.Context)
+	payout, err := w.node.Payouts().Pay(ctx, list, order.LastHeight, order.Context)
 	return newPayout(payout), err
 }
 
@@ -158,7 +158,7 @@ const (
 
 // Payout returns the status of the payout with a reference, or [ErrUnknownPayout].
 func (w Wallet) Payout(ctx context.Context, reference string) (Payout, error) {
-	payout, err := w.node.Payout(ctx, reference)
+	payout, err := w.node.Payouts().Payout(ctx, reference)
 	return newPayout(payout), err
 }
 
@@ -168,7 +168,7 @@ func (w Wallet) Await(ctx context.Context, reference string, condition func(Payo
 	var last daemon.Payout
 	for {
 		var err error
-		last, err = w.node.NextPayout(ctx, reference, last)
+		last, err = w.node.Payouts().NextPayout(ctx, reference, last)
 		if payout := newPayout(last); err != nil || condition(payout) {
 			return payout, err
 		}
@@ -192,7 +192,7 @@ func newPayout(p daemon.Payout) Payout {
 // Unconfirmed returns the newest transaction of each payment that waits for a block, including sweeps, bond transitions
 // and paydays. It has its signatures if this member has them. The members broadcast these transactions by themselves.
 func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
-	payments, err := w.node.UnconfirmedPayments(ctx)
+	payments, err := w.node.Wallet().UnconfirmedPayments(ctx)
 	var txs []*wire.MsgTx
 	for _, p := range payments {
 		if p.Tx != nil && p.Tx.TxHash() == p.Newest().TxID {
@@ -229,7 +229,7 @@ type Movement struct {
 // History returns up to 1,000 rows of this member's ledger that follow the row with a number, oldest first. Begin with
 // 0, and continue with the last [Movement.Number] until the result is empty.
 func (w Wallet) History(ctx context.Context, after uint64) ([]Movement, error) {
-	page, err := w.node.Ledger(ctx, archive.LedgerQuery{After: after})
+	page, err := w.node.Ledger().Rows(ctx, daemon.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
 	return protocols.Map(page.Items, func(r daemon.LedgerRow) Movement {
 		m := Movement{
 			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,

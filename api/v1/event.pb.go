@@ -80,7 +80,7 @@ const (
 	Event_TYPE_PAYMENT_CHANGED Event_Type = 25
 	// A member has paused, or has ended its pause.
 	Event_TYPE_PAUSE_CHANGED Event_Type = 26
-	// An unknown transaction has spent coins, so all members pause.
+	// An unknown transaction has spent UTXOs, so all members pause.
 	Event_TYPE_UNKNOWN_SPEND Event_Type = 27
 	// The operators have ended that pause.
 	Event_TYPE_SPENDING_RESUMED Event_Type = 28

@@ -40,7 +40,7 @@ const (
 	LedgerEntry_KIND_PAYOUT LedgerEntry_Kind = 5
 	// A transaction that was composed elsewhere.
 	LedgerEntry_KIND_PSBT LedgerEntry_Kind = 6
-	// The fee for moving coins to the current key, or for consolidating them.
+	// The fee for moving UTXOs to the current key, or for consolidating them.
 	LedgerEntry_KIND_SWEEP LedgerEntry_Kind = 7
 	// The fee for taking back the inputs of a cancelled payout.
 	LedgerEntry_KIND_CANCELLATION LedgerEntry_Kind = 8

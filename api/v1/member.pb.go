@@ -738,6 +738,89 @@ func (*LeaveResponse) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{8}
 }
 
+// The request of Vouch.
+type VouchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: this member's own name, as in Status.self. It guards against calling the wrong member.
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VouchRequest) Reset() {
+	*x = VouchRequest{}
+	mi := &file_frostfed_v1_member_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VouchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VouchRequest) ProtoMessage() {}
+
+func (x *VouchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_member_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
+func (*VouchRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VouchRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// The response of Vouch.
+type VouchResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VouchResponse) Reset() {
+	*x = VouchResponse{}
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VouchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VouchResponse) ProtoMessage() {}
+
+func (x *VouchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
+func (*VouchResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
+}
+
 var File_frostfed_v1_member_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_member_proto_rawDesc = "" +
@@ -793,7 +876,10 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\x14GetInvitationRequest\"\"\n" +
 	"\fLeaveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x0f\n" +
-	"\rLeaveResponse*y\n" +
+	"\rLeaveResponse\"\"\n" +
+	"\fVouchRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x0f\n" +
+	"\rVouchResponse*y\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rROLE_OUTSIDER\x10\x01\x12\x12\n" +
@@ -815,7 +901,7 @@ func file_frostfed_v1_member_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_frostfed_v1_member_proto_goTypes = []any{
 	(Role)(0),                    // 0: frostfed.v1.Role
 	(Member_Reachability)(0),     // 1: frostfed.v1.Member.Reachability
@@ -829,7 +915,9 @@ var file_frostfed_v1_member_proto_goTypes = []any{
 	(*GetInvitationRequest)(nil), // 9: frostfed.v1.GetInvitationRequest
 	(*LeaveRequest)(nil),         // 10: frostfed.v1.LeaveRequest
 	(*LeaveResponse)(nil),        // 11: frostfed.v1.LeaveResponse
-	(*durationpb.Duration)(nil),  // 12: google.protobuf.Duration
+	(*VouchRequest)(nil),         // 12: frostfed.v1.VouchRequest
+	(*VouchResponse)(nil),        // 13: frostfed.v1.VouchResponse
+	(*durationpb.Duration)(nil),  // 14: google.protobuf.Duration
 }
 var file_frostfed_v1_member_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Member.role:type_name -> frostfed.v1.Role
@@ -837,7 +925,7 @@ var file_frostfed_v1_member_proto_depIdxs = []int32{
 	2,  // 2: frostfed.v1.Member.causes:type_name -> frostfed.v1.Member.Cause
 	1,  // 3: frostfed.v1.Member.reachability:type_name -> frostfed.v1.Member.Reachability
 	4,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
-	12, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	14, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
 	3,  // 6: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
 	7,  // [7:7] is the sub-list for method output_type
 	7,  // [7:7] is the sub-list for method input_type
@@ -857,7 +945,7 @@ func file_frostfed_v1_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_member_proto_rawDesc), len(file_frostfed_v1_member_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

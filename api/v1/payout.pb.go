@@ -10,6 +10,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -157,7 +158,7 @@ func (x Payment_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Payment_State.Descriptor instead.
 func (Payment_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
 }
 
 // The content of a payout: either payees, with or without a rest, or a PSBT.
@@ -328,7 +329,9 @@ type Payout struct {
 	// The rows that have left the queue, in the order in which they left.
 	Parts []*Payout_Part `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
 	// Why the payout is not confirmed.
-	Waits         []*Wait `protobuf:"bytes,13,rep,name=waits,proto3" json:"waits,omitempty"`
+	Waits []*Wait `protobuf:"bytes,13,rep,name=waits,proto3" json:"waits,omitempty"`
+	// Whether the state will never change. That holds from STATE_PAID on.
+	Ended         bool `protobuf:"varint,14,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -454,6 +457,95 @@ func (x *Payout) GetWaits() []*Wait {
 	return nil
 }
 
+func (x *Payout) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+// Another order with the same payout ID. At most one of the two orders is paid.
+type OrderConflict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "proposals/{number}" or "payouts/{payout ID}" of the other order.
+	Other string `protobuf:"bytes,1,opt,name=other,proto3" json:"other,omitempty"`
+	// The member that has proposed the other order.
+	OtherAuthor *MemberRef `protobuf:"bytes,2,opt,name=other_author,json=otherAuthor,proto3" json:"other_author,omitempty"`
+	// The first 100 rows that differ, in the order of their scripts. Only lists of payees are compared.
+	Rows []*OrderConflict_Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
+	// The number of all rows that differ.
+	RowCount int32 `protobuf:"varint,4,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
+	// One line for people. It also names the differences outside the rows, such as in last_height or context.
+	Description   string `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrderConflict) Reset() {
+	*x = OrderConflict{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrderConflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrderConflict) ProtoMessage() {}
+
+func (x *OrderConflict) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrderConflict.ProtoReflect.Descriptor instead.
+func (*OrderConflict) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OrderConflict) GetOther() string {
+	if x != nil {
+		return x.Other
+	}
+	return ""
+}
+
+func (x *OrderConflict) GetOtherAuthor() *MemberRef {
+	if x != nil {
+		return x.OtherAuthor
+	}
+	return nil
+}
+
+func (x *OrderConflict) GetRows() []*OrderConflict_Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *OrderConflict) GetRowCount() int32 {
+	if x != nil {
+		return x.RowCount
+	}
+	return 0
+}
+
+func (x *OrderConflict) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 // A set of conflicting transactions, of which one is to confirm. Payouts, sweeps, bond transitions and paydays are all
 // paid by payments. A payment is kept until its result is 100 deep; the ledger keeps the result.
 type Payment struct {
@@ -486,7 +578,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +590,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +603,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Payment) GetName() string {
@@ -606,7 +698,7 @@ type NodeAnswer struct {
 
 func (x *NodeAnswer) Reset() {
 	*x = NodeAnswer{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +710,7 @@ func (x *NodeAnswer) String() string {
 func (*NodeAnswer) ProtoMessage() {}
 
 func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +723,7 @@ func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAnswer.ProtoReflect.Descriptor instead.
 func (*NodeAnswer) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NodeAnswer) GetTxid() string {
@@ -662,14 +754,17 @@ type CreatePayoutRequest struct {
 	Payout *Payout `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
 	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is the idempotency key, at all members and for
 	// ever. The library calls it the reference.
-	PayoutId      string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
+	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
+	// The deadline of the proposal that this call opens; see Proposal.expire_time. The members enforce it even if this
+	// member has stopped. The default and the limit are seven days from now.
+	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreatePayoutRequest) Reset() {
 	*x = CreatePayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +776,7 @@ func (x *CreatePayoutRequest) String() string {
 func (*CreatePayoutRequest) ProtoMessage() {}
 
 func (x *CreatePayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +789,7 @@ func (x *CreatePayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePayoutRequest.ProtoReflect.Descriptor instead.
 func (*CreatePayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CreatePayoutRequest) GetPayout() *Payout {
@@ -711,6 +806,196 @@ func (x *CreatePayoutRequest) GetPayoutId() string {
 	return ""
 }
 
+func (x *CreatePayoutRequest) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
+// The request of CheckPayout.
+type CheckPayoutRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: as in CreatePayoutRequest.
+	PayoutId string `protobuf:"bytes,1,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
+	// Required: the order.
+	Order         *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckPayoutRequest) Reset() {
+	*x = CheckPayoutRequest{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckPayoutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckPayoutRequest) ProtoMessage() {}
+
+func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckPayoutRequest.ProtoReflect.Descriptor instead.
+func (*CheckPayoutRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CheckPayoutRequest) GetPayoutId() string {
+	if x != nil {
+		return x.PayoutId
+	}
+	return ""
+}
+
+func (x *CheckPayoutRequest) GetOrder() *Order {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+// The response of CheckPayout. It describes the present state, and promises nothing.
+type CheckPayoutResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The outputs that would leave, in the order of their scripts and without a rest. Change is not among them.
+	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
+	// The sum of their amounts.
+	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// The fee: exact for a PSBT, and otherwise an estimate at the present fee rate.
+	FeeSat int64 `protobuf:"varint,3,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
+	// The amount that the treasury lacks for this order after all queued payouts, or 0. An order that is not covered can
+	// be approved, and then waits for funds.
+	MissingSat int64 `protobuf:"varint,4,opt,name=missing_sat,json=missingSat,proto3" json:"missing_sat,omitempty"`
+	// Why CreatePayout would fail at this member, or empty. The validator is not asked.
+	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// The reason and the hint of that error.
+	RefusalInfo *ErrorInfo `protobuf:"bytes,6,opt,name=refusal_info,json=refusalInfo,proto3" json:"refusal_info,omitempty"`
+	// Why this member would not vote at once: a pause, its node or its daily limit. It is unset if nothing holds.
+	OwnWait *Wait `protobuf:"bytes,7,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
+	// The payout, if the members have accepted this same order before. CreatePayout would return it, and pay nothing.
+	Accepted *Payout `protobuf:"bytes,8,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// "proposals/{number}" of the oldest open proposal with this same order, or empty.
+	Proposal string `protobuf:"bytes,9,opt,name=proposal,proto3" json:"proposal,omitempty"`
+	// Up to 8 other orders with this payout ID: an accepted payout, and open proposals.
+	Conflicts     []*OrderConflict `protobuf:"bytes,10,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckPayoutResponse) Reset() {
+	*x = CheckPayoutResponse{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckPayoutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckPayoutResponse) ProtoMessage() {}
+
+func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckPayoutResponse.ProtoReflect.Descriptor instead.
+func (*CheckPayoutResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CheckPayoutResponse) GetPayees() []*Payee {
+	if x != nil {
+		return x.Payees
+	}
+	return nil
+}
+
+func (x *CheckPayoutResponse) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *CheckPayoutResponse) GetFeeSat() int64 {
+	if x != nil {
+		return x.FeeSat
+	}
+	return 0
+}
+
+func (x *CheckPayoutResponse) GetMissingSat() int64 {
+	if x != nil {
+		return x.MissingSat
+	}
+	return 0
+}
+
+func (x *CheckPayoutResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *CheckPayoutResponse) GetRefusalInfo() *ErrorInfo {
+	if x != nil {
+		return x.RefusalInfo
+	}
+	return nil
+}
+
+func (x *CheckPayoutResponse) GetOwnWait() *Wait {
+	if x != nil {
+		return x.OwnWait
+	}
+	return nil
+}
+
+func (x *CheckPayoutResponse) GetAccepted() *Payout {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
+func (x *CheckPayoutResponse) GetProposal() string {
+	if x != nil {
+		return x.Proposal
+	}
+	return ""
+}
+
+func (x *CheckPayoutResponse) GetConflicts() []*OrderConflict {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
 // The request of GetPayout.
 type GetPayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -722,7 +1007,7 @@ type GetPayoutRequest struct {
 
 func (x *GetPayoutRequest) Reset() {
 	*x = GetPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +1019,7 @@ func (x *GetPayoutRequest) String() string {
 func (*GetPayoutRequest) ProtoMessage() {}
 
 func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +1032,7 @@ func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPayoutRequest.ProtoReflect.Descriptor instead.
 func (*GetPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetPayoutRequest) GetName() string {
@@ -764,15 +1049,17 @@ type ListPayoutsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields state, from_psbt and author.name.
-	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Conditions on the fields state, ended, from_psbt and author.name.
+	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Reverses the order.
+	NewestFirst   bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListPayoutsRequest) Reset() {
 	*x = ListPayoutsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -784,7 +1071,7 @@ func (x *ListPayoutsRequest) String() string {
 func (*ListPayoutsRequest) ProtoMessage() {}
 
 func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -797,7 +1084,7 @@ func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsRequest.ProtoReflect.Descriptor instead.
 func (*ListPayoutsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListPayoutsRequest) GetPageSize() int32 {
@@ -821,6 +1108,13 @@ func (x *ListPayoutsRequest) GetFilter() string {
 	return ""
 }
 
+func (x *ListPayoutsRequest) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
+}
+
 // The response of ListPayouts.
 type ListPayoutsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -834,7 +1128,7 @@ type ListPayoutsResponse struct {
 
 func (x *ListPayoutsResponse) Reset() {
 	*x = ListPayoutsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -846,7 +1140,7 @@ func (x *ListPayoutsResponse) String() string {
 func (*ListPayoutsResponse) ProtoMessage() {}
 
 func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -859,7 +1153,7 @@ func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsResponse.ProtoReflect.Descriptor instead.
 func (*ListPayoutsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListPayoutsResponse) GetPayouts() []*Payout {
@@ -891,7 +1185,7 @@ type WaitPayoutRequest struct {
 
 func (x *WaitPayoutRequest) Reset() {
 	*x = WaitPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +1197,7 @@ func (x *WaitPayoutRequest) String() string {
 func (*WaitPayoutRequest) ProtoMessage() {}
 
 func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +1210,7 @@ func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitPayoutRequest.ProtoReflect.Descriptor instead.
 func (*WaitPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WaitPayoutRequest) GetName() string {
@@ -951,7 +1245,7 @@ type CancelPayoutRequest struct {
 
 func (x *CancelPayoutRequest) Reset() {
 	*x = CancelPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1257,7 @@ func (x *CancelPayoutRequest) String() string {
 func (*CancelPayoutRequest) ProtoMessage() {}
 
 func (x *CancelPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1270,7 @@ func (x *CancelPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelPayoutRequest.ProtoReflect.Descriptor instead.
 func (*CancelPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CancelPayoutRequest) GetName() string {
@@ -997,7 +1291,7 @@ type GetPaymentRequest struct {
 
 func (x *GetPaymentRequest) Reset() {
 	*x = GetPaymentRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1303,7 @@ func (x *GetPaymentRequest) String() string {
 func (*GetPaymentRequest) ProtoMessage() {}
 
 func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1316,7 @@ func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetPaymentRequest) GetName() string {
@@ -1047,7 +1341,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1353,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1366,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListPaymentsRequest) GetPageSize() int32 {
@@ -1109,7 +1403,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1415,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1428,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -1177,7 +1471,7 @@ type Payout_Part struct {
 
 func (x *Payout_Part) Reset() {
 	*x = Payout_Part{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1189,7 +1483,7 @@ func (x *Payout_Part) String() string {
 func (*Payout_Part) ProtoMessage() {}
 
 func (x *Payout_Part) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,6 +1555,88 @@ func (x *Payout_Part) GetNodeAnswer() *NodeAnswer {
 	return nil
 }
 
+// An address that the two orders pay differently.
+type OrderConflict_Row struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The address.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Its amount in this order, or 0 if this order has no amount for it.
+	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// Its amount in the other order, or 0 if that order has no amount for it.
+	OtherAmountSat int64 `protobuf:"varint,3,opt,name=other_amount_sat,json=otherAmountSat,proto3" json:"other_amount_sat,omitempty"`
+	// Whether it gets the rest in this order.
+	Rest bool `protobuf:"varint,4,opt,name=rest,proto3" json:"rest,omitempty"`
+	// Whether it gets the rest in the other order.
+	OtherRest     bool `protobuf:"varint,5,opt,name=other_rest,json=otherRest,proto3" json:"other_rest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrderConflict_Row) Reset() {
+	*x = OrderConflict_Row{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrderConflict_Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrderConflict_Row) ProtoMessage() {}
+
+func (x *OrderConflict_Row) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrderConflict_Row.ProtoReflect.Descriptor instead.
+func (*OrderConflict_Row) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 0}
+}
+
+func (x *OrderConflict_Row) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *OrderConflict_Row) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *OrderConflict_Row) GetOtherAmountSat() int64 {
+	if x != nil {
+		return x.OtherAmountSat
+	}
+	return 0
+}
+
+func (x *OrderConflict_Row) GetRest() bool {
+	if x != nil {
+		return x.Rest
+	}
+	return false
+}
+
+func (x *OrderConflict_Row) GetOtherRest() bool {
+	if x != nil {
+		return x.OtherRest
+	}
+	return false
+}
+
 // One transaction of a payment.
 type Payment_Attempt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1278,7 +1654,7 @@ type Payment_Attempt struct {
 
 func (x *Payment_Attempt) Reset() {
 	*x = Payment_Attempt{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1666,7 @@ func (x *Payment_Attempt) String() string {
 func (*Payment_Attempt) ProtoMessage() {}
 
 func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1679,7 @@ func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment_Attempt.ProtoReflect.Descriptor instead.
 func (*Payment_Attempt) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *Payment_Attempt) GetTxid() string {
@@ -1338,7 +1714,7 @@ var File_frostfed_v1_payout_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\"\xa5\x01\n" +
+	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x01\n" +
 	"\x05Order\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12!\n" +
 	"\frest_address\x18\x02 \x01(\tR\vrestAddress\x12\x12\n" +
@@ -1349,7 +1725,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\x91\a\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xa7\a\n" +
 	"\x06Payout\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x12/\n" +
@@ -1366,7 +1742,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	" \x01(\tR\bproposal\x12.\n" +
 	"\x06author\x18\v \x01(\v2\x16.frostfed.v1.MemberRefR\x06author\x12.\n" +
 	"\x05parts\x18\f \x03(\v2\x18.frostfed.v1.Payout.PartR\x05parts\x12'\n" +
-	"\x05waits\x18\r \x03(\v2\x11.frostfed.v1.WaitR\x05waits\x1a\x90\x02\n" +
+	"\x05waits\x18\r \x03(\v2\x11.frostfed.v1.WaitR\x05waits\x12\x14\n" +
+	"\x05ended\x18\x0e \x01(\bR\x05ended\x1a\x90\x02\n" +
 	"\x04Part\x12\x1b\n" +
 	"\tfirst_row\x18\x01 \x01(\x05R\bfirstRow\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x05R\browCount\x12/\n" +
@@ -1387,7 +1764,21 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"STATE_PAID\x10\x04\x12\x15\n" +
 	"\x11STATE_PARTLY_PAID\x10\x05\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\x06\x12\x11\n" +
-	"\rSTATE_EXPIRED\x10\a\"\x9f\x05\n" +
+	"\rSTATE_EXPIRED\x10\a\"\xf1\x02\n" +
+	"\rOrderConflict\x12\x14\n" +
+	"\x05other\x18\x01 \x01(\tR\x05other\x129\n" +
+	"\fother_author\x18\x02 \x01(\v2\x16.frostfed.v1.MemberRefR\votherAuthor\x122\n" +
+	"\x04rows\x18\x03 \x03(\v2\x1e.frostfed.v1.OrderConflict.RowR\x04rows\x12\x1b\n" +
+	"\trow_count\x18\x04 \x01(\x05R\browCount\x12 \n" +
+	"\vdescription\x18\x05 \x01(\tR\vdescription\x1a\x9b\x01\n" +
+	"\x03Row\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\x12(\n" +
+	"\x10other_amount_sat\x18\x03 \x01(\x03R\x0eotherAmountSat\x12\x12\n" +
+	"\x04rest\x18\x04 \x01(\bR\x04rest\x12\x1d\n" +
+	"\n" +
+	"other_rest\x18\x05 \x01(\bR\totherRest\"\x9f\x05\n" +
 	"\aPayment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x120\n" +
@@ -1418,17 +1809,37 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"NodeAnswer\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12#\n" +
-	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"_\n" +
+	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"\x9c\x01\n" +
 	"\x13CreatePayoutRequest\x12+\n" +
 	"\x06payout\x18\x01 \x01(\v2\x13.frostfed.v1.PayoutR\x06payout\x12\x1b\n" +
-	"\tpayout_id\x18\x02 \x01(\tR\bpayoutId\"&\n" +
+	"\tpayout_id\x18\x02 \x01(\tR\bpayoutId\x12;\n" +
+	"\vexpire_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\"[\n" +
+	"\x12CheckPayoutRequest\x12\x1b\n" +
+	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12(\n" +
+	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\"\xa4\x03\n" +
+	"\x13CheckPayoutResponse\x12*\n" +
+	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\x12\x17\n" +
+	"\afee_sat\x18\x03 \x01(\x03R\x06feeSat\x12\x1f\n" +
+	"\vmissing_sat\x18\x04 \x01(\x03R\n" +
+	"missingSat\x12\x18\n" +
+	"\arefusal\x18\x05 \x01(\tR\arefusal\x129\n" +
+	"\frefusal_info\x18\x06 \x01(\v2\x16.frostfed.v1.ErrorInfoR\vrefusalInfo\x12,\n" +
+	"\bown_wait\x18\a \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12/\n" +
+	"\baccepted\x18\b \x01(\v2\x13.frostfed.v1.PayoutR\baccepted\x12\x1a\n" +
+	"\bproposal\x18\t \x01(\tR\bproposal\x128\n" +
+	"\tconflicts\x18\n" +
+	" \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\"&\n" +
 	"\x10GetPayoutRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"h\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x8b\x01\n" +
 	"\x12ListPayoutsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter\"l\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\x12!\n" +
+	"\fnewest_first\x18\x04 \x01(\bR\vnewestFirst\"l\n" +
 	"\x13ListPayoutsResponse\x12-\n" +
 	"\apayouts\x18\x01 \x03(\v2\x13.frostfed.v1.PayoutR\apayouts\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x8d\x01\n" +
@@ -1462,53 +1873,68 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_frostfed_v1_payout_proto_goTypes = []any{
-	(Payout_State)(0),            // 0: frostfed.v1.Payout.State
-	(Payment_State)(0),           // 1: frostfed.v1.Payment.State
-	(*Order)(nil),                // 2: frostfed.v1.Order
-	(*Payee)(nil),                // 3: frostfed.v1.Payee
-	(*Payout)(nil),               // 4: frostfed.v1.Payout
-	(*Payment)(nil),              // 5: frostfed.v1.Payment
-	(*NodeAnswer)(nil),           // 6: frostfed.v1.NodeAnswer
-	(*CreatePayoutRequest)(nil),  // 7: frostfed.v1.CreatePayoutRequest
-	(*GetPayoutRequest)(nil),     // 8: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),   // 9: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),  // 10: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),    // 11: frostfed.v1.WaitPayoutRequest
-	(*CancelPayoutRequest)(nil),  // 12: frostfed.v1.CancelPayoutRequest
-	(*GetPaymentRequest)(nil),    // 13: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),  // 14: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil), // 15: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),          // 16: frostfed.v1.Payout.Part
-	(*Payment_Attempt)(nil),      // 17: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),            // 18: frostfed.v1.MemberRef
-	(*Wait)(nil),                 // 19: frostfed.v1.Wait
-	(*durationpb.Duration)(nil),  // 20: google.protobuf.Duration
+	(Payout_State)(0),             // 0: frostfed.v1.Payout.State
+	(Payment_State)(0),            // 1: frostfed.v1.Payment.State
+	(*Order)(nil),                 // 2: frostfed.v1.Order
+	(*Payee)(nil),                 // 3: frostfed.v1.Payee
+	(*Payout)(nil),                // 4: frostfed.v1.Payout
+	(*OrderConflict)(nil),         // 5: frostfed.v1.OrderConflict
+	(*Payment)(nil),               // 6: frostfed.v1.Payment
+	(*NodeAnswer)(nil),            // 7: frostfed.v1.NodeAnswer
+	(*CreatePayoutRequest)(nil),   // 8: frostfed.v1.CreatePayoutRequest
+	(*CheckPayoutRequest)(nil),    // 9: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),   // 10: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),      // 11: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),    // 12: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),   // 13: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),     // 14: frostfed.v1.WaitPayoutRequest
+	(*CancelPayoutRequest)(nil),   // 15: frostfed.v1.CancelPayoutRequest
+	(*GetPaymentRequest)(nil),     // 16: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),   // 17: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),  // 18: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),           // 19: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),     // 20: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),       // 21: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),             // 22: frostfed.v1.MemberRef
+	(*Wait)(nil),                  // 23: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
+	(*ErrorInfo)(nil),             // 25: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
 	3,  // 0: frostfed.v1.Order.payees:type_name -> frostfed.v1.Payee
 	2,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.Order
 	0,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
-	18, // 3: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	16, // 4: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	19, // 5: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	1,  // 6: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	17, // 7: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
-	6,  // 8: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	19, // 9: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
-	4,  // 10: frostfed.v1.CreatePayoutRequest.payout:type_name -> frostfed.v1.Payout
-	4,  // 11: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	20, // 12: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 13: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	5,  // 14: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	0,  // 15: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	6,  // 16: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	22, // 3: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	19, // 4: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	23, // 5: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	22, // 6: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	20, // 7: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	1,  // 8: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
+	21, // 9: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	7,  // 10: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
+	23, // 11: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	4,  // 12: frostfed.v1.CreatePayoutRequest.payout:type_name -> frostfed.v1.Payout
+	24, // 13: frostfed.v1.CreatePayoutRequest.expire_time:type_name -> google.protobuf.Timestamp
+	2,  // 14: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.Order
+	3,  // 15: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
+	25, // 16: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	23, // 17: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	4,  // 18: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
+	5,  // 19: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
+	4,  // 20: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	26, // 21: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 22: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	6,  // 23: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	0,  // 24: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	7,  // 25: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -1516,6 +1942,7 @@ func file_frostfed_v1_payout_proto_init() {
 	if File_frostfed_v1_payout_proto != nil {
 		return
 	}
+	file_frostfed_v1_error_proto_init()
 	file_frostfed_v1_member_proto_init()
 	file_frostfed_v1_wait_proto_init()
 	type x struct{}
@@ -1524,7 +1951,7 @@ func file_frostfed_v1_payout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -183,10 +183,19 @@ type Proposal struct {
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When this member saw the proposal end.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// For an open proposal of a PSBT or a sweep: its effect. It is unset if the coins are gone.
+	// For an open proposal of a PSBT or a sweep: its effect. It is unset if the UTXOs are gone.
 	Spend *Proposal_Spend `protobuf:"bytes,14,opt,name=spend,proto3" json:"spend,omitempty"`
-	// For an open spend: why this member has not voted.
+	// For an open proposal: why this member has not voted. It is unset if the member has voted, or is about to.
 	OwnWait *Wait `protobuf:"bytes,15,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
+	// Whether the proposal is open, and this member will not vote for it unless its operator calls VoteProposal. The
+	// filter "awaits_operator = true" lists the operator's inbox.
+	AwaitsOperator bool `protobuf:"varint,16,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
+	// This member's vote in the log, or VOTE_UNSPECIFIED if it has not voted.
+	OwnVote Vote `protobuf:"varint,17,opt,name=own_vote,json=ownVote,proto3,enum=frostfed.v1.Vote" json:"own_vote,omitempty"`
+	// Why this member has voted no by itself, such as a limit, its validator's words or the deadline. It may be empty.
+	OwnObjection string `protobuf:"bytes,18,opt,name=own_objection,json=ownObjection,proto3" json:"own_objection,omitempty"`
+	// For an open create_payout: up to 8 open proposals that have the same payout ID and another order.
+	Conflicts []*OrderConflict `protobuf:"bytes,19,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// Required: what is proposed.
 	//
 	// Types that are valid to be assigned to Change:
@@ -344,6 +353,34 @@ func (x *Proposal) GetSpend() *Proposal_Spend {
 func (x *Proposal) GetOwnWait() *Wait {
 	if x != nil {
 		return x.OwnWait
+	}
+	return nil
+}
+
+func (x *Proposal) GetAwaitsOperator() bool {
+	if x != nil {
+		return x.AwaitsOperator
+	}
+	return false
+}
+
+func (x *Proposal) GetOwnVote() Vote {
+	if x != nil {
+		return x.OwnVote
+	}
+	return Vote_VOTE_UNSPECIFIED
+}
+
+func (x *Proposal) GetOwnObjection() string {
+	if x != nil {
+		return x.OwnObjection
+	}
+	return ""
+}
+
+func (x *Proposal) GetConflicts() []*OrderConflict {
+	if x != nil {
+		return x.Conflicts
 	}
 	return nil
 }
@@ -750,8 +787,10 @@ type ListProposalsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields state, module, author.name and request_id.
-	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Conditions on the fields state, awaits_operator, module, author.name and request_id.
+	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Reverses the order.
+	NewestFirst   bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -805,6 +844,13 @@ func (x *ListProposalsRequest) GetFilter() string {
 		return x.Filter
 	}
 	return ""
+}
+
+func (x *ListProposalsRequest) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
 }
 
 // The response of ListProposals.
@@ -1231,7 +1277,7 @@ func (x *Proposal_CreateKey) GetSuite() Suite {
 	return Suite_SUITE_UNSPECIFIED
 }
 
-// Stops using a key. Later committees do not inherit it, so move its coins first.
+// Stops using a key. Later committees do not inherit it, so move its UTXOs first.
 type Proposal_RetireKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "keys/{key ID}".
@@ -1685,10 +1731,10 @@ func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
 	return nil
 }
 
-// Moves coins to the current key, and consolidates them. It is a spend, which only the treasury proposes.
+// Moves UTXOs to the current key, and consolidates them. It is a spend, which only the treasury proposes.
 type Proposal_Sweep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The coins.
+	// The UTXOs.
 	Outpoints     []string `protobuf:"bytes,1,rep,name=outpoints,proto3" json:"outpoints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1795,7 +1841,7 @@ func (x *Proposal_Payday) GetAmountSat() int64 {
 	return 0
 }
 
-// The effect of a PSBT or a sweep on the treasury's present coins, as the members' validators see it.
+// The effect of a PSBT or a sweep on the treasury's present UTXOs, as the members' validators see it.
 type Proposal_Spend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The outputs that leave. Change is not among them.
@@ -1936,7 +1982,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf5\x18\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -1957,7 +2003,11 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"expireTime\x125\n" +
 	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x121\n" +
 	"\x05spend\x18\x0e \x01(\v2\x1b.frostfed.v1.Proposal.SpendR\x05spend\x12,\n" +
-	"\bown_wait\x18\x0f \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12F\n" +
+	"\bown_wait\x18\x0f \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12'\n" +
+	"\x0fawaits_operator\x18\x10 \x01(\bR\x0eawaitsOperator\x12,\n" +
+	"\bown_vote\x18\x11 \x01(\x0e2\x11.frostfed.v1.VoteR\aownVote\x12#\n" +
+	"\rown_objection\x18\x12 \x01(\tR\fownObjection\x128\n" +
+	"\tconflicts\x18\x13 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12F\n" +
 	"\fadmit_member\x18\x14 \x01(\v2!.frostfed.v1.Proposal.AdmitMemberH\x00R\vadmitMember\x12I\n" +
 	"\rremove_member\x18\x15 \x01(\v2\".frostfed.v1.Proposal.RemoveMemberH\x00R\fremoveMember\x12I\n" +
 	"\rrotate_shares\x18\x16 \x01(\v2\".frostfed.v1.Proposal.RotateSharesH\x00R\frotateShares\x12@\n" +
@@ -2043,12 +2093,13 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"request_id\x18\x02 \x01(\tR\trequestId\x12\x1b\n" +
 	"\tskip_vote\x18\x03 \x01(\bR\bskipVote\"(\n" +
 	"\x12GetProposalRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"j\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x8d\x01\n" +
 	"\x14ListProposalsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter\"t\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\x12!\n" +
+	"\fnewest_first\x18\x04 \x01(\bR\vnewestFirst\"t\n" +
 	"\x15ListProposalsResponse\x123\n" +
 	"\tproposals\x18\x01 \x03(\v2\x15.frostfed.v1.ProposalR\tproposals\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"y\n" +
@@ -2111,13 +2162,14 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*MemberRef)(nil),                     // 27: frostfed.v1.MemberRef
 	(*Wait)(nil),                          // 28: frostfed.v1.Wait
 	(*timestamppb.Timestamp)(nil),         // 29: google.protobuf.Timestamp
-	(*AddressQuota)(nil),                  // 30: frostfed.v1.AddressQuota
-	(*Assignment)(nil),                    // 31: frostfed.v1.Assignment
-	(*durationpb.Duration)(nil),           // 32: google.protobuf.Duration
-	(*Deposit)(nil),                       // 33: frostfed.v1.Deposit
-	(Suite)(0),                            // 34: frostfed.v1.Suite
-	(*Order)(nil),                         // 35: frostfed.v1.Order
-	(*Payee)(nil),                         // 36: frostfed.v1.Payee
+	(*OrderConflict)(nil),                 // 30: frostfed.v1.OrderConflict
+	(*AddressQuota)(nil),                  // 31: frostfed.v1.AddressQuota
+	(*Assignment)(nil),                    // 32: frostfed.v1.Assignment
+	(*durationpb.Duration)(nil),           // 33: google.protobuf.Duration
+	(*Deposit)(nil),                       // 34: frostfed.v1.Deposit
+	(Suite)(0),                            // 35: frostfed.v1.Suite
+	(*Order)(nil),                         // 36: frostfed.v1.Order
+	(*Payee)(nil),                         // 37: frostfed.v1.Payee
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
@@ -2130,37 +2182,39 @@ var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	29, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
 	25, // 8: frostfed.v1.Proposal.spend:type_name -> frostfed.v1.Proposal.Spend
 	28, // 9: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
-	10, // 10: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
-	11, // 11: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
-	12, // 12: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
-	13, // 13: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
-	14, // 14: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
-	15, // 15: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
-	16, // 16: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
-	17, // 17: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	18, // 18: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
-	19, // 19: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
-	20, // 20: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	22, // 21: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	30, // 22: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	31, // 23: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
-	23, // 24: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	24, // 25: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	21, // 26: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 27: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 28: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	0,  // 29: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
-	32, // 30: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	33, // 31: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
-	34, // 32: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	35, // 33: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	26, // 34: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	36, // 35: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	0,  // 10: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
+	30, // 11: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
+	10, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
+	11, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
+	12, // 14: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
+	13, // 15: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
+	14, // 16: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
+	15, // 17: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
+	16, // 18: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
+	17, // 19: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
+	18, // 20: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
+	19, // 21: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
+	20, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
+	22, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	31, // 24: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	32, // 25: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
+	23, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	24, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	21, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 29: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 30: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	0,  // 31: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
+	33, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	34, // 33: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
+	35, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	36, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	26, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	37, // 37: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }

@@ -24,14 +24,16 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xdc%\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\x92'\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
 	"\tGetMember\x12\x1d.frostfed.v1.GetMemberRequest\x1a\x13.frostfed.v1.Member\"\x03\x90\x02\x01\x12U\n" +
-	"\vListMembers\x12\x1f.frostfed.v1.ListMembersRequest\x1a .frostfed.v1.ListMembersResponse\"\x03\x90\x02\x01\x12P\n" +
+	"\vListMembers\x12\x1f.frostfed.v1.ListMembersRequest\x1a .frostfed.v1.ListMembersResponse\"\x03\x90\x02\x01\x12^\n" +
+	"\x0eListCommittees\x12\".frostfed.v1.ListCommitteesRequest\x1a#.frostfed.v1.ListCommitteesResponse\"\x03\x90\x02\x01\x12P\n" +
 	"\rGetInvitation\x12!.frostfed.v1.GetInvitationRequest\x1a\x17.frostfed.v1.Invitation\"\x03\x90\x02\x01\x12C\n" +
-	"\x05Leave\x12\x19.frostfed.v1.LeaveRequest\x1a\x1a.frostfed.v1.LeaveResponse\"\x03\x90\x02\x02\x12K\n" +
+	"\x05Leave\x12\x19.frostfed.v1.LeaveRequest\x1a\x1a.frostfed.v1.LeaveResponse\"\x03\x90\x02\x02\x12C\n" +
+	"\x05Vouch\x12\x19.frostfed.v1.VouchRequest\x1a\x1a.frostfed.v1.VouchResponse\"\x03\x90\x02\x02\x12K\n" +
 	"\x0eCreateProposal\x12\".frostfed.v1.CreateProposalRequest\x1a\x15.frostfed.v1.Proposal\x12J\n" +
 	"\vGetProposal\x12\x1f.frostfed.v1.GetProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x01\x12[\n" +
 	"\rListProposals\x12!.frostfed.v1.ListProposalsRequest\x1a\".frostfed.v1.ListProposalsResponse\"\x03\x90\x02\x01\x12L\n" +
@@ -58,7 +60,8 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\tListUtxos\x12\x1d.frostfed.v1.ListUtxosRequest\x1a\x1e.frostfed.v1.ListUtxosResponse\"\x03\x90\x02\x01\x12g\n" +
 	"\x11ListLedgerEntries\x12%.frostfed.v1.ListLedgerEntriesRequest\x1a&.frostfed.v1.ListLedgerEntriesResponse\"\x03\x90\x02\x01\x12Z\n" +
 	"\fStreamLedger\x12 .frostfed.v1.StreamLedgerRequest\x1a!.frostfed.v1.StreamLedgerResponse\"\x03\x90\x02\x010\x01\x12J\n" +
-	"\fCreatePayout\x12 .frostfed.v1.CreatePayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x02\x12D\n" +
+	"\fCreatePayout\x12 .frostfed.v1.CreatePayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x02\x12U\n" +
+	"\vCheckPayout\x12\x1f.frostfed.v1.CheckPayoutRequest\x1a .frostfed.v1.CheckPayoutResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\tGetPayout\x12\x1d.frostfed.v1.GetPayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x01\x12U\n" +
 	"\vListPayouts\x12\x1f.frostfed.v1.ListPayoutsRequest\x1a .frostfed.v1.ListPayoutsResponse\"\x03\x90\x02\x01\x12F\n" +
 	"\n" +
@@ -67,8 +70,7 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"GetPayment\x12\x1e.frostfed.v1.GetPaymentRequest\x1a\x14.frostfed.v1.Payment\"\x03\x90\x02\x01\x12X\n" +
 	"\fListPayments\x12 .frostfed.v1.ListPaymentsRequest\x1a!.frostfed.v1.ListPaymentsResponse\"\x03\x90\x02\x01\x12D\n" +
-	"\tGetLimits\x12\x1d.frostfed.v1.GetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x01\x12D\n" +
-	"\tSetLimits\x12\x1d.frostfed.v1.SetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x02\x12[\n" +
+	"\tGetLimits\x12\x1d.frostfed.v1.GetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x01\x12[\n" +
 	"\rPauseSpending\x12!.frostfed.v1.PauseSpendingRequest\x1a\".frostfed.v1.PauseSpendingResponse\"\x03\x90\x02\x02\x12a\n" +
 	"\x0fUnpauseSpending\x12#.frostfed.v1.UnpauseSpendingRequest\x1a$.frostfed.v1.UnpauseSpendingResponse\"\x03\x90\x02\x02\x12P\n" +
 	"\rGetBondStatus\x12!.frostfed.v1.GetBondStatusRequest\x1a\x17.frostfed.v1.BondStatus\"\x03\x90\x02\x01\x12O\n" +
@@ -92,221 +94,230 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*CheckHealthRequest)(nil),             // 1: frostfed.v1.CheckHealthRequest
 	(*GetMemberRequest)(nil),               // 2: frostfed.v1.GetMemberRequest
 	(*ListMembersRequest)(nil),             // 3: frostfed.v1.ListMembersRequest
-	(*GetInvitationRequest)(nil),           // 4: frostfed.v1.GetInvitationRequest
-	(*LeaveRequest)(nil),                   // 5: frostfed.v1.LeaveRequest
-	(*CreateProposalRequest)(nil),          // 6: frostfed.v1.CreateProposalRequest
-	(*GetProposalRequest)(nil),             // 7: frostfed.v1.GetProposalRequest
-	(*ListProposalsRequest)(nil),           // 8: frostfed.v1.ListProposalsRequest
-	(*VoteProposalRequest)(nil),            // 9: frostfed.v1.VoteProposalRequest
-	(*WithdrawProposalRequest)(nil),        // 10: frostfed.v1.WithdrawProposalRequest
-	(*WaitProposalRequest)(nil),            // 11: frostfed.v1.WaitProposalRequest
-	(*GetKeyRequest)(nil),                  // 12: frostfed.v1.GetKeyRequest
-	(*ListKeysRequest)(nil),                // 13: frostfed.v1.ListKeysRequest
-	(*ListAddressesRequest)(nil),           // 14: frostfed.v1.ListAddressesRequest
-	(*CreateSigningRequestRequest)(nil),    // 15: frostfed.v1.CreateSigningRequestRequest
-	(*GetSigningRequestRequest)(nil),       // 16: frostfed.v1.GetSigningRequestRequest
-	(*ListSigningRequestsRequest)(nil),     // 17: frostfed.v1.ListSigningRequestsRequest
-	(*CancelSigningRequestRequest)(nil),    // 18: frostfed.v1.CancelSigningRequestRequest
-	(*WaitSigningRequestRequest)(nil),      // 19: frostfed.v1.WaitSigningRequestRequest
-	(*GetEvidenceRequest)(nil),             // 20: frostfed.v1.GetEvidenceRequest
-	(*ListEvidenceRequest)(nil),            // 21: frostfed.v1.ListEvidenceRequest
-	(*StreamEventsRequest)(nil),            // 22: frostfed.v1.StreamEventsRequest
-	(*GetBalanceRequest)(nil),              // 23: frostfed.v1.GetBalanceRequest
-	(*GetWalletStatusRequest)(nil),         // 24: frostfed.v1.GetWalletStatusRequest
-	(*CreateReceivingAddressRequest)(nil),  // 25: frostfed.v1.CreateReceivingAddressRequest
-	(*GetReceivingAddressRequest)(nil),     // 26: frostfed.v1.GetReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 27: frostfed.v1.ListReceivingAddressesRequest
-	(*ListUtxosRequest)(nil),               // 28: frostfed.v1.ListUtxosRequest
-	(*ListLedgerEntriesRequest)(nil),       // 29: frostfed.v1.ListLedgerEntriesRequest
-	(*StreamLedgerRequest)(nil),            // 30: frostfed.v1.StreamLedgerRequest
-	(*CreatePayoutRequest)(nil),            // 31: frostfed.v1.CreatePayoutRequest
-	(*GetPayoutRequest)(nil),               // 32: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),             // 33: frostfed.v1.ListPayoutsRequest
-	(*WaitPayoutRequest)(nil),              // 34: frostfed.v1.WaitPayoutRequest
-	(*CancelPayoutRequest)(nil),            // 35: frostfed.v1.CancelPayoutRequest
-	(*GetPaymentRequest)(nil),              // 36: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),            // 37: frostfed.v1.ListPaymentsRequest
-	(*GetLimitsRequest)(nil),               // 38: frostfed.v1.GetLimitsRequest
-	(*SetLimitsRequest)(nil),               // 39: frostfed.v1.SetLimitsRequest
-	(*PauseSpendingRequest)(nil),           // 40: frostfed.v1.PauseSpendingRequest
-	(*UnpauseSpendingRequest)(nil),         // 41: frostfed.v1.UnpauseSpendingRequest
-	(*GetBondStatusRequest)(nil),           // 42: frostfed.v1.GetBondStatusRequest
-	(*ListBondsRequest)(nil),               // 43: frostfed.v1.ListBondsRequest
-	(*GetDepositAddressRequest)(nil),       // 44: frostfed.v1.GetDepositAddressRequest
-	(*VerifyDepositRequest)(nil),           // 45: frostfed.v1.VerifyDepositRequest
-	(*GetTransitionRequest)(nil),           // 46: frostfed.v1.GetTransitionRequest
-	(*ListTransitionsRequest)(nil),         // 47: frostfed.v1.ListTransitionsRequest
-	(*GetExitDataRequest)(nil),             // 48: frostfed.v1.GetExitDataRequest
-	(*GetPoolRequest)(nil),                 // 49: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),                // 50: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),           // 51: frostfed.v1.ListPoolUtxosRequest
-	(*GetRewardRequest)(nil),               // 52: frostfed.v1.GetRewardRequest
-	(*ListRewardsRequest)(nil),             // 53: frostfed.v1.ListRewardsRequest
-	(*ListTableRowsRequest)(nil),           // 54: frostfed.v1.ListTableRowsRequest
-	(*CorrectRewardRequest)(nil),           // 55: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),      // 56: frostfed.v1.WithdrawCorrectionRequest
-	(*Status)(nil),                         // 57: frostfed.v1.Status
-	(*CheckHealthResponse)(nil),            // 58: frostfed.v1.CheckHealthResponse
-	(*Member)(nil),                         // 59: frostfed.v1.Member
-	(*ListMembersResponse)(nil),            // 60: frostfed.v1.ListMembersResponse
-	(*Invitation)(nil),                     // 61: frostfed.v1.Invitation
-	(*LeaveResponse)(nil),                  // 62: frostfed.v1.LeaveResponse
-	(*Proposal)(nil),                       // 63: frostfed.v1.Proposal
-	(*ListProposalsResponse)(nil),          // 64: frostfed.v1.ListProposalsResponse
-	(*Key)(nil),                            // 65: frostfed.v1.Key
-	(*ListKeysResponse)(nil),               // 66: frostfed.v1.ListKeysResponse
-	(*ListAddressesResponse)(nil),          // 67: frostfed.v1.ListAddressesResponse
-	(*SigningRequest)(nil),                 // 68: frostfed.v1.SigningRequest
-	(*ListSigningRequestsResponse)(nil),    // 69: frostfed.v1.ListSigningRequestsResponse
-	(*Evidence)(nil),                       // 70: frostfed.v1.Evidence
-	(*ListEvidenceResponse)(nil),           // 71: frostfed.v1.ListEvidenceResponse
-	(*Event)(nil),                          // 72: frostfed.v1.Event
-	(*Balance)(nil),                        // 73: frostfed.v1.Balance
-	(*WalletStatus)(nil),                   // 74: frostfed.v1.WalletStatus
-	(*ReceivingAddress)(nil),               // 75: frostfed.v1.ReceivingAddress
-	(*ListReceivingAddressesResponse)(nil), // 76: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosResponse)(nil),              // 77: frostfed.v1.ListUtxosResponse
-	(*ListLedgerEntriesResponse)(nil),      // 78: frostfed.v1.ListLedgerEntriesResponse
-	(*StreamLedgerResponse)(nil),           // 79: frostfed.v1.StreamLedgerResponse
-	(*Payout)(nil),                         // 80: frostfed.v1.Payout
-	(*ListPayoutsResponse)(nil),            // 81: frostfed.v1.ListPayoutsResponse
-	(*Payment)(nil),                        // 82: frostfed.v1.Payment
-	(*ListPaymentsResponse)(nil),           // 83: frostfed.v1.ListPaymentsResponse
-	(*Limits)(nil),                         // 84: frostfed.v1.Limits
-	(*PauseSpendingResponse)(nil),          // 85: frostfed.v1.PauseSpendingResponse
-	(*UnpauseSpendingResponse)(nil),        // 86: frostfed.v1.UnpauseSpendingResponse
-	(*BondStatus)(nil),                     // 87: frostfed.v1.BondStatus
-	(*ListBondsResponse)(nil),              // 88: frostfed.v1.ListBondsResponse
-	(*DepositAddress)(nil),                 // 89: frostfed.v1.DepositAddress
-	(*Deposit)(nil),                        // 90: frostfed.v1.Deposit
-	(*Transition)(nil),                     // 91: frostfed.v1.Transition
-	(*ListTransitionsResponse)(nil),        // 92: frostfed.v1.ListTransitionsResponse
-	(*ExitData)(nil),                       // 93: frostfed.v1.ExitData
-	(*Pool)(nil),                           // 94: frostfed.v1.Pool
-	(*Miner)(nil),                          // 95: frostfed.v1.Miner
-	(*ListPoolUtxosResponse)(nil),          // 96: frostfed.v1.ListPoolUtxosResponse
-	(*Reward)(nil),                         // 97: frostfed.v1.Reward
-	(*ListRewardsResponse)(nil),            // 98: frostfed.v1.ListRewardsResponse
-	(*ListTableRowsResponse)(nil),          // 99: frostfed.v1.ListTableRowsResponse
-	(*WithdrawCorrectionResponse)(nil),     // 100: frostfed.v1.WithdrawCorrectionResponse
+	(*ListCommitteesRequest)(nil),          // 4: frostfed.v1.ListCommitteesRequest
+	(*GetInvitationRequest)(nil),           // 5: frostfed.v1.GetInvitationRequest
+	(*LeaveRequest)(nil),                   // 6: frostfed.v1.LeaveRequest
+	(*VouchRequest)(nil),                   // 7: frostfed.v1.VouchRequest
+	(*CreateProposalRequest)(nil),          // 8: frostfed.v1.CreateProposalRequest
+	(*GetProposalRequest)(nil),             // 9: frostfed.v1.GetProposalRequest
+	(*ListProposalsRequest)(nil),           // 10: frostfed.v1.ListProposalsRequest
+	(*VoteProposalRequest)(nil),            // 11: frostfed.v1.VoteProposalRequest
+	(*WithdrawProposalRequest)(nil),        // 12: frostfed.v1.WithdrawProposalRequest
+	(*WaitProposalRequest)(nil),            // 13: frostfed.v1.WaitProposalRequest
+	(*GetKeyRequest)(nil),                  // 14: frostfed.v1.GetKeyRequest
+	(*ListKeysRequest)(nil),                // 15: frostfed.v1.ListKeysRequest
+	(*ListAddressesRequest)(nil),           // 16: frostfed.v1.ListAddressesRequest
+	(*CreateSigningRequestRequest)(nil),    // 17: frostfed.v1.CreateSigningRequestRequest
+	(*GetSigningRequestRequest)(nil),       // 18: frostfed.v1.GetSigningRequestRequest
+	(*ListSigningRequestsRequest)(nil),     // 19: frostfed.v1.ListSigningRequestsRequest
+	(*CancelSigningRequestRequest)(nil),    // 20: frostfed.v1.CancelSigningRequestRequest
+	(*WaitSigningRequestRequest)(nil),      // 21: frostfed.v1.WaitSigningRequestRequest
+	(*GetEvidenceRequest)(nil),             // 22: frostfed.v1.GetEvidenceRequest
+	(*ListEvidenceRequest)(nil),            // 23: frostfed.v1.ListEvidenceRequest
+	(*StreamEventsRequest)(nil),            // 24: frostfed.v1.StreamEventsRequest
+	(*GetBalanceRequest)(nil),              // 25: frostfed.v1.GetBalanceRequest
+	(*GetWalletStatusRequest)(nil),         // 26: frostfed.v1.GetWalletStatusRequest
+	(*CreateReceivingAddressRequest)(nil),  // 27: frostfed.v1.CreateReceivingAddressRequest
+	(*GetReceivingAddressRequest)(nil),     // 28: frostfed.v1.GetReceivingAddressRequest
+	(*ListReceivingAddressesRequest)(nil),  // 29: frostfed.v1.ListReceivingAddressesRequest
+	(*ListUtxosRequest)(nil),               // 30: frostfed.v1.ListUtxosRequest
+	(*ListLedgerEntriesRequest)(nil),       // 31: frostfed.v1.ListLedgerEntriesRequest
+	(*StreamLedgerRequest)(nil),            // 32: frostfed.v1.StreamLedgerRequest
+	(*CreatePayoutRequest)(nil),            // 33: frostfed.v1.CreatePayoutRequest
+	(*CheckPayoutRequest)(nil),             // 34: frostfed.v1.CheckPayoutRequest
+	(*GetPayoutRequest)(nil),               // 35: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),             // 36: frostfed.v1.ListPayoutsRequest
+	(*WaitPayoutRequest)(nil),              // 37: frostfed.v1.WaitPayoutRequest
+	(*CancelPayoutRequest)(nil),            // 38: frostfed.v1.CancelPayoutRequest
+	(*GetPaymentRequest)(nil),              // 39: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),            // 40: frostfed.v1.ListPaymentsRequest
+	(*GetLimitsRequest)(nil),               // 41: frostfed.v1.GetLimitsRequest
+	(*PauseSpendingRequest)(nil),           // 42: frostfed.v1.PauseSpendingRequest
+	(*UnpauseSpendingRequest)(nil),         // 43: frostfed.v1.UnpauseSpendingRequest
+	(*GetBondStatusRequest)(nil),           // 44: frostfed.v1.GetBondStatusRequest
+	(*ListBondsRequest)(nil),               // 45: frostfed.v1.ListBondsRequest
+	(*GetDepositAddressRequest)(nil),       // 46: frostfed.v1.GetDepositAddressRequest
+	(*VerifyDepositRequest)(nil),           // 47: frostfed.v1.VerifyDepositRequest
+	(*GetTransitionRequest)(nil),           // 48: frostfed.v1.GetTransitionRequest
+	(*ListTransitionsRequest)(nil),         // 49: frostfed.v1.ListTransitionsRequest
+	(*GetExitDataRequest)(nil),             // 50: frostfed.v1.GetExitDataRequest
+	(*GetPoolRequest)(nil),                 // 51: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),                // 52: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),           // 53: frostfed.v1.ListPoolUtxosRequest
+	(*GetRewardRequest)(nil),               // 54: frostfed.v1.GetRewardRequest
+	(*ListRewardsRequest)(nil),             // 55: frostfed.v1.ListRewardsRequest
+	(*ListTableRowsRequest)(nil),           // 56: frostfed.v1.ListTableRowsRequest
+	(*CorrectRewardRequest)(nil),           // 57: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),      // 58: frostfed.v1.WithdrawCorrectionRequest
+	(*Status)(nil),                         // 59: frostfed.v1.Status
+	(*CheckHealthResponse)(nil),            // 60: frostfed.v1.CheckHealthResponse
+	(*Member)(nil),                         // 61: frostfed.v1.Member
+	(*ListMembersResponse)(nil),            // 62: frostfed.v1.ListMembersResponse
+	(*ListCommitteesResponse)(nil),         // 63: frostfed.v1.ListCommitteesResponse
+	(*Invitation)(nil),                     // 64: frostfed.v1.Invitation
+	(*LeaveResponse)(nil),                  // 65: frostfed.v1.LeaveResponse
+	(*VouchResponse)(nil),                  // 66: frostfed.v1.VouchResponse
+	(*Proposal)(nil),                       // 67: frostfed.v1.Proposal
+	(*ListProposalsResponse)(nil),          // 68: frostfed.v1.ListProposalsResponse
+	(*Key)(nil),                            // 69: frostfed.v1.Key
+	(*ListKeysResponse)(nil),               // 70: frostfed.v1.ListKeysResponse
+	(*ListAddressesResponse)(nil),          // 71: frostfed.v1.ListAddressesResponse
+	(*SigningRequest)(nil),                 // 72: frostfed.v1.SigningRequest
+	(*ListSigningRequestsResponse)(nil),    // 73: frostfed.v1.ListSigningRequestsResponse
+	(*Evidence)(nil),                       // 74: frostfed.v1.Evidence
+	(*ListEvidenceResponse)(nil),           // 75: frostfed.v1.ListEvidenceResponse
+	(*Event)(nil),                          // 76: frostfed.v1.Event
+	(*Balance)(nil),                        // 77: frostfed.v1.Balance
+	(*WalletStatus)(nil),                   // 78: frostfed.v1.WalletStatus
+	(*ReceivingAddress)(nil),               // 79: frostfed.v1.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 80: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 81: frostfed.v1.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 82: frostfed.v1.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 83: frostfed.v1.StreamLedgerResponse
+	(*Payout)(nil),                         // 84: frostfed.v1.Payout
+	(*CheckPayoutResponse)(nil),            // 85: frostfed.v1.CheckPayoutResponse
+	(*ListPayoutsResponse)(nil),            // 86: frostfed.v1.ListPayoutsResponse
+	(*Payment)(nil),                        // 87: frostfed.v1.Payment
+	(*ListPaymentsResponse)(nil),           // 88: frostfed.v1.ListPaymentsResponse
+	(*Limits)(nil),                         // 89: frostfed.v1.Limits
+	(*PauseSpendingResponse)(nil),          // 90: frostfed.v1.PauseSpendingResponse
+	(*UnpauseSpendingResponse)(nil),        // 91: frostfed.v1.UnpauseSpendingResponse
+	(*BondStatus)(nil),                     // 92: frostfed.v1.BondStatus
+	(*ListBondsResponse)(nil),              // 93: frostfed.v1.ListBondsResponse
+	(*DepositAddress)(nil),                 // 94: frostfed.v1.DepositAddress
+	(*Deposit)(nil),                        // 95: frostfed.v1.Deposit
+	(*Transition)(nil),                     // 96: frostfed.v1.Transition
+	(*ListTransitionsResponse)(nil),        // 97: frostfed.v1.ListTransitionsResponse
+	(*ExitData)(nil),                       // 98: frostfed.v1.ExitData
+	(*Pool)(nil),                           // 99: frostfed.v1.Pool
+	(*Miner)(nil),                          // 100: frostfed.v1.Miner
+	(*ListPoolUtxosResponse)(nil),          // 101: frostfed.v1.ListPoolUtxosResponse
+	(*Reward)(nil),                         // 102: frostfed.v1.Reward
+	(*ListRewardsResponse)(nil),            // 103: frostfed.v1.ListRewardsResponse
+	(*ListTableRowsResponse)(nil),          // 104: frostfed.v1.ListTableRowsResponse
+	(*WithdrawCorrectionResponse)(nil),     // 105: frostfed.v1.WithdrawCorrectionResponse
 }
 var file_frostfed_v1_service_proto_depIdxs = []int32{
 	0,   // 0: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
 	1,   // 1: frostfed.v1.MemberService.CheckHealth:input_type -> frostfed.v1.CheckHealthRequest
 	2,   // 2: frostfed.v1.MemberService.GetMember:input_type -> frostfed.v1.GetMemberRequest
 	3,   // 3: frostfed.v1.MemberService.ListMembers:input_type -> frostfed.v1.ListMembersRequest
-	4,   // 4: frostfed.v1.MemberService.GetInvitation:input_type -> frostfed.v1.GetInvitationRequest
-	5,   // 5: frostfed.v1.MemberService.Leave:input_type -> frostfed.v1.LeaveRequest
-	6,   // 6: frostfed.v1.MemberService.CreateProposal:input_type -> frostfed.v1.CreateProposalRequest
-	7,   // 7: frostfed.v1.MemberService.GetProposal:input_type -> frostfed.v1.GetProposalRequest
-	8,   // 8: frostfed.v1.MemberService.ListProposals:input_type -> frostfed.v1.ListProposalsRequest
-	9,   // 9: frostfed.v1.MemberService.VoteProposal:input_type -> frostfed.v1.VoteProposalRequest
-	10,  // 10: frostfed.v1.MemberService.WithdrawProposal:input_type -> frostfed.v1.WithdrawProposalRequest
-	11,  // 11: frostfed.v1.MemberService.WaitProposal:input_type -> frostfed.v1.WaitProposalRequest
-	12,  // 12: frostfed.v1.MemberService.GetKey:input_type -> frostfed.v1.GetKeyRequest
-	13,  // 13: frostfed.v1.MemberService.ListKeys:input_type -> frostfed.v1.ListKeysRequest
-	14,  // 14: frostfed.v1.MemberService.ListAddresses:input_type -> frostfed.v1.ListAddressesRequest
-	15,  // 15: frostfed.v1.MemberService.CreateSigningRequest:input_type -> frostfed.v1.CreateSigningRequestRequest
-	16,  // 16: frostfed.v1.MemberService.GetSigningRequest:input_type -> frostfed.v1.GetSigningRequestRequest
-	17,  // 17: frostfed.v1.MemberService.ListSigningRequests:input_type -> frostfed.v1.ListSigningRequestsRequest
-	18,  // 18: frostfed.v1.MemberService.CancelSigningRequest:input_type -> frostfed.v1.CancelSigningRequestRequest
-	19,  // 19: frostfed.v1.MemberService.WaitSigningRequest:input_type -> frostfed.v1.WaitSigningRequestRequest
-	20,  // 20: frostfed.v1.MemberService.GetEvidence:input_type -> frostfed.v1.GetEvidenceRequest
-	21,  // 21: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
-	22,  // 22: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
-	23,  // 23: frostfed.v1.MemberService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
-	24,  // 24: frostfed.v1.MemberService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
-	25,  // 25: frostfed.v1.MemberService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
-	26,  // 26: frostfed.v1.MemberService.GetReceivingAddress:input_type -> frostfed.v1.GetReceivingAddressRequest
-	27,  // 27: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
-	28,  // 28: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
-	29,  // 29: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
-	30,  // 30: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
-	31,  // 31: frostfed.v1.MemberService.CreatePayout:input_type -> frostfed.v1.CreatePayoutRequest
-	32,  // 32: frostfed.v1.MemberService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
-	33,  // 33: frostfed.v1.MemberService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
-	34,  // 34: frostfed.v1.MemberService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
-	35,  // 35: frostfed.v1.MemberService.CancelPayout:input_type -> frostfed.v1.CancelPayoutRequest
-	36,  // 36: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
-	37,  // 37: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
-	38,  // 38: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
-	39,  // 39: frostfed.v1.MemberService.SetLimits:input_type -> frostfed.v1.SetLimitsRequest
-	40,  // 40: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
-	41,  // 41: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
-	42,  // 42: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
-	43,  // 43: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
-	44,  // 44: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
-	45,  // 45: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
-	46,  // 46: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
-	47,  // 47: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
-	48,  // 48: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
-	49,  // 49: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	50,  // 50: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	51,  // 51: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
-	52,  // 52: frostfed.v1.MemberService.GetReward:input_type -> frostfed.v1.GetRewardRequest
-	53,  // 53: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
-	54,  // 54: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
-	55,  // 55: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
-	56,  // 56: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
-	57,  // 57: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
-	58,  // 58: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
-	59,  // 59: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
-	60,  // 60: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
-	61,  // 61: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
-	62,  // 62: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	63,  // 63: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
-	63,  // 64: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
-	64,  // 65: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
-	63,  // 66: frostfed.v1.MemberService.VoteProposal:output_type -> frostfed.v1.Proposal
-	63,  // 67: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
-	63,  // 68: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
-	65,  // 69: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
-	66,  // 70: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
-	67,  // 71: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
-	68,  // 72: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
-	68,  // 73: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
-	69,  // 74: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
-	68,  // 75: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
-	68,  // 76: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
-	70,  // 77: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
-	71,  // 78: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
-	72,  // 79: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
-	73,  // 80: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
-	74,  // 81: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
-	75,  // 82: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	75,  // 83: frostfed.v1.MemberService.GetReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	76,  // 84: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
-	77,  // 85: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
-	78,  // 86: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
-	79,  // 87: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
-	80,  // 88: frostfed.v1.MemberService.CreatePayout:output_type -> frostfed.v1.Payout
-	80,  // 89: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
-	81,  // 90: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
-	80,  // 91: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
-	80,  // 92: frostfed.v1.MemberService.CancelPayout:output_type -> frostfed.v1.Payout
-	82,  // 93: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
-	83,  // 94: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
-	84,  // 95: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
-	84,  // 96: frostfed.v1.MemberService.SetLimits:output_type -> frostfed.v1.Limits
-	85,  // 97: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
-	86,  // 98: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
-	87,  // 99: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
-	88,  // 100: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
-	89,  // 101: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
-	90,  // 102: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
-	91,  // 103: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
-	92,  // 104: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
-	93,  // 105: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
-	94,  // 106: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
-	95,  // 107: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
-	96,  // 108: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
-	97,  // 109: frostfed.v1.MemberService.GetReward:output_type -> frostfed.v1.Reward
-	98,  // 110: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
-	99,  // 111: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
-	97,  // 112: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
-	100, // 113: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
-	57,  // [57:114] is the sub-list for method output_type
-	0,   // [0:57] is the sub-list for method input_type
+	4,   // 4: frostfed.v1.MemberService.ListCommittees:input_type -> frostfed.v1.ListCommitteesRequest
+	5,   // 5: frostfed.v1.MemberService.GetInvitation:input_type -> frostfed.v1.GetInvitationRequest
+	6,   // 6: frostfed.v1.MemberService.Leave:input_type -> frostfed.v1.LeaveRequest
+	7,   // 7: frostfed.v1.MemberService.Vouch:input_type -> frostfed.v1.VouchRequest
+	8,   // 8: frostfed.v1.MemberService.CreateProposal:input_type -> frostfed.v1.CreateProposalRequest
+	9,   // 9: frostfed.v1.MemberService.GetProposal:input_type -> frostfed.v1.GetProposalRequest
+	10,  // 10: frostfed.v1.MemberService.ListProposals:input_type -> frostfed.v1.ListProposalsRequest
+	11,  // 11: frostfed.v1.MemberService.VoteProposal:input_type -> frostfed.v1.VoteProposalRequest
+	12,  // 12: frostfed.v1.MemberService.WithdrawProposal:input_type -> frostfed.v1.WithdrawProposalRequest
+	13,  // 13: frostfed.v1.MemberService.WaitProposal:input_type -> frostfed.v1.WaitProposalRequest
+	14,  // 14: frostfed.v1.MemberService.GetKey:input_type -> frostfed.v1.GetKeyRequest
+	15,  // 15: frostfed.v1.MemberService.ListKeys:input_type -> frostfed.v1.ListKeysRequest
+	16,  // 16: frostfed.v1.MemberService.ListAddresses:input_type -> frostfed.v1.ListAddressesRequest
+	17,  // 17: frostfed.v1.MemberService.CreateSigningRequest:input_type -> frostfed.v1.CreateSigningRequestRequest
+	18,  // 18: frostfed.v1.MemberService.GetSigningRequest:input_type -> frostfed.v1.GetSigningRequestRequest
+	19,  // 19: frostfed.v1.MemberService.ListSigningRequests:input_type -> frostfed.v1.ListSigningRequestsRequest
+	20,  // 20: frostfed.v1.MemberService.CancelSigningRequest:input_type -> frostfed.v1.CancelSigningRequestRequest
+	21,  // 21: frostfed.v1.MemberService.WaitSigningRequest:input_type -> frostfed.v1.WaitSigningRequestRequest
+	22,  // 22: frostfed.v1.MemberService.GetEvidence:input_type -> frostfed.v1.GetEvidenceRequest
+	23,  // 23: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
+	24,  // 24: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
+	25,  // 25: frostfed.v1.MemberService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
+	26,  // 26: frostfed.v1.MemberService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
+	27,  // 27: frostfed.v1.MemberService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
+	28,  // 28: frostfed.v1.MemberService.GetReceivingAddress:input_type -> frostfed.v1.GetReceivingAddressRequest
+	29,  // 29: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
+	30,  // 30: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
+	31,  // 31: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
+	32,  // 32: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
+	33,  // 33: frostfed.v1.MemberService.CreatePayout:input_type -> frostfed.v1.CreatePayoutRequest
+	34,  // 34: frostfed.v1.MemberService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
+	35,  // 35: frostfed.v1.MemberService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
+	36,  // 36: frostfed.v1.MemberService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
+	37,  // 37: frostfed.v1.MemberService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
+	38,  // 38: frostfed.v1.MemberService.CancelPayout:input_type -> frostfed.v1.CancelPayoutRequest
+	39,  // 39: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
+	40,  // 40: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
+	41,  // 41: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
+	42,  // 42: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
+	43,  // 43: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
+	44,  // 44: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
+	45,  // 45: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
+	46,  // 46: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
+	47,  // 47: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
+	48,  // 48: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
+	49,  // 49: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
+	50,  // 50: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
+	51,  // 51: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	52,  // 52: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	53,  // 53: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
+	54,  // 54: frostfed.v1.MemberService.GetReward:input_type -> frostfed.v1.GetRewardRequest
+	55,  // 55: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
+	56,  // 56: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
+	57,  // 57: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
+	58,  // 58: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
+	59,  // 59: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
+	60,  // 60: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
+	61,  // 61: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
+	62,  // 62: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
+	63,  // 63: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
+	64,  // 64: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
+	65,  // 65: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
+	66,  // 66: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
+	67,  // 67: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
+	67,  // 68: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
+	68,  // 69: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
+	67,  // 70: frostfed.v1.MemberService.VoteProposal:output_type -> frostfed.v1.Proposal
+	67,  // 71: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
+	67,  // 72: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
+	69,  // 73: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
+	70,  // 74: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
+	71,  // 75: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
+	72,  // 76: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
+	72,  // 77: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
+	73,  // 78: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
+	72,  // 79: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
+	72,  // 80: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
+	74,  // 81: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
+	75,  // 82: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
+	76,  // 83: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
+	77,  // 84: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
+	78,  // 85: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
+	79,  // 86: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	79,  // 87: frostfed.v1.MemberService.GetReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	80,  // 88: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
+	81,  // 89: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
+	82,  // 90: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
+	83,  // 91: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
+	84,  // 92: frostfed.v1.MemberService.CreatePayout:output_type -> frostfed.v1.Payout
+	85,  // 93: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
+	84,  // 94: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
+	86,  // 95: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
+	84,  // 96: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
+	84,  // 97: frostfed.v1.MemberService.CancelPayout:output_type -> frostfed.v1.Payout
+	87,  // 98: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
+	88,  // 99: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
+	89,  // 100: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
+	90,  // 101: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
+	91,  // 102: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
+	92,  // 103: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
+	93,  // 104: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
+	94,  // 105: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
+	95,  // 106: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
+	96,  // 107: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
+	97,  // 108: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
+	98,  // 109: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
+	99,  // 110: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
+	100, // 111: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
+	101, // 112: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
+	102, // 113: frostfed.v1.MemberService.GetReward:output_type -> frostfed.v1.Reward
+	103, // 114: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
+	104, // 115: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
+	102, // 116: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
+	105, // 117: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
+	59,  // [59:118] is the sub-list for method output_type
+	0,   // [0:59] is the sub-list for method input_type
 	0,   // [0:0] is the sub-list for extension type_name
 	0,   // [0:0] is the sub-list for extension extendee
 	0,   // [0:0] is the sub-list for field type_name

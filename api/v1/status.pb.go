@@ -45,20 +45,35 @@ const (
 	Usage_BOUND_OPEN_SIGNING_BYTES Usage_Bound = 7
 	// The bytes of this member's signing requests, including those that have ended and are still kept.
 	Usage_BOUND_STORED_SIGNING_BYTES Usage_Bound = 8
+	// With bitcoin: the unconfirmed payments of the account that has the most.
+	Usage_BOUND_UNCONFIRMED_PAYMENTS Usage_Bound = 9
+	// With bitcoin: this member's receiving addresses that no block pays.
+	Usage_BOUND_UNPAID_ADDRESSES Usage_Bound = 10
+	// With bitcoin: the receiving addresses that this member has reserved since the last block.
+	Usage_BOUND_ADDRESSES_PER_BLOCK Usage_Bound = 11
+	// With a daily limit: the satoshis that count against Limits.daily_sat.
+	Usage_BOUND_DAILY_SAT Usage_Bound = 12
+	// With a pool: the names of miners that have an assigned address.
+	Usage_BOUND_MINER_ASSIGNMENTS Usage_Bound = 13
 )
 
 // Enum value maps for Usage_Bound.
 var (
 	Usage_Bound_name = map[int32]string{
-		0: "BOUND_UNSPECIFIED",
-		1: "BOUND_MEMBERS",
-		2: "BOUND_KEYS",
-		3: "BOUND_OPEN_PROPOSALS",
-		4: "BOUND_OPEN_PROPOSAL_BYTES",
-		5: "BOUND_PROPOSAL_REQUEST_IDS",
-		6: "BOUND_OPEN_SIGNING_REQUESTS",
-		7: "BOUND_OPEN_SIGNING_BYTES",
-		8: "BOUND_STORED_SIGNING_BYTES",
+		0:  "BOUND_UNSPECIFIED",
+		1:  "BOUND_MEMBERS",
+		2:  "BOUND_KEYS",
+		3:  "BOUND_OPEN_PROPOSALS",
+		4:  "BOUND_OPEN_PROPOSAL_BYTES",
+		5:  "BOUND_PROPOSAL_REQUEST_IDS",
+		6:  "BOUND_OPEN_SIGNING_REQUESTS",
+		7:  "BOUND_OPEN_SIGNING_BYTES",
+		8:  "BOUND_STORED_SIGNING_BYTES",
+		9:  "BOUND_UNCONFIRMED_PAYMENTS",
+		10: "BOUND_UNPAID_ADDRESSES",
+		11: "BOUND_ADDRESSES_PER_BLOCK",
+		12: "BOUND_DAILY_SAT",
+		13: "BOUND_MINER_ASSIGNMENTS",
 	}
 	Usage_Bound_value = map[string]int32{
 		"BOUND_UNSPECIFIED":           0,
@@ -70,6 +85,11 @@ var (
 		"BOUND_OPEN_SIGNING_REQUESTS": 6,
 		"BOUND_OPEN_SIGNING_BYTES":    7,
 		"BOUND_STORED_SIGNING_BYTES":  8,
+		"BOUND_UNCONFIRMED_PAYMENTS":  9,
+		"BOUND_UNPAID_ADDRESSES":      10,
+		"BOUND_ADDRESSES_PER_BLOCK":   11,
+		"BOUND_DAILY_SAT":             12,
+		"BOUND_MINER_ASSIGNMENTS":     13,
 	}
 )
 
@@ -113,7 +133,7 @@ type Status struct {
 	Self *MemberRef `protobuf:"bytes,4,opt,name=self,proto3" json:"self,omitempty"`
 	// The place of this node in the federation.
 	Role Role `protobuf:"varint,5,opt,name=role,proto3,enum=frostfed.v1.Role" json:"role,omitempty"`
-	// Whether this node is in the committee and the founding is complete. CheckHealth tells whether the log moves.
+	// Whether this node is in the committee and the founding is complete.
 	Ready bool `protobuf:"varint,6,opt,name=ready,proto3" json:"ready,omitempty"`
 	// The current committee.
 	Committee *Committee `protobuf:"bytes,7,opt,name=committee,proto3" json:"committee,omitempty"`
@@ -126,7 +146,12 @@ type Status struct {
 	// The modules that this program can run.
 	Modules []*ModuleVersion `protobuf:"bytes,11,rep,name=modules,proto3" json:"modules,omitempty"`
 	// How close this member is to each limit.
-	Usage         []*Usage `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty"`
+	Usage []*Usage `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty"`
+	// Whether this member is ready and votes, t members are reachable, and the log has taken a command of this member
+	// within the last 30 seconds. That needs the votes of t members, so connections alone never make a member healthy.
+	Healthy bool `protobuf:"varint,13,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	// Why this member is not healthy. It is unset if the member is healthy.
+	HealthWait    *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +270,20 @@ func (x *Status) GetUsage() []*Usage {
 	return nil
 }
 
+func (x *Status) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
+func (x *Status) GetHealthWait() *Wait {
+	if x != nil {
+		return x.HealthWait
+	}
+	return nil
+}
+
 // The members that hold the keys and keep the log.
 type Committee struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -254,10 +293,16 @@ type Committee struct {
 	Threshold int32 `protobuf:"varint,2,opt,name=threshold,proto3" json:"threshold,omitempty"`
 	// The members.
 	Members []*MemberRef `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
-	// How many members answer this node, including itself. ListMembers has the details.
+	// Only in Status: how many members answer this node, including itself. ListMembers has the details.
 	ReachableCount int32 `protobuf:"varint,4,opt,name=reachable_count,json=reachableCount,proto3" json:"reachable_count,omitempty"`
-	// The next committee while the keys are being handed over, and otherwise empty.
-	NextMembers   []*MemberRef `protobuf:"bytes,5,rep,name=next_members,json=nextMembers,proto3" json:"next_members,omitempty"`
+	// Only in Status: the next committee while the keys are being handed over, and otherwise empty.
+	NextMembers []*MemberRef `protobuf:"bytes,5,rep,name=next_members,json=nextMembers,proto3" json:"next_members,omitempty"`
+	// Only from ListCommittees: the members that the previous committee did not have.
+	JoinedMembers []*MemberRef `protobuf:"bytes,6,rep,name=joined_members,json=joinedMembers,proto3" json:"joined_members,omitempty"`
+	// Only from ListCommittees: the members of the previous committee that this committee does not have.
+	DepartedMembers []*MemberRef `protobuf:"bytes,7,rep,name=departed_members,json=departedMembers,proto3" json:"departed_members,omitempty"`
+	// Only from ListCommittees: when this member saw the committee take over. It is unset if the member did not.
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +368,27 @@ func (x *Committee) GetReachableCount() int32 {
 func (x *Committee) GetNextMembers() []*MemberRef {
 	if x != nil {
 		return x.NextMembers
+	}
+	return nil
+}
+
+func (x *Committee) GetJoinedMembers() []*MemberRef {
+	if x != nil {
+		return x.JoinedMembers
+	}
+	return nil
+}
+
+func (x *Committee) GetDepartedMembers() []*MemberRef {
+	if x != nil {
+		return x.DepartedMembers
+	}
+	return nil
+}
+
+func (x *Committee) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
 	}
 	return nil
 }
@@ -693,11 +759,130 @@ func (x *CheckHealthResponse) GetStatus() *Status {
 	return nil
 }
 
+// The request of ListCommittees.
+type ListCommitteesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The largest number of results. The default is 50, and more than 500 means 500.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Conditions on the field threshold.
+	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCommitteesRequest) Reset() {
+	*x = ListCommitteesRequest{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCommitteesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCommitteesRequest) ProtoMessage() {}
+
+func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCommitteesRequest.ProtoReflect.Descriptor instead.
+func (*ListCommitteesRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListCommitteesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListCommitteesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListCommitteesRequest) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+// The response of ListCommittees.
+type ListCommitteesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One page.
+	Committees []*Committee `protobuf:"bytes,1,rep,name=committees,proto3" json:"committees,omitempty"`
+	// The token of the next page. It is empty after the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCommitteesResponse) Reset() {
+	*x = ListCommitteesResponse{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCommitteesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCommitteesResponse) ProtoMessage() {}
+
+func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCommitteesResponse.ProtoReflect.Descriptor instead.
+func (*ListCommitteesResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ListCommitteesResponse) GetCommittees() []*Committee {
+	if x != nil {
+		return x.Committees
+	}
+	return nil
+}
+
+func (x *ListCommitteesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\x03\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc2\x04\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -711,13 +896,20 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x0flibrary_version\x18\n" +
 	" \x01(\tR\x0elibraryVersion\x124\n" +
 	"\amodules\x18\v \x03(\v2\x1a.frostfed.v1.ModuleVersionR\amodules\x12(\n" +
-	"\x05usage\x18\f \x03(\v2\x12.frostfed.v1.UsageR\x05usage\"\xd7\x01\n" +
+	"\x05usage\x18\f \x03(\v2\x12.frostfed.v1.UsageR\x05usage\x12\x18\n" +
+	"\ahealthy\x18\r \x01(\bR\ahealthy\x122\n" +
+	"\vhealth_wait\x18\x0e \x01(\v2\x11.frostfed.v1.WaitR\n" +
+	"healthWait\"\x94\x03\n" +
 	"\tCommittee\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x1c\n" +
 	"\tthreshold\x18\x02 \x01(\x05R\tthreshold\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12'\n" +
 	"\x0freachable_count\x18\x04 \x01(\x05R\x0ereachableCount\x129\n" +
-	"\fnext_members\x18\x05 \x03(\v2\x16.frostfed.v1.MemberRefR\vnextMembers\"\xd2\x01\n" +
+	"\fnext_members\x18\x05 \x03(\v2\x16.frostfed.v1.MemberRefR\vnextMembers\x12=\n" +
+	"\x0ejoined_members\x18\x06 \x03(\v2\x16.frostfed.v1.MemberRefR\rjoinedMembers\x12A\n" +
+	"\x10departed_members\x18\a \x03(\v2\x16.frostfed.v1.MemberRefR\x0fdepartedMembers\x129\n" +
+	"\n" +
+	"start_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\"\xd2\x01\n" +
 	"\x03Log\x12#\n" +
 	"\rapplied_count\x18\x01 \x01(\x03R\fappliedCount\x12'\n" +
 	"\x0fcommitted_count\x18\x02 \x01(\x03R\x0ecommittedCount\x12\x1d\n" +
@@ -729,11 +921,11 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x03R\acurrent\x12\x16\n" +
 	"\x06oldest\x18\x03 \x01(\x03R\x06oldest\x12\x16\n" +
-	"\x06newest\x18\x04 \x01(\x03R\x06newest\"\xdd\x02\n" +
+	"\x06newest\x18\x04 \x01(\x03R\x06newest\"\xea\x03\n" +
 	"\x05Usage\x12.\n" +
 	"\x05bound\x18\x01 \x01(\x0e2\x18.frostfed.v1.Usage.BoundR\x05bound\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\xf9\x01\n" +
+	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\x86\x03\n" +
 	"\x05Bound\x12\x15\n" +
 	"\x11BOUND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rBOUND_MEMBERS\x10\x01\x12\x0e\n" +
@@ -744,14 +936,30 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x1aBOUND_PROPOSAL_REQUEST_IDS\x10\x05\x12\x1f\n" +
 	"\x1bBOUND_OPEN_SIGNING_REQUESTS\x10\x06\x12\x1c\n" +
 	"\x18BOUND_OPEN_SIGNING_BYTES\x10\a\x12\x1e\n" +
-	"\x1aBOUND_STORED_SIGNING_BYTES\x10\b\"\x12\n" +
+	"\x1aBOUND_STORED_SIGNING_BYTES\x10\b\x12\x1e\n" +
+	"\x1aBOUND_UNCONFIRMED_PAYMENTS\x10\t\x12\x1a\n" +
+	"\x16BOUND_UNPAID_ADDRESSES\x10\n" +
+	"\x12\x1d\n" +
+	"\x19BOUND_ADDRESSES_PER_BLOCK\x10\v\x12\x13\n" +
+	"\x0fBOUND_DAILY_SAT\x10\f\x12\x1b\n" +
+	"\x17BOUND_MINER_ASSIGNMENTS\x10\r\"\x12\n" +
 	"\x10GetStatusRequest\"I\n" +
 	"\x12CheckHealthRequest\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x91\x01\n" +
 	"\x13CheckHealthResponse\x12\x18\n" +
 	"\ahealthy\x18\x01 \x01(\bR\ahealthy\x123\n" +
 	"\alatency\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\alatency\x12+\n" +
-	"\x06status\x18\x03 \x01(\v2\x13.frostfed.v1.StatusR\x06statusB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x06status\x18\x03 \x01(\v2\x13.frostfed.v1.StatusR\x06status\"k\n" +
+	"\x15ListCommitteesRequest\x12\x1b\n" +
+	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\"x\n" +
+	"\x16ListCommitteesResponse\x126\n" +
+	"\n" +
+	"committees\x18\x01 \x03(\v2\x16.frostfed.v1.CommitteeR\n" +
+	"committees\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageTokenB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_status_proto_rawDescOnce sync.Once
@@ -766,43 +974,50 @@ func file_frostfed_v1_status_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_frostfed_v1_status_proto_goTypes = []any{
-	(Usage_Bound)(0),              // 0: frostfed.v1.Usage.Bound
-	(*Status)(nil),                // 1: frostfed.v1.Status
-	(*Committee)(nil),             // 2: frostfed.v1.Committee
-	(*Log)(nil),                   // 3: frostfed.v1.Log
-	(*ModuleVersion)(nil),         // 4: frostfed.v1.ModuleVersion
-	(*Usage)(nil),                 // 5: frostfed.v1.Usage
-	(*GetStatusRequest)(nil),      // 6: frostfed.v1.GetStatusRequest
-	(*CheckHealthRequest)(nil),    // 7: frostfed.v1.CheckHealthRequest
-	(*CheckHealthResponse)(nil),   // 8: frostfed.v1.CheckHealthResponse
-	(*MemberRef)(nil),             // 9: frostfed.v1.MemberRef
-	(Role)(0),                     // 10: frostfed.v1.Role
-	(*Wait)(nil),                  // 11: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil), // 12: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 13: google.protobuf.Duration
+	(Usage_Bound)(0),               // 0: frostfed.v1.Usage.Bound
+	(*Status)(nil),                 // 1: frostfed.v1.Status
+	(*Committee)(nil),              // 2: frostfed.v1.Committee
+	(*Log)(nil),                    // 3: frostfed.v1.Log
+	(*ModuleVersion)(nil),          // 4: frostfed.v1.ModuleVersion
+	(*Usage)(nil),                  // 5: frostfed.v1.Usage
+	(*GetStatusRequest)(nil),       // 6: frostfed.v1.GetStatusRequest
+	(*CheckHealthRequest)(nil),     // 7: frostfed.v1.CheckHealthRequest
+	(*CheckHealthResponse)(nil),    // 8: frostfed.v1.CheckHealthResponse
+	(*ListCommitteesRequest)(nil),  // 9: frostfed.v1.ListCommitteesRequest
+	(*ListCommitteesResponse)(nil), // 10: frostfed.v1.ListCommitteesResponse
+	(*MemberRef)(nil),              // 11: frostfed.v1.MemberRef
+	(Role)(0),                      // 12: frostfed.v1.Role
+	(*Wait)(nil),                   // 13: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),  // 14: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 15: google.protobuf.Duration
 }
 var file_frostfed_v1_status_proto_depIdxs = []int32{
-	9,  // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
-	10, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
+	11, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
+	12, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
 	2,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
 	3,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
-	11, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
+	13, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
 	4,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
 	5,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
-	9,  // 7: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
-	9,  // 8: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
-	12, // 9: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
-	0,  // 10: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
-	13, // 11: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
-	13, // 12: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
-	1,  // 13: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	13, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
+	11, // 8: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
+	11, // 9: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
+	11, // 10: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
+	11, // 11: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
+	14, // 12: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
+	14, // 13: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
+	0,  // 14: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
+	15, // 15: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
+	15, // 16: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
+	1,  // 17: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
+	2,  // 18: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_status_proto_init() }
@@ -818,7 +1033,7 @@ func file_frostfed_v1_status_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_status_proto_rawDesc), len(file_frostfed_v1_status_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -145,12 +145,12 @@ const (
 	Wait_REASON_DAILY_LIMIT Wait_Reason = 58
 	// This member's validator has not answered about a spend, or wants to be asked again later.
 	Wait_REASON_VALIDATOR Wait_Reason = 59
-	// This member has no validator for spends, so its operator must vote.
+	// This member's operator must vote, because no validator or module answers the proposal.
 	Wait_REASON_OPERATOR Wait_Reason = 60
-	// The treasury's coins do not cover a payout.
+	// The treasury's UTXOs do not cover a payout.
 	Wait_REASON_FUNDS Wait_Reason = 61
-	// Change must confirm, or a sweep must consolidate the coins.
-	Wait_REASON_COINS_BUSY Wait_Reason = 62
+	// Change must confirm, or a sweep must consolidate the UTXOs.
+	Wait_REASON_UTXOS_BUSY Wait_Reason = 62
 	// A payout, a payday or a renewal is not worth its fee.
 	Wait_REASON_TOO_SMALL Wait_Reason = 63
 	// A transaction without a payout's rows has taken the place of the transaction that paid them.
@@ -250,7 +250,7 @@ var (
 		59: "REASON_VALIDATOR",
 		60: "REASON_OPERATOR",
 		61: "REASON_FUNDS",
-		62: "REASON_COINS_BUSY",
+		62: "REASON_UTXOS_BUSY",
 		63: "REASON_TOO_SMALL",
 		64: "REASON_REPLACED",
 		65: "REASON_DEPOSIT_MISSING",
@@ -331,7 +331,7 @@ var (
 		"REASON_VALIDATOR":              59,
 		"REASON_OPERATOR":               60,
 		"REASON_FUNDS":                  61,
-		"REASON_COINS_BUSY":             62,
+		"REASON_UTXOS_BUSY":             62,
 		"REASON_TOO_SMALL":              63,
 		"REASON_REPLACED":               64,
 		"REASON_DEPOSIT_MISSING":        65,
@@ -525,7 +525,7 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x10REASON_VALIDATOR\x10;\x12\x13\n" +
 	"\x0fREASON_OPERATOR\x10<\x12\x10\n" +
 	"\fREASON_FUNDS\x10=\x12\x15\n" +
-	"\x11REASON_COINS_BUSY\x10>\x12\x14\n" +
+	"\x11REASON_UTXOS_BUSY\x10>\x12\x14\n" +
 	"\x10REASON_TOO_SMALL\x10?\x12\x13\n" +
 	"\x0fREASON_REPLACED\x10@\x12\x1a\n" +
 	"\x16REASON_DEPOSIT_MISSING\x10A\x12\x1a\n" +

@@ -82,7 +82,7 @@ func (WalletStatus_Hold) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{1, 0}
 }
 
-// The federation's coins in the blocks up to one height. spendable_sat, immature_sat and reserved_sat add up to the
+// The federation's UTXOs in the blocks up to one height. spendable_sat, immature_sat and reserved_sat add up to the
 // account "treasury", from which payouts are paid.
 type Balance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -209,9 +209,12 @@ type WalletStatus struct {
 	// The limits on receiving addresses.
 	AddressQuota *AddressQuota `protobuf:"bytes,11,opt,name=address_quota,json=addressQuota,proto3" json:"address_quota,omitempty"`
 	// The treasury keys that are usable and not retired, oldest first.
-	TreasuryKeys  []*WalletStatus_TreasuryKey `protobuf:"bytes,12,rep,name=treasury_keys,json=treasuryKeys,proto3" json:"treasury_keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TreasuryKeys []*WalletStatus_TreasuryKey `protobuf:"bytes,12,rep,name=treasury_keys,json=treasuryKeys,proto3" json:"treasury_keys,omitempty"`
+	// The members notice payments to the addresses /0/0 to /0/(this number - 1) of each treasury key. A proposal with
+	// raise_address_quota extends the range, and a proposal with import_outputs finds a payment beyond it.
+	WatchedAddressCount int32 `protobuf:"varint,13,opt,name=watched_address_count,json=watchedAddressCount,proto3" json:"watched_address_count,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *WalletStatus) Reset() {
@@ -328,6 +331,13 @@ func (x *WalletStatus) GetTreasuryKeys() []*WalletStatus_TreasuryKey {
 	return nil
 }
 
+func (x *WalletStatus) GetWatchedAddressCount() int32 {
+	if x != nil {
+		return x.WatchedAddressCount
+	}
+	return 0
+}
+
 // The limits on the receiving addresses that members reserve.
 type AddressQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -384,7 +394,8 @@ func (x *AddressQuota) GetUnpaid() int32 {
 	return 0
 }
 
-// One member's limits on payouts, PSBTs, sweeps and paydays. An amount of 0 means no limit.
+// One member's limits on payouts, PSBTs, sweeps and paydays. An amount of 0 means no limit. They come from the member's
+// configuration, and no call changes them.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For one address in one spend.
@@ -397,7 +408,7 @@ type Limits struct {
 	FeeSat int64 `protobuf:"varint,4,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
 	AllowedAddresses []string `protobuf:"bytes,5,rep,name=allowed_addresses,json=allowedAddresses,proto3" json:"allowed_addresses,omitempty"`
-	// Output only: the amount that counts against daily_sat at present.
+	// The amount that counts against daily_sat at present.
 	DailyUsedSat  int64 `protobuf:"varint,6,opt,name=daily_used_sat,json=dailyUsedSat,proto3" json:"daily_used_sat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -822,52 +833,6 @@ func (*GetLimitsRequest) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{8}
 }
 
-// The request of SetLimits.
-type SetLimitsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: all limits. A field that is left out means no limit.
-	Limits        *Limits `protobuf:"bytes,1,opt,name=limits,proto3" json:"limits,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SetLimitsRequest) Reset() {
-	*x = SetLimitsRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SetLimitsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SetLimitsRequest) ProtoMessage() {}
-
-func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SetLimitsRequest.ProtoReflect.Descriptor instead.
-func (*SetLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *SetLimitsRequest) GetLimits() *Limits {
-	if x != nil {
-		return x.Limits
-	}
-	return nil
-}
-
 // The request of PauseSpending.
 type PauseSpendingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -879,7 +844,7 @@ type PauseSpendingRequest struct {
 
 func (x *PauseSpendingRequest) Reset() {
 	*x = PauseSpendingRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +856,7 @@ func (x *PauseSpendingRequest) String() string {
 func (*PauseSpendingRequest) ProtoMessage() {}
 
 func (x *PauseSpendingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +869,7 @@ func (x *PauseSpendingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseSpendingRequest.ProtoReflect.Descriptor instead.
 func (*PauseSpendingRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PauseSpendingRequest) GetReason() string {
@@ -923,7 +888,7 @@ type PauseSpendingResponse struct {
 
 func (x *PauseSpendingResponse) Reset() {
 	*x = PauseSpendingResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +900,7 @@ func (x *PauseSpendingResponse) String() string {
 func (*PauseSpendingResponse) ProtoMessage() {}
 
 func (x *PauseSpendingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +913,7 @@ func (x *PauseSpendingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseSpendingResponse.ProtoReflect.Descriptor instead.
 func (*PauseSpendingResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{10}
 }
 
 // The request of UnpauseSpending.
@@ -960,7 +925,7 @@ type UnpauseSpendingRequest struct {
 
 func (x *UnpauseSpendingRequest) Reset() {
 	*x = UnpauseSpendingRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +937,7 @@ func (x *UnpauseSpendingRequest) String() string {
 func (*UnpauseSpendingRequest) ProtoMessage() {}
 
 func (x *UnpauseSpendingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +950,7 @@ func (x *UnpauseSpendingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnpauseSpendingRequest.ProtoReflect.Descriptor instead.
 func (*UnpauseSpendingRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{11}
 }
 
 // The response of UnpauseSpending.
@@ -997,7 +962,7 @@ type UnpauseSpendingResponse struct {
 
 func (x *UnpauseSpendingResponse) Reset() {
 	*x = UnpauseSpendingResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +974,7 @@ func (x *UnpauseSpendingResponse) String() string {
 func (*UnpauseSpendingResponse) ProtoMessage() {}
 
 func (x *UnpauseSpendingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +987,7 @@ func (x *UnpauseSpendingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnpauseSpendingResponse.ProtoReflect.Descriptor instead.
 func (*UnpauseSpendingResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{12}
 }
 
 // The request of CreateReceivingAddress.
@@ -1039,7 +1004,7 @@ type CreateReceivingAddressRequest struct {
 
 func (x *CreateReceivingAddressRequest) Reset() {
 	*x = CreateReceivingAddressRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1016,7 @@ func (x *CreateReceivingAddressRequest) String() string {
 func (*CreateReceivingAddressRequest) ProtoMessage() {}
 
 func (x *CreateReceivingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1029,7 @@ func (x *CreateReceivingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateReceivingAddressRequest.ProtoReflect.Descriptor instead.
 func (*CreateReceivingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateReceivingAddressRequest) GetReceivingAddress() *ReceivingAddress {
@@ -1092,7 +1057,7 @@ type GetReceivingAddressRequest struct {
 
 func (x *GetReceivingAddressRequest) Reset() {
 	*x = GetReceivingAddressRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1069,7 @@ func (x *GetReceivingAddressRequest) String() string {
 func (*GetReceivingAddressRequest) ProtoMessage() {}
 
 func (x *GetReceivingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1082,7 @@ func (x *GetReceivingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceivingAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetReceivingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetReceivingAddressRequest) GetName() string {
@@ -1142,7 +1107,7 @@ type ListReceivingAddressesRequest struct {
 
 func (x *ListReceivingAddressesRequest) Reset() {
 	*x = ListReceivingAddressesRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1119,7 @@ func (x *ListReceivingAddressesRequest) String() string {
 func (*ListReceivingAddressesRequest) ProtoMessage() {}
 
 func (x *ListReceivingAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1132,7 @@ func (x *ListReceivingAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceivingAddressesRequest.ProtoReflect.Descriptor instead.
 func (*ListReceivingAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListReceivingAddressesRequest) GetPageSize() int32 {
@@ -1204,7 +1169,7 @@ type ListReceivingAddressesResponse struct {
 
 func (x *ListReceivingAddressesResponse) Reset() {
 	*x = ListReceivingAddressesResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1181,7 @@ func (x *ListReceivingAddressesResponse) String() string {
 func (*ListReceivingAddressesResponse) ProtoMessage() {}
 
 func (x *ListReceivingAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1194,7 @@ func (x *ListReceivingAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceivingAddressesResponse.ProtoReflect.Descriptor instead.
 func (*ListReceivingAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{17}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListReceivingAddressesResponse) GetReceivingAddresses() []*ReceivingAddress {
@@ -1263,7 +1228,7 @@ type ListUtxosRequest struct {
 
 func (x *ListUtxosRequest) Reset() {
 	*x = ListUtxosRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1240,7 @@ func (x *ListUtxosRequest) String() string {
 func (*ListUtxosRequest) ProtoMessage() {}
 
 func (x *ListUtxosRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1253,7 @@ func (x *ListUtxosRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUtxosRequest.ProtoReflect.Descriptor instead.
 func (*ListUtxosRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{18}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListUtxosRequest) GetPageSize() int32 {
@@ -1332,7 +1297,7 @@ type ListUtxosResponse struct {
 
 func (x *ListUtxosResponse) Reset() {
 	*x = ListUtxosResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1309,7 @@ func (x *ListUtxosResponse) String() string {
 func (*ListUtxosResponse) ProtoMessage() {}
 
 func (x *ListUtxosResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1322,7 @@ func (x *ListUtxosResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUtxosResponse.ProtoReflect.Descriptor instead.
 func (*ListUtxosResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{19}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListUtxosResponse) GetUtxos() []*Utxo {
@@ -1374,7 +1339,7 @@ func (x *ListUtxosResponse) GetNextPageToken() string {
 	return ""
 }
 
-// The coins of one module.
+// The UTXOs of one module.
 type Balance_Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The module's name: "treasury", "bonds", "hub", or a module of the application.
@@ -1387,7 +1352,7 @@ type Balance_Account struct {
 
 func (x *Balance_Account) Reset() {
 	*x = Balance_Account{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1364,7 @@ func (x *Balance_Account) String() string {
 func (*Balance_Account) ProtoMessage() {}
 
 func (x *Balance_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1417,7 @@ type WalletStatus_Node struct {
 
 func (x *WalletStatus_Node) Reset() {
 	*x = WalletStatus_Node{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1464,7 +1429,7 @@ func (x *WalletStatus_Node) String() string {
 func (*WalletStatus_Node) ProtoMessage() {}
 
 func (x *WalletStatus_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1507,7 @@ type WalletStatus_Pause struct {
 
 func (x *WalletStatus_Pause) Reset() {
 	*x = WalletStatus_Pause{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1519,7 @@ func (x *WalletStatus_Pause) String() string {
 func (*WalletStatus_Pause) ProtoMessage() {}
 
 func (x *WalletStatus_Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1549,7 @@ func (x *WalletStatus_Pause) GetReason() string {
 	return ""
 }
 
-// A transaction that has spent the federation's coins, and that the log does not know.
+// A transaction that has spent the federation's UTXOs, and that the log does not know.
 type WalletStatus_UnknownSpend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The transaction.
@@ -1597,7 +1562,7 @@ type WalletStatus_UnknownSpend struct {
 
 func (x *WalletStatus_UnknownSpend) Reset() {
 	*x = WalletStatus_UnknownSpend{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[23]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1574,7 @@ func (x *WalletStatus_UnknownSpend) String() string {
 func (*WalletStatus_UnknownSpend) ProtoMessage() {}
 
 func (x *WalletStatus_UnknownSpend) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[23]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1604,7 @@ func (x *WalletStatus_UnknownSpend) GetHeight() int32 {
 	return 0
 }
 
-// A key that holds coins.
+// A key that holds UTXOs.
 type WalletStatus_TreasuryKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key in 33 bytes.
@@ -1654,7 +1619,7 @@ type WalletStatus_TreasuryKey struct {
 
 func (x *WalletStatus_TreasuryKey) Reset() {
 	*x = WalletStatus_TreasuryKey{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[24]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +1631,7 @@ func (x *WalletStatus_TreasuryKey) String() string {
 func (*WalletStatus_TreasuryKey) ProtoMessage() {}
 
 func (x *WalletStatus_TreasuryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[24]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1685,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xbe\t\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xf2\t\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
@@ -1735,7 +1700,8 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\x0eunknown_spends\x18\n" +
 	" \x03(\v2&.frostfed.v1.WalletStatus.UnknownSpendR\runknownSpends\x12>\n" +
 	"\raddress_quota\x18\v \x01(\v2\x19.frostfed.v1.AddressQuotaR\faddressQuota\x12J\n" +
-	"\rtreasury_keys\x18\f \x03(\v2%.frostfed.v1.WalletStatus.TreasuryKeyR\ftreasuryKeys\x1a\xdc\x01\n" +
+	"\rtreasury_keys\x18\f \x03(\v2%.frostfed.v1.WalletStatus.TreasuryKeyR\ftreasuryKeys\x122\n" +
+	"\x15watched_address_count\x18\r \x01(\x05R\x13watchedAddressCount\x1a\xdc\x01\n" +
 	"\x04Node\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x12\x1d\n" +
@@ -1798,9 +1764,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	" \x01(\tR\apayment\"\x13\n" +
 	"\x11GetBalanceRequest\"\x18\n" +
 	"\x16GetWalletStatusRequest\"\x12\n" +
-	"\x10GetLimitsRequest\"?\n" +
-	"\x10SetLimitsRequest\x12+\n" +
-	"\x06limits\x18\x01 \x01(\v2\x13.frostfed.v1.LimitsR\x06limits\".\n" +
+	"\x10GetLimitsRequest\".\n" +
 	"\x14PauseSpendingRequest\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x17\n" +
 	"\x15PauseSpendingResponse\"\x18\n" +
@@ -1843,7 +1807,7 @@ func file_frostfed_v1_wallet_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_wallet_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_wallet_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_frostfed_v1_wallet_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_frostfed_v1_wallet_proto_goTypes = []any{
 	(WalletStatus_Hold)(0),                 // 0: frostfed.v1.WalletStatus.Hold
 	(*Balance)(nil),                        // 1: frostfed.v1.Balance
@@ -1855,43 +1819,41 @@ var file_frostfed_v1_wallet_proto_goTypes = []any{
 	(*GetBalanceRequest)(nil),              // 7: frostfed.v1.GetBalanceRequest
 	(*GetWalletStatusRequest)(nil),         // 8: frostfed.v1.GetWalletStatusRequest
 	(*GetLimitsRequest)(nil),               // 9: frostfed.v1.GetLimitsRequest
-	(*SetLimitsRequest)(nil),               // 10: frostfed.v1.SetLimitsRequest
-	(*PauseSpendingRequest)(nil),           // 11: frostfed.v1.PauseSpendingRequest
-	(*PauseSpendingResponse)(nil),          // 12: frostfed.v1.PauseSpendingResponse
-	(*UnpauseSpendingRequest)(nil),         // 13: frostfed.v1.UnpauseSpendingRequest
-	(*UnpauseSpendingResponse)(nil),        // 14: frostfed.v1.UnpauseSpendingResponse
-	(*CreateReceivingAddressRequest)(nil),  // 15: frostfed.v1.CreateReceivingAddressRequest
-	(*GetReceivingAddressRequest)(nil),     // 16: frostfed.v1.GetReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 17: frostfed.v1.ListReceivingAddressesRequest
-	(*ListReceivingAddressesResponse)(nil), // 18: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosRequest)(nil),               // 19: frostfed.v1.ListUtxosRequest
-	(*ListUtxosResponse)(nil),              // 20: frostfed.v1.ListUtxosResponse
-	(*Balance_Account)(nil),                // 21: frostfed.v1.Balance.Account
-	(*WalletStatus_Node)(nil),              // 22: frostfed.v1.WalletStatus.Node
-	(*WalletStatus_Pause)(nil),             // 23: frostfed.v1.WalletStatus.Pause
-	(*WalletStatus_UnknownSpend)(nil),      // 24: frostfed.v1.WalletStatus.UnknownSpend
-	(*WalletStatus_TreasuryKey)(nil),       // 25: frostfed.v1.WalletStatus.TreasuryKey
-	(*MemberRef)(nil),                      // 26: frostfed.v1.MemberRef
+	(*PauseSpendingRequest)(nil),           // 10: frostfed.v1.PauseSpendingRequest
+	(*PauseSpendingResponse)(nil),          // 11: frostfed.v1.PauseSpendingResponse
+	(*UnpauseSpendingRequest)(nil),         // 12: frostfed.v1.UnpauseSpendingRequest
+	(*UnpauseSpendingResponse)(nil),        // 13: frostfed.v1.UnpauseSpendingResponse
+	(*CreateReceivingAddressRequest)(nil),  // 14: frostfed.v1.CreateReceivingAddressRequest
+	(*GetReceivingAddressRequest)(nil),     // 15: frostfed.v1.GetReceivingAddressRequest
+	(*ListReceivingAddressesRequest)(nil),  // 16: frostfed.v1.ListReceivingAddressesRequest
+	(*ListReceivingAddressesResponse)(nil), // 17: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosRequest)(nil),               // 18: frostfed.v1.ListUtxosRequest
+	(*ListUtxosResponse)(nil),              // 19: frostfed.v1.ListUtxosResponse
+	(*Balance_Account)(nil),                // 20: frostfed.v1.Balance.Account
+	(*WalletStatus_Node)(nil),              // 21: frostfed.v1.WalletStatus.Node
+	(*WalletStatus_Pause)(nil),             // 22: frostfed.v1.WalletStatus.Pause
+	(*WalletStatus_UnknownSpend)(nil),      // 23: frostfed.v1.WalletStatus.UnknownSpend
+	(*WalletStatus_TreasuryKey)(nil),       // 24: frostfed.v1.WalletStatus.TreasuryKey
+	(*MemberRef)(nil),                      // 25: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_wallet_proto_depIdxs = []int32{
-	21, // 0: frostfed.v1.Balance.accounts:type_name -> frostfed.v1.Balance.Account
-	22, // 1: frostfed.v1.WalletStatus.node:type_name -> frostfed.v1.WalletStatus.Node
+	20, // 0: frostfed.v1.Balance.accounts:type_name -> frostfed.v1.Balance.Account
+	21, // 1: frostfed.v1.WalletStatus.node:type_name -> frostfed.v1.WalletStatus.Node
 	0,  // 2: frostfed.v1.WalletStatus.hold:type_name -> frostfed.v1.WalletStatus.Hold
-	23, // 3: frostfed.v1.WalletStatus.pauses:type_name -> frostfed.v1.WalletStatus.Pause
-	24, // 4: frostfed.v1.WalletStatus.unknown_spends:type_name -> frostfed.v1.WalletStatus.UnknownSpend
+	22, // 3: frostfed.v1.WalletStatus.pauses:type_name -> frostfed.v1.WalletStatus.Pause
+	23, // 4: frostfed.v1.WalletStatus.unknown_spends:type_name -> frostfed.v1.WalletStatus.UnknownSpend
 	3,  // 5: frostfed.v1.WalletStatus.address_quota:type_name -> frostfed.v1.AddressQuota
-	25, // 6: frostfed.v1.WalletStatus.treasury_keys:type_name -> frostfed.v1.WalletStatus.TreasuryKey
-	26, // 7: frostfed.v1.ReceivingAddress.member:type_name -> frostfed.v1.MemberRef
-	4,  // 8: frostfed.v1.SetLimitsRequest.limits:type_name -> frostfed.v1.Limits
-	5,  // 9: frostfed.v1.CreateReceivingAddressRequest.receiving_address:type_name -> frostfed.v1.ReceivingAddress
-	5,  // 10: frostfed.v1.ListReceivingAddressesResponse.receiving_addresses:type_name -> frostfed.v1.ReceivingAddress
-	6,  // 11: frostfed.v1.ListUtxosResponse.utxos:type_name -> frostfed.v1.Utxo
-	26, // 12: frostfed.v1.WalletStatus.Pause.member:type_name -> frostfed.v1.MemberRef
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	24, // 6: frostfed.v1.WalletStatus.treasury_keys:type_name -> frostfed.v1.WalletStatus.TreasuryKey
+	25, // 7: frostfed.v1.ReceivingAddress.member:type_name -> frostfed.v1.MemberRef
+	5,  // 8: frostfed.v1.CreateReceivingAddressRequest.receiving_address:type_name -> frostfed.v1.ReceivingAddress
+	5,  // 9: frostfed.v1.ListReceivingAddressesResponse.receiving_addresses:type_name -> frostfed.v1.ReceivingAddress
+	6,  // 10: frostfed.v1.ListUtxosResponse.utxos:type_name -> frostfed.v1.Utxo
+	25, // 11: frostfed.v1.WalletStatus.Pause.member:type_name -> frostfed.v1.MemberRef
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_wallet_proto_init() }
@@ -1906,7 +1868,7 @@ func file_frostfed_v1_wallet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_wallet_proto_rawDesc), len(file_frostfed_v1_wallet_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -38,6 +38,7 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceGetMemberProcedure:              read,
 	rpc.MemberServiceGetMinerProcedure:               read,
 	rpc.MemberServiceGetPaymentProcedure:             read,
+	rpc.MemberServiceCheckPayoutProcedure:            read,
 	rpc.MemberServiceGetPayoutProcedure:              read,
 	rpc.MemberServiceGetPoolProcedure:                read,
 	rpc.MemberServiceGetProposalProcedure:            read,
@@ -52,6 +53,7 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceListEvidenceProcedure:           read,
 	rpc.MemberServiceListKeysProcedure:               read,
 	rpc.MemberServiceListLedgerEntriesProcedure:      read,
+	rpc.MemberServiceListCommitteesProcedure:         read,
 	rpc.MemberServiceListMembersProcedure:            read,
 	rpc.MemberServiceListPaymentsProcedure:           read,
 	rpc.MemberServiceListPayoutsProcedure:            read,
@@ -89,7 +91,7 @@ var needs = map[string]pb.Right{
 	rpc.AdminServiceRevokeTokenProcedure:      admin,
 	rpc.AdminServiceStopProcedure:             admin,
 	rpc.MemberServiceLeaveProcedure:           admin,
-	rpc.MemberServiceSetLimitsProcedure:       admin,
+	rpc.MemberServiceVouchProcedure:           admin,
 	rpc.MemberServiceUnpauseSpendingProcedure: admin, // a pause is also the answer to a stolen token
 
 	rpc.AdminServiceCreateSessionProcedure: issue,
@@ -119,7 +121,6 @@ var largeBodies = map[string]int64{
 	rpc.MemberServiceCreatePayoutProcedure:         orderBody,
 	rpc.MemberServiceCreateProposalProcedure:       orderBody,
 	rpc.MemberServiceCreateSigningRequestProcedure: signingBody,
-	rpc.MemberServiceSetLimitsProcedure:            orderBody,
 }
 
 // maxBody returns how much of a request's body is read. That is nothing if the caller may not make the call.

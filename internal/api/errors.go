@@ -125,14 +125,17 @@ func toStatus(ctx context.Context, err error) error {
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		err = context.Cause(ctx) // tells a caller that has gone from a socket that is being closed
 	}
-	c := rejected
-	for _, candidate := range classes {
-		if slices.ContainsFunc(candidate.errors, func(target error) bool { return errors.Is(err, target) }) {
-			c = candidate
-			break
+	c := classOf(err)
+	return newStatus(c.code, err, &pb.ErrorInfo{Reason: c.reason, Hint: c.hint})
+}
+
+func classOf(err error) class {
+	for _, c := range classes {
+		if slices.ContainsFunc(c.errors, func(target error) bool { return errors.Is(err, target) }) {
+			return c
 		}
 	}
-	return newStatus(c.code, err, &pb.ErrorInfo{Reason: c.reason, Hint: c.hint})
+	return rejected
 }
 
 // explainOutcome must see the error of each call that changes something. If the outcome is unknown, it returns the

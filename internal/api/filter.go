@@ -85,6 +85,18 @@ func (f filter) text(path string) string {
 	return ""
 }
 
+// is reports whether the filter demands a value of a bool or an enum.
+func (f filter) is(path string, value protoreflect.Value) bool {
+	c, ok := f[path]
+	return ok && c.value.Equal(value)
+}
+
+// allows reports whether a value of a field meets the filter.
+func (f filter) allows(path string, value protoreflect.Value) bool {
+	_, ok := f[path]
+	return !ok || f.is(path, value)
+}
+
 // matches reports whether a message meets all conditions.
 func (f filter) matches(m proto.Message) bool {
 	for _, c := range f {

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/protocols"

@@ -8,9 +8,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/internal/archive"
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -45,7 +42,7 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.keys(ctx)
+	all, err := s.signer.DecidedKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -95,27 +92,12 @@ func (s *service) ListAddresses(
 	return &pb.ListAddressesResponse{Addresses: p.items, NextPageToken: p.next}, nil
 }
 
-// keys returns the live keys, and a key without a public key for each key that will be made. A newcomer has no keys
-// until it has verified the federation's history, because an earlier state may be forged.
-func (s *service) keys(ctx context.Context) (all []keys.Key, err error) {
-	err = s.node.Inspect(ctx, func(_ protocols.Time, c *core.Core, own daemon.Status, _ *archive.Archive) {
-		if own.Role == daemon.Outsider {
-			return
-		}
-		all = c.Keys.Keys()
-		for _, order := range c.Keys.Queued() {
-			all = append(all, keys.Key{Name: order.Name, Kind: keys.Signer, Suite: order.Suite})
-		}
-	})
-	return all, err
-}
-
 func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 	id, err := keyID(name)
 	if err != nil {
 		return keys.Key{}, err
 	}
-	all, err := s.keys(ctx)
+	all, err := s.signer.DecidedKeys(ctx)
 	if err != nil {
 		return keys.Key{}, err
 	}
@@ -155,7 +137,7 @@ func (s *service) root(key keys.Key) (bitcoin.Key, error) {
 	if !key.Usable || key.Kind != keys.Signer || key.Suite != keys.Bitcoin {
 		return bitcoin.Key{}, fmt.Errorf("%w: only a usable signer key of SUITE_BITCOIN has addresses", errWrongKey)
 	}
-	network, err := bitcoin.ParseNetwork(s.node.Charter.Network)
+	network, err := bitcoin.ParseNetwork(s.charter.Network)
 	if err != nil {
 		return bitcoin.Key{}, fmt.Errorf("%w: %w", errInternal, err)
 	}

@@ -3,8 +3,10 @@ package api
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/archive"
@@ -14,19 +16,38 @@ import (
 func (s *service) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
-	q := archive.LedgerQuery{NewestFirst: request.GetNewestFirst(), HideReversed: request.GetHideReversed()}
+	var q daemon.LedgerQuery
+	q.NewestFirst, q.HideReversed = request.GetNewestFirst(), request.GetHideReversed()
 	p, err := newPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
 		"account", "kind", "txid", "address", "label", "reference", "reversal")
 	if err != nil {
 		return nil, err
 	}
-	q.Account, q.Reference = p.filter.text("account"), p.filter.text("reference") // saves converting other rows
+	if err := narrowLedgerQuery(&q, p.filter); err != nil {
+		return nil, err
+	}
 	fetch := func(after uint64, limit int) (daemon.Page[daemon.LedgerRow], error) {
 		q.After, q.Limit = after, limit
-		return s.node.Ledger(ctx, q)
+		return s.ledger.Rows(ctx, q)
 	}
 	err = fill(p, fetch, func(row daemon.LedgerRow) (*pb.LedgerEntry, uint64) { return ledgerEntry(row), row.Number })
 	return &pb.ListLedgerEntriesResponse{LedgerEntries: p.items, NextPageToken: p.next}, err
+}
+
+// narrowLedgerQuery passes the conditions of a filter to the ledger's indexes. The page still applies the whole filter.
+func narrowLedgerQuery(q *daemon.LedgerQuery, f filter) (err error) {
+	q.Account, q.Reference = f.text("account"), f.text("reference")
+	q.Address, q.Label = f.text("address"), f.text("label")
+	q.IsReversal = f.is("reversal", protoreflect.ValueOfBool(true))
+	if c, ok := f["kind"]; ok {
+		if kind := pb.LedgerEntry_Kind(c.value.Enum()); kind != pb.LedgerEntry_KIND_MODULE {
+			q.Kind = strings.ToLower(strings.TrimPrefix(kind.String(), "KIND_"))
+		}
+	}
+	if txid := f.text("txid"); txid != "" {
+		q.TxID, err = parseTxID(txid)
+	}
+	return err
 }
 
 func (s *service) StreamLedger(
@@ -43,9 +64,10 @@ func (s *service) streamLedger(
 	if request.GetAfterNumber() < 0 {
 		return invalid("after_number is negative")
 	}
-	q := archive.LedgerQuery{After: uint64(request.GetAfterNumber()), Limit: maxPageSize}
+	var q daemon.LedgerQuery
+	q.After, q.Limit = uint64(request.GetAfterNumber()), maxPageSize
 	for {
-		rows, err := s.node.Ledger(ctx, q)
+		rows, err := s.ledger.Rows(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -57,7 +79,7 @@ func (s *service) streamLedger(
 		if err := send(response); err != nil {
 			return err
 		}
-		if err := s.node.AwaitLedger(ctx, q.After); err != nil {
+		if err := s.ledger.Await(ctx, q.After); err != nil {
 			return err
 		}
 	}

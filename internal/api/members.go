@@ -12,7 +12,8 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -27,20 +28,11 @@ type roster struct {
 	network bitcoin.Network // zero in a federation without bitcoin
 }
 
-func newRoster(c *core.Core) roster {
-	r := roster{committee: c.Replica.Committee(), names: make(map[module.MemberID]string)}
-	for _, card := range c.Membership.Peers() {
-		r.names[card.NodeID()] = card.Name
-	}
-	if c.Bitcoin != nil {
-		r.network = c.Bitcoin.Chain.Network()
-	}
-	return r
-}
+func newRoster(d daemon.Directory) roster { return roster{d.Committee, d.Names, d.Network} }
 
-func (s *service) roster(ctx context.Context) (r roster, err error) {
-	err = s.node.View(ctx, func(_ protocols.Time, c *core.Core) { r = newRoster(c) })
-	return r, err
+func (s *service) roster(ctx context.Context) (roster, error) {
+	directory, err := s.federation.Directory(ctx)
+	return newRoster(directory), err
 }
 
 // ref returns the reference to a node, and nil for the empty ID.
@@ -80,17 +72,15 @@ func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersReques
 }
 
 func (s *service) members(ctx context.Context) (members []*pb.Member, err error) {
-	err = s.node.View(ctx, func(_ protocols.Time, c *core.Core) {
-		r, links := newRoster(c), c.Peers.Status()
-		add := func(role pb.Role, nodes []membership.Node) {
-			for _, n := range nodes {
-				members = append(members, s.member(r, links, role, n))
-			}
+	all, err := s.federation.Nodes(ctx)
+	add := func(role pb.Role, nodes []membership.Node) {
+		for _, n := range nodes {
+			members = append(members, s.member(newRoster(all.Directory), all.Links, role, n))
 		}
-		add(pb.Role_ROLE_MEMBER, c.Membership.Members())
-		add(pb.Role_ROLE_APPLICANT, c.Membership.Applicants())
-		add(pb.Role_ROLE_DEPARTED, c.Membership.Former())
-	})
+	}
+	add(pb.Role_ROLE_MEMBER, all.Members)
+	add(pb.Role_ROLE_APPLICANT, all.Applicants)
+	add(pb.Role_ROLE_DEPARTED, all.Former)
 	return members, err
 }
 
@@ -116,7 +106,7 @@ func (s *service) member(r roster, links []peers.Status, role pb.Role, n members
 		m.RoundTrip = durationpb.New(time.Duration(link.RTT) * time.Millisecond)
 	}
 	switch {
-	case n.ID == s.node.Self():
+	case n.ID == s.self():
 		m.Reachability = pb.Member_REACHABILITY_SELF
 	case link.Silent:
 		m.Reachability = pb.Member_REACHABILITY_SILENT
@@ -127,7 +117,7 @@ func (s *service) member(r roster, links []peers.Status, role pb.Role, n members
 }
 
 func (s *service) GetInvitation(ctx context.Context, _ *pb.GetInvitationRequest) (*pb.Invitation, error) {
-	invitation, err := s.node.Invite(ctx)
+	invitation, err := s.federation.Invite(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -135,11 +125,64 @@ func (s *service) GetInvitation(ctx context.Context, _ *pb.GetInvitationRequest)
 }
 
 func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.LeaveResponse, error) {
-	if self := memberName(s.node.Self()); request.GetName() != self {
-		return nil, invalid("name must be that of this member, %s", self)
+	if err := s.checkSelf(request.GetName()); err != nil {
+		return nil, err
 	}
-	if err := s.node.Leave(ctx); err != nil {
+	if err := s.federation.Leave(ctx); err != nil {
 		return nil, explainOutcome(err, "", "")
 	}
 	return new(pb.LeaveResponse), nil
+}
+
+func (s *service) Vouch(ctx context.Context, request *pb.VouchRequest) (*pb.VouchResponse, error) {
+	if err := s.checkSelf(request.GetName()); err != nil {
+		return nil, err
+	}
+	return new(pb.VouchResponse), explainOutcome(s.federation.Vouch(ctx), "", "")
+}
+
+func (s *service) checkSelf(name string) error {
+	if self := memberName(s.self()); name != self {
+		return invalid("name must be that of this member, %s", self)
+	}
+	return nil
+}
+
+func (s *service) ListCommittees(
+	ctx context.Context, request *pb.ListCommitteesRequest,
+) (*pb.ListCommitteesResponse, error) {
+	p, err := newPage[*pb.Committee](request, "", "threshold")
+	if err != nil {
+		return nil, err
+	}
+	from, err := p.position()
+	if err != nil {
+		return nil, err
+	}
+	committees, err := s.federation.Committees(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var previous []archive.Node
+	for _, c := range committees {
+		item := &pb.Committee{
+			Number: int64(c.Number), Threshold: int32(c.Threshold), Members: protocols.Map(c.Members, archivedRef),
+			JoinedMembers: refsWithout(c.Members, previous), DepartedMembers: refsWithout(previous, c.Members),
+			StartTime: timestamp(c.Start),
+		}
+		if previous = c.Members; uint64(c.Number) >= from && !p.add(c.Number, item) {
+			break
+		}
+	}
+	return &pb.ListCommitteesResponse{Committees: p.items, NextPageToken: p.next}, nil
+}
+
+// refsWithout returns the references to the nodes that are not excluded.
+func refsWithout(nodes, excluded []archive.Node) (refs []*pb.MemberRef) {
+	for _, n := range nodes {
+		if !slices.ContainsFunc(excluded, func(e archive.Node) bool { return e.ID == n.ID }) {
+			refs = append(refs, archivedRef(n))
+		}
+	}
+	return refs
 }

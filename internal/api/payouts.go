@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/daemon"
@@ -23,7 +25,15 @@ func (s *service) CreatePayout(ctx context.Context, request *pb.CreatePayoutRequ
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.node.PayRequest(ctx, body)
+	// Without an expire_time the request has no deadline, so that other members' calls can rely on it. The members
+	// still vote no after a week.
+	var deadline int64
+	if given := request.GetExpireTime(); given != nil {
+		if deadline, err = proposalDeadline(given); err != nil {
+			return nil, err
+		}
+	}
+	p, err := s.payouts.PayRequest(ctx, body, deadline)
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
 	}
@@ -96,7 +106,8 @@ func (s *service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (
 }
 
 func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsRequest) (*pb.ListPayoutsResponse, error) {
-	p, err := newPage[*pb.Payout](request, "", "state", "from_psbt", "author.name")
+	p, err := newPage[*pb.Payout](request, fmt.Sprint(request.GetNewestFirst()),
+		"state", "ended", "from_psbt", "author.name")
 	if err != nil {
 		return nil, err
 	}
@@ -104,14 +115,29 @@ func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsReques
 	if err != nil {
 		return nil, err
 	}
-	fetch := func(from uint64, limit int) (daemon.Page[daemon.Payout], error) {
-		return s.node.Payouts(ctx, from, limit)
+	fetch := func(after uint64, limit int) (daemon.Page[daemon.Payout], error) {
+		q := treasury.Query{After: after, NewestFirst: request.GetNewestFirst(), Selects: p.filter.allowsClass}
+		return s.payouts.List(ctx, q, limit)
 	}
 	err = fill(p, fetch, func(payout daemon.Payout) (*pb.Payout, uint64) {
 		payout.List = nil
-		return r.payout(payout), payout.Number + 1
+		return r.payout(payout), payout.Number
 	})
 	return &pb.ListPayoutsResponse{Payouts: p.items, NextPageToken: p.next}, err
+}
+
+// allowsClass reports whether a payout of a class can meet the filter.
+func (f filter) allowsClass(c treasury.Class) bool {
+	hasEnded := c.Final != 0
+	if condition, ok := f["state"]; ok {
+		wanted := pb.Payout_State(condition.value.Enum())
+		if (hasEnded || wanted >= pb.Payout_STATE_PAID) && wanted != payoutState(c.Final) {
+			return false
+		}
+	}
+	return f.allows("ended", protoreflect.ValueOfBool(hasEnded)) &&
+		f.allows("from_psbt", protoreflect.ValueOfBool(c.IsPSBT)) &&
+		f.allows("author.name", protoreflect.ValueOfString(memberName(c.Author)))
 }
 
 func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest) (*pb.Payout, error) {
@@ -126,7 +152,7 @@ func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 	err = waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) (err error) {
 		var p daemon.Payout
 		for err == nil && payoutState(p.State) < wanted && !p.State.IsFinal() {
-			p, err = s.node.NextPayout(ctx, id, p)
+			p, err = s.payouts.NextPayout(ctx, id, p)
 		}
 		return err
 	})
@@ -141,7 +167,7 @@ func (s *service) CancelPayout(ctx context.Context, request *pb.CancelPayoutRequ
 	if err != nil {
 		return nil, err
 	}
-	if err := s.node.Drop(ctx, id); err != nil {
+	if err := s.payouts.Drop(ctx, id); err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
 	}
 	out, err := s.payout(ctx, id)
@@ -153,7 +179,7 @@ func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.node.Payout(ctx, id)
+	p, err := s.payouts.Payout(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +190,7 @@ func (r roster) payout(p daemon.Payout) *pb.Payout {
 	out := &pb.Payout{
 		Name:           payoutCollection + p.Reference,
 		State:          payoutState(p.State),
+		Ended:          p.State.IsFinal(),
 		Number:         int64(p.Number),
 		FromPsbt:       p.IsPSBT,
 		RowCount:       int32(p.Rows),
@@ -213,7 +240,7 @@ func (s *service) GetPayment(ctx context.Context, request *pb.GetPaymentRequest)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.node.Payment(ctx, wallet.PaymentID(id))
+	p, err := s.wallet.Payment(ctx, wallet.PaymentID(id))
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +268,7 @@ func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequ
 	if err != nil {
 		return nil, err
 	}
-	payments, err := s.node.UnconfirmedPayments(ctx)
+	payments, err := s.wallet.UnconfirmedPayments(ctx)
 	if err != nil {
 		return nil, err
 	}

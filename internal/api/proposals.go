@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/daemon"
@@ -37,24 +40,31 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if o.Module, o.Body, err = r.encodeChange(request.GetProposal()); err != nil {
 		return nil, err
 	}
-	deadline := time.Now().Add(proposalLifetime)
-	if given := request.GetProposal().GetExpireTime(); given != nil {
-		if given.CheckValid() != nil || given.AsTime().After(deadline.Add(clockTolerance)) {
-			return nil, invalid("expire_time must be within the next seven days")
-		}
-		deadline = given.AsTime() // it may have passed if the call is repeated
+	if o.Deadline, err = proposalDeadline(request.GetProposal().GetExpireTime()); err != nil {
+		return nil, err
 	}
-	o.Deadline = max(1, deadline.UnixMilli())
 
-	p, err := s.node.OpenOnce(ctx, o)
+	p, err := s.proposals.OpenOnce(ctx, o)
 	if errors.Is(err, replica.ErrExpired) {
 		return nil, invalid("expire_time has passed")
 	}
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, o.RequestID)
 	}
-	out, err := s.reviewed(ctx, r, p)
+	out, err := s.proposal(ctx, p.ID)
 	return out, explainOutcome(afterChange(err, p.ID), proposalCollection, o.RequestID)
+}
+
+// proposalDeadline converts an expire_time, which may be unset. It may also have passed if a call is repeated.
+func proposalDeadline(given *timestamppb.Timestamp) (int64, error) {
+	latest := time.Now().Add(proposalLifetime)
+	switch {
+	case given == nil:
+		return latest.UnixMilli(), nil
+	case given.CheckValid() != nil || given.AsTime().After(latest.Add(clockTolerance)):
+		return 0, invalid("expire_time must be within the next seven days")
+	}
+	return max(1, given.AsTime().UnixMilli()), nil
 }
 
 func (s *service) GetProposal(ctx context.Context, request *pb.GetProposalRequest) (*pb.Proposal, error) {
@@ -68,11 +78,8 @@ func (s *service) GetProposal(ctx context.Context, request *pb.GetProposalReques
 func (s *service) ListProposals(
 	ctx context.Context, request *pb.ListProposalsRequest,
 ) (*pb.ListProposalsResponse, error) {
-	p, err := newPage[*pb.Proposal](request, "", "state", "module", "author.name", "request_id")
-	if err != nil {
-		return nil, err
-	}
-	from, err := p.position()
+	p, err := newPage[*pb.Proposal](request, fmt.Sprint(request.GetNewestFirst()),
+		"state", "awaits_operator", "module", "author.name", "request_id")
 	if err != nil {
 		return nil, err
 	}
@@ -80,20 +87,20 @@ func (s *service) ListProposals(
 	if err != nil {
 		return nil, err
 	}
-	proposals, err := s.node.ProposalsFrom(ctx, module.RequestID(from))
+	q := archive.ProposalQuery{NewestFirst: request.GetNewestFirst(), RequestID: p.filter.text("request_id")}
+	q.OpenOnly = p.filter.is("state", protoreflect.ValueOfEnum(pb.Proposal_STATE_OPEN.Number())) ||
+		p.filter.is("awaits_operator", protoreflect.ValueOfBool(true))
+	fetch := func(after uint64, limit int) (daemon.Page[daemon.Proposal], error) {
+		q.After = module.RequestID(after)
+		return s.proposals.Proposals(ctx, q, limit)
+	}
+	err = fill(p, fetch, func(proposal daemon.Proposal) (*pb.Proposal, uint64) {
+		return r.proposal(proposal, s.self()), uint64(proposal.ID)
+	})
 	if err != nil {
 		return nil, err
 	}
-	for _, proposal := range proposals {
-		item, err := s.reviewed(ctx, r, proposal)
-		if err != nil {
-			return nil, err
-		}
-		if !p.add(uint64(proposal.ID), item) {
-			break
-		}
-	}
-	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, nil
+	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, s.addConflicts(ctx, r, p.items...)
 }
 
 func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequest) (*pb.Proposal, error) {
@@ -105,35 +112,30 @@ func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequ
 		if yes && !request.GetOverridePolicy() {
 			return s.voteYes(ctx, id)
 		}
-		return s.node.Vote(ctx, id, yes)
+		return s.proposals.Vote(ctx, id, yes)
 	}
-	return s.answer(ctx, request.GetName(), vote, func(p *pb.Proposal) bool {
-		if yes {
-			return slices.ContainsFunc(p.YesVoters, s.isSelf)
-		}
-		return slices.ContainsFunc(p.NoVoters, s.isSelf)
-	})
+	return s.answer(ctx, request.GetName(), vote, func(p *pb.Proposal) bool { return p.OwnVote == request.GetVote() })
 }
 
 // voteYes votes for a proposal. It leaves the vote on a spend to this member's limits, pause and validator.
 func (s *service) voteYes(ctx context.Context, id module.RequestID) error {
-	review, err := s.node.Review(ctx, id)
+	p, err := s.proposals.Proposal(ctx, id)
 	switch {
 	case err != nil:
 		return err
-	case !review.IsOpen:
+	case p.Outcome != archive.Open:
 		return replica.ErrNotOpen
-	case !review.IsSpend:
-		return s.node.Vote(ctx, id, true)
+	case !p.IsSpend:
+		return s.proposals.Vote(ctx, id, true)
 	}
-	if err = s.node.ApproveSpend(ctx, id); errors.Is(err, daemon.ErrRefused) {
+	if err = s.policy.ApproveSpend(ctx, id); errors.Is(err, daemon.ErrRefused) {
 		return errVotedNo
 	}
 	return err
 }
 
 func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
-	withdraw := func(id module.RequestID) error { return s.node.Withdraw(ctx, id) }
+	withdraw := func(id module.RequestID) error { return s.proposals.Withdraw(ctx, id) }
 	return s.answer(ctx, request.GetName(), withdraw, func(p *pb.Proposal) bool {
 		return p.State == pb.Proposal_STATE_WITHDRAWN && s.isSelf(p.Author)
 	})
@@ -169,67 +171,78 @@ func (s *service) WaitProposal(ctx context.Context, request *pb.WaitProposalRequ
 	if err != nil {
 		return nil, err
 	}
-	await := func(ctx context.Context) error { return s.node.AwaitProposal(ctx, id) }
+	await := func(ctx context.Context) error { return s.proposals.AwaitProposal(ctx, id) }
 	if err := waitUpTo(ctx, request.GetTimeout(), defaultWait, await); err != nil {
 		return nil, err
 	}
 	return s.proposal(ctx, id)
 }
 
-func (s *service) isSelf(ref *pb.MemberRef) bool { return ref.GetName() == memberName(s.node.Self()) }
+func (s *service) isSelf(ref *pb.MemberRef) bool { return ref.GetName() == memberName(s.self()) }
 
 func (s *service) proposal(ctx context.Context, id module.RequestID) (*pb.Proposal, error) {
 	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.node.Proposal(ctx, id)
+	p, err := s.proposals.Proposal(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	return s.reviewed(ctx, r, p)
+	out := r.proposal(p, s.self())
+	return out, s.addConflicts(ctx, r, out)
 }
 
-// reviewed converts a proposal, and adds this member's view if it is an open spend.
-func (s *service) reviewed(ctx context.Context, r roster, p archive.Proposal) (*pb.Proposal, error) {
-	out := r.proposal(p)
-	if p.Outcome != archive.Open || !r.network.Valid() {
-		return out, nil
+// addConflicts gives each open proposal of a payout its conflicts with the other open proposals.
+func (s *service) addConflicts(ctx context.Context, r roster, proposals ...*pb.Proposal) error {
+	isOpenOrder := func(p *pb.Proposal) bool { return p.State == pb.Proposal_STATE_OPEN && p.GetCreatePayout() != nil }
+	if !slices.ContainsFunc(proposals, isOpenOrder) {
+		return nil
 	}
-	review, err := s.node.Review(ctx, p.ID)
-	if err != nil {
-		return nil, err
-	}
-	out.OwnWait = r.wait(review.Wait)
-	if spend := review.Effect; spend != nil {
-		out.Spend = &pb.Proposal_Spend{Payees: protocols.Map(spend.Payees, r.payee), FeeSat: int64(spend.Fee)}
-		if spend.Tx != nil {
-			out.Spend.Txid = spend.Tx.TxID()
+	open, err := s.openOrders(ctx)
+	for _, p := range proposals {
+		rivals := open[p.GetCreatePayout().GetPayoutId()]
+		i := slices.IndexFunc(rivals, func(o openOrder) bool { return proposalName(o.proposal.ID) == p.Name })
+		if i >= 0 {
+			p.Conflicts = r.appendConflicts(nil, rivals[i].request, rivals[i].proposal.Body, rivals)
 		}
 	}
-	return out, nil
+	return err
 }
 
-func (r roster) proposal(p archive.Proposal) *pb.Proposal {
+func (r roster) proposal(p daemon.Proposal, self module.MemberID) *pb.Proposal {
 	out := &pb.Proposal{
-		Name:        proposalName(p.ID),
-		State:       proposalState(p.Outcome, p.Failure != ""),
-		Module:      p.Module,
-		Description: p.Description,
-		Author:      archivedRef(p.Author),
-		YesVoters:   protocols.Map(p.Yes, archivedRef),
-		NoVoters:    protocols.Map(p.No, archivedRef),
-		Failure:     p.Failure,
-		RequestId:   p.RequestID,
-		CreateTime:  timestamp(p.Created),
-		ExpireTime:  timestamp(p.Deadline),
-		EndTime:     timestamp(p.Ended),
+		Name:           proposalName(p.ID),
+		State:          proposalState(p.Outcome, p.Failure != ""),
+		Module:         p.Module,
+		Description:    p.Description,
+		Author:         archivedRef(p.Author),
+		YesVoters:      protocols.Map(p.Yes, archivedRef),
+		NoVoters:       protocols.Map(p.No, archivedRef),
+		Failure:        p.Failure,
+		RequestId:      p.RequestID,
+		CreateTime:     timestamp(p.Created),
+		ExpireTime:     timestamp(p.Deadline),
+		EndTime:        timestamp(p.Ended),
+		Wait:           r.wait(p.Wait),
+		OwnWait:        r.wait(p.OwnWait),
+		AwaitsOperator: p.AwaitsOperator,
+		OwnObjection:   p.Objection,
 	}
 	if p.HasBody {
 		r.setChange(out, p.Module, p.Body)
 	}
-	if p.Outcome == archive.Open {
-		out.Wait = r.wait(votesWait(r.committee, p))
+	isSelf := func(n archive.Node) bool { return n.ID == self }
+	if slices.ContainsFunc(p.Yes, isSelf) {
+		out.OwnVote = pb.Vote_VOTE_YES
+	} else if slices.ContainsFunc(p.No, isSelf) {
+		out.OwnVote = pb.Vote_VOTE_NO
+	}
+	if spend := p.Effect; spend != nil {
+		out.Spend = &pb.Proposal_Spend{Payees: protocols.Map(spend.Payees, r.payee), FeeSat: int64(spend.Fee)}
+		if spend.Tx != nil {
+			out.Spend.Txid = spend.Tx.TxID()
+		}
 	}
 	return out
 }
@@ -242,19 +255,6 @@ func proposalState(outcome replica.Outcome, hasFailed bool) pb.Proposal_State {
 		return pb.Proposal_STATE_FAILED
 	}
 	return enumOf[pb.Proposal_State]("STATE_", string(outcome))
-}
-
-// votesWait names the members that have not voted on an open proposal.
-func votesWait(committee module.Committee, p archive.Proposal) module.Wait {
-	voters := slices.Concat(p.Yes, p.No)
-	t := committee.Threshold()
-	return module.Wait{
-		Reason: replica.WaitVotes,
-		Until:  fmt.Sprintf("%d members vote yes, or %d vote no", t, len(committee.Members)-t+1),
-		Members: slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
-			return slices.ContainsFunc(voters, func(n archive.Node) bool { return n.ID == id })
-		}),
-	}
 }
 
 func archivedRef(n archive.Node) *pb.MemberRef {

@@ -29,16 +29,10 @@ const (
 // A Server is the API of one member.
 type Server struct{ handler http.Handler }
 
-// service implements the calls. Its methods may return any error; see toStatus.
-type service struct {
-	node *node.Node
-	dir  node.Dir
-}
-
 // New returns the API of a running member. outer runs around every call.
 func New(n *node.Node, dir node.Dir, outer connect.Interceptor) *Server {
 	mux := http.NewServeMux()
-	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{node: n, dir: dir},
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(newService(n, dir),
 		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
 		connect.WithHandlerOptions(Encoding()...),
 	))

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -65,7 +65,7 @@ func testStatus(t *testing.T, f federation) {
 	if !slices.ContainsFunc(s.Modules, isNotes) {
 		t.Errorf("modules = %v, want version 1 of notes", s.Modules)
 	}
-	if want := len(pb.Usage_Bound_name) - 1; len(s.Usage) != want || s.Usage[0].Used != 4 {
+	if want := int(pb.Usage_BOUND_STORED_SIGNING_BYTES); len(s.Usage) != want || s.Usage[0].Used != 4 {
 		t.Errorf("usage = %v, want %d bounds and 4 members", s.Usage, want)
 	}
 

@@ -4,50 +4,46 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/archive"
-	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.Status, error) {
-	var status *pb.Status
-	err := s.node.Inspect(ctx, func(now protocols.Time, c *core.Core, own daemon.Status, a *archive.Archive) {
-		r, log := newRoster(c), c.Replica.Status(now)
-		status = &pb.Status{
-			FederationId:          own.Committee.Federation.String(),
-			FederationDisplayName: s.node.Charter.Name,
-			Network:               s.node.Charter.Network,
-			Self:                  &pb.MemberRef{Name: memberName(s.node.Self()), DisplayName: own.Name},
-			Role:                  enumOf[pb.Role]("ROLE_", string(own.Role)),
-			Ready:                 own.Ready,
-			Committee:             newCommittee(r, own),
-			Log:                   newLog(log, c.Replica.Local(now, replica.Name)),
-			Waits:                 protocols.Map(own.Waits, func(w daemon.Wait) *pb.Wait { return r.wait(w.Wait) }),
-			LibraryVersion:        libraryVersion(),
-			Modules:               protocols.Map(log.Versions, newModuleVersion),
-			Usage:                 s.usage(now, c, a),
-		}
-	})
-	return status, err
+	report, err := s.federation.Report(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := newRoster(report.Directory)
+	return &pb.Status{
+		FederationId:          report.Committee.Federation.String(),
+		FederationDisplayName: s.charter.Name,
+		Network:               s.charter.Network,
+		Self:                  &pb.MemberRef{Name: memberName(s.self()), DisplayName: report.Name},
+		Role:                  enumOf[pb.Role]("ROLE_", string(report.Role)),
+		Ready:                 report.Ready,
+		Committee:             newCommittee(r, report.Status),
+		Log:                   newLog(report),
+		Waits:                 protocols.Map(report.Waits, func(w daemon.Wait) *pb.Wait { return r.wait(w.Wait) }),
+		LibraryVersion:        libraryVersion(),
+		Modules:               protocols.Map(report.Log.Versions, newModuleVersion),
+		Usage:                 protocols.Map(report.Usage, newUsage),
+		Healthy:               report.HealthWait.Reason == "",
+		HealthWait:            r.wait(report.HealthWait),
+	}, nil
 }
 
 func (s *service) CheckHealth(ctx context.Context, request *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {
 	response := new(pb.CheckHealthResponse)
 	err := waitUpTo(ctx, request.GetTimeout(), defaultHealthWait, func(ctx context.Context) error {
 		start := time.Now()
-		err := s.node.Probe(ctx)
+		err := s.federation.Probe(ctx)
 		if err == nil {
 			response.Latency = durationpb.New(time.Since(start))
 		}
@@ -60,10 +56,7 @@ func (s *service) CheckHealth(ctx context.Context, request *pb.CheckHealthReques
 	if response.Status, err = s.GetStatus(ctx, nil); err != nil {
 		return nil, err
 	}
-	// Log.Voting would be too strict: a busy member is often one entry behind.
-	abstains := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_NOT_VOTING }
-	response.Healthy = response.Latency != nil && response.Status.Ready &&
-		!slices.ContainsFunc(response.Status.Waits, abstains)
+	response.Healthy = response.Latency != nil && response.Status.Healthy
 	return response, nil
 }
 
@@ -77,17 +70,14 @@ func newCommittee(r roster, own daemon.Status) *pb.Committee {
 	}
 }
 
-func newLog(status replica.Status, local module.Local) *pb.Log {
-	log := &pb.Log{
-		AppliedCount:   int64(status.Slot),
-		CommittedCount: int64(status.Committed),
-		StateHash:      status.State.String(),
-		Voting:         status.NotVoting == nil,
+func newLog(report daemon.Report) *pb.Log {
+	return &pb.Log{
+		AppliedCount:    int64(report.Log.Slot),
+		CommittedCount:  int64(report.Log.Committed),
+		StateHash:       report.Log.State.String(),
+		Voting:          report.Log.NotVoting == nil,
+		LastCommandTime: timestamp(report.LastCommand),
 	}
-	if last := local.LastCommand(); last != protocols.Never {
-		log.LastCommandTime = timestamp(local.Date() - int64(local.Now()-last))
-	}
-	return log
 }
 
 func newModuleVersion(v replica.VersionStatus) *pb.ModuleVersion {
@@ -96,27 +86,8 @@ func newModuleVersion(v replica.VersionStatus) *pb.ModuleVersion {
 	}
 }
 
-func (s *service) usage(now protocols.Time, c *core.Core, a *archive.Archive) []*pb.Usage {
-	var proposals, proposalBytes int
-	for _, r := range c.Replica.Requests() {
-		if r.Author == s.node.Self() {
-			proposals, proposalBytes = proposals+1, proposalBytes+len(r.Body)
-		}
-	}
-	signing := c.Signer.Usage(c.Replica.Local(now, signer.Name))
-	of := func(bound pb.Usage_Bound, used, limit int) *pb.Usage {
-		return &pb.Usage{Bound: bound, Used: int64(used), Limit: int64(limit)}
-	}
-	return []*pb.Usage{
-		of(pb.Usage_BOUND_MEMBERS, len(c.Membership.Members())+len(c.Membership.Applicants()), protocols.MaxMembers),
-		of(pb.Usage_BOUND_KEYS, len(c.Keys.Keys())+len(c.Keys.Queued()), keys.MaxKeys),
-		of(pb.Usage_BOUND_OPEN_PROPOSALS, proposals, replica.MaxOpenRequests),
-		of(pb.Usage_BOUND_OPEN_PROPOSAL_BYTES, proposalBytes, replica.MaxOpenBytes),
-		of(pb.Usage_BOUND_PROPOSAL_REQUEST_IDS, a.Receipts(), archive.MaxReceipts),
-		of(pb.Usage_BOUND_OPEN_SIGNING_REQUESTS, signing.Open, signer.MaxOpen),
-		of(pb.Usage_BOUND_OPEN_SIGNING_BYTES, signing.OpenBytes, signer.MaxOpenBytes),
-		of(pb.Usage_BOUND_STORED_SIGNING_BYTES, signing.StoredBytes, signing.MaxStoredBytes),
-	}
+func newUsage(u daemon.Usage) *pb.Usage {
+	return &pb.Usage{Bound: enumOf[pb.Usage_Bound]("BOUND_", u.Bound), Used: u.Used, Limit: u.Limit}
 }
 
 // libraryVersion returns the version of this Go module, whether it is the program or one of its dependencies.

@@ -13,7 +13,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -29,7 +28,7 @@ func (s *service) moneyRoster(ctx context.Context) (roster, error) {
 }
 
 func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
-	b, err := s.node.Balance(ctx)
+	b, err := s.wallet.Balance(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +51,7 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.node.ChainStatus(ctx)
+	c, err := s.wallet.ChainStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +78,8 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 		UnknownSpends: protocols.Map(c.UnknownSpends, func(u wallet.UnknownSpend) *pb.WalletStatus_UnknownSpend {
 			return &pb.WalletStatus_UnknownSpend{Txid: u.TxID.String(), Height: int32(u.Height)}
 		}),
-		AddressQuota: newQuota(c.Quota),
+		AddressQuota:        newQuota(c.Quota),
+		WatchedAddressCount: clamp(c.Watched),
 		TreasuryKeys: protocols.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
 			public := key.PublicKey()
 			return &pb.WalletStatus_TreasuryKey{
@@ -120,7 +120,7 @@ func (s *service) CreateReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
-	address, err := s.node.NewAddress(ctx, id, request.GetReceivingAddress().GetLabel())
+	address, err := s.wallet.NewAddress(ctx, id, request.GetReceivingAddress().GetLabel())
 	if err != nil {
 		return nil, explainOutcome(err, addressCollection, id)
 	}
@@ -138,7 +138,7 @@ func (s *service) GetReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.node.Addresses(ctx, uint32(index), 1)
+	found, err := s.wallet.Addresses(ctx, uint32(index), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (s *service) ListReceivingAddresses(
 		return nil, err
 	}
 	fetch := func(from uint64, limit int) (daemon.Page[treasury.Address], error) {
-		return s.node.Addresses(ctx, uint32(from), limit)
+		return s.wallet.Addresses(ctx, uint32(from), limit)
 	}
 	err = fill(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
 		return r.receivingAddress(a), uint64(a.Index) + 1
@@ -197,8 +197,8 @@ func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (
 	if err != nil {
 		return nil, err
 	}
-	for hasMore := true; hasMore && p.next == ""; {
-		fetched, err := s.node.UTXOs(ctx, account, after, daemon.MaxPage)
+	for limit, hasMore := p.size+1, true; hasMore && p.next == ""; limit = daemon.MaxPage {
+		fetched, err := s.wallet.UTXOs(ctx, account, after, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -233,7 +233,7 @@ func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Li
 	if err != nil {
 		return nil, err
 	}
-	l, err := s.node.Limits(ctx)
+	l, err := s.policy.Limits(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -247,46 +247,14 @@ func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Li
 	}, nil
 }
 
-func (s *service) SetLimits(ctx context.Context, request *pb.SetLimitsRequest) (*pb.Limits, error) {
-	given := request.GetLimits()
-	if given == nil { // a forgotten field must not lift all limits
-		return nil, invalid("limits is missing")
-	}
-	limits := approval.Limits{
-		Payee: bitcoin.Sat(given.PayeeSat),
-		Spend: bitcoin.Sat(given.SpendSat),
-		Daily: bitcoin.Sat(given.DailySat),
-		Fee:   bitcoin.Sat(given.FeeSat),
-	}
-	if err := limits.Validate(); err != nil {
-		return nil, invalid("limits: %v", err)
-	}
-	r, err := s.moneyRoster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for i, address := range given.AllowedAddresses {
-		script, err := r.parseAddress(fmt.Sprintf("allowed_addresses[%d]", i), address)
-		if err != nil {
-			return nil, err
-		}
-		limits.Allowed = append(limits.Allowed, script)
-	}
-	if err := s.node.SetLimits(ctx, limits); err != nil {
-		return nil, err
-	}
-	out, err := s.GetLimits(ctx, nil)
-	return out, explainOutcome(afterChange(err, 0), "", "")
-}
-
 func (s *service) PauseSpending(
 	ctx context.Context, request *pb.PauseSpendingRequest,
 ) (*pb.PauseSpendingResponse, error) {
-	return new(pb.PauseSpendingResponse), explainOutcome(s.node.Pause(ctx, request.GetReason()), "", "")
+	return new(pb.PauseSpendingResponse), explainOutcome(s.policy.Pause(ctx, request.GetReason()), "", "")
 }
 
 func (s *service) UnpauseSpending(
 	ctx context.Context, _ *pb.UnpauseSpendingRequest,
 ) (*pb.UnpauseSpendingResponse, error) {
-	return new(pb.UnpauseSpendingResponse), explainOutcome(s.node.Unpause(ctx), "", "")
+	return new(pb.UnpauseSpendingResponse), explainOutcome(s.policy.Unpause(ctx), "", "")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -140,15 +141,19 @@ func (b *bank) testPayout(t *testing.T) {
 }
 
 func (b *bank) testLimits(t *testing.T) {
-	limits := &pb.Limits{PayeeSat: 50_000, AllowedAddresses: []string{address("ann")}}
-	got := call(t, b.two.SetLimits, &pb.SetLimitsRequest{Limits: limits})
-	if limits.DailyUsedSat = got.DailyUsedSat; got.DailyUsedSat <= 100_000 {
+	setLimits := func(limits frostfed.Limits) error { return b.Member("member2").SetLimits(patient(t), limits) }
+	must(t, "SetLimits", setLimits(frostfed.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
+	for _, bad := range []frostfed.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
+		if setLimits(bad) == nil {
+			t.Errorf("SetLimits(%+v) = nil, want an error", bad)
+		}
+	}
+	got := call(t, b.two.GetLimits, new(pb.GetLimitsRequest))
+	if got.DailyUsedSat <= 100_000 {
 		t.Errorf("daily_used_sat = %d, want the last payout and its fee", got.DailyUsedSat)
 	}
-	refuseInvalid(t, b.two.SetLimits, new(pb.SetLimitsRequest))
-	refuseInvalid(t, b.two.SetLimits, &pb.SetLimitsRequest{Limits: &pb.Limits{DailySat: -1}})
-	refuseInvalid(t, b.two.SetLimits, &pb.SetLimitsRequest{Limits: &pb.Limits{AllowedAddresses: []string{"ann"}}})
-	wantEqual(t, "the limits", call(t, b.two.GetLimits, new(pb.GetLimitsRequest)), limits)
+	wantEqual(t, "the limits", got,
+		&pb.Limits{PayeeSat: 50_000, AllowedAddresses: []string{address("ann")}, DailyUsedSat: got.DailyUsedSat})
 
 	large := pay("ann", 50_001)
 	refusePrecondition(t, b.two.CreatePayout, payout("large", large), pb.ErrorInfo_REASON_POLICY)
@@ -156,7 +161,7 @@ func (b *bank) testLimits(t *testing.T) {
 	refusePrecondition(t, b.one.CreatePayout, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
 
 	// The daily limit lets a spend wait. The treasury cannot pay this one, so it stays in the queue.
-	call(t, b.two.SetLimits, &pb.SetLimitsRequest{Limits: &pb.Limits{DailySat: 1e8}})
+	must(t, "SetLimits", setLimits(frostfed.Limits{Daily: 1e8}))
 	p := call(t, b.two.CreateProposal, payoutProposal("huge", pay("ann", 1e8)))
 	unanswered(t, b.two.VoteProposal, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES})
 	p = call(t, b.two.GetProposal, &pb.GetProposalRequest{Name: p.Name})
@@ -170,7 +175,7 @@ func (b *bank) testLimits(t *testing.T) {
 	}
 	atBoth(t, b, frostfedv1connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/huge"})
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
-	call(t, b.two.SetLimits, &pb.SetLimitsRequest{Limits: new(pb.Limits)})
+	must(t, "SetLimits", setLimits(frostfed.Limits{}))
 
 	first := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageSize: 1})
 	second := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageToken: first.NextPageToken})

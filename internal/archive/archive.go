@@ -40,10 +40,11 @@ const (
 
 // Keys of records.
 const (
-	slotKey        = "archive/slot"
-	proposalPrefix = "archive/proposal/"
-	receiptPrefix  = "archive/receipt/"
-	rowPrefix      = "archive/ledger/"
+	slotKey         = "archive/slot"
+	proposalPrefix  = "archive/proposal/"
+	receiptPrefix   = "archive/receipt/"
+	rowPrefix       = "archive/ledger/"
+	committeePrefix = "archive/committee/"
 )
 
 // Config tells an archive about its member.
@@ -59,7 +60,7 @@ type Config struct {
 	// Name returns the name of a node.
 	Name func(module.MemberID) string
 
-	// OpeningEntries is wallet.Module.OpeningEntries, or nil if the federation holds no coins.
+	// OpeningEntries is wallet.Module.OpeningEntries, or nil if the federation holds no bitcoin.
 	OpeningEntries func() []wallet.Entry
 }
 
@@ -71,8 +72,10 @@ type Archive struct {
 	// entries after a restart, and those of earlier slots are ignored.
 	slot uint64
 
-	proposals map[module.RequestID]*Proposal
-	receipts  map[string]*Receipt // by Receipt.Key
+	proposals  map[module.RequestID]*Proposal
+	order      []module.RequestID    // the keys of proposals, ascending
+	receipts   map[string]*Receipt   // by Receipt.Key
+	committees map[uint32]*Committee // by number
 
 	// sending holds the receipts that have a ticket.
 	sending map[replica.Ticket]*Receipt
@@ -98,12 +101,13 @@ type share struct {
 // Restore returns the archive that the records describe. It ignores the records of other packages.
 func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 	a := &Archive{
-		cfg:       cfg,
-		proposals: make(map[module.RequestID]*Proposal),
-		receipts:  make(map[string]*Receipt),
-		sending:   make(map[replica.Ticket]*Receipt),
-		shares:    make(map[module.MemberID]*share),
-		ledger:    newLedger(),
+		cfg:        cfg,
+		proposals:  make(map[module.RequestID]*Proposal),
+		receipts:   make(map[string]*Receipt),
+		sending:    make(map[replica.Ticket]*Receipt),
+		shares:     make(map[module.MemberID]*share),
+		ledger:     newLedger(),
+		committees: make(map[uint32]*Committee),
 	}
 	rows := make(map[string]*Row)
 	for _, record := range records {
@@ -119,6 +123,10 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 			r := new(Receipt)
 			err = codec.Parse(record.Value, r.form)
 			a.receipts[r.Key()] = r
+		case strings.HasPrefix(record.Key, committeePrefix):
+			c := new(Committee)
+			err = codec.Parse(record.Value, c.form)
+			a.committees[c.Number] = c
 		case strings.HasPrefix(record.Key, rowPrefix):
 			rows[record.Key] = new(Row)
 			err = codec.Parse(record.Value, rows[record.Key].form)
@@ -130,6 +138,7 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 	if err := a.ledger.restore(rows); err != nil {
 		return nil, err
 	}
+	a.order = slices.Sorted(maps.Keys(a.proposals))
 	for _, p := range slices.SortedFunc(maps.Values(a.proposals), byEnd) {
 		if p.Outcome != Open {
 			a.charge(p)
@@ -150,6 +159,8 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 			a.observeEntry(date, e.Slot, events[i-e.Events:i])
 		case replica.Confirmed:
 			a.confirm(e)
+		case replica.Objected:
+			a.noteObjection(e)
 		case replica.Gap:
 			hasGap = true
 			a.openBalances(events[i+1:])
@@ -180,6 +191,8 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 				p.Failure = shorten(e.Err.Error())
 			}
 			a.end(date, p, e.Outcome)
+		case replica.Switched:
+			a.noteCommittee(date, e.Committee)
 		default:
 			if row := a.rowOf(event); row != nil {
 				a.book(row)
@@ -206,8 +219,19 @@ func (a *Archive) open(date int64, r replica.Request) *Proposal {
 		a.saveReceipt(receipt)
 	}
 	a.proposals[p.ID] = p
+	i, _ := slices.BinarySearch(a.order, p.ID)
+	a.order = slices.Insert(a.order, i, p.ID)
 	a.write(p.key(), codec.Write(p.form))
 	return p
+}
+
+// noteObjection keeps the first reason for this member's vote against an open proposal. An ended proposal must not
+// grow, because its size has been charged to its author.
+func (a *Archive) noteObjection(e replica.Objected) {
+	if p := a.proposals[e.Request]; p != nil && p.Outcome == Open && p.Objection == "" {
+		p.Objection = shorten(e.Err.Error())
+		a.write(p.key(), codec.Write(p.form))
+	}
 }
 
 func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
@@ -244,6 +268,9 @@ func (a *Archive) dropOldest(s *share) {
 
 func (a *Archive) drop(p *Proposal) {
 	delete(a.proposals, p.ID)
+	if i, found := slices.BinarySearch(a.order, p.ID); found {
+		a.order = slices.Delete(a.order, i, i+1)
+	}
 	a.write(p.key(), nil)
 }
 
@@ -253,7 +280,7 @@ func (a *Archive) bridgeGap(date int64) {
 	for _, r := range a.cfg.Log.Requests() {
 		isOpen[a.open(date, r).ID] = true
 	}
-	for _, id := range slices.Sorted(maps.Keys(a.proposals)) {
+	for _, id := range slices.Clone(a.order) {
 		if p := a.proposals[id]; p != nil && p.Outcome == Open && !isOpen[id] {
 			a.end(date, p, Unknown)
 		}

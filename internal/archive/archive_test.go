@@ -93,7 +93,8 @@ func (b *bench) send(requestID string, id module.RequestID) replica.Request {
 }
 
 func (b *bench) ids() []module.RequestID {
-	return protocols.Map(b.From(0), func(p Proposal) module.RequestID { return p.ID })
+	all := slices.Collect(b.Proposals(ProposalQuery{}))
+	return protocols.Map(all, func(p Proposal) module.RequestID { return p.ID })
 }
 
 func TestProposalAndReceiptLastForTheRetention(t *testing.T) {
@@ -101,12 +102,12 @@ func TestProposalAndReceiptLastForTheRetention(t *testing.T) {
 	own := b.send("id", 1)
 	own.Body = []byte("body")
 	events := slices.Concat(b.decide(own), b.decide(replica.Request{ID: 2, Author: "other", Body: []byte("x")}))
-	want := fmt.Sprint(b.From(0))
+	want := fmt.Sprint(slices.Collect(b.Proposals(ProposalQuery{})))
 
 	b.restart()
 	b.date += Retention - 1
 	b.observe(events...) // the replica repeats them
-	if got := fmt.Sprint(b.From(0)); got != want {
+	if got := fmt.Sprint(slices.Collect(b.Proposals(ProposalQuery{}))); got != want {
 		t.Errorf("proposals after a restart = %v, want %v", got, want)
 	}
 	if r := b.receipt("id"); r.Proposal != 1 {
@@ -210,7 +211,7 @@ func FuzzRestore(f *testing.F) {
 		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix, rowKey(1)} {
 			if a, err := Restore(newBench(t).config(), []protocols.Record{{Key: key, Value: value}}); err == nil {
 				a.Observe(2*Retention, []module.Event{replica.Gap{}})
-				a.From(0)
+				_ = slices.Collect(a.Proposals(ProposalQuery{}))
 				a.Ledger(LedgerQuery{})
 			}
 		}

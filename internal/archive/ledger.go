@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -57,38 +59,93 @@ type LedgerQuery struct {
 	// Limit is the largest number of rows to return. It is MaxPage if it is 0 or larger.
 	Limit int
 
-	// Account and Reference select the rows with these values, unless they are empty.
-	Account, Reference string
+	// These fields select the rows with the same values, unless they are zero.
+	Account, Kind, Reference string
+	TxID                     chainhash.Hash
+	IsReversal               bool
+
+	// Scripts selects the deposits to any of these scripts, unless it is empty.
+	Scripts [][]byte
 
 	// HideReversed leaves out the rows that a reorganisation has taken back, together with their reversals. Pages that
 	// were read at different times then need not add up.
 	HideReversed bool
 }
 
-func (q LedgerQuery) selects(r *Row) bool {
-	return (q.Account == "" || q.Account == r.Account) && (q.Reference == "" || q.Reference == r.Reference) &&
-		(!q.HideReversed || r.ReversedBy == 0 && r.Reverses == 0)
+// A term is the value of one field, under which the ledger indexes rows.
+type term struct {
+	field byte
+	value string
+}
+
+// terms returns a term for each field of the query that is not zero, except for Scripts.
+func (q LedgerQuery) terms() []term {
+	terms := []term{{'a', q.Account}, {'k', q.Kind}, {'r', q.Reference}}
+	if q.TxID != (chainhash.Hash{}) {
+		terms = append(terms, term{'t', string(q.TxID[:])})
+	}
+	if q.IsReversal {
+		terms = append(terms, term{'v', "true"})
+	}
+	return slices.DeleteFunc(terms, func(t term) bool { return t.value == "" })
+}
+
+func scriptTerm(script []byte) term { return term{'s', string(script)} }
+
+// terms returns all terms under which the row is indexed.
+func (r *Row) terms() []term {
+	q := LedgerQuery{Account: r.Account, Kind: r.Kind, Reference: r.Reference, TxID: r.TxID, IsReversal: r.IsReversal}
+	if len(r.Script) == 0 {
+		return q.terms()
+	}
+	return append(q.terms(), scriptTerm(r.Script))
 }
 
 // Ledger returns a page of the ledger, and whether further rows match. The caller must not modify the rows' slices.
+//
+// It visits only the rows that meet the query's rarest condition, so its time does not grow with the other rows.
 func (a *Archive) Ledger(q LedgerQuery) (page []Row, more bool) {
 	if q.Limit <= 0 || q.Limit > MaxPage {
 		q.Limit = MaxPage
 	}
-	all := a.ledger.rows
-	rows := slices.All(all[min(q.After, uint64(len(all))):])
-	if q.NewestFirst {
-		rows = slices.Backward(all[:min(q.After-1, uint64(len(all)))]) // an After of 0 wraps around
-	}
-	for _, row := range rows {
-		if q.selects(row) {
-			if len(page) == q.Limit {
-				return page, true
-			}
-			page = append(page, *row)
+	lists := a.ledger.listsOf(q)
+	for _, number := range following(lists[0], q.After, q.NewestFirst) {
+		row := a.ledger.rows[number-1]
+		lacksRow := func(list []uint64) bool {
+			_, found := slices.BinarySearch(list, number)
+			return !found
 		}
+		if slices.ContainsFunc(lists[1:], lacksRow) || q.HideReversed && (row.ReversedBy != 0 || row.Reverses != 0) {
+			continue
+		}
+		if len(page) == q.Limit {
+			return page, true
+		}
+		page = append(page, *row)
 	}
 	return page, false
+}
+
+// listsOf returns the numbers of the rows that meet each condition of a query, with the shortest list first.
+func (l *ledger) listsOf(q LedgerQuery) (lists [][]uint64) {
+	for _, t := range q.terms() {
+		lists = append(lists, l.index[t])
+	}
+	if len(q.Scripts) == 1 {
+		lists = append(lists, l.index[scriptTerm(q.Scripts[0])])
+	} else if len(q.Scripts) > 1 {
+		var union []uint64
+		for _, script := range q.Scripts {
+			union = append(union, l.index[scriptTerm(script)]...)
+		}
+		slices.Sort(union)
+		lists = append(lists, slices.Compact(union))
+	}
+	if len(lists) == 0 {
+		return [][]uint64{l.index[term{}]}
+	}
+	slices.SortFunc(lists, func(x, y []uint64) int { return len(x) - len(y) })
+	return lists
 }
 
 // Balances returns the sum of the rows of each account that has a row.
@@ -99,12 +156,17 @@ type ledger struct {
 	rows     []*Row // the row with number n is at index n-1
 	balances map[string]bitcoin.Sat
 
+	// index holds the numbers of the rows with each term, in ascending order. The zero term has all rows.
+	index map[term][]uint64
+
 	// standing holds the rows that a reversal can still take back, by the ID of their entry.
 	standing map[string]*Row
 }
 
 func newLedger() ledger {
-	return ledger{balances: make(map[string]bitcoin.Sat), standing: make(map[string]*Row)}
+	return ledger{
+		balances: make(map[string]bitcoin.Sat), index: make(map[term][]uint64), standing: make(map[string]*Row),
+	}
 }
 
 // add gives a row the next number, and links it to the row that it reverses.
@@ -112,6 +174,9 @@ func (l *ledger) add(r *Row) {
 	l.rows = append(l.rows, r)
 	r.Number = uint64(len(l.rows))
 	l.balances[r.Account] += r.Net()
+	for _, t := range append(r.terms(), term{}) {
+		l.index[t] = append(l.index[t], r.Number)
+	}
 	if !r.IsReversal {
 		l.standing[r.ID] = r
 		return

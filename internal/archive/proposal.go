@@ -3,6 +3,8 @@ package archive
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/codec"
@@ -47,6 +49,9 @@ type Proposal struct {
 	// Failure tells why the module refused an approved request.
 	Failure string
 
+	// Objection tells why this member has voted no by itself, or is empty.
+	Objection string
+
 	// The dates are in Unix milliseconds, or 0. Created and Ended are when this member saw the event.
 	Created, Deadline, Ended int64
 }
@@ -55,6 +60,11 @@ type Proposal struct {
 type Node struct {
 	ID   module.MemberID
 	Name string
+}
+
+func (n *Node) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &n.ID)
+	codec.Bytes(c, 1, &n.Name)
 }
 
 // Get returns a proposal that is open or still kept.
@@ -78,23 +88,62 @@ func (a *Archive) IsOpen(id module.RequestID) bool {
 	return a.proposals[id] != nil && a.proposals[id].Outcome == Open
 }
 
-// From returns the proposals whose ID is at least id, in ascending order.
-func (a *Archive) From(id module.RequestID) []Proposal {
+// A ProposalQuery selects proposals. The zero value selects all proposals, oldest first.
+type ProposalQuery struct {
+	// After is the ID of the last proposal that the reader has, or 0. With NewestFirst, older proposals follow it.
+	After       module.RequestID
+	NewestFirst bool
+
+	OpenOnly bool
+
+	// RequestID selects the proposal of that receipt, unless it is empty.
+	RequestID string
+}
+
+// Proposals returns the proposals of a query. The archive must not change while the sequence is read.
+func (a *Archive) Proposals(q ProposalQuery) iter.Seq[Proposal] {
 	open := make(map[module.RequestID]replica.Request)
 	for _, r := range a.cfg.Log.Requests() {
 		open[r.ID] = r
 	}
-	var list []Proposal
-	for _, stored := range a.proposals {
-		if p := *stored; p.ID >= id {
-			if r, ok := open[p.ID]; ok && p.Outcome == Open {
+	ids := a.order
+	if q.RequestID != "" {
+		ids = nil
+		if receipt := a.receipts[Receipt{RequestID: q.RequestID}.Key()]; receipt != nil {
+			ids = append(ids, receipt.Proposal)
+		}
+	} else if q.OpenOnly {
+		ids = slices.Sorted(maps.Keys(open))
+	}
+	return func(yield func(Proposal) bool) {
+		for _, id := range following(ids, q.After, q.NewestFirst) {
+			stored := a.proposals[id]
+			if stored == nil || q.OpenOnly && stored.Outcome != Open {
+				continue
+			}
+			p := *stored
+			if r, ok := open[id]; ok && p.Outcome == Open {
 				a.fill(&p, r)
 			}
-			list = append(list, p)
+			if !yield(p) {
+				return
+			}
 		}
 	}
-	slices.SortFunc(list, func(p, q Proposal) int { return cmp.Compare(p.ID, q.ID) })
-	return list
+}
+
+// following returns the numbers of a sorted list that follow last, upwards or downwards. A last of 0 selects them all.
+func following[N ~uint64](sorted []N, last N, isDownwards bool) iter.Seq2[int, N] {
+	i, isListed := slices.BinarySearch(sorted, last)
+	switch {
+	case isDownwards && last == 0:
+		return slices.Backward(sorted)
+	case isDownwards:
+		return slices.Backward(sorted[:i])
+	case isListed:
+		i++
+	}
+	return slices.All(sorted[i:])
 }
 
 // fill sets the body and the votes. The archive does not store them while the replicated state does.
@@ -115,10 +164,7 @@ func (p *Proposal) key() string { return fmt.Sprintf("%s%016x", proposalPrefix, 
 func (p *Proposal) size() int { return overhead + len(codec.Write(p.form)) }
 
 func (p *Proposal) form(c *codec.Codec) {
-	node := func(n *Node) {
-		codec.Bytes(c, 1, &n.ID)
-		codec.Bytes(c, 1, &n.Name)
-	}
+	node := func(n *Node) { n.form(c) }
 	codec.Int(c, 8, &p.ID)
 	codec.Bytes(c, 1, &p.Module)
 	node(&p.Author)
@@ -130,6 +176,7 @@ func (p *Proposal) form(c *codec.Codec) {
 	codec.List(c, 1, &p.No, node)
 	codec.Bytes(c, 1, &p.Outcome)
 	codec.Bytes(c, 2, &p.Failure)
+	codec.Bytes(c, 2, &p.Objection)
 	codec.Int(c, 8, &p.Created, &p.Deadline, &p.Ended)
 }
 

@@ -33,7 +33,8 @@ func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error
 	case isOver:
 		return result
 	case a.hasActed:
-		return unknownOutcome(cmp.Or(a.backed, a.own), d.explain(err))
+		id := cmp.Or(a.backed, a.own)
+		return unknownOutcome(id, d.explainVotes(id, err))
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/archive"
-	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -25,7 +24,7 @@ type Opening struct {
 	// Deadline and Approve are those of replica.OpenOptions. A repeated call cannot change them.
 	//
 	// For a spend, Approve casts no vote, so that this member's limits and validator apply. Each call then gives the
-	// approval of [Daemon.ApproveSpend], and does not wait for the vote.
+	// approval of [Policy.ApproveSpend], and does not wait for the vote.
 	Deadline int64
 	Approve  bool
 }
@@ -97,26 +96,26 @@ func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
 }
 
 // Proposal returns a proposal that is open or still kept, or ErrUnknownProposal.
-func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (archive.Proposal, error) {
-	return query(ctx, d, func(turn) (archive.Proposal, error) { return d.proposal(id) })
+func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, error) {
+	return query(ctx, d, func(t turn) (Proposal, error) {
+		p, err := d.proposal(id)
+		if err != nil {
+			return Proposal{}, err
+		}
+		return d.review(t, p), nil
+	})
 }
 
-// ProposalsFrom returns the proposals whose ID is at least id, oldest first.
-func (d *Daemon) ProposalsFrom(ctx context.Context, id module.RequestID) ([]archive.Proposal, error) {
-	return query(ctx, d, func(turn) ([]archive.Proposal, error) { return d.archive.From(id), nil })
+// Proposals returns a page of the proposals that are open or still kept.
+func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
+	return query(ctx, d, func(t turn) (Page[Proposal], error) {
+		return pageOf(d.archive.Proposals(q), limit, func(p archive.Proposal) Proposal { return d.review(t, p) }), nil
+	})
 }
 
 // AwaitProposal returns when a proposal is no longer open.
 func (d *Daemon) AwaitProposal(ctx context.Context, id module.RequestID) error {
 	return d.await(ctx, func(turn) (bool, error) { return !d.archive.IsOpen(id), nil })
-}
-
-// Inspect is like [Daemon.View], but read also gets the status and the archive of the same moment.
-func (d *Daemon) Inspect(ctx context.Context, read func(protocols.Time, *core.Core, Status, *archive.Archive)) error {
-	return d.do(ctx, func(t turn) error {
-		read(t.now, t.Core, d.status(t), d.archive)
-		return nil
-	})
 }
 
 func (d *Daemon) proposal(id module.RequestID) (archive.Proposal, error) {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -30,9 +32,14 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 		p, err := author.OpenOnce(f.context(), opening)
 		f.must(err)
 		f.pass()
-		all, err := f.nodes[0].ProposalsFrom(f.context(), 0)
+		all, err := f.nodes[0].allProposals(f.context())
 		if err != nil || p.ID != 1 || p.Outcome != replica.Refused || len(all) != 1 {
 			t.Errorf("the repeated call = %+v, with %d proposals, %v; want only the refused proposal", p, len(all), err)
 		}
 	})
+}
+
+func (n *testNode) allProposals(ctx context.Context) ([]archive.Proposal, error) {
+	page, err := n.Proposals(ctx, archive.ProposalQuery{}, 0)
+	return protocols.Map(page.Items, func(p Proposal) archive.Proposal { return p.Proposal }), err
 }

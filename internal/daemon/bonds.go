@@ -21,6 +21,12 @@ import (
 // ErrNoBonds means that the charter does not list the module bonds.
 var ErrNoBonds = bonds.ErrNoBonds
 
+// Bonds has the operations on the members' bonds.
+type Bonds struct{ d *Daemon }
+
+// Bonds returns the bonds. In a federation without bonds, their methods return ErrNoBonds.
+func (d *Daemon) Bonds() Bonds { return Bonds{d} }
+
 func (d *Daemon) hasBonds() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Bonds != nil }
 
 // queryBonds is query for a function that needs the module bonds.
@@ -41,14 +47,14 @@ type Deposit struct {
 
 // DepositAddress returns where the owner of a card pays its deposit. A founder waits until the founding is complete. A
 // newcomer that cannot follow the log yet goes by its invitation.
-func (d *Daemon) DepositAddress(ctx context.Context, card *membership.Card) (Deposit, error) {
-	if !d.hasBonds() {
+func (bs Bonds) DepositAddress(ctx context.Context, card *membership.Card) (Deposit, error) {
+	if !bs.d.hasBonds() {
 		return Deposit{}, ErrNoBonds
 	}
 	var deposit Deposit
-	err := d.await(ctx, func(t turn) (done bool, err error) {
+	err := bs.d.await(ctx, func(t turn) (done bool, err error) {
 		_, hasKey := t.Bitcoin.Chain.CurrentKey()
-		switch invitation := d.cfg.Core.Invitation; {
+		switch invitation := bs.d.cfg.Core.Invitation; {
 		case hasKey && t.IsTrusted():
 			deposit.Output, err = t.Bitcoin.Bonds.DepositAddress(card)
 		case invitation != nil:
@@ -60,21 +66,21 @@ func (d *Daemon) DepositAddress(ctx context.Context, card *membership.Card) (Dep
 		return true, err
 	})
 	if err != nil {
-		return Deposit{}, d.explain(err)
+		return Deposit{}, bs.d.explain(err)
 	}
 	return deposit, nil
 }
 
 // AdmitWithDeposit is [Daemon.Admit] for a node that has paid its deposit. This member's own Bitcoin node must show the
 // output as unspent and bond.Confirmations deep. Otherwise the error wraps bonds.ErrDeposit.
-func (d *Daemon) AdmitWithDeposit(ctx context.Context, card *membership.Card, replaces string, at wire.OutPoint) error {
-	if !d.hasBonds() {
+func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, replaces string, at wire.OutPoint) error {
+	if !bs.d.hasBonds() {
 		return ErrNoBonds
 	}
 	// A failed look-up does not matter if the node has been admitted, because a transition then spends the deposit.
-	utxo, lookUpErr := beside(ctx, d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
+	utxo, lookUpErr := beside(ctx, bs.d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
 	var request []byte
-	return d.admit(ctx, card, replaces, func(t turn, replaced module.MemberID) ([]byte, error) {
+	return bs.d.admit(ctx, card, replaces, func(t turn, replaced module.MemberID) ([]byte, error) {
 		if request != nil || lookUpErr != nil {
 			return request, lookUpErr
 		}
@@ -87,16 +93,16 @@ func (d *Daemon) AdmitWithDeposit(ctx context.Context, card *membership.Card, re
 	})
 }
 
-// VerifyDeposit returns the deposit that an admission can name, under the conditions of [Daemon.AdmitWithDeposit].
-func (d *Daemon) VerifyDeposit(ctx context.Context, card *membership.Card, at wire.OutPoint) (bond.Deposit, error) {
-	if !d.hasBonds() {
+// VerifyDeposit returns the deposit that an admission can name, under the conditions of [Bonds.AdmitWithDeposit].
+func (bs Bonds) VerifyDeposit(ctx context.Context, card *membership.Card, at wire.OutPoint) (bond.Deposit, error) {
+	if !bs.d.hasBonds() {
 		return bond.Deposit{}, ErrNoBonds
 	}
-	utxo, err := beside(ctx, d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
+	utxo, err := beside(ctx, bs.d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
 	if err != nil {
 		return bond.Deposit{}, err
 	}
-	return queryBonds(ctx, d, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
+	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
 		return m.MatchDeposit(card, at, utxo)
 	})
 }
@@ -138,28 +144,29 @@ func beside[T any](ctx context.Context, d *Daemon, f func(chain.Node) (T, error)
 	}
 }
 
-// Bonds describes all bonds and the fee reserve.
-type Bonds struct {
+// A BondStatus describes all bonds and the fee reserve.
+type BondStatus struct {
 	Params  bonds.Params
 	Reserve bonds.Reserve
 
 	// Nodes holds each member and applicant, and each former node until its refund is final.
 	Nodes []bonds.Status
 
-	// Transitions is the number of transitions that [Daemon.BondProof] can prove.
+	// Transitions is the number of transitions that [Bonds.BondProof] can prove.
 	Transitions int
 }
 
-// Bonds returns the present state of the bonds.
-func (d *Daemon) Bonds(ctx context.Context) (Bonds, error) {
-	return queryBonds(ctx, d, func(_ turn, m *bonds.Module) (Bonds, error) {
-		return Bonds{Params: m.Params(), Reserve: m.Reserve(), Nodes: m.Bonds(), Transitions: len(m.History())}, nil
+// Status returns the present state of the bonds.
+func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
+	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (BondStatus, error) {
+		s := BondStatus{Params: m.Params(), Reserve: m.Reserve(), Nodes: m.Bonds(), Transitions: len(m.History())}
+		return s, nil
 	})
 }
 
 // Transitions returns the transitions that are bond.Confirmations deep, from a number on. The first has the number 0.
-func (d *Daemon) Transitions(ctx context.Context, from uint32, limit int) (Page[bonds.Transition], error) {
-	return queryBonds(ctx, d, func(_ turn, m *bonds.Module) (Page[bonds.Transition], error) {
+func (bs Bonds) Transitions(ctx context.Context, from uint32, limit int) (Page[bonds.Transition], error) {
+	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (Page[bonds.Transition], error) {
 		history := m.History()
 		later := slices.Values(history[min(uint64(from), uint64(len(history))):])
 		return pageOf(later, limit, func(t bonds.Transition) bonds.Transition { return t }), nil
@@ -171,21 +178,21 @@ var ErrUnknownTransition = errors.New("unknown transition")
 
 // BondProof returns the proof of the transition with a number, which outsiders check with bond.Federation.Verify. It
 // reads blocks from this member's Bitcoin node.
-func (d *Daemon) BondProof(ctx context.Context, number uint32) (*bond.Proof, error) {
-	_, proof, err := d.ProvenTransition(ctx, number)
+func (bs Bonds) BondProof(ctx context.Context, number uint32) (*bond.Proof, error) {
+	_, proof, err := bs.ProvenTransition(ctx, number)
 	return proof, err
 }
 
-// ProvenTransition is [Daemon.BondProof], and also returns the transition.
-func (d *Daemon) ProvenTransition(ctx context.Context, number uint32) (bonds.Transition, *bond.Proof, error) {
-	page, err := d.Transitions(ctx, number, 1)
+// ProvenTransition is [Bonds.BondProof], and also returns the transition.
+func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Transition, *bond.Proof, error) {
+	page, err := bs.Transitions(ctx, number, 1)
 	if err != nil {
 		return bonds.Transition{}, nil, err
 	}
 	if len(page.Items) == 0 {
 		return bonds.Transition{}, nil, fmt.Errorf("%w: %d", ErrUnknownTransition, number)
 	}
-	proof, err := beside(ctx, d, func(node chain.Node) (*bond.Proof, error) {
+	proof, err := beside(ctx, bs.d, func(node chain.Node) (*bond.Proof, error) {
 		proof, err := page.Items[0].Prove(node)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
@@ -196,8 +203,8 @@ func (d *Daemon) ProvenTransition(ctx context.Context, number uint32) (bonds.Tra
 }
 
 // Claims returns the outputs that the owner of a bond key can spend alone, or may come to; see [bonds.Module.Claims].
-func (d *Daemon) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, error) {
-	return queryBonds(ctx, d, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
+func (bs Bonds) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, error) {
+	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
 }
 
 // saveClaims stores this member's claims if the events of a batch may have changed them. It runs before the batch's

@@ -105,18 +105,19 @@ type Daemon struct {
 	feed  feed
 
 	// After Run, only the loop uses the fields below.
-	network Network
-	core    *core.Core
-	batch   core.Effects // what has happened since the last write
-	waiting []*call      // calls that need more turns
-	ended   []*call      // calls that get their result after the next write
-	roster  roster
-	faults  map[faultKey]int
-	tickets validations
-	workers map[string]chan struct{} // by the owner of jobs; holds one token for each running job
-	archive *archive.Archive
-	labels  map[string]string // of the reserved addresses; see label
-	probe   replica.Ticket    // the statement of Probe that the log does not show yet, or 0
+	network  Network
+	core     *core.Core
+	batch    core.Effects // what has happened since the last write
+	waiting  []*call      // calls that need more turns
+	ended    []*call      // calls that get their result after the next write
+	roster   roster
+	faults   map[faultKey]int
+	tickets  validations
+	workers  map[string]chan struct{} // by the owner of jobs; holds one token for each running job
+	archive  *archive.Archive
+	labels   addressIndex
+	probe    replica.Ticket // the statement of Probe that the log does not show yet, or 0
+	probedAt protocols.Time // when that statement was submitted
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -135,7 +136,7 @@ func New(cfg Config) (*Daemon, error) {
 		workers: make(map[string]chan struct{}),
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
-		labels:  make(map[string]string),
+		labels:  newAddressIndex(),
 		tickets: make(validations),
 	}
 	if d.invited = cfg.Core.Charter.Committee(); cfg.Core.Invitation != nil {

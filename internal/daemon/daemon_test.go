@@ -246,7 +246,7 @@ func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
 
 		status, err := late.Status(f.context())
 		f.must(err)
-		proposals, err := late.ProposalsFrom(f.context(), 0)
+		proposals, err := late.allProposals(f.context())
 		f.must(err)
 		proposals = slices.DeleteFunc(proposals, func(p archive.Proposal) bool { return p.Outcome != archive.Open })
 		if status.Committee.Number != 2 || len(proposals) > 0 {
@@ -346,12 +346,12 @@ func TestSlowSubscriberLearnsHowManyEventsItLost(t *testing.T) {
 	var h feed
 	events := h.subscribe()
 	for i := range subscriberBuffer + 3 {
-		h.publish(i)
+		h.publish(i, Notice{})
 	}
 	for range subscriberBuffer {
 		<-events
 	}
-	h.publish("next")
+	h.publish("next", Notice{})
 	if got := <-events; got.Value != "next" || got.Lost != 3 {
 		t.Errorf("event = %+v, want the next event with 3 lost", got)
 	}

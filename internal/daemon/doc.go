@@ -5,11 +5,10 @@
 // leaves that a restart could contradict. A failed write stops the daemon, because its memory is then ahead of its
 // disk.
 //
-// The library and the RPC service both use a member through the methods of [Daemon]. The methods may
-// be called from any goroutine. A method that returns an error has changed nothing, unless the error is an
-// [*UnknownOutcomeError].
+// The library and the RPC service both use a member through the methods of [Daemon], and of the types for money:
+// [Wallet], [Ledger], [Payouts], [Policy], [Bonds] and [Pool]. The methods may be called from any goroutine. A method
+// that returns an error has changed nothing, unless the error is an [*UnknownOutcomeError].
 //
-// The loop is in daemon.go, and call.go lets other goroutines use it. The methods are in proposals.go, members.go,
-// keys.go, signing.go, status.go, archive.go and probe.go; approve.go has what approvals share. The methods for money
-// are in wallet.go, payouts.go, policy.go, bonds.go and pool.go; money.go and spend.go have what they share.
+// The loop is in daemon.go, and call.go lets other goroutines use it. approve.go has what all approvals share, and
+// money.go and spend.go have what the types for money share. notice.go declares the events that people see.
 package daemon

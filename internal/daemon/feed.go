@@ -19,6 +19,9 @@ type Event struct {
 	// the evidence.Verdict that follows when its file is saved. The receiver must not modify it.
 	Value module.Event
 
+	// Notice describes the event for people. It is zero if the event is internal.
+	Notice Notice
+
 	// Lost is the number of events directly before this event that the subscriber was too slow to receive.
 	Lost int
 }
@@ -61,13 +64,13 @@ func (f *feed) unsubscribe(events chan Event) {
 	close(events)
 }
 
-func (f *feed) publish(value module.Event) {
+func (f *feed) publish(value module.Event, notice Notice) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
 	for events, lost := range f.lost {
 		select {
-		case events <- Event{Time: now, Value: value, Lost: lost}:
+		case events <- Event{Time: now, Value: value, Notice: notice, Lost: lost}:
 			f.lost[events] = 0
 		default:
 			f.lost[events]++

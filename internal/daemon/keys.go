@@ -21,6 +21,20 @@ func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
 	})
 }
 
+// DecidedKeys is [Daemon.Keys], followed by a key without a public key for each key that will be made.
+func (d *Daemon) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
+	return query(ctx, d, func(t turn) ([]keys.Key, error) {
+		if d.role() == Outsider {
+			return nil, nil
+		}
+		all := t.Keys.Keys()
+		for _, order := range t.Keys.Queued() {
+			all = append(all, keys.Key{Name: order.Name, Kind: keys.Signer, Suite: order.Suite})
+		}
+		return all, nil
+	})
+}
+
 // Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
 // suite accepts any key that exists, and asks for a Bitcoin key otherwise. Key first waits until this member is ready.
 func (d *Daemon) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {

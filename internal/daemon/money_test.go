@@ -129,7 +129,7 @@ func (b *bank) script(address string) []byte {
 
 // fund pays an amount to a new address, and mines until it can be spent.
 func (b *bank) fund(amount bitcoin.Sat) (coin wire.OutPoint) {
-	address, err := b.nodes[0].NewAddress(b.context(), "", "")
+	address, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "")
 	b.must(err)
 	b.change(func(m *market.Market) {
 		coin = m.Pay(b.script(address.Text), amount)
@@ -148,7 +148,7 @@ func (b *bank) list(reference string, amount bitcoin.Sat) bitcoin.PayoutList {
 func (b *bank) payByAll(list bitcoin.PayoutList) {
 	b.t.Helper()
 	b.each(b.founders, func(ctx context.Context, n *testNode) error {
-		_, err := n.Pay(ctx, list, 0, nil)
+		_, err := n.Payouts().Pay(ctx, list, 0, nil)
 		return err
 	})
 }
@@ -157,7 +157,7 @@ func (b *bank) payByAll(list bitcoin.PayoutList) {
 func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
 	ctx, result := b.context(), make(chan error, 1)
 	go func() {
-		_, err := n.Pay(ctx, list, 0, nil)
+		_, err := n.Payouts().Pay(ctx, list, 0, nil)
 		result <- err
 	}()
 	b.settle()
@@ -166,7 +166,7 @@ func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
 
 func (b *bank) wantPayout(reference string, state treasury.State, payeeHas bitcoin.Sat) Payout {
 	b.t.Helper()
-	p, err := b.nodes[1].Payout(b.context(), reference)
+	p, err := b.nodes[1].Payouts().Payout(b.context(), reference)
 	defer b.lock()()
 	if got := b.market.Balance(market.Script("payee")); err != nil || p.State != state || got != payeeHas {
 		b.t.Fatalf("payout %q = %+v, %v, and the payee has %v; want it %v, and %v",
@@ -184,7 +184,7 @@ func (b *bank) wantWait(n *testNode, reason string) {
 }
 
 func (b *bank) openProposals() []archive.Proposal {
-	all, err := b.nodes[0].ProposalsFrom(b.context(), 0)
+	all, err := b.nodes[0].allProposals(b.context())
 	b.must(err)
 	return slices.DeleteFunc(all, func(p archive.Proposal) bool { return p.Outcome != archive.Open })
 }
@@ -192,9 +192,9 @@ func (b *bank) openProposals() []archive.Proposal {
 // wantBalancedLedger checks that a node's ledger adds up to its balances, and returns the ledger.
 func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
 	b.t.Helper()
-	ledger, err := n.Ledger(b.context(), archive.LedgerQuery{})
+	ledger, err := n.Ledger().Rows(b.context(), LedgerQuery{})
 	b.must(err)
-	balance, err := n.Balance(b.context())
+	balance, err := n.Wallet().Balance(b.context())
 	b.must(err)
 	for _, row := range ledger.Items {
 		balance.Accounts[row.Account] -= row.Net()
@@ -212,11 +212,11 @@ func withDailyLimit(cfg *Config) { cfg.Core.Bitcoin.Limits.Daily = 150_000 }
 func TestMoneyNeedsItsModules(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, ctx := f.nodes[0], f.context()
-		_, addressErr := n.NewAddress(ctx, "", "")
-		_, balanceErr := n.Balance(ctx)
-		_, bondsErr := n.Bonds(ctx)
-		_, poolErr := n.PoolAddress(ctx)
-		got := []error{addressErr, balanceErr, n.Pause(ctx, ""), n.Drop(ctx, "a"), bondsErr, poolErr}
+		_, addressErr := n.Wallet().NewAddress(ctx, "", "")
+		_, balanceErr := n.Wallet().Balance(ctx)
+		_, bondsErr := n.Bonds().Status(ctx)
+		_, poolErr := n.Pool().Address(ctx)
+		got := []error{addressErr, balanceErr, n.Policy().Pause(ctx, ""), n.Payouts().Drop(ctx, "a"), bondsErr, poolErr}
 		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
 		if !slices.EqualFunc(got, want, errors.Is) {
 			t.Errorf("errors = %v, want %v", got, want)
@@ -256,12 +256,12 @@ func TestPayOverridesNoLimit(t *testing.T) {
 			results = append(results, b.startPay(n, b.list("second", 100_000)))
 		}
 		b.wantWait(b.nodes[0], approval.WaitDailyLimit)
-		if limits, err := b.nodes[0].Limits(b.context()); err != nil || limits.Used != 100_000 {
+		if limits, err := b.nodes[0].Policy().Limits(b.context()); err != nil || limits.Used != 100_000 {
 			t.Errorf("Limits = %+v, %v; want the first payout used", limits, err)
 		}
 
 		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
-			return n.SetLimits(ctx, approval.Limits{Daily: 200_000})
+			return n.Policy().SetLimits(ctx, approval.Limits{Daily: 200_000})
 		})
 		for _, result := range results {
 			b.must(<-result)
@@ -285,7 +285,9 @@ func TestPayOutlastsAFaultyMembersEqualRequest(t *testing.T) {
 		if len(open) != 1 || open[0].Author.Name != "node0" {
 			t.Fatalf("open proposals after the withdrawal = %+v, want a request of node0", open)
 		}
-		b.each(b.founders[1:3], func(ctx context.Context, n *testNode) error { return n.ApproveSpend(ctx, open[0].ID) })
+		b.each(b.founders[1:3], func(ctx context.Context, n *testNode) error {
+			return n.Policy().ApproveSpend(ctx, open[0].ID)
+		})
 		b.must(<-result)
 	})
 }
@@ -293,7 +295,7 @@ func TestPayOutlastsAFaultyMembersEqualRequest(t *testing.T) {
 func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
-		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Pause(ctx, "audit") })
+		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Policy().Pause(ctx, "audit") })
 		b.nodes[3].Close()
 		b.start(3, nil)
 		var results []<-chan error
@@ -306,7 +308,7 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
 		}
 
-		b.must(b.nodes[3].Unpause(b.context()))
+		b.must(b.nodes[3].Policy().Unpause(b.context()))
 		for _, result := range results {
 			b.must(<-result)
 		}
@@ -319,12 +321,12 @@ func TestDroppedPayoutIsNeverPaid(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.payByAll(b.list("rent", 100_000))
 		b.wantWait(b.nodes[0], treasury.WaitFunds)
-		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Drop(ctx, "rent") })
-		b.must(b.nodes[3].Drop(b.context(), "rent")) // after the decision
+		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Payouts().Drop(ctx, "rent") })
+		b.must(b.nodes[3].Payouts().Drop(b.context(), "rent")) // after the decision
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Cancelled, 0)
-		_, err := b.nodes[0].Pay(b.context(), b.list("rent", 100_000), 0, nil)
+		_, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), 0, nil)
 		if !errors.Is(err, treasury.ErrReferenceUsed) {
 			t.Errorf("Pay after Drop = %v, want ErrReferenceUsed", err)
 		}
@@ -344,14 +346,14 @@ func TestPSBTHoldsItsCoinUntilItConfirms(t *testing.T) {
 		packet, err := bitcoin.DecodePSBT(raw.Bytes())
 		b.must(err)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			_, err := n.PayPSBT(ctx, "", packet, nil)
+			_, err := n.Payouts().PayPSBT(ctx, "", packet, nil)
 			return err
 		})
 
 		payment := b.wantPayout(tx.TxID(), treasury.Paying, 0).Parts[0].Payment
 		var after wire.OutPoint
 		for _, wantMore := range []bool{true, false} {
-			page, err := b.nodes[0].UTXOs(b.context(), treasury.Name, after, 1)
+			page, err := b.nodes[0].Wallet().UTXOs(b.context(), treasury.Name, after, 1)
 			if err != nil || len(page.Items) != 1 || page.More != wantMore || page.Items[0].OutPoint == after ||
 				(page.Items[0].Payment == payment) != (page.Items[0].OutPoint == coin) {
 				t.Fatalf("UTXOs after %v = %+v, %v; want the next of two, and only %v held", after, page, err, coin)
@@ -383,7 +385,7 @@ func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 		absent := missed
 		absent.OutPoint.Index = 99
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			isTracked, err := n.Import(ctx, []chain.Import{missed, absent})
+			isTracked, err := n.Wallet().Import(ctx, []chain.Import{missed, absent})
 			if err == nil && !slices.Equal(isTracked, []bool{true, false}) {
 				return fmt.Errorf("Import = %v, want only the first output found", isTracked)
 			}
@@ -391,7 +393,7 @@ func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 		})
 
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			return n.Watch(ctx, treasury.Quota{Lookahead: 40, Unpaid: 1000})
+			return n.Wallet().Watch(ctx, treasury.Quota{Lookahead: 40, Unpaid: 1000})
 		})
 		pay(35)
 		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 2 {
@@ -410,11 +412,13 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 			b.must(err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
-		if err := b.nodes[0].Resume(b.context(), chainhash.Hash{1}); !errors.Is(err, wallet.ErrStale) {
+		if err := b.nodes[0].Policy().Resume(b.context(), chainhash.Hash{1}); !errors.Is(err, wallet.ErrStale) {
 			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
 		}
-		b.each(b.founders, func(ctx context.Context, n *testNode) error { return n.Resume(ctx, theft.TxHash()) })
-		if status, err := b.nodes[0].ChainStatus(b.context()); err != nil || status.Held != nil {
+		b.each(b.founders, func(ctx context.Context, n *testNode) error {
+			return n.Policy().Resume(ctx, theft.TxHash())
+		})
+		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
 			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)
 		}
 		b.wantBalancedLedger(b.nodes[0])
@@ -430,11 +434,11 @@ func TestAbandonedPaymentIsPaidFromOtherCoins(t *testing.T) {
 		b.fund(400_000)
 		b.wantWait(b.nodes[0], wallet.WaitReorganised)
 
-		if err := b.nodes[0].Abandon(b.context(), payment+1); err == nil {
+		if err := b.nodes[0].Wallet().Abandon(b.context(), payment+1); err == nil {
 			t.Error("Abandon of a payment that has not begun succeeded, want an error")
 		}
-		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Abandon(ctx, payment) })
-		b.must(b.nodes[3].Abandon(b.context(), payment)) // after the decision
+		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Wallet().Abandon(ctx, payment) })
+		b.must(b.nodes[3].Wallet().Abandon(b.context(), payment)) // after the decision
 		b.mine(1)
 		b.wantPayout("rent", treasury.Confirmed, 100_000)
 		b.wantBalancedLedger(b.nodes[0])
@@ -473,18 +477,18 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 			b.wantWait(b.nodes[0], bonds.WaitDeposit)
 			var deposits []*wire.TxOut
 			for _, n := range b.founders {
-				deposit, err := n.DepositAddress(b.context(), n.card)
+				deposit, err := n.Bonds().DepositAddress(b.context(), n.card)
 				b.must(err)
 				deposits = append(deposits, market.Output(deposit.Script, deposit.Amount))
 			}
 			b.change(func(m *market.Market) { m.PayMany(deposits...) })
 			b.mine(bond.Confirmations)
-			if _, err := b.nodes[0].BondProof(b.context(), 0); !errors.Is(err, ErrUnknownTransition) {
+			if _, err := b.nodes[0].Bonds().BondProof(b.context(), 0); !errors.Is(err, ErrUnknownTransition) {
 				t.Errorf("BondProof before the transition is deep = %v, want ErrUnknownTransition", err)
 			}
 			b.mine(bond.Confirmations)
 
-			proof, err := b.nodes[0].BondProof(b.context(), 0)
+			proof, err := b.nodes[0].Bonds().BondProof(b.context(), 0)
 			b.must(err)
 			federation, err := bonds.FederationOf(b.charter)
 			b.must(err)
@@ -505,10 +509,10 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
 	inBank(t, []membership.ModuleSpec{{Name: hub.Name, Version: 1, Params: hub.DefaultParams().Encode()}}, nil,
 		func(t *testing.T, b *bank) {
-			address, err := b.nodes[0].PoolAddress(b.context())
+			address, err := b.nodes[0].Pool().Address(b.context())
 			b.must(err)
 			b.change(func(m *market.Market) { m.MineReward(market.Output(b.script(address), 1_000_000)) })
-			rewards, err := b.nodes[0].Rewards(b.context())
+			rewards, err := b.nodes[0].Pool().Rewards(b.context())
 			if err != nil || len(rewards) != 1 || rewards[0].Revision != 0 {
 				t.Fatalf("Rewards = %+v, %v; want one reward without a table", rewards, err)
 			}
@@ -516,23 +520,24 @@ func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
 				return pool.NewTable([]pool.Account{{ID: pool.ParseAccount(bitcoin.Regtest, miner), Amount: 1_000_000}})
 			}
 			reward, ctx, outvoted := rewards[0].OutPoint, b.context(), make(chan error)
-			go func() { outvoted <- b.nodes[3].Correct(ctx, reward, allTo("mallory")) }()
+			go func() { outvoted <- b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")) }()
 			b.settle()
 			b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
-				return n.Correct(ctx, reward, allTo("ann"))
+				return n.Pool().Correct(ctx, reward, allTo("ann"))
 			})
 			if err := <-outvoted; !errors.Is(err, ErrOtherTable) {
 				t.Errorf("Correct with another table = %v, want ErrOtherTable", err)
 			}
-			b.must(b.nodes[3].Correct(ctx, reward, allTo("ann"))) // after the decision
-			if balance, err := b.nodes[3].PoolAccount(ctx, "ann.rig1"); err != nil || balance.Provisional != 1_000_000 {
+			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
+			balance, err := b.nodes[3].Pool().Account(ctx, "ann.rig1")
+			if err != nil || balance.Provisional != 1_000_000 {
 				t.Errorf("PoolAccount = %+v, %v; want the whole reward", balance, err)
 			}
 
 			b.each(b.founders, func(ctx context.Context, n *testNode) error {
-				return n.Assign(ctx, "ann.rig1", market.Address("ann"))
+				return n.Pool().Assign(ctx, "ann.rig1", market.Address("ann"))
 			})
-			status, err := b.nodes[0].Pool(ctx)
+			status, err := b.nodes[0].Pool().Status(ctx)
 			if err != nil || len(status.Assignments) != 1 ||
 				!bytes.Equal(status.Assignments[0].Script, market.Script("ann")) {
 				t.Errorf("Pool = %+v, %v; want the address of ann", status, err)

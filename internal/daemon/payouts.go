@@ -1,16 +1,25 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 )
+
+// Payouts has the operations on the treasury's payout lists and PSBTs.
+type Payouts struct{ d *Daemon }
+
+// Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
+func (d *Daemon) Payouts() Payouts { return Payouts{d} }
 
 // ErrUnknownPayout means that the members have accepted no payout with a reference.
 var ErrUnknownPayout = treasury.ErrUnknown
@@ -31,42 +40,43 @@ type Payout struct {
 // member is ready. Members that give the same arguments approve the same request. A list that was accepted before is
 // not paid again, and Pay returns its status. See [treasury.Request] for the arguments.
 //
-// The approval overrides nothing; see [Daemon.ApproveSpend]. A list that exceeds this member's limits fails at once,
+// The approval overrides nothing; see [Policy.ApproveSpend]. A list that exceeds this member's limits fails at once,
 // with an error of package approval.
-func (d *Daemon) Pay(
+func (ps Payouts) Pay(
 	ctx context.Context, list bitcoin.PayoutList, lastHeight bitcoin.Height, forValidators []byte,
 ) (Payout, error) {
 	request, err := treasury.PayoutRequest(list, lastHeight, forValidators)
 	if err != nil {
 		return Payout{}, err
 	}
-	return d.PayRequest(ctx, request)
+	return ps.PayRequest(ctx, request, 0)
 }
 
-// PayPSBT is [Daemon.Pay] for a transaction that was composed elsewhere. An empty reference stands for its txid.
-func (d *Daemon) PayPSBT(
+// PayPSBT is [Payouts.Pay] for a transaction that was composed elsewhere. An empty reference stands for its txid.
+func (ps Payouts) PayPSBT(
 	ctx context.Context, reference string, packet *bitcoin.PSBT, forValidators []byte,
 ) (Payout, error) {
 	request, err := treasury.PSBTRequest(reference, packet, forValidators)
 	if err != nil {
 		return Payout{}, err
 	}
-	return d.PayRequest(ctx, request)
+	return ps.PayRequest(ctx, request, 0)
 }
 
-// PayRequest is [Daemon.Pay] for the result of [treasury.PayoutRequest] or [treasury.PSBTRequest].
-func (d *Daemon) PayRequest(ctx context.Context, request []byte) (Payout, error) {
+// PayRequest is [Payouts.Pay] for the result of [treasury.PayoutRequest] or [treasury.PSBTRequest]. A request
+// that the call opens has the deadline, which is in Unix milliseconds, or 0.
+func (ps Payouts) PayRequest(ctx context.Context, request []byte, deadline int64) (Payout, error) {
 	decoded, err := treasury.ParseRequest(request)
 	if err != nil {
 		return Payout{}, err
 	}
-	if err := d.readyForMoney(ctx); err != nil {
+	if err := ps.d.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := d.spend(ctx, request); err != nil {
+	if err := ps.d.spend(ctx, request, deadline); err != nil {
 		return Payout{}, err
 	}
-	payout, err := d.Payout(d.ctx, decoded.Reference) // the payout is accepted, even if ctx has ended since
+	payout, err := ps.Payout(ps.d.ctx, decoded.Reference) // the payout is accepted, even if ctx has ended since
 	if err != nil {
 		return Payout{}, unknownOutcome(0, err)
 	}
@@ -74,21 +84,21 @@ func (d *Daemon) PayRequest(ctx context.Context, request []byte) (Payout, error)
 }
 
 // Payout returns the status of the payout with a reference, or ErrUnknownPayout.
-func (d *Daemon) Payout(ctx context.Context, reference string) (Payout, error) {
-	return queryMoney(ctx, d, func(t turn) (Payout, error) {
+func (ps Payouts) Payout(ctx context.Context, reference string) (Payout, error) {
+	return queryMoney(ctx, ps.d, func(t turn) (Payout, error) {
 		p, ok := t.Bitcoin.Treasury.Payout(reference)
 		if !ok {
 			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, reference)
 		}
-		return d.payout(t, p), nil
+		return ps.payout(t, p), nil
 	})
 }
 
 // NextPayout returns the status of a payout as soon as it differs from last. If last is the zero value, that is as soon
 // as the members have accepted the payout.
-func (d *Daemon) NextPayout(ctx context.Context, reference string, last Payout) (Payout, error) {
+func (ps Payouts) NextPayout(ctx context.Context, reference string, last Payout) (Payout, error) {
 	var next Payout
-	err := d.await(ctx, func(t turn) (bool, error) {
+	err := ps.d.await(ctx, func(t turn) (bool, error) {
 		if err := t.checkMoney(); err != nil {
 			return false, err
 		}
@@ -96,32 +106,78 @@ func (d *Daemon) NextPayout(ctx context.Context, reference string, last Payout) 
 		if !ok {
 			return false, nil
 		}
-		next = d.payout(t, p)
+		next = ps.payout(t, p)
 		return !reflect.DeepEqual(next, last), nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
 		return last, withWaits(err, last.Waits)
 	} else if err != nil {
-		return last, d.explain(err)
+		return last, ps.d.explain(err)
 	}
 	return next, nil
 }
 
-// Payouts returns the payouts from a number on, oldest first. The first payout has the number 1.
-func (d *Daemon) Payouts(ctx context.Context, from uint64, limit int) (Page[Payout], error) {
-	return queryMoney(ctx, d, func(t turn) (Page[Payout], error) {
-		withWaits := func(p treasury.Payout) Payout { return d.payout(t, p) }
-		return pageOf(t.Bitcoin.Treasury.Payouts(from), limit, withWaits), nil
+// List returns a page of payouts.
+func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[Payout], error) {
+	return queryMoney(ctx, ps.d, func(t turn) (Page[Payout], error) {
+		withWaits := func(p treasury.Payout) Payout { return ps.payout(t, p) }
+		return pageOf(t.Bitcoin.Treasury.Select(q), limit, withWaits), nil
 	})
 }
 
-func (d *Daemon) payout(t turn, p treasury.Payout) Payout {
+// A Forecast tells what paying a request would do in the present state.
+type Forecast struct {
+	// Spend describes the request. The fee of a list is an estimate. Spend is zero for an unusable PSBT.
+	Spend approval.Spend
+
+	// Missing is the amount that the treasury lacks for a list.
+	Missing bitcoin.Sat
+
+	// Refusal is the error with which [Payouts.PayRequest] would fail at once, or nil.
+	Refusal error
+
+	// Hold tells why this member would not vote at once, or is zero.
+	Hold module.Wait
+
+	// Earlier is the payout that holds the request's reference, or nil. IsDuplicate is true if it has the same content.
+	Earlier     *Payout
+	IsDuplicate bool
+}
+
+// Forecast checks a request as [Payouts.PayRequest] does, and changes nothing. It does not ask the validator.
+func (ps Payouts) Forecast(ctx context.Context, request []byte) (Forecast, error) {
+	decoded, err := treasury.ParseRequest(request)
+	if err != nil {
+		return Forecast{}, err
+	}
+	return queryMoney(ctx, ps.d, func(t turn) (f Forecast, _ error) {
+		b, local := t.Bitcoin, t.local(treasury.Name)
+		f.Spend, _ = b.Treasury.Spend(request) // it fails only if the module refuses the request
+		if p, ok := b.Treasury.Payout(decoded.Reference); ok && p.State != treasury.Expired {
+			f.Earlier = new(ps.payout(t, p))
+		}
+		err := b.Treasury.Check(local, module.Proposal{Kind: module.Request, Body: request, Author: ps.d.self})
+		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
+			return f, nil
+		}
+		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(ps.d.self) {
+			f.Refusal = ErrNotMember
+		}
+		f.Hold = b.Approval.Hold(local, f.Spend)
+		if decoded.Action == treasury.PayList {
+			f.Spend.Fee, f.Missing = b.Treasury.Estimate(decoded.List)
+		}
+		return f, nil
+	})
+}
+
+func (ps Payouts) payout(t turn, p treasury.Payout) Payout {
 	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}
 	if p.State.IsFinal() { // the reference of an expired payout may name a later payout
 		return payout
 	}
 	b := t.Bitcoin
-	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), d.nameWait)
+	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), ps.d.nameWait)
 	if list, ok := b.Treasury.List(p.Reference); ok && !p.IsPSBT {
 		payout.List = &list
 	}
@@ -136,12 +192,12 @@ func (d *Daemon) payout(t turn, p treasury.Payout) Payout {
 
 // Drop approves cancelling a payout as far as that is still possible, and waits for the decision. Rows that a
 // transaction pays already may be paid all the same, so only the payout's final state tells the result.
-func (d *Daemon) Drop(ctx context.Context, reference string) error {
+func (ps Payouts) Drop(ctx context.Context, reference string) error {
 	request, err := treasury.DropRequest(reference)
 	if err != nil {
 		return err
 	}
-	return d.approveMoney(ctx, treasury.Name, func(t turn) ([]byte, error) {
+	return ps.d.approveMoney(ctx, treasury.Name, func(t turn) ([]byte, error) {
 		if p, _ := t.Bitcoin.Treasury.Payout(reference); p.Dropped {
 			return nil, nil
 		}

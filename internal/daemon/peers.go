@@ -161,18 +161,22 @@ func (d *Daemon) noteFault(fault protocols.Fault) {
 		return
 	}
 	if d.faults[key]++; d.faults[key] == 1 {
-		d.cfg.Log.Warn("a peer has violated the protocol; further faults of this kind are only counted",
-			"peer", d.name(fault.Culprit), "kind", fault.Kind, "detail", fault.Detail, "proof", fault.Proof != nil)
-		d.feed.publish(fault)
+		d.announce(fault)
 	}
 }
 
 // Vouch records that the operator has made sure that no other process runs with this member's identity, and accepts
 // that a lost disk may have cast votes. A member that has abstained for these reasons then votes again.
 func (d *Daemon) Vouch(ctx context.Context) error {
-	return d.do(ctx, func(t turn) error {
+	var hasVouched bool
+	err := d.do(ctx, func(t turn) error {
 		effects, err := t.Vouch(t.now)
 		t.effects.Append(effects)
+		hasVouched = err == nil
 		return err
 	})
+	if err != nil && hasVouched {
+		return unknownOutcome(0, err)
+	}
+	return err
 }

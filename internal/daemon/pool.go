@@ -28,6 +28,12 @@ var (
 	ErrOtherTable = errors.New("the members have decided another table")
 )
 
+// A Pool has the operations on the mining pool.
+type Pool struct{ d *Daemon }
+
+// Pool returns the pool. In a federation without a pool, its methods return ErrNoPool.
+func (d *Daemon) Pool() Pool { return Pool{d} }
+
 func (d *Daemon) hasPool() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Hub != nil }
 
 // queryPool is query for a function that needs the module hub.
@@ -38,25 +44,25 @@ func queryPool[T any](ctx context.Context, d *Daemon, f func(t turn, m *hub.Modu
 	return queryMoney(ctx, d, func(t turn) (T, error) { return f(t, t.Bitcoin.Hub) })
 }
 
-// PoolAddress returns the address that the pool's blocks should pay. It waits until the founders have endorsed the
+// Address returns the address that the pool's blocks should pay. It waits until the founders have endorsed the
 // first address, and until a newcomer has verified the federation's history.
-func (d *Daemon) PoolAddress(ctx context.Context) (string, error) {
-	if !d.hasPool() {
+func (pl Pool) Address(ctx context.Context) (string, error) {
+	if !pl.d.hasPool() {
 		return "", ErrNoPool
 	}
 	var address string
-	err := d.await(ctx, func(t turn) (ok bool, _ error) {
+	err := pl.d.await(ctx, func(t turn) (ok bool, _ error) {
 		address, ok = t.Bitcoin.Hub.Address()
 		return ok && t.IsTrusted(), nil
 	})
 	if err != nil {
-		return "", d.explain(err)
+		return "", pl.d.explain(err)
 	}
 	return address, nil
 }
 
-// A Pool describes the pool as a whole.
-type Pool struct {
+// A PoolStatus describes the pool as a whole.
+type PoolStatus struct {
 	Params hub.Params
 
 	// Address is empty until the founders have endorsed the first address.
@@ -72,10 +78,10 @@ type Pool struct {
 	Assignments []hub.Assignment
 }
 
-// Pool returns the present state of the pool.
-func (d *Daemon) Pool(ctx context.Context) (Pool, error) {
-	return queryPool(ctx, d, func(t turn, m *hub.Module) (Pool, error) {
-		p := Pool{Params: m.Params(), NextPayday: m.NextPayday(), Assignments: m.Assignments()}
+// Status returns the present state of the pool.
+func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
+	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) (PoolStatus, error) {
+		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), Assignments: m.Assignments()}
 		p.Address, _ = m.Address()
 		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
 		if draft, ok := m.Draft(); ok {
@@ -94,27 +100,27 @@ type Reward struct {
 }
 
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
-func (d *Daemon) Rewards(ctx context.Context) ([]Reward, error) {
-	return queryPool(ctx, d, func(t turn, m *hub.Module) ([]Reward, error) {
+func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
+	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) ([]Reward, error) {
 		return protocols.Map(m.Rewards(), func(r hub.Reward) Reward {
 			return Reward{Reward: r, Problem: t.Bitcoin.HubReactor.Problem(r.OutPoint)}
 		}), nil
 	})
 }
 
-// PoolUTXOs returns all UTXOs of the pool, ordered by outpoint.
-func (d *Daemon) PoolUTXOs(ctx context.Context) ([]hub.UTXO, error) {
-	return queryPool(ctx, d, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
+// UTXOs returns all UTXOs of the pool, ordered by outpoint.
+func (pl Pool) UTXOs(ctx context.Context) ([]hub.UTXO, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
 }
 
-// PoolTable returns who owns a UTXO of the pool. The table is empty if the UTXO is undecided or unknown.
-func (d *Daemon) PoolTable(ctx context.Context, utxo wire.OutPoint) (pool.Table, error) {
-	return queryPool(ctx, d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Table(utxo), nil })
+// Table returns who owns a UTXO of the pool. The table is empty if the UTXO is undecided or unknown.
+func (pl Pool) Table(ctx context.Context, utxo wire.OutPoint) (pool.Table, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Table(utxo), nil })
 }
 
-// TableOf is [Daemon.PoolTable] for the first UTXO that matches, and fails with ErrUnknownUTXO if there is none.
-func (d *Daemon) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
-	return queryPool(ctx, d, func(_ turn, m *hub.Module) (pool.Table, error) {
+// TableOf is [Pool.Table] for the first UTXO that matches, and fails with ErrUnknownUTXO if there is none.
+func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) {
 		utxos := m.UTXOs()
 		if i := slices.IndexFunc(utxos, matches); i >= 0 {
 			return m.Table(utxos[i].OutPoint), nil
@@ -124,13 +130,13 @@ func (d *Daemon) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool
 }
 
 // PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
-func (d *Daemon) PaydayPayees(ctx context.Context, request module.RequestID) (pool.Table, error) {
-	return queryPool(ctx, d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(request), nil })
+func (pl Pool) PaydayPayees(ctx context.Context, request module.RequestID) (pool.Table, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(request), nil })
 }
 
-// PoolAccount returns the balance of a miner, which is named by its address or by whatever name it gives the pool.
-func (d *Daemon) PoolAccount(ctx context.Context, miner string) (hub.Balance, error) {
-	return queryPool(ctx, d, func(t turn, m *hub.Module) (hub.Balance, error) {
+// Account returns the balance of a miner, which is named by its address or by whatever name it gives the pool.
+func (pl Pool) Account(ctx context.Context, miner string) (hub.Balance, error) {
+	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) (hub.Balance, error) {
 		return m.Balance(pool.ParseAccount(t.Bitcoin.Chain.Network(), miner)), nil
 	})
 }
@@ -138,12 +144,12 @@ func (d *Daemon) PoolAccount(ctx context.Context, miner string) (hub.Balance, er
 // Correct votes for a table as the next revision of a reward, and waits until t members have given the same table; see
 // [hub.Reactor.Correct]. It does nothing if the reward has that table already.
 //
-// After an unknown outcome the vote stands until [Daemon.WithdrawCorrection] is called or this process ends.
-func (d *Daemon) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
-	if !d.hasPool() {
+// After an unknown outcome the vote stands until [Pool.WithdrawCorrection] is called or this process ends.
+func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
+	if !pl.d.hasPool() {
 		return ErrNoPool
 	}
-	if err := d.Ready(ctx); err != nil {
+	if err := pl.d.Ready(ctx); err != nil {
 		return err
 	}
 	var hasVoted bool
@@ -174,21 +180,21 @@ func (d *Daemon) Correct(ctx context.Context, reward wire.OutPoint, table pool.T
 		hasVoted, revision = err == nil, rewards[i].Revision
 		return false, err
 	}
-	err := d.await(ctx, func(t turn) (done bool, _ error) {
+	err := pl.d.await(ctx, func(t turn) (done bool, _ error) {
 		done, stepErr = step(t)
 		return done, stepErr
 	})
 	if err != nil && stepErr == nil && hasVoted {
-		return unknownOutcome(0, d.explain(err))
+		return unknownOutcome(0, pl.d.explain(err))
 	}
 	return err
 }
 
-// WithdrawCorrection takes back this member's vote for a table that was given to [Daemon.Correct]. The table can still
+// WithdrawCorrection takes back this member's vote for a table that was given to [Pool.Correct]. The table can still
 // be decided until the log holds this member's next command.
-func (d *Daemon) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
+func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
 	var isWithdrawn bool
-	_, err := queryPool(ctx, d, func(t turn, _ *hub.Module) (struct{}, error) {
+	_, err := queryPool(ctx, pl.d, func(t turn, _ *hub.Module) (struct{}, error) {
 		return struct{}{}, t.callReactor(hub.Name, func() error {
 			t.Bitcoin.HubReactor.WithdrawCorrection(reward)
 			isWithdrawn = true
@@ -203,11 +209,11 @@ func (d *Daemon) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) e
 
 // Assign approves paying the credit of a miner's name to an address, and waits for the decision. An empty address takes
 // an assignment back.
-func (d *Daemon) Assign(ctx context.Context, miner, address string) (err error) {
-	if !d.hasPool() {
+func (pl Pool) Assign(ctx context.Context, miner, address string) (err error) {
+	if !pl.d.hasPool() {
 		return ErrNoPool
 	}
-	network := d.core.Bitcoin.Chain.Network() // it never changes, so any goroutine may read it
+	network := pl.d.core.Bitcoin.Chain.Network() // it never changes, so any goroutine may read it
 	var script []byte
 	if address != "" {
 		if script, err = bitcoin.ParseDefinedAddress(network, address); err != nil {
@@ -219,7 +225,7 @@ func (d *Daemon) Assign(ctx context.Context, miner, address string) (err error) 
 		return fmt.Errorf("assign %q: %w", miner, err)
 	}
 	name, _ := pool.ParseAccount(network, miner).Name()
-	return d.approveMoney(ctx, hub.Name, func(t turn) ([]byte, error) {
+	return pl.d.approveMoney(ctx, hub.Name, func(t turn) ([]byte, error) {
 		var assigned []byte
 		for _, a := range t.Bitcoin.Hub.Assignments() {
 			if a.Name == name {

@@ -2,10 +2,86 @@ package daemon
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"time"
 
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
+
+// Times in milliseconds.
+const (
+	// healthyFor is how long a command of this member in the log shows that the log moves.
+	healthyFor protocols.Time = 30_000
+
+	// probePatience is how long the log may take for a probe before this member counts as unhealthy.
+	probePatience protocols.Time = 5_000
+)
+
+// stallReasons are the waits during which this member cannot help to move the log.
+var stallReasons = []string{
+	WaitAdmission, replica.WaitStopped, replica.WaitQuorum, replica.WaitVoting, replica.WaitSnapshot,
+}
+
+// findWait returns the wait for the first of some reasons that has a wait.
+func findWait(waits []Wait, reasons ...string) (Wait, bool) {
+	for _, reason := range reasons {
+		if i := slices.IndexFunc(waits, func(w Wait) bool { return w.Reason == reason }); i >= 0 {
+			return waits[i], true
+		}
+	}
+	return Wait{}, false
+}
+
+// healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes,
+// t members are reachable, and the log has taken one of its commands recently.
+func (d *Daemon) healthWait(t turn, waits []Wait) module.Wait {
+	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
+		return wait.Wait
+	}
+	switch {
+	case !d.isReady() && len(waits) > 0:
+		return waits[0].Wait
+	case !d.isReady():
+		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
+	case !t.hasRecentCommand() || d.probe != 0 && t.now-d.probedAt >= probePatience:
+		const format = "%d members vote, so that the log takes this member's command"
+		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
+	}
+	return module.Wait{}
+}
+
+func (t turn) hasRecentCommand() bool {
+	last := t.local(replica.Name).LastCommand()
+	return last != protocols.Never && t.now-last < healthyFor
+}
+
+// refreshHealth probes the log if only a recent command is missing for this member to be healthy. An idle log looks the
+// same as a stalled log, and this way an idle federation that nobody watches writes nothing.
+func (d *Daemon) refreshHealth(ctx context.Context) {
+	patience, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
+		if t.hasRecentCommand() || !d.isReady() {
+			return 0, nil
+		}
+		if _, isStalled := findWait(d.waits(t), stallReasons...); isStalled {
+			return 0, nil
+		}
+		if d.probe != 0 {
+			return probePatience - (t.now - d.probedAt), nil
+		}
+		return probePatience, nil
+	})
+	limit := time.Duration(patience) * time.Millisecond
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = d.Probe(ctx) // healthWait tells the result
+}
 
 // Probe returns when the log has taken a statement that this member submitted after the call began. That shows that t
 // members vote, which connections alone do not: a peer can be connected and abstain.
@@ -26,6 +102,7 @@ func (d *Daemon) Probe(ctx context.Context) error {
 		}
 		if d.probe == 0 {
 			d.probe, err = t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
+			d.probedAt = t.now
 		}
 		if d.probe != earlier {
 			awaited = d.probe

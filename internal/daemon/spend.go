@@ -8,47 +8,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
-
-// A Review is this member's view of an open request.
-type Review struct {
-	IsOpen bool
-
-	// IsSpend is true for a request that is subject to this member's limits and validator. A spend of one of the
-	// application's modules is only recognised while it waits for them.
-	IsSpend bool
-
-	// Effect is what a PSBT or a sweep would take out of the treasury's present coins, or nil.
-	Effect *approval.Spend
-
-	// Wait tells why this member has not voted on a spend, or is zero.
-	Wait module.Wait
-}
-
-// Review returns this member's view of a request. It is zero if the request is not open.
-func (d *Daemon) Review(ctx context.Context, id module.RequestID) (Review, error) {
-	return query(ctx, d, func(t turn) (r Review, _ error) {
-		p, ok := d.archive.Get(id)
-		r.IsOpen = ok && p.Outcome == archive.Open
-		if !r.IsOpen || t.Bitcoin == nil {
-			return r, nil
-		}
-		r.Wait, r.IsSpend = t.Bitcoin.Approval.Wait(id)
-		r.IsSpend = r.IsSpend || isSpend(p.Module, p.Body)
-		if p.Module == treasury.Name {
-			if spend, ok := t.Bitcoin.Treasury.Spend(p.Body); ok && spend.Kind != treasury.KindPayout {
-				r.Effect = &spend
-			}
-		}
-		return r, nil
-	})
-}
 
 // isSpend reports whether a request is a payout list, a PSBT, a sweep or a payday.
 func isSpend(moduleName string, body []byte) bool {
@@ -70,43 +35,6 @@ func (t turn) checkLimits(request []byte) error {
 	return t.Bitcoin.Approval.Check(spend)
 }
 
-// ApproveSpend is the operator's approval of an open request that spends coins, and returns once the log holds this
-// member's vote. Unlike [Daemon.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
-// and its validator allow that. The error wraps ErrRefused if the member has voted no.
-func (d *Daemon) ApproveSpend(ctx context.Context, id module.RequestID) error {
-	var hasActed bool
-	var stepErr error
-	step := func(t turn) (bool, error) {
-		if err := t.checkMoney(); err != nil {
-			return false, err
-		}
-		p, err := d.proposal(id)
-		isSelf := func(n archive.Node) bool { return n.ID == d.self }
-		switch {
-		case err != nil || slices.ContainsFunc(p.Yes, isSelf) || p.Outcome == replica.Approved:
-			return true, err
-		case slices.ContainsFunc(p.No, isSelf):
-			return true, fmt.Errorf("%w: this member has voted against request %d", ErrRefused, id)
-		case p.Outcome != archive.Open:
-			return true, replica.ErrNotOpen
-		case !t.Replica.Committee().Has(d.self):
-			return true, ErrNotMember
-		case hasActed:
-			return false, nil
-		}
-		hasActed = true
-		return false, t.approveSpend(id)
-	}
-	err := d.await(ctx, func(t turn) (done bool, _ error) {
-		done, stepErr = step(t)
-		return done, stepErr
-	})
-	if err != nil && stepErr == nil && hasActed {
-		return unknownOutcome(id, d.explain(err))
-	}
-	return err
-}
-
 func (t turn) approveSpend(id module.RequestID) error {
 	return t.callReactor(approval.Name, func() error {
 		t.Bitcoin.Approval.Approve(id)
@@ -118,8 +46,8 @@ func (t turn) approveSpend(id module.RequestID) error {
 // is none. It casts no vote itself, so that this member's limits and validator always apply.
 //
 // It reports a failure only while no request with that content is open, because any such request could still be paid.
-func (d *Daemon) spend(ctx context.Context, request []byte) error {
-	s := &spending{self: d.self, request: request}
+func (d *Daemon) spend(ctx context.Context, request []byte, deadline int64) error {
+	s := &spending{self: d.self, request: request, deadline: deadline}
 	var isOver bool
 	var result error
 	err := d.await(ctx, func(t turn) (bool, error) {
@@ -137,15 +65,17 @@ func (d *Daemon) spend(ctx context.Context, request []byte) error {
 	case isOver:
 		return result
 	case s.hasActed:
-		return unknownOutcome(cmp.Or(s.backed, s.own), d.explain(err))
+		id := cmp.Or(s.backed, s.own)
+		return unknownOutcome(id, d.explainVotes(id, err))
 	}
 	return err
 }
 
 // A spending is the progress of one call of spend.
 type spending struct {
-	self    module.MemberID
-	request []byte
+	self     module.MemberID
+	request  []byte
+	deadline int64 // of the requests that this call opens; see replica.OpenOptions
 
 	hasActed  bool             // whether the call has opened or backed a request
 	opening   *act             // the opening that the log does not show yet, or nil
@@ -191,7 +121,7 @@ func (s *spending) step(t turn) (done bool, err error) {
 		return true, err
 	}
 	opening := &act{start: func(t turn) (replica.Ticket, error) {
-		return t.Replica.Open(t.now, treasury.Name, s.request, replica.OpenOptions{})
+		return t.Replica.Open(t.now, treasury.Name, s.request, replica.OpenOptions{Deadline: s.deadline})
 	}}
 	if _, err := opening.step(t); err != nil {
 		return true, err

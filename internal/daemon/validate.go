@@ -14,7 +14,7 @@ import (
 // request. Each call has a goroutine of its own, and ctx ends when the verdict is no longer needed.
 type Validator func(ctx context.Context, v signer.Validate, proposer string) signer.Verdict
 
-// A SpendValidator is like a [Validator], for a spend of the federation's coins. proposer is empty for a draft.
+// A SpendValidator is like a [Validator], for a spend of the federation's UTXOs. proposer is empty for a draft.
 type SpendValidator func(ctx context.Context, v approval.Validate, proposer string, n bitcoin.Network) approval.Verdict
 
 // validations holds a function that interrupts the validator for each question that has no verdict yet. Each key is a

@@ -11,7 +11,6 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -19,22 +18,28 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
+// A Wallet has the operations on the federation's addresses, UTXOs and payments.
+type Wallet struct{ d *Daemon }
+
+// Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
+func (d *Daemon) Wallet() Wallet { return Wallet{d} }
+
 // NewAddress reserves a receiving address, and returns it once the log holds the reservation. It first waits until
 // this member is ready. Each token reserves one address for this member, for ever; an empty token stands for a random
 // token. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota and treasury.ErrTokenUsed.
-func (d *Daemon) NewAddress(ctx context.Context, token, label string) (treasury.Address, error) {
+func (w Wallet) NewAddress(ctx context.Context, token, label string) (treasury.Address, error) {
 	token = cmp.Or(token, rand.Text())
 	statement, err := treasury.ReserveStatement(token, label)
 	if err != nil {
 		return treasury.Address{}, err
 	}
-	if err := d.readyForMoney(ctx); err != nil {
+	if err := w.d.readyForMoney(ctx); err != nil {
 		return treasury.Address{}, err
 	}
 	var address treasury.Address
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
-	err = d.perform(ctx, a, func(t turn) (isReserved bool, err error) {
-		if address, isReserved = t.Bitcoin.Treasury.Reservation(d.self, token); !isReserved {
+	err = w.d.perform(ctx, a, func(t turn) (isReserved bool, err error) {
+		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.d.self, token); !isReserved {
 			return a.step(t)
 		}
 		if address.Label != label {
@@ -49,8 +54,8 @@ func (d *Daemon) NewAddress(ctx context.Context, token, label string) (treasury.
 }
 
 // Addresses returns the reserved addresses of all members from an index on, in ascending order.
-func (d *Daemon) Addresses(ctx context.Context, from uint32, limit int) (Page[treasury.Address], error) {
-	return queryMoney(ctx, d, func(t turn) (Page[treasury.Address], error) {
+func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (Page[treasury.Address], error) {
+	return queryMoney(ctx, w.d, func(t turn) (Page[treasury.Address], error) {
 		same := func(a treasury.Address) treasury.Address { return a }
 		return pageOf(t.Bitcoin.Treasury.Addresses(from), limit, same), nil
 	})
@@ -68,8 +73,8 @@ type Balance struct {
 }
 
 // Balance returns the balances at the state's tip.
-func (d *Daemon) Balance(ctx context.Context) (Balance, error) {
-	return queryMoney(ctx, d, func(t turn) (Balance, error) {
+func (w Wallet) Balance(ctx context.Context) (Balance, error) {
+	return queryMoney(ctx, w.d, func(t turn) (Balance, error) {
 		b := Balance{Balance: t.Bitcoin.Treasury.Balance(), Accounts: make(map[string]bitcoin.Sat)}
 		b.Height, _ = t.Bitcoin.Chain.Tip()
 		for _, entry := range t.Bitcoin.Wallet.OpeningEntries() {
@@ -90,8 +95,8 @@ type UTXO struct {
 
 // UTXOs returns the unspent outputs of an account that follow an outpoint, ordered by outpoint. The zero outpoint
 // selects the first page.
-func (d *Daemon) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (Page[UTXO], error) {
-	return queryMoney(ctx, d, func(t turn) (Page[UTXO], error) {
+func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (Page[UTXO], error) {
+	return queryMoney(ctx, w.d, func(t turn) (Page[UTXO], error) {
 		later := func(yield func(chain.Output) bool) {
 			for output := range t.Bitcoin.Chain.Unspent(account) {
 				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
@@ -106,42 +111,6 @@ func (d *Daemon) UTXOs(ctx context.Context, account string, after wire.OutPoint,
 	})
 }
 
-// A LedgerRow is a row of the ledger, with the address that a deposit has paid.
-type LedgerRow struct {
-	archive.Row
-
-	// Address is empty unless the row is a deposit. Label is that of a reserved address of the treasury.
-	Address, Label string
-}
-
-// Ledger returns a page of this member's ledger.
-func (d *Daemon) Ledger(ctx context.Context, q archive.LedgerQuery) (Page[LedgerRow], error) {
-	return queryMoney(ctx, d, func(t turn) (Page[LedgerRow], error) {
-		rows, more := d.archive.Ledger(q)
-		return Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row archive.Row) LedgerRow {
-			address, _ := bitcoin.EncodeAddress(t.Bitcoin.Chain.Network(), row.Script) // a spend has no script
-			return LedgerRow{Row: row, Address: address, Label: d.label(address)}
-		})}, nil
-	})
-}
-
-// AwaitLedger returns when this member's ledger has a row after the row with a number.
-func (d *Daemon) AwaitLedger(ctx context.Context, after uint64) error {
-	return d.await(ctx, func(t turn) (bool, error) {
-		rows, _ := d.archive.Ledger(archive.LedgerQuery{After: after, Limit: 1})
-		return len(rows) > 0, t.checkMoney()
-	})
-}
-
-// label returns the label of a reserved address. Addresses are numbered from 0 and never change, so the index only
-// needs those that are new.
-func (d *Daemon) label(address string) string {
-	for reserved := range d.core.Bitcoin.Treasury.Addresses(uint32(len(d.labels))) {
-		d.labels[reserved.Text] = reserved.Label
-	}
-	return d.labels[address]
-}
-
 // A Payment is a payment of any module, as this member sees it. The caller must not modify its attempts.
 type Payment struct {
 	wallet.Status
@@ -151,8 +120,8 @@ type Payment struct {
 }
 
 // Payment returns a payment that has not ended, or wallet.ErrUnknownPayment.
-func (d *Daemon) Payment(ctx context.Context, id wallet.PaymentID) (Payment, error) {
-	return queryMoney(ctx, d, func(t turn) (Payment, error) {
+func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, error) {
+	return queryMoney(ctx, w.d, func(t turn) (Payment, error) {
 		if p := t.payment(id); p.ID != 0 {
 			return p, nil
 		}
@@ -161,8 +130,8 @@ func (d *Daemon) Payment(ctx context.Context, id wallet.PaymentID) (Payment, err
 }
 
 // UnconfirmedPayments returns the payments of all modules that no block has decided, oldest first.
-func (d *Daemon) UnconfirmedPayments(ctx context.Context) ([]Payment, error) {
-	return queryMoney(ctx, d, func(t turn) ([]Payment, error) {
+func (w Wallet) UnconfirmedPayments(ctx context.Context) ([]Payment, error) {
+	return queryMoney(ctx, w.d, func(t turn) ([]Payment, error) {
 		withStatus := func(p wallet.Payment) Payment { return t.payment(p.ID) }
 		return protocols.Map(t.Bitcoin.Wallet.Unconfirmed(""), withStatus), nil
 	})
@@ -195,7 +164,9 @@ type ChainStatus struct {
 	Pauses        []wallet.Pause
 	UnknownSpends []wallet.UnknownSpend
 
-	Quota treasury.Quota
+	// Watched is the number of receiving addresses that the members watch under each key.
+	Quota   treasury.Quota
+	Watched uint32
 
 	// Keys holds the live treasury keys, oldest first. CurrentKey is zero until the founding is complete.
 	Keys       []bitcoin.Key
@@ -203,13 +174,14 @@ type ChainStatus struct {
 }
 
 // ChainStatus returns the present status of the chain and the wallet.
-func (d *Daemon) ChainStatus(ctx context.Context) (ChainStatus, error) {
-	return queryMoney(ctx, d, func(t turn) (ChainStatus, error) {
+func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
+	return queryMoney(ctx, w.d, func(t turn) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
 			Held:   b.WalletReactor.MaySpend(t.local(wallet.Name)),
 			Pauses: b.Wallet.Pauses(), UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
+			Watched: b.Chain.Watched(bitcoin.Receive),
 		}
 		for _, public := range b.Chain.TreasuryKeys() {
 			key, _ := b.Chain.Key(public)
@@ -226,12 +198,12 @@ func (d *Daemon) ChainStatus(ctx context.Context) (ChainStatus, error) {
 }
 
 // Watch approves raising the limits on addresses to at least a quota, and waits for the decision.
-func (d *Daemon) Watch(ctx context.Context, quota treasury.Quota) error {
+func (w Wallet) Watch(ctx context.Context, quota treasury.Quota) error {
 	request, err := treasury.WatchRequest(quota)
 	if err != nil {
 		return err
 	}
-	return d.approveMoney(ctx, treasury.Name, func(t turn) ([]byte, error) {
+	return w.d.approveMoney(ctx, treasury.Name, func(t turn) ([]byte, error) {
 		if now := t.Bitcoin.Treasury.Quota(); now.Lookahead >= quota.Lookahead && now.Unpaid >= quota.Unpaid {
 			return nil, nil
 		}
@@ -241,7 +213,7 @@ func (d *Daemon) Watch(ctx context.Context, quota treasury.Quota) error {
 
 // Import approves tracking outputs that the state has missed, and waits until the members have looked them up. It
 // returns, for each import, whether the state tracks the output now. All members must give the same list.
-func (d *Daemon) Import(ctx context.Context, imports []chain.Import) (isTracked []bool, err error) {
+func (w Wallet) Import(ctx context.Context, imports []chain.Import) (isTracked []bool, err error) {
 	if _, err := chain.ParseRequest(chain.ImportRequest(imports)); err != nil {
 		return nil, err
 	}
@@ -249,7 +221,7 @@ func (d *Daemon) Import(ctx context.Context, imports []chain.Import) (isTracked 
 		_, ok := t.Bitcoin.Chain.Output(i.OutPoint)
 		return ok
 	}
-	err = d.approveMoney(ctx, chain.Name, func(t turn) ([]byte, error) {
+	err = w.d.approveMoney(ctx, chain.Name, func(t turn) ([]byte, error) {
 		isNew := func(i chain.Import) bool { return !tracks(t, i) && !t.Bitcoin.Chain.IsImporting(i.OutPoint) }
 		if !slices.ContainsFunc(imports, isNew) {
 			return nil, nil
@@ -259,13 +231,24 @@ func (d *Daemon) Import(ctx context.Context, imports []chain.Import) (isTracked 
 	if err != nil {
 		return nil, err
 	}
-	err = d.await(ctx, func(t turn) (bool, error) {
+	err = w.d.await(ctx, func(t turn) (bool, error) {
 		isTracked = protocols.Map(imports, func(i chain.Import) bool { return tracks(t, i) })
 		isPending := func(i chain.Import) bool { return t.Bitcoin.Chain.IsImporting(i.OutPoint) }
 		return !slices.ContainsFunc(imports, isPending), nil
 	})
 	if err != nil {
-		return nil, unknownOutcome(0, d.explain(err))
+		return nil, unknownOutcome(0, w.d.explain(err))
 	}
 	return isTracked, nil
+}
+
+// Abandon approves declaring an orphaned payment dead, and waits for the decision. Its owner then pays afresh, so both
+// payments can confirm if the lost input ever returns. Abandon does nothing for a payment that has ended.
+func (w Wallet) Abandon(ctx context.Context, id wallet.PaymentID) error {
+	return w.d.approveMoney(ctx, wallet.Name, func(t turn) ([]byte, error) {
+		if _, isOpen := t.Bitcoin.Wallet.Payment(id); !isOpen && id > 0 && id <= t.Bitcoin.Wallet.LastPayment() {
+			return nil, nil
+		}
+		return wallet.AbandonRequest(id), nil
+	})
 }

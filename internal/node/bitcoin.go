@@ -181,11 +181,8 @@ func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *d
 	if b.Poll < 0 || b.FeeMax != 0 && (b.FeeMax < bitcoin.LowestFeeRate || b.FeeMax > bitcoin.MaxFeeRate) {
 		return fmt.Errorf("the time between polls, %v, or the highest fee rate, %v, is out of range", b.Poll, b.FeeMax)
 	}
-	b.Limits.Allowed = make([][]byte, len(b.AllowedPayees))
-	for i, address := range b.AllowedPayees {
-		if b.Limits.Allowed[i], err = bitcoin.ParseAddress(network, address); err != nil {
-			return fmt.Errorf("the allowed payee %q: %w", address, err)
-		}
+	if b.Limits, err = b.limits(network); err != nil {
+		return err
 	}
 	node := chainnode.New(ctx, b.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
@@ -206,6 +203,30 @@ func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *d
 		cfg.Core.Bitcoin.Pool, err = b.Pool.config(ctx, c.Dir, c.Log)
 	}
 	return err
+}
+
+// limits returns the limits with the scripts of the allowed payees.
+func (b Bitcoin) limits(network bitcoin.Network) (_ approval.Limits, err error) {
+	b.Limits.Allowed = make([][]byte, len(b.AllowedPayees))
+	for i, address := range b.AllowedPayees {
+		if b.Limits.Allowed[i], err = bitcoin.ParseAddress(network, address); err != nil {
+			return approval.Limits{}, fmt.Errorf("the allowed payee %q: %w", address, err)
+		}
+	}
+	return b.Limits, nil
+}
+
+// SetLimits gives the running member the limits and the allowed payees of b.
+func (n *Node) SetLimits(ctx context.Context, b Bitcoin) error {
+	network, err := bitcoin.ParseNetwork(n.Charter.Network)
+	if err != nil {
+		return err
+	}
+	limits, err := b.limits(network)
+	if err != nil {
+		return err
+	}
+	return n.Policy().SetLimits(ctx, limits)
 }
 
 // milliseconds rounds up, because zero selects a default.

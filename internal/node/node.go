@@ -231,7 +231,7 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 		return nil, err
 	}
 	// With bonds, the invitation names the key under which the newcomer pays its deposit.
-	deposit, err := n.DepositAddress(ctx, n.Card)
+	deposit, err := n.Bonds().DepositAddress(ctx, n.Card)
 	if errors.Is(err, daemon.ErrNoBonds) {
 		return invitation, nil
 	} else if err != nil {

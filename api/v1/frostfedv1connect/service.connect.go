@@ -43,11 +43,16 @@ const (
 	// MemberServiceListMembersProcedure is the fully-qualified name of the MemberService's ListMembers
 	// RPC.
 	MemberServiceListMembersProcedure = "/frostfed.v1.MemberService/ListMembers"
+	// MemberServiceListCommitteesProcedure is the fully-qualified name of the MemberService's
+	// ListCommittees RPC.
+	MemberServiceListCommitteesProcedure = "/frostfed.v1.MemberService/ListCommittees"
 	// MemberServiceGetInvitationProcedure is the fully-qualified name of the MemberService's
 	// GetInvitation RPC.
 	MemberServiceGetInvitationProcedure = "/frostfed.v1.MemberService/GetInvitation"
 	// MemberServiceLeaveProcedure is the fully-qualified name of the MemberService's Leave RPC.
 	MemberServiceLeaveProcedure = "/frostfed.v1.MemberService/Leave"
+	// MemberServiceVouchProcedure is the fully-qualified name of the MemberService's Vouch RPC.
+	MemberServiceVouchProcedure = "/frostfed.v1.MemberService/Vouch"
 	// MemberServiceCreateProposalProcedure is the fully-qualified name of the MemberService's
 	// CreateProposal RPC.
 	MemberServiceCreateProposalProcedure = "/frostfed.v1.MemberService/CreateProposal"
@@ -123,6 +128,9 @@ const (
 	// MemberServiceCreatePayoutProcedure is the fully-qualified name of the MemberService's
 	// CreatePayout RPC.
 	MemberServiceCreatePayoutProcedure = "/frostfed.v1.MemberService/CreatePayout"
+	// MemberServiceCheckPayoutProcedure is the fully-qualified name of the MemberService's CheckPayout
+	// RPC.
+	MemberServiceCheckPayoutProcedure = "/frostfed.v1.MemberService/CheckPayout"
 	// MemberServiceGetPayoutProcedure is the fully-qualified name of the MemberService's GetPayout RPC.
 	MemberServiceGetPayoutProcedure = "/frostfed.v1.MemberService/GetPayout"
 	// MemberServiceListPayoutsProcedure is the fully-qualified name of the MemberService's ListPayouts
@@ -142,8 +150,6 @@ const (
 	MemberServiceListPaymentsProcedure = "/frostfed.v1.MemberService/ListPayments"
 	// MemberServiceGetLimitsProcedure is the fully-qualified name of the MemberService's GetLimits RPC.
 	MemberServiceGetLimitsProcedure = "/frostfed.v1.MemberService/GetLimits"
-	// MemberServiceSetLimitsProcedure is the fully-qualified name of the MemberService's SetLimits RPC.
-	MemberServiceSetLimitsProcedure = "/frostfed.v1.MemberService/SetLimits"
 	// MemberServicePauseSpendingProcedure is the fully-qualified name of the MemberService's
 	// PauseSpending RPC.
 	MemberServicePauseSpendingProcedure = "/frostfed.v1.MemberService/PauseSpending"
@@ -195,7 +201,8 @@ const (
 
 // MemberServiceClient is a client for the frostfed.v1.MemberService service.
 type MemberServiceClient interface {
-	// Returns the state of this member, and all that it is waiting for. It asks no other member.
+	// Returns the state of this member, and all that it is waiting for. If the log has taken no command of this member
+	// for 30 seconds, the member first tests the log as CheckHealth does, for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether the log moves. The member submits a statement without effect, and is healthy if the log takes it in
 	// time, which needs the votes of t members. Concurrent calls share one statement.
@@ -204,11 +211,18 @@ type MemberServiceClient interface {
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
 	// Lists members, applicants and nodes that have left recently, ordered by name.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
+	// Lists all committees since the founding, oldest first. A former member whose card this member has never seen has
+	// its peer ID as its display name.
+	ListCommittees(context.Context, *v1.ListCommitteesRequest) (*v1.ListCommitteesResponse, error)
 	// Returns what a newcomer needs to follow the log. An invitation is not stored, holds no secret and grants nothing.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
 	// Announces that this member leaves, and returns when the log holds the announcement. It needs no approval and cannot
 	// be undone. Keep the member running until its role is ROLE_DEPARTED.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
+	// Ends the abstention of a member that was restored, or that has seen votes of a copy of itself. Call it only if the
+	// log cannot go on without this member, and you are sure that no copy runs. The member may contradict a vote that it
+	// has forgotten, and so counts as one of the f faulty members.
+	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
 	// Puts a change to the vote, and returns when the log holds the proposal. The other members then vote on it; they do
 	// not create it again.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
@@ -268,6 +282,8 @@ type MemberServiceClient interface {
 	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
 	// validator apply. To return before the members have voted, create a proposal instead.
 	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
+	// Tells what CreatePayout would do with an order, and changes nothing. Only a malformed order is an error.
+	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have accepted. Until then it is only a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first and without their orders.
@@ -283,9 +299,6 @@ type MemberServiceClient interface {
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Replaces this member's limits until it stops; it starts with those of its configuration. The new limits apply to
-	// the spends on which it has not voted yet.
-	SetLimits(context.Context, *v1.SetLimitsRequest) (*v1.Limits, error)
 	// Stops this member at once from voting for spends and from signing them. It returns when the log holds the pause,
 	// which then survives a restart. After an unknown outcome the pause holds at least until the member stops.
 	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
@@ -366,6 +379,13 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		listCommittees: connect.NewClient[v1.ListCommitteesRequest, v1.ListCommitteesResponse](
+			httpClient,
+			baseURL+MemberServiceListCommitteesProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ListCommittees")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		getInvitation: connect.NewClient[v1.GetInvitationRequest, v1.Invitation](
 			httpClient,
 			baseURL+MemberServiceGetInvitationProcedure,
@@ -377,6 +397,13 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			httpClient,
 			baseURL+MemberServiceLeaveProcedure,
 			connect.WithSchema(memberServiceMethods.ByName("Leave")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		vouch: connect.NewClient[v1.VouchRequest, v1.VouchResponse](
+			httpClient,
+			baseURL+MemberServiceVouchProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("Vouch")),
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
@@ -559,6 +586,13 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
+		checkPayout: connect.NewClient[v1.CheckPayoutRequest, v1.CheckPayoutResponse](
+			httpClient,
+			baseURL+MemberServiceCheckPayoutProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("CheckPayout")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		getPayout: connect.NewClient[v1.GetPayoutRequest, v1.Payout](
 			httpClient,
 			baseURL+MemberServiceGetPayoutProcedure,
@@ -606,13 +640,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			baseURL+MemberServiceGetLimitsProcedure,
 			connect.WithSchema(memberServiceMethods.ByName("GetLimits")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		setLimits: connect.NewClient[v1.SetLimitsRequest, v1.Limits](
-			httpClient,
-			baseURL+MemberServiceSetLimitsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("SetLimits")),
-			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
 		pauseSpending: connect.NewClient[v1.PauseSpendingRequest, v1.PauseSpendingResponse](
@@ -743,8 +770,10 @@ type memberServiceClient struct {
 	checkHealth            *connect.Client[v1.CheckHealthRequest, v1.CheckHealthResponse]
 	getMember              *connect.Client[v1.GetMemberRequest, v1.Member]
 	listMembers            *connect.Client[v1.ListMembersRequest, v1.ListMembersResponse]
+	listCommittees         *connect.Client[v1.ListCommitteesRequest, v1.ListCommitteesResponse]
 	getInvitation          *connect.Client[v1.GetInvitationRequest, v1.Invitation]
 	leave                  *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
+	vouch                  *connect.Client[v1.VouchRequest, v1.VouchResponse]
 	createProposal         *connect.Client[v1.CreateProposalRequest, v1.Proposal]
 	getProposal            *connect.Client[v1.GetProposalRequest, v1.Proposal]
 	listProposals          *connect.Client[v1.ListProposalsRequest, v1.ListProposalsResponse]
@@ -771,6 +800,7 @@ type memberServiceClient struct {
 	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
 	streamLedger           *connect.Client[v1.StreamLedgerRequest, v1.StreamLedgerResponse]
 	createPayout           *connect.Client[v1.CreatePayoutRequest, v1.Payout]
+	checkPayout            *connect.Client[v1.CheckPayoutRequest, v1.CheckPayoutResponse]
 	getPayout              *connect.Client[v1.GetPayoutRequest, v1.Payout]
 	listPayouts            *connect.Client[v1.ListPayoutsRequest, v1.ListPayoutsResponse]
 	waitPayout             *connect.Client[v1.WaitPayoutRequest, v1.Payout]
@@ -778,7 +808,6 @@ type memberServiceClient struct {
 	getPayment             *connect.Client[v1.GetPaymentRequest, v1.Payment]
 	listPayments           *connect.Client[v1.ListPaymentsRequest, v1.ListPaymentsResponse]
 	getLimits              *connect.Client[v1.GetLimitsRequest, v1.Limits]
-	setLimits              *connect.Client[v1.SetLimitsRequest, v1.Limits]
 	pauseSpending          *connect.Client[v1.PauseSpendingRequest, v1.PauseSpendingResponse]
 	unpauseSpending        *connect.Client[v1.UnpauseSpendingRequest, v1.UnpauseSpendingResponse]
 	getBondStatus          *connect.Client[v1.GetBondStatusRequest, v1.BondStatus]
@@ -834,6 +863,15 @@ func (c *memberServiceClient) ListMembers(ctx context.Context, req *v1.ListMembe
 	return nil, err
 }
 
+// ListCommittees calls frostfed.v1.MemberService.ListCommittees.
+func (c *memberServiceClient) ListCommittees(ctx context.Context, req *v1.ListCommitteesRequest) (*v1.ListCommitteesResponse, error) {
+	response, err := c.listCommittees.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // GetInvitation calls frostfed.v1.MemberService.GetInvitation.
 func (c *memberServiceClient) GetInvitation(ctx context.Context, req *v1.GetInvitationRequest) (*v1.Invitation, error) {
 	response, err := c.getInvitation.CallUnary(ctx, connect.NewRequest(req))
@@ -846,6 +884,15 @@ func (c *memberServiceClient) GetInvitation(ctx context.Context, req *v1.GetInvi
 // Leave calls frostfed.v1.MemberService.Leave.
 func (c *memberServiceClient) Leave(ctx context.Context, req *v1.LeaveRequest) (*v1.LeaveResponse, error) {
 	response, err := c.leave.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Vouch calls frostfed.v1.MemberService.Vouch.
+func (c *memberServiceClient) Vouch(ctx context.Context, req *v1.VouchRequest) (*v1.VouchResponse, error) {
+	response, err := c.vouch.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1078,6 +1125,15 @@ func (c *memberServiceClient) CreatePayout(ctx context.Context, req *v1.CreatePa
 	return nil, err
 }
 
+// CheckPayout calls frostfed.v1.MemberService.CheckPayout.
+func (c *memberServiceClient) CheckPayout(ctx context.Context, req *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
+	response, err := c.checkPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // GetPayout calls frostfed.v1.MemberService.GetPayout.
 func (c *memberServiceClient) GetPayout(ctx context.Context, req *v1.GetPayoutRequest) (*v1.Payout, error) {
 	response, err := c.getPayout.CallUnary(ctx, connect.NewRequest(req))
@@ -1135,15 +1191,6 @@ func (c *memberServiceClient) ListPayments(ctx context.Context, req *v1.ListPaym
 // GetLimits calls frostfed.v1.MemberService.GetLimits.
 func (c *memberServiceClient) GetLimits(ctx context.Context, req *v1.GetLimitsRequest) (*v1.Limits, error) {
 	response, err := c.getLimits.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SetLimits calls frostfed.v1.MemberService.SetLimits.
-func (c *memberServiceClient) SetLimits(ctx context.Context, req *v1.SetLimitsRequest) (*v1.Limits, error) {
-	response, err := c.setLimits.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1305,7 +1352,8 @@ func (c *memberServiceClient) WithdrawCorrection(ctx context.Context, req *v1.Wi
 
 // MemberServiceHandler is an implementation of the frostfed.v1.MemberService service.
 type MemberServiceHandler interface {
-	// Returns the state of this member, and all that it is waiting for. It asks no other member.
+	// Returns the state of this member, and all that it is waiting for. If the log has taken no command of this member
+	// for 30 seconds, the member first tests the log as CheckHealth does, for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether the log moves. The member submits a statement without effect, and is healthy if the log takes it in
 	// time, which needs the votes of t members. Concurrent calls share one statement.
@@ -1314,11 +1362,18 @@ type MemberServiceHandler interface {
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
 	// Lists members, applicants and nodes that have left recently, ordered by name.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
+	// Lists all committees since the founding, oldest first. A former member whose card this member has never seen has
+	// its peer ID as its display name.
+	ListCommittees(context.Context, *v1.ListCommitteesRequest) (*v1.ListCommitteesResponse, error)
 	// Returns what a newcomer needs to follow the log. An invitation is not stored, holds no secret and grants nothing.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
 	// Announces that this member leaves, and returns when the log holds the announcement. It needs no approval and cannot
 	// be undone. Keep the member running until its role is ROLE_DEPARTED.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
+	// Ends the abstention of a member that was restored, or that has seen votes of a copy of itself. Call it only if the
+	// log cannot go on without this member, and you are sure that no copy runs. The member may contradict a vote that it
+	// has forgotten, and so counts as one of the f faulty members.
+	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
 	// Puts a change to the vote, and returns when the log holds the proposal. The other members then vote on it; they do
 	// not create it again.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
@@ -1378,6 +1433,8 @@ type MemberServiceHandler interface {
 	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
 	// validator apply. To return before the members have voted, create a proposal instead.
 	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
+	// Tells what CreatePayout would do with an order, and changes nothing. Only a malformed order is an error.
+	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have accepted. Until then it is only a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first and without their orders.
@@ -1393,9 +1450,6 @@ type MemberServiceHandler interface {
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Replaces this member's limits until it stops; it starts with those of its configuration. The new limits apply to
-	// the spends on which it has not voted yet.
-	SetLimits(context.Context, *v1.SetLimitsRequest) (*v1.Limits, error)
 	// Stops this member at once from voting for spends and from signing them. It returns when the log holds the pause,
 	// which then survives a restart. After an unknown outcome the pause holds at least until the member stops.
 	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
@@ -1472,6 +1526,13 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	memberServiceListCommitteesHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceListCommitteesProcedure,
+		svc.ListCommittees,
+		connect.WithSchema(memberServiceMethods.ByName("ListCommittees")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	memberServiceGetInvitationHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceGetInvitationProcedure,
 		svc.GetInvitation,
@@ -1483,6 +1544,13 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		MemberServiceLeaveProcedure,
 		svc.Leave,
 		connect.WithSchema(memberServiceMethods.ByName("Leave")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceVouchHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceVouchProcedure,
+		svc.Vouch,
+		connect.WithSchema(memberServiceMethods.ByName("Vouch")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -1665,6 +1733,13 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
+	memberServiceCheckPayoutHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceCheckPayoutProcedure,
+		svc.CheckPayout,
+		connect.WithSchema(memberServiceMethods.ByName("CheckPayout")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	memberServiceGetPayoutHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceGetPayoutProcedure,
 		svc.GetPayout,
@@ -1712,13 +1787,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		svc.GetLimits,
 		connect.WithSchema(memberServiceMethods.ByName("GetLimits")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceSetLimitsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceSetLimitsProcedure,
-		svc.SetLimits,
-		connect.WithSchema(memberServiceMethods.ByName("SetLimits")),
-		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
 	memberServicePauseSpendingHandler := connect.NewUnaryHandlerSimple(
@@ -1850,10 +1918,14 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceGetMemberHandler.ServeHTTP(w, r)
 		case MemberServiceListMembersProcedure:
 			memberServiceListMembersHandler.ServeHTTP(w, r)
+		case MemberServiceListCommitteesProcedure:
+			memberServiceListCommitteesHandler.ServeHTTP(w, r)
 		case MemberServiceGetInvitationProcedure:
 			memberServiceGetInvitationHandler.ServeHTTP(w, r)
 		case MemberServiceLeaveProcedure:
 			memberServiceLeaveHandler.ServeHTTP(w, r)
+		case MemberServiceVouchProcedure:
+			memberServiceVouchHandler.ServeHTTP(w, r)
 		case MemberServiceCreateProposalProcedure:
 			memberServiceCreateProposalHandler.ServeHTTP(w, r)
 		case MemberServiceGetProposalProcedure:
@@ -1906,6 +1978,8 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceStreamLedgerHandler.ServeHTTP(w, r)
 		case MemberServiceCreatePayoutProcedure:
 			memberServiceCreatePayoutHandler.ServeHTTP(w, r)
+		case MemberServiceCheckPayoutProcedure:
+			memberServiceCheckPayoutHandler.ServeHTTP(w, r)
 		case MemberServiceGetPayoutProcedure:
 			memberServiceGetPayoutHandler.ServeHTTP(w, r)
 		case MemberServiceListPayoutsProcedure:
@@ -1920,8 +1994,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceListPaymentsHandler.ServeHTTP(w, r)
 		case MemberServiceGetLimitsProcedure:
 			memberServiceGetLimitsHandler.ServeHTTP(w, r)
-		case MemberServiceSetLimitsProcedure:
-			memberServiceSetLimitsHandler.ServeHTTP(w, r)
 		case MemberServicePauseSpendingProcedure:
 			memberServicePauseSpendingHandler.ServeHTTP(w, r)
 		case MemberServiceUnpauseSpendingProcedure:
@@ -1981,12 +2053,20 @@ func (UnimplementedMemberServiceHandler) ListMembers(context.Context, *v1.ListMe
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListMembers is not implemented"))
 }
 
+func (UnimplementedMemberServiceHandler) ListCommittees(context.Context, *v1.ListCommitteesRequest) (*v1.ListCommitteesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListCommittees is not implemented"))
+}
+
 func (UnimplementedMemberServiceHandler) GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetInvitation is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Leave is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Vouch is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error) {
@@ -2093,6 +2173,10 @@ func (UnimplementedMemberServiceHandler) CreatePayout(context.Context, *v1.Creat
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CreatePayout is not implemented"))
 }
 
+func (UnimplementedMemberServiceHandler) CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CheckPayout is not implemented"))
+}
+
 func (UnimplementedMemberServiceHandler) GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetPayout is not implemented"))
 }
@@ -2119,10 +2203,6 @@ func (UnimplementedMemberServiceHandler) ListPayments(context.Context, *v1.ListP
 
 func (UnimplementedMemberServiceHandler) GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetLimits is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) SetLimits(context.Context, *v1.SetLimitsRequest) (*v1.Limits, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.SetLimits is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error) {

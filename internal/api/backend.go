@@ -1,0 +1,144 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// service implements the calls. Its methods may return any error; see toStatus.
+//
+// The interfaces in this file are all that the calls can reach of a member. No handler sees the core. Package daemon
+// documents the methods.
+type service struct {
+	charter *membership.Charter
+	card    *membership.Card // of this member
+
+	federation federationSource
+	events     eventSource
+	proofs     evidenceSource
+	proposals  proposalSource
+	signer     signerSource
+	wallet     walletSource
+	ledger     ledgerSource
+	payouts    payoutSource
+	policy     policySource
+	bonds      bondSource
+	pool       poolSource
+}
+
+func newService(n *node.Node, dir node.Dir) *service {
+	return &service{
+		charter: n.Charter, card: n.Card,
+		federation: n, events: n, proofs: dir, proposals: n, signer: n,
+		wallet: n.Wallet(), ledger: n.Ledger(), payouts: n.Payouts(), policy: n.Policy(),
+		bonds: n.Bonds(), pool: n.Pool(),
+	}
+}
+
+func (s *service) self() module.MemberID { return s.card.NodeID() }
+
+type federationSource interface {
+	Directory(context.Context) (daemon.Directory, error)
+	Report(context.Context) (daemon.Report, error)
+	Probe(context.Context) error
+	Nodes(context.Context) (daemon.Nodes, error)
+	Committees(context.Context) ([]daemon.PastCommittee, error)
+	Invite(context.Context) (*membership.Invitation, error)
+	Leave(context.Context) error
+	Vouch(context.Context) error
+}
+
+type eventSource interface {
+	Subscribe(context.Context) <-chan daemon.Event
+	Err() error
+}
+
+type evidenceSource interface {
+	EvidenceIDs() ([]string, error)
+	Evidence(id string) (file []byte, written time.Time, err error)
+}
+
+type proposalSource interface {
+	OpenOnce(context.Context, daemon.Opening) (archive.Proposal, error)
+	Proposal(context.Context, module.RequestID) (daemon.Proposal, error)
+	Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (daemon.Page[daemon.Proposal], error)
+	AwaitProposal(context.Context, module.RequestID) error
+	Vote(ctx context.Context, id module.RequestID, yes bool) error
+	Withdraw(context.Context, module.RequestID) error
+}
+
+type signerSource interface {
+	DecidedKeys(context.Context) ([]keys.Key, error)
+	ProposeSigning(ctx context.Context, public []byte, p signer.Proposal) (signer.Status, error)
+	Signing(context.Context, module.Hash) (signer.Status, error)
+	Signings(context.Context, signer.Query) (page []signer.Status, next uint64, err error)
+	AwaitSigning(context.Context, module.Hash) (signer.Status, error)
+	CancelSigning(context.Context, module.Hash) (signer.Status, error)
+}
+
+type walletSource interface {
+	Balance(context.Context) (daemon.Balance, error)
+	ChainStatus(context.Context) (daemon.ChainStatus, error)
+	NewAddress(ctx context.Context, token, label string) (treasury.Address, error)
+	Addresses(ctx context.Context, from uint32, limit int) (daemon.Page[treasury.Address], error)
+	UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (daemon.Page[daemon.UTXO], error)
+	Payment(context.Context, wallet.PaymentID) (daemon.Payment, error)
+	UnconfirmedPayments(context.Context) ([]daemon.Payment, error)
+}
+
+type ledgerSource interface {
+	Rows(context.Context, daemon.LedgerQuery) (daemon.Page[daemon.LedgerRow], error)
+	Await(ctx context.Context, after uint64) error
+}
+
+type payoutSource interface {
+	PayRequest(ctx context.Context, request []byte, deadline int64) (daemon.Payout, error)
+	Forecast(ctx context.Context, request []byte) (daemon.Forecast, error)
+	Payout(ctx context.Context, reference string) (daemon.Payout, error)
+	NextPayout(ctx context.Context, reference string, last daemon.Payout) (daemon.Payout, error)
+	List(ctx context.Context, q treasury.Query, limit int) (daemon.Page[daemon.Payout], error)
+	Drop(ctx context.Context, reference string) error
+}
+
+type policySource interface {
+	Limits(context.Context) (daemon.Limits, error)
+	ApproveSpend(context.Context, module.RequestID) error
+	Pause(ctx context.Context, reason string) error
+	Unpause(context.Context) error
+}
+
+type bondSource interface {
+	Status(context.Context) (daemon.BondStatus, error)
+	DepositAddress(context.Context, *membership.Card) (daemon.Deposit, error)
+	VerifyDeposit(context.Context, *membership.Card, wire.OutPoint) (bond.Deposit, error)
+	Transitions(ctx context.Context, from uint32, limit int) (daemon.Page[bonds.Transition], error)
+	ProvenTransition(ctx context.Context, number uint32) (bonds.Transition, *bond.Proof, error)
+	Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, error)
+}
+
+type poolSource interface {
+	Status(context.Context) (daemon.PoolStatus, error)
+	Account(ctx context.Context, miner string) (hub.Balance, error)
+	UTXOs(context.Context) ([]hub.UTXO, error)
+	Rewards(context.Context) ([]daemon.Reward, error)
+	TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error)
+	PaydayPayees(context.Context, module.RequestID) (pool.Table, error)
+	Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error
+	WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error
+}

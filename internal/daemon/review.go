@@ -1,0 +1,105 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Proposal is a request in the log with this member's view of it. Only an open proposal has the view.
+type Proposal struct {
+	archive.Proposal
+
+	// IsSpend is true for a request that is subject to this member's limits and validator. A spend of one of the
+	// application's modules is only recognised while it waits for them.
+	IsSpend bool
+
+	// Effect is what a PSBT or a sweep would take out of the treasury's present UTXOs, or nil.
+	Effect *approval.Spend
+
+	// Wait names the members that have not voted. OwnWait tells why this member has not voted, or is zero.
+	Wait, OwnWait module.Wait
+
+	// AwaitsOperator is true if this member does not vote yes without its operator.
+	AwaitsOperator bool
+}
+
+// review adds this member's view to a proposal.
+func (d *Daemon) review(t turn, stored archive.Proposal) Proposal {
+	p := Proposal{Proposal: stored}
+	if p.Outcome != archive.Open {
+		return p
+	}
+	p.Wait = t.votesWait(stored)
+	if b := t.Bitcoin; b != nil {
+		p.OwnWait, p.IsSpend = b.Approval.Wait(p.ID)
+		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
+		if p.Module == treasury.Name {
+			if spend, ok := b.Treasury.Spend(p.Body); ok && spend.Kind != approval.KindPayout {
+				p.Effect = &spend
+			}
+		}
+	}
+	if !slices.Contains(p.Wait.Members, d.self) || p.Objection != "" {
+		return p
+	}
+	p.AwaitsOperator = !p.IsSpend || t.Bitcoin.Approval.NeedsOperator(p.ID, p.Author.ID)
+	if p.AwaitsOperator && p.OwnWait.Reason == "" {
+		p.OwnWait = module.Wait{
+			Reason: approval.WaitOperator, Until: "the operator approves", Members: []module.MemberID{d.self},
+		}
+	}
+	return p
+}
+
+// votesWait names the members that have not voted on an open proposal, and for a spend the pauses among them.
+func (t turn) votesWait(p archive.Proposal) module.Wait {
+	committee, voters := t.Replica.Committee(), slices.Concat(p.Yes, p.No)
+	threshold := committee.Threshold()
+	wait := module.Wait{
+		Reason: replica.WaitVotes,
+		Until:  fmt.Sprintf("%d members vote yes, or %d vote no", threshold, len(committee.Members)-threshold+1),
+	}
+	for _, id := range committee.Members {
+		if slices.ContainsFunc(voters, func(n archive.Node) bool { return n.ID == id }) {
+			continue
+		}
+		wait.Members = append(wait.Members, id)
+		if pause, isPaused := t.pauseOf(id); isPaused && isSpend(p.Module, p.Body) {
+			wait.Until += "; " + t.Bitcoin.WalletReactor.DescribePause(pause)
+		}
+	}
+	return wait
+}
+
+// explainVotes is explain for a call that has waited for the votes on one request. It leaves out the waits that do not
+// concern this request.
+func (d *Daemon) explainVotes(id module.RequestID, err error) error {
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { // none if the daemon stops
+		all := d.waits(t)
+		if wait, isStalled := findWait(all, stallReasons...); isStalled {
+			return []Wait{wait}, nil
+		}
+		stored, _ := d.archive.Get(id)
+		if !d.archive.IsOpen(id) {
+			return slices.DeleteFunc(all, func(w Wait) bool { return w.Reason != replica.WaitCommand }), nil
+		}
+		p := d.review(t, stored)
+		waits := []Wait{d.nameWait(p.Wait)}
+		if p.OwnWait.Reason != "" {
+			waits = append(waits, Wait{Wait: module.Wait{Until: "this member votes when " + p.OwnWait.Until}})
+		}
+		return waits, nil
+	})
+	return withWaits(err, waits)
+}
