@@ -23,7 +23,8 @@ const (
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/repeat internal/store internal/textfile "
-	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... protocols/..."
+	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... protocols/... " +
+		"verify"
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -75,8 +76,13 @@ var layers = map[string]layer{
 	".": {imports: pureCore + shell + "internal/access internal/metrics internal/web " +
 		"bitcoin/chain internal/api internal/archive internal/core internal/daemon internal/node api/... p2p pool"},
 	"internal/demo": {imports: everything},
-	"frostfedtest":  {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
-	"examples":      {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
+
+	"internal/corewallet": {imports: shell + "api/... bitcoin"},
+	"internal/doctor":     {imports: everything},
+	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 internal/durable modules/bonds " +
+		"protocols protocols/evidence protocols/membership"},
+	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
+	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
 
 	"cmd":  {imports: everything + " test/lab"},
 	"test": {imports: everything + " test/..."},

@@ -1,0 +1,162 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/modules/bonds"
+)
+
+// Errors of [Federation]. For proofs that are wrong, it returns the errors of [bond.Federation.Verify].
+var (
+	// ErrIncomplete means that the proofs are true, but do not reach the present. A transition has a proof only once it
+	// is bond.Confirmations deep.
+	ErrIncomplete = errors.New("the proofs are incomplete")
+
+	// ErrBackend means that the Bitcoin backend has not answered, or has changed its chain during the check.
+	ErrBackend = errors.New("the Bitcoin backend has failed")
+)
+
+// A History is what the chain proves about a federation.
+type History struct {
+	Terms bond.Terms
+
+	// Transitions holds all transitions up to Tip, and at least one.
+	Transitions []bond.Verified
+
+	// Bonds holds the bonds of the last transition. After them come the bonds that any transition has left to their
+	// owners, unless a proof shows that the owner has withdrawn the bond.
+	Bonds []Bond
+
+	// Tip is the block up to which the chain was checked.
+	Tip chain.BlockID
+}
+
+// Last returns the newest transition.
+func (h *History) Last() bond.Verified { return h.Transitions[len(h.Transitions)-1] }
+
+// A Bond is a bond with its state in the chain.
+type Bond struct {
+	bond.Bond
+	OutPoint wire.OutPoint
+
+	// IsReleased is true if a transition has left the bond to its owner.
+	IsReleased bool
+
+	// IsUnspent is false if the output is spent. The proofs then do not show whether the owner or the federation has
+	// taken the bond.
+	IsUnspent bool
+
+	// Since is the height of the transition that first locked the bond. ExitHeight is the first block in which the
+	// owner can spend OutPoint alone.
+	Since, ExitHeight bitcoin.Height
+}
+
+// Federation checks that the files are the complete history of the federation with an ID, and looks up its bonds. It
+// rebuilds every transition, and finds it in the backend's best chain.
+//
+// The backend is trusted for its headers and for the outputs that it reports as unspent. Use your own node or a light
+// client. A history shows which keys are bonded, but not that different people hold them.
+func Federation(ctx context.Context, id [32]byte, files *Files, backend chain.Backend) (*History, error) {
+	if actual := files.Charter.ID(); actual != id {
+		return nil, fmt.Errorf("%w, %v", ErrOtherFederation, actual)
+	}
+	federation, err := bonds.FederationOf(files.Charter)
+	if err != nil {
+		return nil, err
+	}
+	if len(files.Proofs) == 0 {
+		return nil, fmt.Errorf("%w: the first transition is missing", ErrIncomplete)
+	}
+	h := &History{Terms: federation.Terms}
+	if h.Tip, err = backend.Tip(ctx); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBackend, err)
+	}
+	var backendErr error
+	h.Transitions, err = federation.Verify(files.Proofs, func(height bitcoin.Height) (wire.BlockHeader, bool) {
+		if int64(height) > int64(h.Tip.Height) {
+			return wire.BlockHeader{}, false
+		}
+		header, err := headerAt(ctx, backend, int32(height))
+		backendErr = cmp.Or(backendErr, err)
+		return header, err == nil
+	})
+	if backendErr != nil { // a backend that is down must not make true files look forged
+		return nil, fmt.Errorf("%w: %w", ErrBackend, backendErr)
+	} else if err != nil {
+		return nil, err
+	}
+	if err := h.locate(ctx, federation, backend); err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+func headerAt(ctx context.Context, backend chain.Backend, height int32) (wire.BlockHeader, error) {
+	hash, err := backend.BlockHashAt(ctx, height)
+	if err != nil {
+		return wire.BlockHeader{}, err
+	}
+	return backend.Header(ctx, hash)
+}
+
+// locate fills h.Bonds, and checks that the last state output is unspent.
+func (h *History) locate(ctx context.Context, federation *bond.Federation, backend chain.Backend) error {
+	type origin struct {
+		bond.UTXO
+		height bitcoin.Height
+	}
+	origins := make(map[wire.OutPoint]origin)
+	since := make(map[bond.Deposit]bitcoin.Height)
+	for _, t := range h.Transitions {
+		for _, output := range federation.Outputs(&t.State) {
+			origins[output.OutPoint] = origin{output, t.Height}
+		}
+		for _, joined := range t.Joined {
+			since[joined.Deposit] = t.Height
+		}
+	}
+	last := h.Last()
+	for i, b := range last.Descriptor.Bonds {
+		h.Bonds = append(h.Bonds, Bond{Bond: b, OutPoint: last.BondOutPoint(i)})
+	}
+	for _, t := range h.Transitions {
+		for _, r := range t.Released {
+			if !r.HasExited {
+				h.Bonds = append(h.Bonds, Bond{Bond: r.Bond, OutPoint: r.OutPoint, IsReleased: true})
+			}
+		}
+	}
+
+	var wanted []chain.Wanted
+	for _, b := range append(h.Bonds[:len(h.Bonds):len(h.Bonds)], Bond{OutPoint: last.OutPoint()}) {
+		output, err := origins[b.OutPoint].Lock.Output()
+		if err != nil {
+			return err
+		}
+		first := int32(origins[b.OutPoint].height)
+		wanted = append(wanted, chain.Wanted{OutPoint: b.OutPoint, Script: output.Script, First: first, Unspent: true})
+	}
+	located, err := chain.Locate(ctx, backend, h.Tip, wanted)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrBackend, err)
+	}
+	isUnspent := func(l chain.Located) bool { return l.Height != 0 && l.SpentAt == 0 }
+	if !isUnspent(located[len(h.Bonds)]) {
+		return fmt.Errorf("%w: they are valid up to transition %d, whose state output is spent",
+			ErrIncomplete, last.Descriptor.Number)
+	}
+	for i := range h.Bonds {
+		b := &h.Bonds[i]
+		b.IsUnspent, b.Since = isUnspent(located[i]), since[b.Deposit]
+		b.ExitHeight = origins[b.OutPoint].height + bitcoin.Height(h.Terms.Delay)
+	}
+	return nil
+}

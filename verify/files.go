@@ -1,0 +1,102 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+const (
+	charterFile    = "charter.toml"
+	maxCharterSize = 1 << 20
+
+	// maxProofsSize bounds all proofs of a folder together, because the folder may come from anybody.
+	maxProofsSize = 1 << 30
+)
+
+// ErrOtherFederation means that files belong to another federation than the caller has named.
+var ErrOtherFederation = errors.New("the files are about another federation")
+
+// Files holds the public record of a federation with bonds. In a folder, the files are "charter.toml", and "0.proof",
+// "1.proof" and so on. They hold no secret.
+type Files struct {
+	Charter *membership.Charter
+
+	// Proofs holds the proof of each transition, starting with number 0.
+	Proofs []*bond.Proof
+}
+
+// ReadFiles reads a folder, up to the first proof that is missing. It verifies only the signatures in the charter.
+func ReadFiles(dir string) (*Files, error) {
+	charter, err := readCharter(dir)
+	if err != nil {
+		return nil, err
+	}
+	files := &Files{Charter: charter}
+	for total := 0; total <= maxProofsSize; {
+		path := proofPath(dir, len(files.Proofs))
+		raw, err := durable.Read(path, bond.MaxProofSize)
+		if errors.Is(err, fs.ErrNotExist) {
+			return files, nil
+		} else if err != nil {
+			return nil, err
+		}
+		proof, err := bond.DecodeProof(raw)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		files.Proofs, total = append(files.Proofs, proof), total+len(raw)
+	}
+	return nil, fmt.Errorf("the proofs in %s have more than %d bytes", dir, maxProofsSize)
+}
+
+// Write makes a folder with the files, or brings it up to date. Each file appears atomically. The error wraps
+// [ErrOtherFederation] if the folder holds another charter.
+func (f *Files) Write(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	switch old, err := readCharter(dir); {
+	case errors.Is(err, fs.ErrNotExist):
+		text, err := f.Charter.Text()
+		if err != nil {
+			return err
+		}
+		if err := durable.Create(filepath.Join(dir, charterFile), text, 0o644); err != nil {
+			return err
+		}
+	case err != nil:
+		return err
+	case old.ID() != f.Charter.ID():
+		return fmt.Errorf("%s: %w, %v", dir, ErrOtherFederation, old.ID())
+	}
+	for number, proof := range f.Proofs {
+		if err := durable.Replace(proofPath(dir, number), proof.Bytes(), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readCharter(dir string) (*membership.Charter, error) {
+	path := filepath.Join(dir, charterFile)
+	text, err := durable.Read(path, maxCharterSize)
+	if err != nil {
+		return nil, err
+	}
+	charter, err := membership.ParseCharter(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return charter, nil
+}
+
+func proofPath(dir string, number int) string {
+	return filepath.Join(dir, fmt.Sprintf("%d.proof", number))
+}

@@ -1,0 +1,65 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+)
+
+// ErrSignature means that a signature is not valid for a key and a message.
+var ErrSignature = errors.New("the signature is not valid")
+
+// Signature checks a signature of a message as it is. suite is "bitcoin" for BIP 340 with a message of 32 bytes, or
+// the name of a ciphersuite of RFC 9591: "ed25519", "ristretto255", "p256" or "secp256k1".
+func Signature(suite string, publicKey, message, signature []byte) error {
+	if suite == "bitcoin" {
+		return bip340(publicKey, message, signature)
+	}
+	s, err := rfc9591.ParseSuite(suite)
+	switch {
+	case err != nil:
+		return err
+	case len(publicKey) != s.PublicKeySize():
+		return fmt.Errorf("%w: the key has %d bytes instead of %d", ErrSignature, len(publicKey), s.PublicKeySize())
+	case !rfc9591.Verify(s, publicKey, message, signature):
+		return ErrSignature
+	}
+	return nil
+}
+
+func bip340(publicKey, message, signature []byte) error {
+	if len(message) != 32 {
+		return fmt.Errorf("%w: the message has %d bytes instead of 32", ErrSignature, len(message))
+	}
+	key, err := schnorr.ParsePubKey(publicKey)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSignature, err)
+	}
+	parsed, err := schnorr.ParseSignature(signature)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSignature, err)
+	}
+	if !parsed.Verify(message, key) {
+		return ErrSignature
+	}
+	return nil
+}
+
+// Message checks the "simple" signature of BIP 322, in base64, for a Taproot address of any network.
+func Message(address string, message []byte, signature string) error {
+	for _, network := range []bitcoin.Network{bitcoin.Mainnet, bitcoin.Signet, bitcoin.Regtest} {
+		script, ok := bitcoin.DefinedScript(network, address) // signet and the testnets share their addresses
+		if !ok {
+			continue
+		}
+		if err := bitcoin.VerifyBIP322(script, message, signature); err != nil {
+			return fmt.Errorf("%w: %w", ErrSignature, err)
+		}
+		return nil
+	}
+	return fmt.Errorf("%w: %q", bitcoin.ErrAddress, address)
+}
