@@ -1,0 +1,122 @@
+package corewallet
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// Errors about the wallet's key and addresses.
+var (
+	ErrNoKey     = errors.New("the federation has no treasury key yet")
+	ErrChain     = errors.New("the wallet is for another chain than the federation")
+	ErrOtherKey  = errors.New("the wallet was not made for the current treasury key")
+	ErrUnwatched = errors.New("the members would not notice a payment to this address")
+)
+
+// A Key is the federation's current treasury key, as a wallet sees it.
+type Key struct {
+	bitcoin.Key
+	Federation string // the name in the charter
+
+	watched int // the number of receiving addresses that the members watch
+}
+
+// FindKey returns the current treasury key. chain and fingerprint are as Bitcoin Core passes them, and are compared
+// with the key unless they are empty.
+func FindKey(
+	ctx context.Context, member frostfedv1connect.MemberServiceClient, chain, fingerprint string,
+) (*Key, error) {
+	status, err := member.GetStatus(ctx, &pb.GetStatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	network, err := bitcoin.ParseNetwork(status.Network)
+	if err != nil {
+		return nil, err
+	}
+	if chain == "main" {
+		chain = bitcoin.Mainnet.String()
+	}
+	if chain != "" && chain != status.Network {
+		return nil, fmt.Errorf("%w: %s instead of %s", ErrChain, chain, status.Network)
+	}
+	wallet, err := member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, treasury := range wallet.TreasuryKeys {
+		if !treasury.Current {
+			continue
+		}
+		k := &Key{Federation: status.FederationDisplayName, watched: int(wallet.WatchedAddressCount)}
+		if k.Key, err = keyOf(network, treasury.OutputDescriptor); err != nil {
+			return nil, err
+		}
+		if fingerprint != "" && fingerprint != k.HexFingerprint() {
+			return nil, fmt.Errorf("%w: %s instead of %s", ErrOtherKey, fingerprint, k.HexFingerprint())
+		}
+		return k, nil
+	}
+	return nil, ErrNoKey
+}
+
+var (
+	rangedDescriptor  = regexp.MustCompile(`^tr\((\w+)/`)
+	addressDescriptor = regexp.MustCompile(`^tr\(\[[0-9a-f]{8}/(\d{1,9})/(\d{1,9})\]([0-9a-f]{64})\)`)
+)
+
+// keyOf returns the key in a descriptor of the form tr(xpub/...).
+func keyOf(network bitcoin.Network, descriptor string) (bitcoin.Key, error) {
+	match := rangedDescriptor.FindStringSubmatch(descriptor)
+	if match == nil {
+		return bitcoin.Key{}, fmt.Errorf("the member has sent %q as the treasury's descriptor", descriptor)
+	}
+	xpub, err := hdkeychain.NewKeyFromString(match[1])
+	if err != nil {
+		return bitcoin.Key{}, fmt.Errorf("the treasury's descriptor: %w", err)
+	}
+	public, err := xpub.ECPubKey()
+	if err != nil {
+		return bitcoin.Key{}, fmt.Errorf("the treasury's descriptor: %w", err)
+	}
+	return bitcoin.NewKey(network, [33]byte(public.SerializeCompressed()), [32]byte(xpub.ChainCode()))
+}
+
+// HexFingerprint returns the BIP 32 fingerprint by which the wallet names its signer.
+func (k *Key) HexFingerprint() string {
+	fingerprint := k.Fingerprint()
+	return hex.EncodeToString(fingerprint[:])
+}
+
+// Address returns the address of a descriptor of the form tr([fingerprint/branch/index]key), if it is a receiving
+// address of this key that the members watch.
+func (k *Key) Address(descriptor string) (string, error) {
+	foreign := fmt.Errorf("%w: %q is not one of its addresses", ErrOtherKey, descriptor)
+	match := addressDescriptor.FindStringSubmatch(descriptor)
+	if match == nil {
+		return "", foreign
+	}
+	branch, _ := strconv.Atoi(match[1]) // nine digits always fit
+	index, _ := strconv.Atoi(match[2])
+	derived, err := k.Derive(bitcoin.Path{Branch: bitcoin.Branch(branch), Index: uint32(index)})
+	if err != nil || hex.EncodeToString(derived.InternalKey[:]) != match[3] {
+		return "", foreign
+	}
+	if derived.Path.Branch != bitcoin.Receive {
+		return "", fmt.Errorf("%w: %s is not a receiving address", ErrUnwatched, derived.Address)
+	}
+	if index >= k.watched {
+		return "", fmt.Errorf("%w: %s is too far beyond the reserved addresses", ErrUnwatched, derived.Address)
+	}
+	return derived.Address, nil
+}
