@@ -14,7 +14,9 @@ func (a *app) sections() []section {
 			// init, found, join
 		}},
 		{"Run it:", []*cobra.Command{
-			// run, status, open, doctor, admin
+			// run, status, doctor
+			a.openCmd(),
+			a.adminCmd(),
 		}},
 		{"Use it:", []*cobra.Command{
 			// proposal, payout, wallet, key, sign, member, pool

@@ -1,0 +1,12 @@
+package main
+
+import "github.com/spf13/cobra"
+
+func (a *app) adminCmd() *cobra.Command {
+	return group("admin", "Manage this member: its daemon, its settings and who may call it",
+		a.stopCmd(),
+		a.reloadCmd(),
+		a.tokenCmd(),
+		a.auditCmd(),
+	)
+}

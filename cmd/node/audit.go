@@ -1,0 +1,63 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func (a *app) auditCmd() *cobra.Command {
+	var caller string
+	var limit int32
+	cmd := &cobra.Command{
+		Use:   "audit",
+		Short: "Show which token did what",
+		Long: `List the calls that needed more than the right to read, newest first, including the
+refused calls. A call without a result still runs, or the daemon died during it.
+
+The member keeps 100,000 entries. Beyond that, the caller with the most entries loses
+its oldest entry.
+
+JSON: ListAuditEntriesResponse of the API.`,
+		Example: "  frostfed admin audit\n  frostfed admin audit --caller shop --limit 1000",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if limit < 1 {
+				return usage(fmt.Errorf("--limit %d lists nothing", limit), "give a number of at least 1")
+			}
+			all := new(pb.ListAuditEntriesResponse)
+			for more := true; more; more = all.NextPageToken != "" && len(all.Entries) < int(limit) {
+				page, err := callAdmin(cmd.Context(), a, adminClient.ListAuditEntries, &pb.ListAuditEntriesRequest{
+					Caller: caller, PageSize: limit - int32(len(all.Entries)), PageToken: all.NextPageToken,
+				})
+				if err != nil {
+					return err
+				}
+				all.Entries, all.NextPageToken = append(all.Entries, page.Entries...), page.NextPageToken
+			}
+			if all.NextPageToken != "" {
+				defer fmt.Fprintln(a.err, "There are older entries; raise --limit to see them.")
+			}
+			return a.show(all, func(w io.Writer) {
+				table(w, "TIME CALLER FROM CALL RESULT ABOUT", protocols.Map(all.Entries, auditRow))
+			})
+		},
+	}
+	cmd.Flags().StringVar(&caller, "caller", "", "list only the calls of the token or session with this `NAME`")
+	cmd.Flags().Int32Var(&limit, "limit", 50, "the largest number of entries to list")
+	return cmd
+}
+
+func auditRow(e *pb.AuditEntry) []string {
+	from := e.PeerAddress
+	if e.ForwardedFor != "" {
+		from += " for " + e.ForwardedFor
+	}
+	about := strings.Join(e.Subjects, " ")
+	return []string{when(e.CallTime), e.Caller, cmp.Or(from, "socket"), e.Method, e.Result, about}
+}

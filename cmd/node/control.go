@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/repeat"
+)
+
+type adminClient = frostfedv1connect.AdminServiceClient
+
+// callAdmin is call for a method of AdminService.
+func callAdmin[Req, Res any](
+	ctx context.Context, a *app, m func(adminClient, context.Context, *Req) (*Res, error), req *Req,
+) (*Res, error) {
+	c, err := a.dial()
+	if err != nil {
+		return nil, err
+	}
+	return m(c, ctx, req)
+}
+
+const (
+	stopTimeout      = time.Minute
+	stopPollInterval = 50 * time.Millisecond
+)
+
+func (a *app) stopCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop",
+		Short: "Stop the daemon",
+		Long: `Stop the daemon, and wait until it no longer answers. The member stays in the
+federation, and catches up at its next start. The others go on while t of them run.
+
+JSON: an empty object.`,
+		Example: "  frostfed admin stop",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := callAdmin(cmd.Context(), a, adminClient.Stop, new(pb.StopRequest))
+			if err != nil {
+				return err
+			}
+			if err := a.awaitStop(cmd.Context()); err != nil {
+				return err
+			}
+			return a.show(res, func(w io.Writer) { fmt.Fprintln(w, "stopped") })
+		},
+	}
+}
+
+// awaitStop returns when nothing listens at the member's address.
+func (a *app) awaitStop(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	for repeat.Pause(ctx, stopPollInterval) {
+		_, err := callAdmin(ctx, a, adminClient.ListTokens, new(pb.ListTokensRequest))
+		if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) {
+			return nil
+		}
+	}
+	return &failure{exitUnknown, errors.New("the daemon was asked to stop, and still answers"), "read its log"}
+}
+
+func (a *app) reloadCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "reload",
+		Short: "Have the daemon read config.toml again",
+		Long: `Have the daemon read config.toml again. It lists the changed settings that are now in
+force, and those that need a restart. If the file has a mistake, nothing changes.
+
+JSON: ReloadResponse of the API.`,
+		Example: "  frostfed admin reload",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := callAdmin(cmd.Context(), a, adminClient.Reload, new(pb.ReloadRequest))
+			if err != nil {
+				return err
+			}
+			return a.show(res, func(w io.Writer) {
+				if len(res.Applied)+len(res.NeedsRestart) == 0 {
+					fmt.Fprintln(w, "no setting has changed")
+				}
+				fields(w, [][2]string{
+					{"applied", strings.Join(res.Applied, ", ")},
+					{"needs a restart", strings.Join(res.NeedsRestart, ", ")},
+				})
+			})
+		},
+	}
+}

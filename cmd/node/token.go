@@ -1,0 +1,135 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func (a *app) tokenCmd() *cobra.Command {
+	return group("token", "Give programs a part of this member's rights",
+		a.tokenNewCmd(), a.tokenListCmd(), a.tokenRevokeCmd())
+}
+
+func (a *app) tokenNewCmd() *cobra.Command {
+	var right, expires string
+	var keys []string
+	cmd := &cobra.Command{
+		Use:   "new NAME --right RIGHT",
+		Short: "Create a token for a program",
+		Long: `Create a token for a program that calls this member at api.listen. The token is shown
+once, and the member keeps only its hash. Programs send it in the header
+'Authorization: Bearer TOKEN'. This command takes it with --api and --token-file.
+
+Each right includes the rights before it:
+
+  read     read balances, payouts, members and events
+  propose  create proposals, addresses and signing requests, and take back its own;
+           it never casts this member's vote
+  approve  vote for this member within its limits and its validator, and pause it
+  admin    everything else, except creating tokens and sessions
+
+JSON: CreateTokenResponse of the API.`,
+		Example: `  (umask 077; frostfed admin token new dashboard --right read > dashboard.token)
+  frostfed admin token new shop --right propose --expires 90d
+  frostfed admin token new releases --right propose --key releases`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			req := &pb.CreateTokenRequest{Name: args[0]}
+			if req.Right, err = parseRight(right); err != nil {
+				return err
+			}
+			if req.Ttl, err = parseTokenLifetime(expires); err != nil {
+				return err
+			}
+			req.SigningKeys = protocols.Map(keys, func(key string) string { return "keys/" + key })
+			res, err := callAdmin(cmd.Context(), a, adminClient.CreateToken, req)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(a.err, "The token is valid until %s, and is not shown again.\n", when(res.Token.ExpireTime))
+			return a.show(res, func(w io.Writer) { fmt.Fprintln(w, res.Secret) })
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&right, "right", "", "the token's `RIGHT`: read, propose, approve or admin")
+	flags.StringArrayVar(&keys, "key", nil, "allow signing requests only for this `KEY`; repeatable (default all keys)")
+	flags.StringVar(&expires, "expires", "365d", "how long the token is valid, such as 30d or 12h")
+	return cmd
+}
+
+func parseRight(text string) (pb.Right, error) {
+	right := pb.Right(pb.Right_value["RIGHT_"+strings.ToUpper(text)])
+	if right == pb.Right_RIGHT_UNSPECIFIED {
+		return 0, usage(fmt.Errorf("--right %q is not a right", text), "give --right read, propose, approve or admin")
+	}
+	return right, nil
+}
+
+// parseTokenLifetime reads a number of days, or a duration as Go writes it.
+func parseTokenLifetime(text string) (*durationpb.Duration, error) {
+	lifetime, err := time.ParseDuration(text)
+	if days, isDays := strings.CutSuffix(text, "d"); isDays {
+		var n uint64
+		n, err = strconv.ParseUint(days, 10, 16) // so few days cannot overflow
+		lifetime = time.Duration(n) * 24 * time.Hour
+	}
+	if err != nil || lifetime < time.Second {
+		return nil, usage(fmt.Errorf("--expires %q is not a time from now", text), "give, for example, --expires 30d")
+	}
+	return durationpb.New(lifetime), nil
+}
+
+func (a *app) tokenListCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List tokens, and sessions of the page",
+		Long: `List the tokens with their rights, and the sessions of 'frostfed open', whose names
+begin with "session:". Expired and revoked entries stay while there is room.
+
+JSON: ListTokensResponse of the API.`,
+		Example: "  frostfed admin token list",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := callAdmin(cmd.Context(), a, adminClient.ListTokens, new(pb.ListTokensRequest))
+			if err != nil {
+				return err
+			}
+			row := func(t *pb.Token) []string {
+				keys := protocols.Map(t.SigningKeys, func(k string) string { return strings.TrimPrefix(k, "keys/") })
+				return []string{
+					t.Name, word(t.State, "STATE_"), word(t.Right, "RIGHT_"), strings.Join(keys, ","),
+					when(t.CreateTime), when(t.ExpireTime),
+				}
+			}
+			return a.show(res, func(w io.Writer) {
+				table(w, "NAME STATE RIGHT ONLY-KEYS CREATED EXPIRES", protocols.Map(res.Tokens, row))
+			})
+		},
+	}
+}
+
+func (a *app) tokenRevokeCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "revoke NAME",
+		Short: "End a token or a session at once",
+		Long: `End a token or a session at once, with its calls and streams. Its earlier proposals
+and votes stay in force; 'frostfed admin audit --caller NAME' lists them.
+
+JSON: Token of the API.`,
+		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			res, err := callAdmin(cmd.Context(), a, adminClient.RevokeToken, &pb.RevokeTokenRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return a.show(res, func(w io.Writer) { fmt.Fprintf(w, "%s is revoked\n", clean(res.Name)) })
+		},
+	}
+}
