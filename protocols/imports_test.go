@@ -62,6 +62,8 @@ var layers = map[string]layer{
 
 	"internal":           {imports: shell + "protocols crypto/..."},
 	"internal/chainnode": {imports: "bitcoin bitcoin/chain modules/chain"},
+	"internal/ledgercsv": {imports: "api/..."},
+	"internal/operator":  {imports: "api/..."},
 	"internal/codec":     {pure: true},
 	"internal/config":    {imports: shell + "bitcoin bitcoin/chain/rpc p2p"},
 	"internal/core":      {pure: true, imports: pureCore},

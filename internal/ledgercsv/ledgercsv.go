@@ -1,0 +1,76 @@
+// Package ledgercsv writes a member's ledger as CSV (RFC 4180), for spreadsheets and accounting programs.
+package ledgercsv
+
+import (
+	"encoding/csv"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+var header = []string{
+	"number", "time", "height", "account", "kind", "in_btc", "out_btc", "fee_btc", "reference", "label", "address",
+	"txid", "approved_by", "reversal",
+}
+
+// Write writes a header and one row for each entry. Times are in UTC, and amounts in BTC with eight decimals.
+func Write(w io.Writer, entries []*pb.LedgerEntry) error {
+	out := csv.NewWriter(w)
+	_ = out.Write(header) // Error reports it
+	for _, e := range entries {
+		var blockTime string
+		if e.BlockTime != nil {
+			blockTime = e.BlockTime.AsTime().Format(time.RFC3339)
+		}
+		var approvers []string
+		for _, m := range e.Approvers {
+			approvers = append(approvers, m.DisplayName)
+		}
+		_ = out.Write([]string{
+			strconv.FormatInt(e.Number, 10), blockTime, strconv.Itoa(int(e.Height)), text(e.Account), text(Kind(e)),
+			btc(e.InSat), btc(e.OutSat), btc(e.FeeSat), text(e.Reference), text(e.Label), e.Address,
+			e.Txid, text(strings.Join(approvers, " ")), strconv.FormatBool(e.Reversal),
+		})
+	}
+	out.Flush()
+	return out.Error()
+}
+
+// Kind returns the kind of an entry as one word, such as "mining_reward".
+func Kind(e *pb.LedgerEntry) string {
+	if e.Kind == pb.LedgerEntry_KIND_MODULE {
+		return e.ModuleKind
+	}
+	return strings.ToLower(strings.TrimPrefix(e.Kind.String(), "KIND_"))
+}
+
+// text defuses a cell that another member has chosen. Spreadsheets run a cell that begins with one of "=+-@" as a
+// formula, and depending on the locale they also begin a new cell after a semicolon. An apostrophe makes it text.
+func text(cell string) string {
+	var b strings.Builder
+	atStart := true
+	for _, r := range cell {
+		if !unicode.IsPrint(r) {
+			r = unicode.ReplacementChar
+		}
+		if atStart && strings.ContainsRune("=+-@＝＋－＠", r) {
+			b.WriteByte('\'')
+		}
+		b.WriteRune(r)
+		atStart = r == ';' || r == ',' || atStart && (r == ' ' || r == '"')
+	}
+	return b.String()
+}
+
+func btc(sat int64) string {
+	sign := ""
+	if sat < 0 {
+		sign, sat = "-", -sat
+	}
+	return fmt.Sprintf("%s%d.%08d", sign, sat/1e8, sat%1e8)
+}

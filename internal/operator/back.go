@@ -1,0 +1,155 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+)
+
+// A Client calls one member.
+type Client = frostfedv1connect.MemberServiceClient
+
+// ErrObjection means that this member's limits or its validator have voted against a spend.
+var ErrObjection = errors.New("this member has voted no")
+
+// An UncertainError means that the change may have taken effect, or still may. After any other error of this package,
+// the call has no effect.
+type UncertainError struct{ Err error }
+
+func (e *UncertainError) Error() string { return e.Err.Error() }
+func (e *UncertainError) Unwrap() error { return e.Err }
+
+// IfSent turns the error of a call that changes something into an [UncertainError], if the call may have arrived.
+func IfSent(err error) error {
+	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
+		return err
+	}
+	if client.OutcomeUnknown(err) {
+		return &UncertainError{err}
+	}
+	return err
+}
+
+// Open returns the open proposals, oldest first.
+func Open(ctx context.Context, c Client) ([]*pb.Proposal, error) {
+	res, err := All(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
+	return res.GetProposals(), err
+}
+
+// oldestTwin returns the oldest open proposal with the same change that this member has not voted against, or nil. So
+// an operator can get rid of a faulty member's twin, which might be withdrawn again and again, by rejecting it.
+func oldestTwin(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, error) {
+	open, err := Open(ctx, c)
+	for _, p := range open {
+		if p.OwnVote != pb.Vote_VOTE_NO && isTwin(p, change) {
+			return p, nil
+		}
+	}
+	return nil, err
+}
+
+func isTwin(p, q *pb.Proposal) bool {
+	return proto.Equal(&pb.Proposal{Change: p.Change}, &pb.Proposal{Change: q.Change})
+}
+
+// Propose returns the open proposal for a change, and creates it if there is none. It casts no vote. The change must
+// have the form in which the API returns it.
+//
+// Operators who call at the same moment each create a proposal. All of them see these proposals in the order of the
+// log, so each keeps the oldest and withdraws its own, and the votes are not split.
+func Propose(ctx context.Context, c Client, change *pb.Proposal) (p *pb.Proposal, isOwn bool, err error) {
+	if p, err = oldestTwin(ctx, c, change); p != nil || err != nil {
+		return p, false, err
+	}
+	own, err := c.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: change, SkipVote: true})
+	if err != nil {
+		return nil, false, IfSent(err)
+	}
+	if p, err = oldestTwin(ctx, c, change); err != nil {
+		return nil, false, &UncertainError{err}
+	}
+	if p == nil || number(p) >= number(own) {
+		return own, true, nil
+	}
+	// If this fails, the later proposal has ended or stays in the inboxes. Neither affects the older proposal.
+	_, _ = c.WithdrawProposal(ctx, &pb.WithdrawProposalRequest{Name: own.Name})
+	return p, false, nil
+}
+
+func number(p *pb.Proposal) (n uint64) {
+	_, _ = fmt.Sscanf(p.Name, "proposals/%d", &n) // the member has made the name
+	return n
+}
+
+// Back is [Propose] followed by [Approve]. The result may have ended in any state.
+func Back(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, error) {
+	p, isOwn, err := Propose(ctx, c, change)
+	if err != nil {
+		return nil, err
+	}
+	voted, err := Approve(ctx, c, p.Name)
+	if err == nil {
+		return voted, nil
+	}
+	// The other members could approve without this member, so an error is certain only once no twin is open.
+	if isOwn && !errors.As(err, new(*UncertainError)) {
+		_, _ = c.WithdrawProposal(ctx, &pb.WithdrawProposalRequest{Name: p.Name}) // the next calls show the result
+	}
+	open, listErr := Open(ctx, c)
+	now, getErr := c.GetProposal(ctx, &pb.GetProposalRequest{Name: p.Name})
+	if listErr != nil || getErr != nil || now.State == pb.Proposal_STATE_UNKNOWN {
+		return nil, &UncertainError{err}
+	}
+	for _, twin := range open {
+		if isTwin(twin, change) {
+			return nil, &UncertainError{fmt.Errorf("proposal %d is still open: %w", number(twin), err)}
+		}
+	}
+	if now.State == pb.Proposal_STATE_APPROVED || !errors.Is(err, ErrObjection) && reason(err) == ended {
+		return now, nil
+	}
+	return nil, err
+}
+
+const ended = pb.ErrorInfo_REASON_ENDED
+
+func reason(err error) pb.ErrorInfo_Reason { return client.ErrorInfo(err).GetReason() }
+
+// promptVote is how long Approve waits for the vote before it looks for a reason.
+const promptVote = 3 * time.Second
+
+// Approve votes yes, and returns when the log holds the vote. A vote on a spend can wait for days, for example for the
+// daily limit. Approve then returns at once, and Proposal.own_wait tells when the member will vote.
+func Approve(ctx context.Context, c Client, name string) (*pb.Proposal, error) {
+	vote := &pb.VoteProposalRequest{Name: name, Vote: pb.Vote_VOTE_YES}
+	prompt, cancel := context.WithTimeout(ctx, promptVote)
+	defer cancel()
+	p, err := c.VoteProposal(prompt, vote)
+	if reason(err) == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN { // the member has the operator's approval
+		p, err := c.GetProposal(ctx, &pb.GetProposalRequest{Name: name})
+		if err == nil && p.OwnWait != nil && p.OwnWait.Reason != pb.Wait_REASON_OPERATOR {
+			return p, nil
+		}
+	}
+	if wasSent := client.OutcomeUnknown(err); err != nil && (wasSent || reason(err) == pb.ErrorInfo_REASON_TIMEOUT) {
+		p, err = c.VoteProposal(ctx, vote)
+		if err != nil && wasSent && reason(err) != ended && reason(err) != pb.ErrorInfo_REASON_POLICY {
+			return nil, &UncertainError{err}
+		}
+	}
+	if reason(err) == pb.ErrorInfo_REASON_POLICY || reason(err) == ended {
+		if p, _ := c.GetProposal(ctx, &pb.GetProposalRequest{Name: name}); p.GetOwnVote() == pb.Vote_VOTE_NO {
+			return nil, fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.OwnObjection, "it has rejected the proposal"))
+		}
+	}
+	return p, IfSent(err)
+}
