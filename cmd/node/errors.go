@@ -161,7 +161,7 @@ func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
 	if !known {
 		code = exitError
 	}
-	return code, text, cmp.Or(accessHints[info.GetReason()], info.GetHint())
+	return code, text, cmp.Or(accessHints[info.GetReason()], a.hintFor(info))
 }
 
 // exitCodes holds the reasons of the API whose exit code is not exitError.

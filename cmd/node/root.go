@@ -14,12 +14,19 @@ func (a *app) sections() []section {
 			// init, found, join
 		}},
 		{"Run it:", []*cobra.Command{
-			// run, status, doctor
+			// run, doctor
+			a.statusCmd(),
 			a.openCmd(),
 			a.adminCmd(),
 		}},
 		{"Use it:", []*cobra.Command{
-			// proposal, payout, wallet, key, sign, member, pool
+			a.proposalCmd(),
+			a.payoutCmd(),
+			a.walletCmd(),
+			a.keyCmd(),
+			a.signCmd(),
+			a.memberCmd(),
+			// pool
 		}},
 		{"Without a running member:", []*cobra.Command{
 			a.demoCmd(),

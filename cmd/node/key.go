@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+func (a *app) keyCmd() *cobra.Command {
+	return group("key", "Make and manage threshold keys",
+		a.keyNewCmd(), a.keyListCmd(), a.keyShowCmd(), a.keyRotateCmd(), a.keyRetireCmd())
+}
+
+func (a *app) keyNewCmd() *cobra.Command {
+	const suites = "bitcoin, ed25519, ristretto255, p256 or secp256k1"
+	var suiteName string
+	cmd := &cobra.Command{
+		Use:   "new NAME",
+		Short: "Vote to make a signer key",
+		Long: `Vote to make a signer key, which signs whatever the validators of t members approve; see
+'frostfed sign'. It has nothing to do with the treasury. Generating it needs every member online.`,
+		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519",
+	}
+	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
+	return a.withVote(cmd, "the key can sign", func(s *session, args []string) error {
+		suite := pb.Suite(pb.Suite_value["SUITE_"+strings.ToUpper(suiteName)])
+		if suite == pb.Suite_SUITE_UNSPECIFIED {
+			return usage(fmt.Errorf("%q is not a suite", suiteName), "choose "+suites)
+		}
+		req := &pb.GetKeyRequest{Name: "keys/" + args[0]}
+		var p *pb.Proposal
+		if key, err := s.member.GetKey(s.submit, req); err != nil || key.Suite != suite ||
+			key.Kind != pb.Key_KIND_SIGNER {
+			create := &pb.Proposal_CreateKey{KeyId: args[0], Suite: suite}
+			if p, err = s.decide(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}}); err != nil {
+				return err
+			}
+		}
+		done := "The key can sign; see " + quoteCommand("frostfed", "key", "show", args[0]) + "."
+		return s.showEffect(p, done, func() (string, error) {
+			key, err := s.member.GetKey(s.ctx, req)
+			if err != nil || key.State == pb.Key_STATE_USABLE {
+				return "", err
+			}
+			return "the members are " + word(key.State, "STATE_") + " the key, which needs all of them", nil
+		})
+	})
+}
+
+func (a *app) keyListCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the keys",
+		Long: `List the keys. Treasury keys hold the wallet's funds, and sign only what the log decides. Signer
+keys sign what t validators approve.
+
+JSON: ListKeysResponse of the API.`,
+		Example: "  frostfed key list",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListKeys, &pb.ListKeysRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, k := range res.Keys {
+				rows = append(rows, []string{
+					idOf(k.Name), word(k.Kind, "KIND_"), word(k.Suite, "SUITE_"), word(k.State, "STATE_"),
+					hex.EncodeToString(k.PublicKey),
+				})
+			}
+			return a.show(res, func(w io.Writer) { table(w, "NAME KIND SUITE STATE KEY", rows) })
+		}),
+	}
+}
+
+func (a *app) keyShowCmd() *cobra.Command {
+	var addresses int32
+	cmd := &cobra.Command{
+		Use:   "show NAME",
+		Short: "Show a public key",
+		Long: `Show a public key. A Bitcoin signer key also has a descriptor and addresses, whose funds the
+federation does not track. An Ed25519 key is also printed as PEM.
+
+JSON: key and addresses (Key and ListAddressesResponse of the API).`,
+		Example: "  frostfed key show releases\n  frostfed key show bridge --addresses 10",
+		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+			if addresses < 1 || addresses > 500 {
+				return usage(fmt.Errorf("--addresses is %d", addresses), "give a number from 1 to 500")
+			}
+			key, err := c.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + args[0]})
+			if err != nil {
+				return err
+			}
+			var derived *pb.ListAddressesResponse
+			if key.OutputDescriptor != "" {
+				req := &pb.ListAddressesRequest{Parent: key.Name, PageSize: addresses}
+				if derived, err = c.ListAddresses(ctx, req); err != nil {
+					return err
+				}
+			}
+			return a.show(jsonParts{"key": key, "addresses": derived}, func(w io.Writer) {
+				printKey(w, key, derived.GetAddresses())
+			})
+		}),
+	}
+	cmd.Flags().Int32Var(&addresses, "addresses", 1, "the `NUMBER` of addresses to show")
+	return cmd
+}
+
+func printKey(w io.Writer, key *pb.Key, addresses []*pb.Address) {
+	rows := [][2]string{
+		{"name", idOf(key.Name)}, {"kind", word(key.Kind, "KIND_")}, {"suite", word(key.Suite, "SUITE_")},
+		{"state", word(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
+		{"first committee", unlessZero(key.FirstCommittee, count)}, {"descriptor", key.OutputDescriptor},
+	}
+	for _, address := range addresses {
+		rows = append(rows, [2]string{"address " + count(address.Index), address.Address})
+	}
+	fields(w, rows)
+	if key.Suite == pb.Suite_SUITE_ED25519 && key.State == pb.Key_STATE_USABLE {
+		if der, err := x509.MarshalPKIXPublicKey(ed25519.PublicKey(key.PublicKey)); err == nil {
+			fmt.Fprintf(w, "\n%s", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
+		}
+	}
+}
+
+func (a *app) keyRotateCmd() *cobra.Command {
+	return a.withVote(&cobra.Command{
+		Use:   "rotate",
+		Short: "Vote to give all members new shares",
+		Long: `Vote to give the same members new shares of all keys, which cannot be combined with the old shares.
+Keys and addresses stay valid. A stolen seed also gives the new shares, so replace such a member
+instead. A command that comes after the approval proposes a further rotation.`,
+		Example: "  frostfed key rotate --wait",
+	}, "the members have their new shares", func(s *session, _ []string) error {
+		before, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		p, err := s.decide(&pb.Proposal{Change: &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{}}})
+		if err != nil {
+			return err
+		}
+		return s.showEffect(p, "The members have new shares.", func() (string, error) {
+			now, err := s.member.GetStatus(s.ctx, &pb.GetStatusRequest{})
+			if err != nil || now.Committee.GetNumber() > before.Committee.GetNumber() {
+				return "", err
+			}
+			return "the members are dealing their new shares", nil
+		})
+	})
+}
+
+func (a *app) keyRetireCmd() *cobra.Command {
+	return a.withVote(&cobra.Command{
+		Use:   "retire NAME",
+		Short: "Vote to stop using a key",
+		Long: `Vote to stop using a key. Later committees do not inherit it, so whatever is paid to its addresses
+afterwards is lost. Move the funds of a signer key first. The members refuse to retire a treasury
+key that is in use.`,
+		Example: "  frostfed key retire releases",
+	}, "the members have decided", func(s *session, args []string) error {
+		retire := &pb.Proposal_RetireKey{Key: "keys/" + args[0]}
+		return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_RetireKey_{RetireKey: retire}})
+	})
+}

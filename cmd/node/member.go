@@ -1,0 +1,14 @@
+package main
+
+import "github.com/spf13/cobra"
+
+func (a *app) memberCmd() *cobra.Command {
+	return group("member", "See the members, admit newcomers, and remove members",
+		a.memberListCmd(),
+		a.memberInviteCmd(),
+		a.memberAdmitCmd(),
+		a.memberRemoveCmd(),
+		a.memberLeaveCmd(),
+		a.memberHistoryCmd(),
+	)
+}

@@ -1,0 +1,295 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+func listMembers(ctx context.Context, c memberClient) ([]*pb.Member, error) {
+	res, err := operator.All(ctx, c.ListMembers, &pb.ListMembersRequest{})
+	members := res.GetMembers()
+	slices.SortStableFunc(members, func(m, n *pb.Member) int { return strings.Compare(m.DisplayName, n.DisplayName) })
+	return members, err
+}
+
+// findMember returns the node with a peer ID or a name. Only nodes that have gone can share a name with another node.
+func findMember(ctx context.Context, c memberClient, name string) (*pb.Member, error) {
+	members, err := listMembers(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	var found *pb.Member
+	for _, m := range members {
+		if idOf(m.Name) == name {
+			return m, nil
+		}
+		if m.DisplayName == name && (found == nil || m.Role != pb.Role_ROLE_DEPARTED) {
+			found = m
+		}
+	}
+	if found == nil {
+		return nil, hinted(fmt.Errorf("no member is called %q", name), "see 'frostfed member list'")
+	}
+	return found, nil
+}
+
+func (a *app) memberListCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the members, and how this member reaches them",
+		Long: `List the members, the applicants, and the nodes that have left recently. A node is reached directly
+or through other members. A silent node has a connection and does not answer.
+
+JSON: ListMembersResponse of the API.`,
+		Example: "  frostfed member list",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			members, err := listMembers(ctx, c)
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, m := range members {
+				rows = append(rows, memberRow(m))
+			}
+			return a.show(&pb.ListMembersResponse{Members: members}, func(w io.Writer) {
+				table(w, "NAME ROLE REACHED PING FINGERPRINT PEER", rows)
+			})
+		}),
+	}
+}
+
+func memberRow(m *pb.Member) []string {
+	role, reached := word(m.Role, "ROLE_"), word(m.Reachability, "REACHABILITY_")
+	for _, cause := range m.Causes {
+		role += ", " + word(cause, "CAUSE_")
+	}
+	if m.Replaces != nil {
+		role += ", replaces " + m.Replaces.DisplayName
+	}
+	if len(m.Forwarders) > 0 {
+		reached += " by " + refNames(m.Forwarders)
+	}
+	var ping, fingerprint string
+	if m.RoundTrip != nil {
+		ping = m.RoundTrip.AsDuration().Round(time.Millisecond).String()
+	}
+	if card, err := membership.ParseCard(m.Card); err == nil {
+		fingerprint = cardFingerprint(card)
+	}
+	return []string{m.DisplayName, role, reached, ping, fingerprint, idOf(m.Name)}
+}
+
+func (a *app) memberInviteCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "invite",
+		Short: "Print an invitation code for a newcomer",
+		Long: `Print the code that a newcomer gives to 'frostfed join'. The code holds no secret and grants
+nothing, but the newcomer trusts it, so send it over an authenticated channel. The newcomer
+answers with its card, which the members admit with 'frostfed member admit'.
+
+JSON: Invitation of the API.`,
+		Example: "  frostfed member invite",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			req := &pb.GetInvitationRequest{}
+			return ask(cmd, a, memberClient.GetInvitation, req, func(w io.Writer, invitation *pb.Invitation) {
+				fmt.Fprintln(w, invitation.Text)
+				fmt.Fprintln(a.err, "The newcomer runs 'frostfed join CODE' with this code, and sends you its card. "+
+					"Then run 'frostfed member admit CARD'.")
+			})
+		},
+	}
+}
+
+// maxCardText bounds a file that holds one card.
+const maxCardText = 64 << 10
+
+// cardArgument reads a card that is given as text, or as the name of a file.
+func (a *app) cardArgument(arg string) (*membership.Card, error) {
+	text := []byte(arg)
+	if !strings.HasPrefix(arg, "frostcard") || !strings.Contains(arg, ":") {
+		var err error
+		if text, err = a.readText(arg, maxCardText); err != nil {
+			return nil, err
+		}
+	}
+	card, err := membership.ParseCard(strings.TrimSpace(string(text)))
+	if err != nil {
+		return nil, hinted(err, "ask the newcomer for the whole line that 'frostfed admin card' prints")
+	}
+	return card, nil
+}
+
+func (a *app) memberAdmitCmd() *cobra.Command {
+	var deposit, replace string
+	cmd := &cobra.Command{
+		Use:   "admit CARD",
+		Short: "Vote to admit a newcomer",
+		Long: `Vote to admit the owner of a card, which is given as text or as a file. The newcomer gets a share
+of every key, so compare the card's fingerprint with its operator first. It becomes a member when
+it runs and has received its shares. All addresses and keys stay valid.`,
+		Example: `  frostfed member admit frank.card
+  frostfed member admit frank.card --replace dave --wait
+  frostfed member admit frank.card --deposit 9f3c...e1:0`,
+	}
+	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:VOUT` of the deposit that the newcomer paid")
+	cmd.Flags().StringVar(&replace, "replace", "", "the `MEMBER` that leaves when the newcomer enters")
+	return a.withVote(cmd, "the newcomer is a member", func(s *session, args []string) error {
+		card, err := a.cardArgument(args[0])
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(a.err, "The card of %s has the fingerprint %s.\n", card.Name, cardFingerprint(card))
+		req := &pb.GetMemberRequest{Name: "members/" + peer.ID(card.NodeID()).String()}
+		var p *pb.Proposal
+		if m, err := s.member.GetMember(s.submit, req); err != nil || m.Role == pb.Role_ROLE_DEPARTED {
+			admit, err := s.admission(card, deposit, replace)
+			if err != nil {
+				return err
+			}
+			if p, err = s.decide(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}); err != nil {
+				return err
+			}
+		}
+		return s.showEffect(p, card.Name+" is a member.", func() (string, error) {
+			switch m, err := s.member.GetMember(s.ctx, req); {
+			case err != nil:
+				return "", err
+			case m.Role == pb.Role_ROLE_APPLICANT:
+				return card.Name + " is admitted, and becomes a member once it runs and has its shares", nil
+			case m.Role == pb.Role_ROLE_DEPARTED:
+				return "", hinted(fmt.Errorf("%s was dropped", card.Name), "'frostfed member list' shows the cause")
+			}
+			return "", nil
+		})
+	})
+}
+
+func (s *session) admission(card *membership.Card, deposit, replace string) (_ *pb.Proposal_AdmitMember, err error) {
+	admit := &pb.Proposal_AdmitMember{Card: card.String()}
+	if replace != "" {
+		old, err := findMember(s.submit, s.member, replace)
+		if err != nil {
+			return nil, err
+		}
+		admit.Replaces = old.Name
+	}
+	if deposit != "" {
+		req := &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: deposit}
+		admit.Deposit, err = s.member.VerifyDeposit(s.submit, req)
+	}
+	return admit, err
+}
+
+func (a *app) memberRemoveCmd() *cobra.Command {
+	return a.withVote(&cobra.Command{
+		Use:   "remove MEMBER",
+		Short: "Vote to remove a member",
+		Long: `Vote to remove a member or an applicant, by its name or its peer ID. The remaining members get new
+shares of all keys, and the threshold follows their number. An approved removal cannot be undone.`,
+		Example: "  frostfed member remove dave --wait",
+	}, "the member has gone", func(s *session, args []string) error {
+		m, err := findMember(s.submit, s.member, args[0])
+		if err != nil {
+			return err
+		}
+		var p *pb.Proposal
+		if m.Role != pb.Role_ROLE_DEPARTED && m.Role != pb.Role_ROLE_LEAVING {
+			remove := &pb.Proposal_RemoveMember{Member: m.Name}
+			if p, err = s.decide(&pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}); err != nil {
+				return err
+			}
+		}
+		return s.showEffect(p, m.DisplayName+" has gone.", func() (string, error) {
+			now, err := s.member.GetMember(s.ctx, &pb.GetMemberRequest{Name: m.Name})
+			if hasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) || now.GetRole() == pb.Role_ROLE_DEPARTED {
+				return "", nil
+			}
+			return m.DisplayName + " goes once the other members have their new shares", err
+		})
+	})
+}
+
+func (a *app) memberLeaveCmd() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "leave",
+		Short: "Leave the federation",
+		Long: `Announce that this member leaves. That needs no approval and cannot be undone. Keep the member
+running until it has departed, because the others may need it to hand over the keys. It stays
+until at least four other members remain.
+
+JSON: effect.`,
+		Example: "  frostfed member leave --wait",
+	}
+	s := new(session)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait until this member may be switched off")
+	return a.withSession(cmd, s, func([]string) error {
+		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		self := status.Self.GetDisplayName()
+		if status.Role != pb.Role_ROLE_DEPARTED {
+			question := fmt.Sprintf("Shall %s leave %s for good?", self, status.FederationDisplayName)
+			if err := a.askConsent(yes, question); err != nil {
+				return err
+			}
+			ctx, cancel := s.afterPrompt()
+			defer cancel()
+			if _, err := s.member.Leave(ctx, &pb.LeaveRequest{Name: status.Self.GetName()}); err != nil {
+				return s.voteError(operator.IfSent(err))
+			}
+		}
+		return s.showEffect(nil, self+" has departed, and may be switched off.", func() (string, error) {
+			status, err := s.member.GetStatus(s.ctx, &pb.GetStatusRequest{})
+			pending := self + " is leaving; keep it running"
+			for _, wait := range status.GetWaits() {
+				if wait.Reason == pb.Wait_REASON_RELEASE || wait.Reason == pb.Wait_REASON_TOO_FEW_MEMBERS {
+					return pending + "; " + waitText(wait), nil
+				}
+			}
+			if status.GetRole() == pb.Role_ROLE_DEPARTED {
+				return "", nil
+			}
+			return pending, err
+		})
+	})
+}
+
+func (a *app) memberHistoryCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "history",
+		Short: "List all committees since the founding",
+		Long: `List the committees, oldest first, and who has joined and departed. Each change of members and each
+rotation of shares begins a new committee.
+
+JSON: ListCommitteesResponse of the API.`,
+		Example: "  frostfed member history",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListCommittees, &pb.ListCommitteesRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, c := range res.Committees {
+				rows = append(rows, []string{
+					count(c.Number), when(c.StartTime), fmt.Sprintf("%d of %d", c.Threshold, len(c.Members)),
+					refNames(c.JoinedMembers), refNames(c.DepartedMembers),
+				})
+			}
+			return a.show(res, func(w io.Writer) { table(w, "COMMITTEE SINCE THRESHOLD JOINED DEPARTED", rows) })
+		}),
+	}
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+func (a *app) pauseCmd() *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "pause",
+		Short: "Stop this member from approving and signing spends",
+		Long: `Stop this member at once from voting for spends and from signing them. It keeps running and keeps
+the log moving. The pause survives a restart, and lasts until 'frostfed admin resume'. The other
+members can still spend, as long as t of them have not paused.
+
+JSON: effect.`,
+		Example: "  frostfed admin pause --reason audit",
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "a note, which all members can read")
+	s := new(session)
+	return a.withSession(cmd, s, func([]string) error {
+		if _, err := s.member.PauseSpending(s.submit, &pb.PauseSpendingRequest{Reason: reason}); err != nil {
+			return s.voteError(operator.IfSent(err))
+		}
+		return s.showDecision(nil, "This member approves and signs no spends until 'frostfed admin resume'.")
+	})
+}
+
+func (a *app) resumeCmd() *cobra.Command {
+	var txid string
+	cmd := &cobra.Command{
+		Use:   "resume",
+		Short: "End this member's pause, or the pause after an unknown spend",
+		Long: `End this member's own pause.
+
+All members also pause if a transaction that the log does not know spends the federation's UTXOs.
+Find out who made it, and cancel the payouts that it has paid. Then t operators resume with --after
+and the txid of the newest such transaction, which 'frostfed status' shows.
+
+JSON: proposal (Proposal of the API, or null); effect.`,
+		Example: "  frostfed admin resume\n  frostfed admin resume --after 9f3c...e1",
+	}
+	cmd.Flags().StringVar(&txid, "after", "", "vote to resume after the unknown spend with this `TXID`")
+	s := new(session)
+	return a.withSession(cmd, s, func([]string) error {
+		if cmd.Flags().Changed("after") {
+			resume := &pb.Proposal_ResumeSpending{Txid: strings.ToLower(txid)}
+			return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
+		}
+		if _, err := s.member.UnpauseSpending(s.submit, &pb.UnpauseSpendingRequest{}); err != nil {
+			return s.voteError(operator.IfSent(err))
+		}
+		effect := "This member's pause has ended."
+		status, _ := s.member.GetWalletStatus(s.submit, &pb.GetWalletStatusRequest{}) // only for the note
+		if spends := status.GetUnknownSpends(); len(spends) > 0 {
+			effect += fmt.Sprintf(" All members still pause after the unknown transaction %s; see "+
+				"'frostfed admin resume --help'.", spends[len(spends)-1].Txid)
+		}
+		return s.showDecision(nil, effect)
+	})
+}
+
+func (a *app) vouchCmd() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "vouch",
+		Short: "Let a restored member vote again",
+		Long: `A member abstains from the log after a restore, or if it sees votes of a copy of itself. After a
+restore it votes again by itself once the log has moved. Vouch for it only if the log cannot go on
+without it, and you are sure that no copy of it runs. The member may contradict a vote that it has
+forgotten, and be expelled for that.
+
+JSON: effect.`,
+		Example: "  frostfed admin vouch",
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	s := new(session)
+	return a.withSession(cmd, s, func([]string) error {
+		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		self := status.Self.GetDisplayName()
+		if err := a.askConsent(yes, "Are you sure that no copy of "+self+" runs anywhere?"); err != nil {
+			return err
+		}
+		ctx, cancel := s.afterPrompt()
+		defer cancel()
+		if _, err := s.member.Vouch(ctx, &pb.VouchRequest{Name: status.Self.GetName()}); err != nil {
+			return s.voteError(operator.IfSent(err))
+		}
+		return s.showDecision(nil, "You have vouched for "+self+". 'frostfed status' shows whether it votes.")
+	})
+}

@@ -1,0 +1,421 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+const payoutListFormat = `A list is CSV with the header address,btc or address,sats. The amount "rest" pays all that is
+left. JSON and the lists of Electrum and Bitcoin Core are read too; see docs/run/paying.md.
+The file - is standard input.`
+
+const howToPay = `The command returns once this member has voted, and says what is still needed. The other
+operators run the same command, or approve the proposal in their inbox. With --wait it returns
+when this member's Bitcoin node has accepted the transaction, and with --wait=confirmed when a
+block holds it.
+
+Exit code 7 means that the payout may still be paid: repeat the same command, because a
+reference is paid at most once. After any other error, this command has paid nothing.
+
+JSON: reference; proposal and payout (Proposal and Payout of the API), each of which may be null.`
+
+// maxPSBTText is the size of the largest PSBT in base64.
+const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
+
+func (a *app) payoutCmd() *cobra.Command {
+	return group("payout", "Pay a list of addresses from the treasury",
+		a.payoutAddCmd(), a.payoutCheckCmd(), a.payoutListCmd(), a.payoutShowCmd(), a.payoutBumpCmd(),
+		a.payoutCancelCmd(), a.payoutPSBTCmd())
+}
+
+// A payoutWait is the value of the flag --wait of a payout.
+type payoutWait string
+
+const (
+	untilSent      payoutWait = "sent"
+	untilConfirmed payoutWait = "confirmed"
+)
+
+func (w *payoutWait) String() string { return string(*w) }
+func (w *payoutWait) Type() string   { return "STATE" }
+
+func (w *payoutWait) Set(text string) error {
+	if *w = payoutWait(text); *w != untilSent && *w != untilConfirmed {
+		return errors.New("it must be sent or confirmed")
+	}
+	return nil
+}
+
+// withPayoutWait is withSession for a command that can wait for a payout.
+func (a *app) withPayoutWait(
+	cmd *cobra.Command, s *session, work func(args []string, until payoutWait) error,
+) *cobra.Command {
+	var until payoutWait
+	cmd.Flags().Var(&until, "wait", "wait until the transaction is sent, or with --wait=confirmed until it is mined")
+	cmd.Flag("wait").NoOptDefVal = string(untilSent)
+	return a.withSession(cmd, s, func(args []string) error {
+		s.wait = until != ""
+		return work(args, until)
+	})
+}
+
+func referenceFlag(cmd *cobra.Command, reference *string, fallback string) {
+	cmd.Flags().StringVarP(reference, "reference", "r", "",
+		"the name of the payment, such as 'week 47' (default "+fallback+")")
+}
+
+func (a *app) payoutAddCmd() *cobra.Command {
+	var reference string
+	var lastBlock int32
+	cmd := &cobra.Command{
+		Use:   "add FILE",
+		Short: "Propose or approve a payout list",
+		Long: "Vote to pay a list. It is paid as soon as t members have approved it. The federation pays the fee.\n\n" +
+			payoutListFormat + "\n\n" + howToPay,
+		Example: `  frostfed payout add week-47.csv --reference week-47
+  frostfed payout add week-47.csv --reference week-47 --wait=confirmed`,
+	}
+	referenceFlag(cmd, &reference, "the reference in the file")
+	cmd.Flags().Int32Var(&lastBlock, "last-block", 0, "let the payout expire if it has not begun by this `HEIGHT`")
+	s := new(session)
+	noVoteFlag(cmd, s)
+	return a.withPayoutWait(cmd, s, func(args []string, until payoutWait) error {
+		if cmd.Flags().Changed("last-block") && lastBlock <= 0 {
+			return usage(fmt.Errorf("--last-block is %d", lastBlock), "give the height of a block, or leave it out")
+		}
+		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		payout, err := a.readPayoutList(args[0], status.Network, reference)
+		if err != nil {
+			return err
+		}
+		if payout.PayoutId == "" {
+			return usage(errors.New("the payout has no reference"),
+				"name it with --reference; all operators must give the same name, and each name is paid once")
+		}
+		payout.Order.LastHeight = lastBlock
+		return s.pay(payout, until)
+	})
+}
+
+// readPayoutList returns a list in the form in which the API returns it. Its reference may be empty.
+func (a *app) readPayoutList(file, networkName, reference string) (*pb.Proposal_CreatePayout, error) {
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return nil, usage(err, "give mainnet, testnet4, signet or regtest")
+	}
+	if err := bitcoin.CheckReference(reference); err != nil {
+		return nil, usage(err, "")
+	}
+	text, err := a.readText(file, bitcoin.MaxListFile)
+	if err != nil {
+		return nil, err
+	}
+	list, err := bitcoin.ParseList(network, file, text)
+	if err != nil {
+		return nil, err
+	}
+	if reference != "" && list.Reference != "" && reference != list.Reference {
+		return nil, usage(fmt.Errorf("--reference is %q, and %s says %q", reference, file, list.Reference),
+			"leave out --reference, or correct the file")
+	}
+	order := new(pb.Order)
+	for _, payee := range list.Payees {
+		address, err := bitcoin.EncodeAddress(network, payee.Script)
+		if err != nil {
+			return nil, err
+		}
+		order.Payees = append(order.Payees, &pb.Payee{Address: address, AmountSat: int64(payee.Amount)})
+	}
+	if list.Rest != nil {
+		order.RestAddress, err = bitcoin.EncodeAddress(network, list.Rest)
+	}
+	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(reference, list.Reference), Order: order}, err
+}
+
+func (a *app) payoutPSBTCmd() *cobra.Command {
+	var reference string
+	cmd := &cobra.Command{
+		Use:   "psbt FILE",
+		Short: "Propose or approve a transaction that another wallet has composed",
+		Long: `Vote to sign and broadcast a PSBT that spends UTXOs of the treasury. The file is binary or base64.
+The federation signs the transaction as it is, and cannot bump its fee.
+
+` + howToPay,
+		Example: "  frostfed payout psbt invoice.psbt --reference invoice-12 --wait",
+	}
+	referenceFlag(cmd, &reference, "its txid")
+	s := new(session)
+	noVoteFlag(cmd, s)
+	return a.withPayoutWait(cmd, s, func(args []string, until payoutWait) error {
+		packet, raw, err := a.readPSBTFile(args[0])
+		if err != nil {
+			return err
+		}
+		id := cmp.Or(reference, packet.Tx().TxID())
+		return s.pay(&pb.Proposal_CreatePayout{PayoutId: id, Order: &pb.Order{Psbt: raw}}, until)
+	})
+}
+
+// readPSBTFile returns a PSBT and its binary form.
+func (a *app) readPSBTFile(file string) (*bitcoin.PSBT, []byte, error) {
+	body, err := a.readText(file, maxPSBTText) // binary content stays as it is
+	if err != nil {
+		return nil, nil, err
+	}
+	packet, err := bitcoin.DecodePSBT(body)
+	if err != nil {
+		return nil, nil, hinted(fmt.Errorf("%s: %w", file, err), "give a PSBT in binary or in base64")
+	}
+	raw, err := packet.Bytes()
+	return packet, raw, err
+}
+
+func checkPayout(ctx context.Context, c memberClient, p *pb.Proposal_CreatePayout) (*pb.CheckPayoutResponse, error) {
+	return c.CheckPayout(ctx, &pb.CheckPayoutRequest{PayoutId: p.PayoutId, Order: p.Order})
+}
+
+// payoutRefusal returns the error that adding the payout would have, or nil.
+func (a *app) payoutRefusal(check *pb.CheckPayoutResponse) error {
+	if check.Refusal == "" || check.Accepted != nil {
+		return nil
+	}
+	if id := idOf(check.Proposal); id != "" {
+		return &failure{exitUnknown,
+			fmt.Errorf("%s. But the other members can still approve the same payout in proposal %s", check.Refusal, id),
+			fmt.Sprintf("do not pay it in another way until 'frostfed proposal show %s' says that it has ended", id)}
+	}
+	code := cmp.Or(exitCodes[check.RefusalInfo.GetReason()], exitError)
+	return &failure{code, errors.New(check.Refusal), a.hintFor(check.RefusalInfo)}
+}
+
+// pay backs a payout, unless the members have accepted it before, and prints how far it has come.
+func (s *session) pay(payout *pb.Proposal_CreatePayout, until payoutWait) error {
+	check, err := checkPayout(s.submit, s.member, payout)
+	if err != nil {
+		return err
+	}
+	printConflicts(s.err, check.Conflicts)
+	if err := s.payoutRefusal(check); err != nil {
+		return err
+	}
+	if check.Accepted != nil {
+		return s.showPayout(payout.PayoutId, nil, until)
+	}
+	if check.MissingSat > 0 {
+		fmt.Fprintf(s.err, "frostfed: note: the treasury lacks %s, so this payout will wait for funds\n",
+			amount(check.MissingSat))
+	}
+	p, err := s.decide(&pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}})
+	if err != nil {
+		// The same payout can have been accepted through another proposal, or still can be.
+		again, checkErr := checkPayout(s.ctx, s.member, payout)
+		code, _, _ := s.explain(err)
+		switch {
+		case again.GetAccepted() != nil:
+			return s.showPayout(payout.PayoutId, nil, until)
+		case code != exitUnknown && checkErr != nil:
+			return s.voteError(&operator.UncertainError{Err: err})
+		case code != exitUnknown && again.Proposal != "":
+			err = fmt.Errorf("%w, but proposal %s has the same payout", err, idOf(again.Proposal))
+			return s.voteError(&operator.UncertainError{Err: err})
+		}
+		return err
+	}
+	return s.showPayout(payout.PayoutId, p, until)
+}
+
+// showPayout prints a payout after its wait. p is the proposal that this command has backed, or nil.
+func (s *session) showPayout(reference string, p *pb.Proposal, until payoutWait) error {
+	var payout *pb.Payout
+	if p.GetState() != pb.Proposal_STATE_OPEN {
+		read := func() (err error) {
+			payout, err = s.member.GetPayout(s.ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+			return err
+		}
+		if err := read(); err != nil {
+			return s.voteError(&operator.UncertainError{Err: err})
+		}
+		err := s.await(func() (string, error) {
+			if err := read(); err != nil {
+				return "", err
+			}
+			return payoutWaitsFor(payout, until)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return s.show(jsonParts{"reference": reference, "proposal": p, "payout": payout}, func(w io.Writer) {
+		if payout == nil {
+			printTally(w, p)
+		} else {
+			printPayout(w, payout)
+		}
+	})
+}
+
+// payoutWaitsFor returns what a payout still lacks, or "". It fails if waiting would not help.
+func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
+	reference := idOf(p.Name)
+	show := "see " + quoteCommand("frostfed", "payout", "show", reference)
+	switch p.State {
+	case pb.Payout_STATE_CONFIRMED, pb.Payout_STATE_PAID:
+		return "", nil
+	case pb.Payout_STATE_CANCELLED, pb.Payout_STATE_EXPIRED:
+		return "", &failure{exitRefused, fmt.Errorf("the payout %q is %s", reference, word(p.State, "STATE_")), show}
+	case pb.Payout_STATE_PARTLY_PAID:
+		return "", &failure{exitUnknown, fmt.Errorf("only some rows of %q were paid", reference), show}
+	case pb.Payout_STATE_UNSPECIFIED, pb.Payout_STATE_QUEUED, pb.Payout_STATE_PAYING:
+	}
+	var sentRows int32
+	for _, part := range p.Parts {
+		answer := part.NodeAnswer
+		switch {
+		case part.State == pb.Payout_STATE_CANCELLED:
+		case part.State != pb.Payout_STATE_PAYING:
+			sentRows += part.RowCount
+		case answer.GetTxid() != part.Txid: // the node has not seen the newest transaction
+		case answer.GetRefusal() != "":
+			return "", refusedTransaction(p, answer)
+		default:
+			sentRows += part.RowCount
+		}
+	}
+	if until == untilSent && sentRows == p.RowCount && !p.CancelApproved {
+		return "", nil
+	}
+	waits := []string{fmt.Sprintf("the payout %q is %s", reference, word(p.State, "STATE_"))}
+	for _, wait := range p.Waits {
+		waits = append(waits, waitText(wait))
+	}
+	return strings.Join(waits, "; "), nil
+}
+
+// refusedTransaction has the exit code of an unknown outcome, because other nodes may accept the transaction.
+func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
+	next := "the payout is approved and may still confirm, so do not pay it again. "
+	if p.FromPsbt {
+		next += "Follow it with " + quoteCommand("frostfed", "payout", "show", idOf(p.Name))
+	} else {
+		next += "If the fee is too low, run " +
+			quoteCommand("frostfed", "payout", "bump", idOf(p.Name), "--fee-rate", "RATE")
+	}
+	return &failure{exitUnknown,
+		fmt.Errorf("this member's Bitcoin node refuses the transaction %s: %s", answer.Txid, answer.Refusal), next}
+}
+
+// payoutStateText is the state of a payout, which does not hide a refusal.
+func payoutStateText(p *pb.Payout) string {
+	state := word(p.State, "STATE_")
+	if p.CancelApproved && !p.Ended {
+		state += ", being cancelled"
+	}
+	for _, part := range p.Parts {
+		if part.NodeAnswer.GetRefusal() != "" && part.NodeAnswer.Txid == part.Txid {
+			return state + ", REFUSED by this member's node"
+		}
+	}
+	return state
+}
+
+func printPayout(w io.Writer, p *pb.Payout) {
+	rows := [][2]string{
+		{"reference", idOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", amount(p.AmountSat)},
+		{"rows", count(p.RowCount)}, {"queued", unlessZero(p.QueuedSat, amount)},
+		{"proposal", idOf(p.Proposal) + " from " + p.Author.GetDisplayName()},
+	}
+	for _, part := range p.Parts {
+		if len(p.Parts) > 1 || part.RowCount < p.RowCount {
+			rows = append(rows, [2]string{"part", fmt.Sprintf("rows %d to %d, %s, %s", part.FirstRow+1,
+				part.FirstRow+part.RowCount, amount(part.AmountSat), word(part.State, "STATE_"))})
+		}
+		rows = append(rows, [2]string{"txid", part.Txid}, [2]string{"block", unlessZero(part.Height, count)})
+		if answer := part.NodeAnswer; answer != nil && answer.Txid == part.Txid {
+			rows = append(rows, [2]string{"own node", cmp.Or(answer.Refusal, "has accepted it")})
+		}
+	}
+	for _, wait := range p.Waits {
+		rows = append(rows, [2]string{"waits", waitText(wait)})
+	}
+	fields(w, rows)
+}
+
+func (a *app) payoutCheckCmd() *cobra.Command {
+	var reference, network string
+	cmd := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Check a payout list, and change nothing",
+		Long: `Check a payout list, and show its total. The member also tells the fee, whether the funds and its
+limits suffice, and how other lists with the same reference differ. The exit code is that of a
+refusal by 'frostfed payout add'. With --network only the file is checked, and no member is needed.
+
+` + payoutListFormat + `
+
+JSON: reference, rows, amountSat; check (CheckPayoutResponse of the API, or null).`,
+		Example: `  frostfed payout check week-47.csv --reference week-47
+  frostfed payout check week-47.csv --network signet`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var c memberClient
+			if !cmd.Flags().Changed("network") {
+				if c, err = a.client(); err != nil {
+					return err
+				}
+				status, err := c.GetStatus(cmd.Context(), &pb.GetStatusRequest{})
+				if err != nil {
+					return err
+				}
+				network = status.Network
+			}
+			payout, err := a.readPayoutList(args[0], network, reference)
+			if err != nil {
+				return err
+			}
+			var check *pb.CheckPayoutResponse
+			if c != nil {
+				named := &pb.Proposal_CreatePayout{PayoutId: cmp.Or(payout.PayoutId, rand.Text()), Order: payout.Order}
+				if check, err = checkPayout(cmd.Context(), c, named); err != nil {
+					return err
+				}
+			}
+			result := jsonParts{
+				"reference": payout.PayoutId, "rows": len(payout.Order.Payees),
+				"amountSat": count(payeeTotal(payout.Order.Payees)), "check": check,
+			}
+			if err := a.show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
+				return err
+			}
+			return a.payoutRefusal(check)
+		},
+	}
+	referenceFlag(cmd, &reference, "the reference in the file")
+	cmd.Flags().StringVar(&network, "network", "", "check only the file, for mainnet, testnet4, signet or regtest")
+	return cmd
+}
+
+func printCheck(w io.Writer, payout *pb.Proposal_CreatePayout, check *pb.CheckPayoutResponse) {
+	rows := [][2]string{
+		{"reference", payout.PayoutId}, {"pays", orderSummary(payout.Order)},
+		{"estimated fee", unlessZero(check.GetFeeSat(), amount)},
+		{"missing funds", unlessZero(check.GetMissingSat(), amount)},
+		{"own vote waits", waitText(check.GetOwnWait())}, {"open proposal", idOf(check.GetProposal())},
+	}
+	if accepted := check.GetAccepted(); accepted != nil {
+		rows = append(rows, [2]string{"approved before", payoutStateText(accepted)})
+	}
+	fields(w, rows)
+	printConflicts(w, check.GetConflicts())
+}

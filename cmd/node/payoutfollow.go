@@ -1,0 +1,278 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+// recentPayouts is the number of payouts that are listed without --all.
+const recentPayouts = 30
+
+func (a *app) payoutListCmd() *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List proposed and approved payouts",
+		Long: `List the payouts that wait for votes, and the 30 newest approved payouts, newest first.
+
+A payout is proposed, queued, paying, confirmed, and after 100 blocks paid.
+
+JSON: payouts (ListPayoutsResponse of the API); proposals.`,
+		Example: "  frostfed payout list\n  frostfed payout list --all",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			proposals, err := payoutProposals(ctx, c, "")
+			if err != nil {
+				return err
+			}
+			var res *pb.ListPayoutsResponse
+			if req := (&pb.ListPayoutsRequest{NewestFirst: true, PageSize: recentPayouts}); all {
+				res, err = operator.All(ctx, c.ListPayouts, req)
+			} else {
+				res, err = c.ListPayouts(ctx, req)
+			}
+			if err != nil {
+				return err
+			}
+			return a.show(jsonParts{"payouts": res, "proposals": proposals}, func(w io.Writer) {
+				printPayouts(w, proposals, res.Payouts)
+				if res.NextPageToken != "" {
+					fmt.Fprintln(w, "\nThere are older payouts: 'frostfed payout list --all'.")
+				}
+			})
+		}),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "list all payouts")
+	return cmd
+}
+
+// payoutProposals returns the open proposals of payouts: all of them, or those with a reference.
+func payoutProposals(ctx context.Context, c memberClient, reference string) ([]*pb.Proposal, error) {
+	open, err := operator.Open(ctx, c)
+	return slices.DeleteFunc(open, func(p *pb.Proposal) bool {
+		return p.GetCreatePayout() == nil || reference != "" && p.GetCreatePayout().PayoutId != reference
+	}), err
+}
+
+func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
+	var rows [][]string
+	for _, p := range slices.Backward(proposals) {
+		payees := p.GetCreatePayout().Order.GetPayees()
+		if p.Spend != nil {
+			payees = p.Spend.Payees
+		}
+		total := btc(payeeTotal(payees))
+		if p.GetCreatePayout().Order.GetRestAddress() != "" {
+			total += " and the rest"
+		}
+		state := fmt.Sprintf("proposal %s, %d yes", idOf(p.Name), len(p.YesVoters))
+		rows = append(rows, []string{p.GetCreatePayout().PayoutId, state, count(len(payees)), total, "", ""})
+	}
+	for _, p := range payouts {
+		var block, txid string
+		if len(p.Parts) > 0 {
+			block, txid = unlessZero(p.Parts[0].Height, count), p.Parts[0].Txid
+		}
+		if len(p.Parts) > 1 {
+			txid += fmt.Sprintf(" and %d more", len(p.Parts)-1)
+		}
+		rows = append(rows,
+			[]string{idOf(p.Name), payoutStateText(p), count(p.RowCount), btc(p.AmountSat), block, txid})
+	}
+	table(w, "REFERENCE STATE ROWS BTC BLOCK TXID", rows)
+}
+
+func (a *app) payoutShowCmd() *cobra.Command {
+	s := new(session)
+	return a.withPayoutWait(&cobra.Command{
+		Use:   "show REFERENCE",
+		Short: "Show a payout, its transactions, and why it waits",
+		Long: `Show a payout: its state, its transactions, the answer of this member's Bitcoin node, and what it
+waits for. Until the members have approved it, the command shows the proposals with the reference.
+
+With --wait the exit code is 7 if this member's node refuses the transaction.
+
+JSON: reference; payout (Payout of the API, or null); proposals.`,
+		Example: "  frostfed payout show week-47\n  frostfed payout show week-47 --wait=confirmed",
+	}, s, func(args []string, until payoutWait) error {
+		var payout *pb.Payout
+		var proposals []*pb.Proposal
+		read := func() (err error) {
+			payout, proposals, err = findPayout(s.ctx, s.member, args[0])
+			return err
+		}
+		if err := read(); err != nil {
+			return err
+		}
+		err := s.await(func() (string, error) {
+			if err := read(); err != nil {
+				return "", err
+			}
+			if payout == nil {
+				return votesNeeded(proposals[0]), nil
+			}
+			return payoutWaitsFor(payout, until)
+		})
+		if err != nil {
+			return err
+		}
+		return a.show(jsonParts{"reference": args[0], "payout": payout, "proposals": proposals}, func(w io.Writer) {
+			if payout != nil {
+				printPayout(w, payout)
+				printOrder(w, payout.Order)
+			}
+			for i, p := range proposals {
+				if i > 0 {
+					fmt.Fprintln(w)
+				}
+				(&proposalReview{Proposal: p}).print(w)
+			}
+		})
+	})
+}
+
+// findPayout returns the approved payout with a reference, or else the open proposals that have the reference.
+func findPayout(ctx context.Context, c memberClient, reference string) (*pb.Payout, []*pb.Proposal, error) {
+	proposals, err := payoutProposals(ctx, c, reference) // first, so that an approval in between is not missed
+	if err != nil {
+		return nil, nil, err
+	}
+	payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+	isUnknown := hasReason(err, pb.ErrorInfo_REASON_NOT_FOUND)
+	switch {
+	case len(proposals) > 0 && (isUnknown || payout.GetState() == pb.Payout_STATE_EXPIRED):
+		return nil, proposals, nil
+	case isUnknown:
+		err = hinted(fmt.Errorf("no payout and no open proposal has the reference %q", reference),
+			"see 'frostfed payout list'")
+	}
+	return payout, nil, err
+}
+
+// approvedPayout is findPayout for a command that needs an approved payout.
+func (s *session) approvedPayout(reference string) (*pb.Payout, error) {
+	payout, proposals, err := findPayout(s.submit, s.member, reference)
+	if err == nil && payout == nil {
+		err = hinted(fmt.Errorf("the payout %q is only proposed", reference), "to stop it, run "+
+			"'frostfed proposal reject %s', or as its author 'frostfed proposal withdraw %[1]s'",
+			idOf(proposals[0].Name))
+	}
+	return payout, err
+}
+
+func (a *app) payoutBumpCmd() *cobra.Command {
+	var rate float64
+	cmd := &cobra.Command{
+		Use:   "bump REFERENCE --fee-rate RATE",
+		Short: "Raise the fee of a payout now",
+		Long: `Vote to replace the unconfirmed transaction of a payout at a higher fee rate (RBF). The fee rises
+by at least half, and never above the highest rate that t members allow. The federation also bumps
+fees by itself every two blocks, so you need this only if its estimates are too low.
+
+A payout with several transactions needs the command once for each, oldest first. With --wait the
+command ends with the new txid.
+
+` + howToVote + `
+
+JSON: as for 'frostfed payout add'.`,
+		Example: "  frostfed payout bump week-47 --fee-rate 30 --wait",
+	}
+	cmd.Flags().Float64Var(&rate, "fee-rate", 0, "the new fee `RATE` in sat/vB")
+	_ = cmd.MarkFlagRequired("fee-rate") // the flag exists
+	s := new(session)
+	noVoteFlag(cmd, s)
+	return a.withPayoutWait(cmd, s, func(args []string, until payoutWait) error {
+		perKWU := math.Ceil(math.Round(rate*1000) / 4) // the unit in which the members count
+		if !(perKWU >= float64(bitcoin.LowestFeeRate) && perKWU <= float64(bitcoin.MaxFeeRate)) {
+			return usage(fmt.Errorf("--fee-rate is %v", rate), "give a rate from %v to %v; 'frostfed status' shows "+
+				"the members' estimate", bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+		}
+		bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 4 * int64(perKWU)}
+		payout, err := s.approvedPayout(args[0])
+		if err != nil {
+			return err
+		}
+		if bump.Payment, err = s.paymentBelow(payout, bump.FeeRateSatPerKvb); err != nil {
+			return err
+		}
+		if bump.Payment == "" {
+			fmt.Fprintf(a.err, "frostfed: note: the payout pays %s or more already\n",
+				feeRateText(bump.FeeRateSatPerKvb))
+			return s.showPayout(args[0], nil, until)
+		}
+		p, err := s.decide(&pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}})
+		if err != nil {
+			return err
+		}
+		return s.showPayout(args[0], p, until)
+	})
+}
+
+// paymentBelow returns the oldest unconfirmed payment of a payout that pays less than a fee rate, or "".
+func (s *session) paymentBelow(payout *pb.Payout, perKVB int64) (string, error) {
+	isPaying := false
+	for _, part := range payout.Parts {
+		if part.State != pb.Payout_STATE_PAYING {
+			continue
+		}
+		isPaying = true
+		payment, err := s.member.GetPayment(s.submit, &pb.GetPaymentRequest{Name: part.Payment})
+		if err != nil {
+			return "", err
+		}
+		if newest := payment.Attempts[len(payment.Attempts)-1]; newest.FeeSat*1000 < perKVB*attemptSize(newest) {
+			return part.Payment, nil
+		}
+	}
+	if !isPaying {
+		return "", hinted(errors.New("the payout has no unconfirmed transaction; it is "+payoutStateText(payout)),
+			"see %s", quoteCommand("frostfed", "payout", "show", idOf(payout.Name)))
+	}
+	return "", nil
+}
+
+// attemptSize returns the size of a transaction in vB.
+func attemptSize(a *pb.Payment_Attempt) int64 { return bitcoin.Weight(a.Weight).VBytes() }
+
+func attemptFee(a *pb.Payment_Attempt) string {
+	return amount(a.FeeSat) + ", " + feeRateText(a.FeeSat*1000/max(1, attemptSize(a)))
+}
+
+func feeRateText(perKVB int64) string {
+	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
+}
+
+func (a *app) payoutCancelCmd() *cobra.Command {
+	return a.withVote(&cobra.Command{
+		Use:   "cancel REFERENCE",
+		Short: "Cancel an approved payout, as far as that is still possible",
+		Long: `Vote to cancel an approved payout. Rows that are still queued are never paid. The federation tries
+to replace a transaction that it has signed, but that transaction may confirm all the same. Pay
+the same people again only when the payout's state is "cancelled".`,
+		Example: "  frostfed payout cancel week-47",
+	}, "the members have decided", func(s *session, args []string) error {
+		payout, err := s.approvedPayout(args[0])
+		if err != nil {
+			return err
+		}
+		var p *pb.Proposal
+		if !payout.CancelApproved {
+			cancel := &pb.Proposal_CancelPayout{Payout: payout.Name}
+			if p, err = s.decide(&pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}}); err != nil {
+				return err
+			}
+		}
+		s.wait = false // the final state can take 100 blocks
+		return s.showPayout(args[0], p, "")
+	})
+}

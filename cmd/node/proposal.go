@@ -1,0 +1,244 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+func (a *app) proposalCmd() *cobra.Command {
+	return group("proposal", "Your inbox: review what other members propose, and vote",
+		a.proposalListCmd(), a.proposalShowCmd(), a.proposalApproveCmd(), a.proposalRejectCmd(),
+		a.proposalWithdrawCmd())
+}
+
+func (a *app) proposalListCmd() *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the open proposals, and your votes",
+		Long: `List all open proposals: payouts, changes of members, keys, and the rest. The column YOU says
+"to vote" if this member will not vote without you.
+
+JSON: ListProposalsResponse of the API.`,
+		Example: "  frostfed proposal list\n  frostfed proposal list --all",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			req := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
+			if all {
+				req.Filter = ""
+			}
+			res, err := operator.All(ctx, c.ListProposals, req)
+			if err != nil {
+				return err
+			}
+			return a.show(res, func(w io.Writer) { printProposals(w, res.Proposals) })
+		}),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "also list the proposals that have ended")
+	return cmd
+}
+
+func printProposals(w io.Writer, proposals []*pb.Proposal) {
+	if len(proposals) == 0 {
+		fmt.Fprintln(w, "No proposal is open.")
+		return
+	}
+	var rows [][]string
+	for _, p := range proposals {
+		own, title := "", proposalTitle(p)
+		switch {
+		case p.OwnVote != pb.Vote_VOTE_UNSPECIFIED:
+			own = word(p.OwnVote, "VOTE_")
+		case p.AwaitsOperator:
+			own = "to vote"
+		case p.OwnWait != nil:
+			own = "waits: " + word(p.OwnWait.Reason, "REASON_")
+		}
+		for _, conflict := range p.Conflicts {
+			title += "; DIFFERS from proposal " + idOf(conflict.Other)
+		}
+		rows = append(rows, []string{
+			idOf(p.Name), word(p.State, "STATE_"), proposalAuthor(p), count(len(p.YesVoters)), count(len(p.NoVoters)),
+			own, title,
+		})
+	}
+	table(w, "NUMBER STATE FROM YES NO YOU PROPOSAL", rows)
+}
+
+// proposalName takes only a number. A reference would be ambiguous, because two proposals can share it.
+func proposalName(number string) (string, error) {
+	if _, err := strconv.ParseUint(number, 10, 64); err != nil {
+		return "", usage(fmt.Errorf("%q is not the number of a proposal", number), "see 'frostfed proposal list'")
+	}
+	return "proposals/" + number, nil
+}
+
+func (a *app) proposalShowCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "show NUMBER",
+		Short: "Show all that you need to judge a proposal",
+		Long: `Show a proposal in full: every row of a payout, the rows in which another list with the same
+reference differs, or a newcomer's card and fingerprint. This member's own Bitcoin node checks
+a newcomer's deposit.
+
+JSON: proposal (Proposal of the API); problem, which says why you should not approve it.`,
+		Example: "  frostfed proposal show 7",
+		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+			r, err := reviewProposal(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			return a.show(jsonParts{"proposal": r.Proposal, "problem": r.problem}, func(w io.Writer) {
+				r.print(w)
+				if r.AwaitsOperator {
+					fmt.Fprintf(w, "\nVote with 'frostfed proposal approve %s' or 'frostfed proposal reject %[1]s'.\n",
+						args[0])
+				}
+			})
+		}),
+	}
+}
+
+func (a *app) proposalApproveCmd() *cobra.Command {
+	var yes, override bool
+	cmd := &cobra.Command{
+		Use:   "approve NUMBER",
+		Short: "Review a proposal, and vote for it",
+		Long: `Show a proposal in full, ask for your confirmation, and vote for it. A proposal that this member
+cannot read or check is refused.
+
+This member's limits, its pause and its validator still apply to a spend. If they only delay the
+vote, the command says so, and the member votes when it may, unless it is restarted first.
+
+JSON: Proposal of the API.`,
+		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&override, "override", false,
+		"vote yes whatever this member's checks, limits, pause and validator say")
+	s := new(session)
+	return a.withSession(cmd, s, func(args []string) error {
+		r, err := reviewProposal(s.submit, s.member, args[0])
+		if err != nil {
+			return err
+		}
+		if r.State == pb.Proposal_STATE_APPROVED {
+			return a.show(r.Proposal, func(w io.Writer) { printTally(w, r.Proposal) })
+		}
+		if err := decisionError(r.Proposal); err != nil {
+			return err
+		}
+		r.print(a.err)
+		if r.problem != "" && !override {
+			return &failure{exitRefused, errors.New(r.problem), fmt.Sprintf(
+				"ask its author, or vote against it with 'frostfed proposal reject %s'", args[0])}
+		}
+		if err := a.askConsent(yes, "Approve proposal "+args[0]+"?"); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.err)
+		ctx, cancel := s.afterPrompt()
+		defer cancel()
+		var p *pb.Proposal
+		if override {
+			vote := &pb.VoteProposalRequest{Name: r.Name, Vote: pb.Vote_VOTE_YES, OverridePolicy: true}
+			p, err = s.member.VoteProposal(ctx, vote)
+			err = operator.IfSent(err)
+		} else {
+			p, err = operator.Approve(ctx, s.member, r.Name)
+		}
+		if errors.Is(err, operator.ErrObjection) {
+			return &failure{exitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+
+				"this member's vote, run 'frostfed proposal approve %s --override'", args[0])}
+		}
+		return s.showVote(p, err)
+	})
+}
+
+// afterPrompt is like s.submit, and does not count the time that the operator took to answer.
+func (s *session) afterPrompt() (context.Context, context.CancelFunc) {
+	if _, hasTimeout := s.ctx.Deadline(); hasTimeout {
+		return context.WithCancel(s.ctx)
+	}
+	return context.WithTimeout(s.ctx, logTimeout)
+}
+
+func (s *session) showVote(p *pb.Proposal, err error) error {
+	if err != nil {
+		return s.voteError(err)
+	}
+	if p.State == pb.Proposal_STATE_FAILED {
+		return decisionError(p)
+	}
+	return s.show(p, func(w io.Writer) {
+		fields(w, append([][2]string{{"proposal", idOf(p.Name) + ": " + proposalTitle(p)}}, tallyFields(p)...))
+	})
+}
+
+// askConsent returns nil if --yes was given, or if the operator answers a question with yes.
+func (a *app) askConsent(yes bool, question string) error {
+	if yes {
+		return nil
+	}
+	fmt.Fprintf(a.err, "\n%s [y/N] ", clean(question))
+	answer, _ := bufio.NewReader(io.LimitReader(a.in, 100)).ReadString('\n') // no answer means no
+	if slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+		return nil
+	}
+	fmt.Fprintln(a.err)
+	return hinted(errors.New("not confirmed, so nothing was done"), "answer y, or give --yes")
+}
+
+func (a *app) proposalRejectCmd() *cobra.Command {
+	s := new(session)
+	return a.withSession(&cobra.Command{
+		Use:   "reject NUMBER",
+		Short: "Vote against a proposal",
+		Long: `Vote against a proposal, or take back your approval while it is open. The proposal ends when so
+many members have voted no that t cannot be reached. Until then the others can approve it.
+
+JSON: Proposal of the API.`,
+		Example: "  frostfed proposal reject 7",
+	}, s, func(args []string) error {
+		name, err := proposalName(args[0])
+		if err != nil {
+			return err
+		}
+		p, err := s.member.VoteProposal(s.submit, &pb.VoteProposalRequest{Name: name, Vote: pb.Vote_VOTE_NO})
+		return s.showVote(p, operator.IfSent(err))
+	})
+}
+
+func (a *app) proposalWithdrawCmd() *cobra.Command {
+	s := new(session)
+	return a.withSession(&cobra.Command{
+		Use:   "withdraw NUMBER",
+		Short: "End a proposal of this member",
+		Long: `End an open proposal of this member, whatever votes it has. If the command succeeds, that
+proposal never takes effect.
+
+JSON: Proposal of the API.`,
+		Example: "  frostfed proposal withdraw 7",
+	}, s, func(args []string) error {
+		name, err := proposalName(args[0])
+		if err != nil {
+			return err
+		}
+		p, err := s.member.WithdrawProposal(s.submit, &pb.WithdrawProposalRequest{Name: name})
+		if hasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) {
+			return hinted(fmt.Errorf("proposal %s is not from this member", args[0]),
+				"vote against it with 'frostfed proposal reject %s'", args[0])
+		}
+		return s.showVote(p, operator.IfSent(err))
+	})
+}

@@ -1,0 +1,254 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A proposalReview is a proposal with all that this member has found out about it.
+type proposalReview struct {
+	*pb.Proposal
+	details [][2]string
+
+	// problem says why the operator cannot judge the proposal, or should not approve it.
+	problem string
+}
+
+func reviewProposal(ctx context.Context, c memberClient, number string) (*proposalReview, error) {
+	name, err := proposalName(number)
+	if err != nil {
+		return nil, err
+	}
+	p, err := c.GetProposal(ctx, &pb.GetProposalRequest{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	r := &proposalReview{Proposal: p}
+	err = r.examine(ctx, c)
+	if p.State != pb.Proposal_STATE_OPEN {
+		r.problem = ""
+	}
+	return r, err
+}
+
+func (r *proposalReview) add(name, value string) {
+	r.details = append(r.details, [2]string{name, value})
+}
+
+func (r *proposalReview) examine(ctx context.Context, c memberClient) error {
+	switch change := r.Change.(type) {
+	case nil:
+		r.problem = "this member cannot read the content of the proposal"
+	case *pb.Proposal_AdmitMember_:
+		return r.examineAdmission(ctx, c, change.AdmitMember)
+	case *pb.Proposal_RemoveMember_:
+		return r.addMember(ctx, c, "removes", change.RemoveMember.Member)
+	case *pb.Proposal_CreatePayout_:
+		order := change.CreatePayout.Order
+		r.add("last block", unlessZero(order.GetLastHeight(), count))
+		if len(order.GetContext()) > 0 {
+			r.add("context", strconv.Quote(string(order.Context)))
+		}
+		if len(order.GetPsbt()) > 0 && r.Spend == nil {
+			r.problem = "this member cannot tell what the PSBT spends, because its inputs are unknown or spent"
+		}
+	case *pb.Proposal_CancelPayout_:
+		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.CancelPayout.Payout})
+		if err == nil {
+			r.add("payout", amount(payout.AmountSat)+", "+word(payout.State, "STATE_"))
+		}
+	case *pb.Proposal_BumpFee_:
+		payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: change.BumpFee.Payment})
+		if err == nil {
+			newest := payment.Attempts[len(payment.Attempts)-1]
+			r.add("transaction", newest.Txid+" of the account "+payment.Account)
+			r.add("present fee", attemptFee(newest))
+			r.add("fee at that rate", amount(change.BumpFee.FeeRateSatPerKvb*attemptSize(newest)/1000))
+		}
+	case *pb.Proposal_ImportOutputs_:
+		for _, o := range change.ImportOutputs.Outputs {
+			r.add("output", fmt.Sprintf("%s at /%d/%d of the key %x", o.Outpoint, o.Branch, o.Index, o.TreasuryKey))
+		}
+	case *pb.Proposal_AssignMiner:
+		r.add("miner", change.AssignMiner.GetMiner())
+		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
+	case *pb.Proposal_ModuleRequest_:
+		r.add("request", fmt.Sprintf("%x", change.ModuleRequest.Body))
+	case *pb.Proposal_RetireKey_:
+		r.add("note", "later committees cannot sign with this key, so move its funds first")
+	}
+	if r.Spend != nil {
+		r.add("fee", amount(r.Spend.FeeSat))
+		r.add("txid", r.Spend.Txid)
+	}
+	return nil
+}
+
+func (r *proposalReview) examineAdmission(ctx context.Context, c memberClient, admit *pb.Proposal_AdmitMember) error {
+	card, err := membership.ParseCard(admit.Card)
+	if err != nil {
+		r.problem = "the card is not valid: " + err.Error()
+		return nil
+	}
+	r.details = cardFields(card)
+	r.add("note", "the newcomer gets a share of every key: compare the fingerprint with its operator")
+	if admit.Replaces != "" {
+		if err := r.addMember(ctx, c, "replaces", admit.Replaces); err != nil {
+			return err
+		}
+	}
+	if admit.Deposit == nil {
+		if _, err := c.GetBondStatus(ctx, &pb.GetBondStatusRequest{}); err == nil {
+			r.add("deposit", "none yet; the newcomer must pay it after the admission")
+		}
+		return nil
+	}
+	r.add("deposit", admit.Deposit.Outpoint)
+	if r.State != pb.Proposal_STATE_OPEN {
+		return nil
+	}
+	found, err := c.VerifyDeposit(ctx, &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: admit.Deposit.Outpoint})
+	switch {
+	case err != nil:
+		r.problem = "this member's node does not confirm the deposit: " + err.Error()
+	case string(found.TreasuryKey) != string(admit.Deposit.TreasuryKey):
+		r.problem = "the deposit was paid under another treasury key than the proposal says"
+	default:
+		r.add("deposit check", "ok: this member's node has it unspent and 6 blocks deep")
+	}
+	return nil
+}
+
+// addMember adds a member by its name on the card, and by its peer ID.
+func (r *proposalReview) addMember(ctx context.Context, c memberClient, label, name string) error {
+	m, err := c.GetMember(ctx, &pb.GetMemberRequest{Name: name})
+	if hasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+		m, err = &pb.Member{DisplayName: "an unknown node"}, nil
+	}
+	r.add(label, m.GetDisplayName()+", "+idOf(name))
+	return err
+}
+
+func cardFields(card *membership.Card) [][2]string {
+	return [][2]string{
+		{"newcomer", card.Name}, {"fingerprint", cardFingerprint(card)}, {"peer ID", peer.ID(card.NodeID()).String()},
+		{"addresses", strings.Join(card.Addrs, " ")}, {"card", card.String()},
+	}
+}
+
+// cardFingerprint identifies the owner of a card, in a form that can be read aloud.
+func cardFingerprint(card *membership.Card) string {
+	f := protocols.NodeID(card.NodeID()).Fingerprint()
+	return fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])
+}
+
+func (r *proposalReview) print(w io.Writer) {
+	rows := [][2]string{
+		{"proposal", idOf(r.Name) + ": " + proposalTitle(r.Proposal)}, {"from", proposalAuthor(r.Proposal)},
+		{"created", when(r.CreateTime)},
+	}
+	if r.State == pb.Proposal_STATE_OPEN {
+		rows = append(rows, [2]string{"expires", when(r.ExpireTime)})
+	}
+	rows = append(append(rows, tallyFields(r.Proposal)...), r.details...)
+	fields(w, append(rows, [2]string{"PROBLEM", r.problem}))
+	order := r.GetCreatePayout().GetOrder()
+	if r.Spend != nil {
+		order = &pb.Order{Payees: r.Spend.Payees}
+	}
+	printOrder(w, order)
+	printConflicts(w, r.Conflicts) // last, so that a long list does not hide them
+}
+
+func printOrder(w io.Writer, order *pb.Order) {
+	var rows [][]string
+	for _, payee := range order.GetPayees() {
+		rows = append(rows, []string{payee.Address, btc(payee.AmountSat)})
+	}
+	if len(rows) > 1 {
+		rows = append(rows, []string{"total", btc(payeeTotal(order.Payees))})
+	}
+	if order.GetRestAddress() != "" {
+		rows = append(rows, []string{order.RestAddress, "ALL THAT IS LEFT"})
+	}
+	tableBelow(w, "ADDRESS BTC", rows)
+}
+
+func printConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
+	cell := func(sat int64, isRest bool) string {
+		if isRest {
+			return "the rest"
+		}
+		return unlessZero(sat, btc)
+	}
+	for _, conflict := range conflicts {
+		other := "Proposal " + idOf(conflict.Other)
+		if strings.HasPrefix(conflict.Other, "payouts/") {
+			other = "An approved payout"
+		}
+		fmt.Fprintf(w, "\nWARNING: %s from %s has the same reference and DIFFERS. Only one of the two can be paid.\n",
+			other, clean(conflict.OtherAuthor.GetDisplayName()))
+		fmt.Fprintf(w, "The difference: %s\n", clean(conflict.Description))
+		var rows [][]string
+		for _, row := range conflict.Rows {
+			rows = append(rows,
+				[]string{row.Address, cell(row.AmountSat, row.Rest), cell(row.OtherAmountSat, row.OtherRest)})
+		}
+		tableBelow(w, "ADDRESS THIS(BTC) OTHER(BTC)", rows)
+		if more := int(conflict.RowCount) - len(rows); more > 0 {
+			fmt.Fprintf(w, "and %d more rows\n", more)
+		}
+	}
+}
+
+func payeeTotal(payees []*pb.Payee) (sat int64) {
+	for _, payee := range payees {
+		sat += payee.AmountSat
+	}
+	return sat
+}
+
+func proposalAuthor(p *pb.Proposal) string {
+	return cmp.Or(p.Author.GetDisplayName(), "the module "+p.Module)
+}
+
+// proposalTitle describes a proposal in one line. Amounts are in BTC, as in all output of the commands.
+func proposalTitle(p *pb.Proposal) string {
+	switch change := p.Change.(type) {
+	case *pb.Proposal_CreatePayout_:
+		reference, order := change.CreatePayout.PayoutId, change.CreatePayout.Order
+		switch {
+		case p.Spend != nil:
+			return fmt.Sprintf("pay %q: a PSBT that sends %s", reference, amount(payeeTotal(p.Spend.Payees)))
+		case len(order.GetPsbt()) > 0:
+			return fmt.Sprintf("pay %q: a PSBT", reference)
+		}
+		return fmt.Sprintf("pay %q: %s", reference, orderSummary(order))
+	case *pb.Proposal_CancelPayout_:
+		return fmt.Sprintf("cancel the payout %q", idOf(change.CancelPayout.Payout))
+	case *pb.Proposal_Payday_:
+		return fmt.Sprintf("payday: %s to %d miners", amount(change.Payday.AmountSat), change.Payday.PayeeCount)
+	}
+	return cmp.Or(p.Description, "a request to the module "+p.Module)
+}
+
+func orderSummary(order *pb.Order) string {
+	text := fmt.Sprintf("%s to %d addresses", amount(payeeTotal(order.GetPayees())), len(order.GetPayees()))
+	if len(order.GetPayees()) == 1 {
+		text = strings.TrimSuffix(text, "es")
+	}
+	if order.GetRestAddress() != "" {
+		text += ", and ALL THAT IS LEFT to " + order.RestAddress
+	}
+	return text
+}

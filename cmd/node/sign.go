@@ -1,0 +1,302 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+// maxSignedMessage is the API's limit on a payload.
+const maxSignedMessage = 512 << 10
+
+const howToSign = `The validator of each member judges the request, and a member without a validator refuses it.
+The command waits for the result and prints it; the exit code is 4 if the validators refuse.
+
+JSON: SigningRequest of the API.`
+
+func (a *app) signCmd() *cobra.Command {
+	return group("sign", "Sign a PSBT or a message with a signer key",
+		a.signPSBTCmd(), a.signMessageCmd(), a.signListCmd(), a.signShowCmd(), a.signCancelCmd())
+}
+
+// withSigning completes a command that asks for a signature. payload fills in what is to be signed.
+func (a *app) withSigning(cmd *cobra.Command, payload func(*pb.SigningRequest, *pb.Key, []string) error) {
+	var keyName, validatorContext, requestID, out string
+	var noWait bool
+	f := cmd.Flags()
+	f.StringVar(&keyName, "key", "", "the `NAME` of the signer key")
+	f.StringVar(&validatorContext, "context", "", "text for the validators, such as an order number; it is not signed")
+	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
+	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
+	requestIDFlag(cmd, &requestID, "request")
+	_ = cmd.MarkFlagRequired("key") // the flag exists
+	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
+	cmd.Long += "\n\n" + howToSign
+	s := new(session)
+	a.withSession(cmd, s, func(args []string) error {
+		if _, err := os.Lstat(out); err == nil { // before anything is signed
+			return hinted(fmt.Errorf("%s exists", out), "choose another name, or move it away")
+		}
+		key, err := s.member.GetKey(s.submit, &pb.GetKeyRequest{Name: "keys/" + keyName})
+		if hasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+			return hinted(fmt.Errorf("no key is called %q", keyName), "see 'frostfed key list'")
+		} else if err != nil {
+			return err
+		}
+		r := &pb.SigningRequest{Key: key.Name, Context: []byte(validatorContext)}
+		if err := payload(r, key, args); err != nil {
+			return err
+		}
+		requestID, s.wait = cmp.Or(requestID, rand.Text()), !noWait
+		r, err = s.member.CreateSigningRequest(s.submit,
+			&pb.CreateSigningRequestRequest{SigningRequest: r, RequestId: requestID})
+		if err != nil {
+			return s.repeatWith(requestID, operator.IfSent(err))
+		}
+		if noWait {
+			return a.show(r, func(w io.Writer) { printSigning(w, r) })
+		}
+		if r, err = s.awaitSignature(r.Name); err != nil {
+			return s.repeatWith(requestID, err)
+		}
+		if out != "" {
+			if err := writeNew(out, []byte(signingResult(r)+"\n")); err != nil {
+				return hinted(err, "'frostfed sign show %s' prints the result", short(idOf(r.Name)))
+			}
+		}
+		return a.show(r, func(w io.Writer) {
+			if out == "" {
+				fmt.Fprintln(w, signingResult(r))
+			}
+		})
+	})
+}
+
+// awaitSignature returns a request once it is signed. It fails if the request ends in another way.
+func (s *session) awaitSignature(name string) (r *pb.SigningRequest, err error) {
+	req := &pb.WaitSigningRequestRequest{Name: name, Timeout: &durationpb.Duration{Seconds: 1}}
+	err = s.await(func() (string, error) {
+		if r, err = s.member.WaitSigningRequest(s.ctx, req); err != nil || r.State != pb.SigningRequest_STATE_OPEN {
+			return "", err
+		}
+		return "the request " + short(idOf(name)) + " is open; " + waitText(r.Wait), nil
+	})
+	if err != nil || r.State == pb.SigningRequest_STATE_SIGNED {
+		return r, err
+	}
+	code := exitError
+	if r.State == pb.SigningRequest_STATE_REFUSED {
+		code = exitRefused
+	}
+	return nil, &failure{code, fmt.Errorf("the request is %s: %s", word(r.State, "STATE_"), r.Failure),
+		fmt.Sprintf("'frostfed sign show %s' shows the answer of each validator", short(idOf(name)))}
+}
+
+// signingResult returns the result of a request as text, or "" if there is none.
+func signingResult(r *pb.SigningRequest) string {
+	switch {
+	case r.GetPsbt() != nil:
+		return base64.StdEncoding.EncodeToString(r.Result)
+	case r.GetBip322() != nil:
+		return string(r.Result)
+	}
+	return hex.EncodeToString(r.Result)
+}
+
+func (a *app) signPSBTCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "psbt FILE --key NAME",
+		Short: "Sign the inputs of a PSBT that name a signer key",
+		Long: `Sign each key path and each script leaf of a PSBT that names a Bitcoin signer key. The result is the
+PSBT in base64; nothing is finalized or broadcast. To spend from the treasury, use
+'frostfed payout psbt'.`,
+		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
+	}
+	a.withSigning(cmd, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
+		_, raw, err := a.readPSBTFile(args[0])
+		r.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}
+		return err
+	})
+	return cmd
+}
+
+func (a *app) signMessageCmd() *cobra.Command {
+	var file string
+	var isHash bool
+	var index uint32
+	cmd := &cobra.Command{
+		Use:   "message [TEXT] --key NAME",
+		Short: "Sign a message",
+		Long: `Sign a text, or the content of a file. A key of RFC 9591 signs the message as it is, and the result
+is in hex. A Bitcoin key signs for one of its addresses as in BIP 322, and the result is in base64.
+With --hash a Bitcoin key signs 32 bytes as they are (BIP 340), for example for Nostr.`,
+		Example: `  frostfed sign message --file release.txt --key releases --out release.sig
+  frostfed sign message reserves-2027 --key bridge --index 3`,
+	}
+	cmd.Flags().StringVar(&file, "file", "", "sign the content of this `FILE` (- is standard input)")
+	cmd.Flags().BoolVar(&isHash, "hash", false, "the message is 32 bytes in hex, which a Bitcoin key signs as they are")
+	cmd.Flags().Uint32Var(&index, "index", 0, "the `INDEX` of the address for which a Bitcoin key signs")
+	cmd.MarkFlagsMutuallyExclusive("hash", "index")
+	a.withSigning(cmd, func(r *pb.SigningRequest, key *pb.Key, args []string) (err error) {
+		if (file == "") == (len(args) == 0) {
+			return usage(errors.New("give either a text or --file"), "")
+		}
+		message := []byte(strings.Join(args, ""))
+		if file != "" {
+			if message, err = a.readFile(file, maxSignedMessage); err != nil {
+				return err
+			}
+		}
+		switch isBitcoin := key.Suite == pb.Suite_SUITE_BITCOIN; {
+		case !isBitcoin && (isHash || cmd.Flags().Changed("index")):
+			return usage(errors.New("--hash and --index are only for Bitcoin keys"), "")
+		case !isBitcoin:
+			r.Payload = &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}}
+		case isHash:
+			hash, err := hex.DecodeString(strings.TrimSpace(string(message)))
+			if err != nil || len(hash) != 32 {
+				return usage(errors.New("with --hash the message must be 64 hexadecimal digits"), "")
+			}
+			r.Payload = &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: hash}}
+		default:
+			bip322 := &pb.SigningRequest_Bip322{Message: message, Path: []uint32{0, index}}
+			r.Payload = &pb.SigningRequest_Bip322_{Bip322: bip322}
+		}
+		return nil
+	})
+	return cmd
+}
+
+func (a *app) signListCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List signing requests",
+		Long: `List this member's signing requests, which are kept for 24 hours after their end, and the open
+requests of other members.
+
+JSON: ListSigningRequestsResponse of the API.`,
+		Example: "  frostfed sign list",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, r := range res.SigningRequests {
+				rows = append(rows, []string{
+					short(idOf(r.Name)), word(r.State, "STATE_"), idOf(r.Key), r.Proposer.GetDisplayName(),
+					when(r.CreateTime), fmt.Sprintf("%.60s", signingSubject(r)),
+				})
+			}
+			return a.show(res, func(w io.Writer) { table(w, "ID STATE KEY FROM CREATED SIGNS", rows) })
+		}),
+	}
+}
+
+func signingSubject(r *pb.SigningRequest) string {
+	switch payload := r.Payload.(type) {
+	case *pb.SigningRequest_Bip340_:
+		return fmt.Sprintf("hash %x", payload.Bip340.Message)
+	case *pb.SigningRequest_Bip322_:
+		return fmt.Sprintf("message %q", payload.Bip322.Message)
+	case *pb.SigningRequest_Rfc9591_:
+		return fmt.Sprintf("message %q", payload.Rfc9591.Message)
+	case *pb.SigningRequest_Psbt_:
+		return "PSBT " + base64.StdEncoding.EncodeToString(payload.Psbt.Psbt)
+	}
+	return ""
+}
+
+// findSigning returns the signing request whose ID begins with some digits.
+func findSigning(ctx context.Context, c memberClient, id string) (*pb.SigningRequest, error) {
+	name := "signingRequests/" + id
+	if len(id) == 64 {
+		return c.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
+	}
+	res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	var found []*pb.SigningRequest
+	for _, r := range res.SigningRequests {
+		if id != "" && strings.HasPrefix(r.Name, name) {
+			found = append(found, r)
+		}
+	}
+	if len(found) != 1 {
+		return nil, hinted(fmt.Errorf("%d signing requests have an ID that begins with %q", len(found), id),
+			"see 'frostfed sign list'")
+	}
+	return found[0], nil
+}
+
+func (a *app) signShowCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "show ID",
+		Short: "Show a signing request, the validators' answers and the result",
+		Long: `Show a signing request. The first digits of its ID are enough.
+
+JSON: SigningRequest of the API.`,
+		Example: "  frostfed sign show 3fa4c1d2",
+		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+			r, err := findSigning(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			return a.show(r, func(w io.Writer) { printSigning(w, r) })
+		}),
+	}
+}
+
+func printSigning(w io.Writer, r *pb.SigningRequest) {
+	var validatorContext string
+	if len(r.Context) > 0 {
+		validatorContext = strconv.Quote(string(r.Context))
+	}
+	fields(w, [][2]string{
+		{"request", idOf(r.Name)}, {"state", word(r.State, "STATE_")}, {"failure", r.Failure}, {"key", idOf(r.Key)},
+		{"from", r.Proposer.GetDisplayName()}, {"signs", signingSubject(r)}, {"context", validatorContext},
+		{"expires", when(r.ExpireTime)}, {"waits", waitText(r.Wait)}, {"result", signingResult(r)},
+	})
+	var rows [][]string
+	for _, v := range r.Verdicts {
+		rows = append(rows, []string{v.Member.GetDisplayName(), word(v.Answer, "ANSWER_"), v.Explanation})
+	}
+	tableBelow(w, "VALIDATOR ANSWER REASON", rows)
+}
+
+func (a *app) signCancelCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "cancel ID",
+		Short: "End an open signing request of this member",
+		Long: `End an open signing request of this member. Members may have signed already, so a signature can
+exist all the same.
+
+JSON: SigningRequest of the API.`,
+		Example: "  frostfed sign cancel 3fa4c1d2",
+		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+			r, err := findSigning(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if r, err = c.CancelSigningRequest(ctx, &pb.CancelSigningRequestRequest{Name: r.Name}); err != nil {
+				return err
+			}
+			return a.show(r, func(w io.Writer) { printSigning(w, r) })
+		}),
+	}
+}

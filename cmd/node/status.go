@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+// An overview is all that the command status shows. wallet and balance are nil in a federation without bitcoin.
+type overview struct {
+	status  *pb.Status
+	members []*pb.Member
+	inbox   []*pb.Proposal
+	wallet  *pb.WalletStatus
+	balance *pb.Balance
+}
+
+func (a *app) statusCmd() *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the health, the balance, and what waits for you",
+		Long: `Show this member's health, the balance, the members, the proposals that wait for your vote, and
+all that the member is waiting for.
+
+The command tests the log with a statement that has no effect. The exit code is 0 only if the
+log takes that statement, which needs the votes of t members, and if this member votes too.
+Otherwise it is 3.
+
+JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of the API); inbox.`,
+		Example: "  frostfed status\n  frostfed status --json | jq .balance.spendableSat",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			if timeout <= 0 {
+				return usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time, such as 10s")
+			}
+			health, err := c.CheckHealth(ctx, &pb.CheckHealthRequest{Timeout: durationpb.New(timeout)})
+			if err != nil {
+				return err
+			}
+			o := overview{status: health.Status}
+			if err := o.read(ctx, c); err != nil {
+				return err
+			}
+			verdict := "ok: the log moves, and this member votes"
+			if !health.Healthy {
+				verdict = "NOT OK: " + unhealthyReason(health, timeout)
+			}
+			result := jsonParts{
+				"healthy": health.Healthy, "status": o.status, "wallet": o.wallet, "balance": o.balance,
+				"inbox": o.inbox,
+			}
+			if err := a.show(result, func(w io.Writer) { o.print(w, verdict) }); err != nil || health.Healthy {
+				return err
+			}
+			return notReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
+				"'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes")
+		}),
+	}
+	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long the log may take")
+	return cmd
+}
+
+func unhealthyReason(health *pb.CheckHealthResponse, timeout time.Duration) string {
+	if wait := health.Status.HealthWait; wait != nil {
+		return waitText(wait)
+	}
+	return fmt.Sprintf("the log has not moved within %v, so fewer than %d members vote",
+		timeout, health.Status.Committee.GetThreshold())
+}
+
+func (o *overview) read(ctx context.Context, c memberClient) (err error) {
+	if o.members, err = listMembers(ctx, c); err != nil {
+		return err
+	}
+	inbox, err := operator.All(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"})
+	if err != nil {
+		return err
+	}
+	o.inbox = inbox.Proposals
+	if o.wallet, err = c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}); err == nil {
+		o.balance, err = c.GetBalance(ctx, &pb.GetBalanceRequest{})
+	}
+	if hasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) || err != nil && !o.status.Ready {
+		return nil // a newcomer has no balance yet
+	}
+	return err
+}
+
+func (o *overview) print(w io.Writer, verdict string) {
+	s, committee := o.status, o.status.Committee
+	rows := [][2]string{
+		{"health", verdict},
+		{"federation", fmt.Sprintf("%s on %s, ID %s", s.FederationDisplayName, s.Network, short(s.FederationId))},
+		{"this node", fmt.Sprintf("%s (%s)", s.Self.GetDisplayName(), word(s.Role, "ROLE_"))},
+		{"committee", fmt.Sprintf("number %d: %d of %d must approve, %d reachable", committee.GetNumber(),
+			committee.GetThreshold(), len(committee.GetMembers()), committee.GetReachableCount())},
+		{"members", o.memberLine()},
+		{"next members", refNames(committee.GetNextMembers())},
+		{"log", fmt.Sprintf("%d entries, state %s", s.Log.GetAppliedCount(), short(s.Log.GetStateHash()))},
+	}
+	if o.balance != nil {
+		rows = append(append(rows, o.walletFields()...), balanceFields(o.balance)...)
+	}
+	for _, u := range s.Usage {
+		if u.Limit > 0 && u.Used >= u.Limit-u.Limit/5 {
+			rows = append(rows, [2]string{"near a limit",
+				fmt.Sprintf("%s: %d of %d", word(u.Bound, "BOUND_"), u.Used, u.Limit)})
+		}
+	}
+	fields(w, rows)
+
+	if len(o.inbox) == 0 {
+		fmt.Fprintln(w, "\nNothing waits for your vote.")
+	} else {
+		fmt.Fprintf(w, "\nWaiting for your vote (see 'frostfed proposal show %s'):\n", idOf(o.inbox[0].Name))
+	}
+	for _, p := range o.inbox {
+		fmt.Fprintf(w, "  %s  %s, from %s\n", idOf(p.Name), clean(proposalTitle(p)), clean(proposalAuthor(p)))
+	}
+	if len(s.Waits) > 0 {
+		fmt.Fprintln(w, "\nThis member waits for:")
+	}
+	for _, wait := range s.Waits {
+		fmt.Fprintf(w, "  %s\n", clean(waitText(wait)))
+		if next := waitHints[wait.Reason]; next != "" {
+			fmt.Fprintf(w, "    see '%s'\n", next)
+		}
+	}
+}
+
+// waitHints names the command that helps with a wait, if the operator can do something about it.
+var waitHints = map[pb.Wait_Reason]string{
+	pb.Wait_REASON_QUORUM:          "frostfed member list",
+	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
+	pb.Wait_REASON_TOO_FEW_MEMBERS: "frostfed member invite --help",
+	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
+	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
+	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",
+	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",
+	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
+	pb.Wait_REASON_AT_LIMIT:        "frostfed payout bump --help",
+	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",
+	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member deposit",
+	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
+}
+
+// memberLine names the members and applicants, and says what is unusual about each.
+func (o *overview) memberLine() string {
+	var refs []*pb.MemberRef
+	for _, m := range o.members {
+		if m.Role == pb.Role_ROLE_DEPARTED {
+			continue
+		}
+		name := m.DisplayName
+		if m.Role != pb.Role_ROLE_MEMBER {
+			name += " (" + word(m.Role, "ROLE_") + ")"
+		}
+		if r := m.Reachability; r == pb.Member_REACHABILITY_SILENT || r == pb.Member_REACHABILITY_UNREACHABLE {
+			name += " (" + word(r, "REACHABILITY_") + ")"
+		}
+		refs = append(refs, &pb.MemberRef{DisplayName: name})
+	}
+	return refNames(refs)
+}
+
+func (o *overview) walletFields() [][2]string {
+	node := fmt.Sprintf("own node at %d", o.wallet.Node.GetHeight())
+	if failure := o.wallet.Node.GetFailure(); failure != "" {
+		node = "own node: " + failure
+	} else if !o.wallet.Node.GetSynced() {
+		node += ", not synced " + o.wallet.Node.GetProgress()
+	}
+	rows := [][2]string{
+		{"chain", fmt.Sprintf("block %d; %s", o.wallet.Height, node)},
+		{"fee rate", unlessZero(o.wallet.FeeRateSatPerKvb, feeRateText)},
+		{"spending held", o.wallet.HoldDescription},
+	}
+	for _, pause := range o.wallet.Pauses {
+		rows = append(rows, [2]string{"paused", fmt.Sprintf("%s: %q", pause.Member.GetDisplayName(), pause.Reason)})
+	}
+	for _, spend := range o.wallet.UnknownSpends {
+		rows = append(rows, [2]string{"unknown spend", fmt.Sprintf("%s in block %d", spend.Txid, spend.Height)})
+	}
+	return rows
+}

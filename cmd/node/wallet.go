@@ -1,0 +1,334 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/ledgercsv"
+	"github.com/frostfed/frostfed/internal/operator"
+)
+
+func (a *app) walletCmd() *cobra.Command {
+	return group("wallet", "Receive bitcoin, and see the balance and the ledger",
+		a.walletBalanceCmd(), a.walletAddressCmd(), a.walletAddressesCmd(), a.walletUTXOsCmd(), a.walletHistoryCmd(),
+		a.walletLimitsCmd(), a.walletDescriptorCmd(), a.walletWatchCmd(), a.walletImportCmd(), a.walletAbandonCmd())
+}
+
+func (a *app) walletBalanceCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "balance",
+		Short: "Show the balance",
+		Long: `Show the balance of the treasury, from which payouts are paid, and that of the other accounts. A
+deposit is counted once a block holds it, and is spendable when it is 6 blocks deep.
+
+JSON: Balance of the API.`,
+		Example: "  frostfed wallet balance",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return ask(cmd, a, memberClient.GetBalance, &pb.GetBalanceRequest{}, func(w io.Writer, b *pb.Balance) {
+				fields(w, append(balanceFields(b), [2]string{"at block", count(b.Height)}))
+			})
+		},
+	}
+}
+
+func balanceFields(b *pb.Balance) [][2]string {
+	noted := func(sat int64, note string) string {
+		return unlessZero(sat, func(sat int64) string { return amount(sat) + note })
+	}
+	rows := [][2]string{
+		{"spendable", amount(b.SpendableSat)},
+		{"immature", noted(b.ImmatureSat, " in deposits that are not deep enough")},
+		{"reserved", noted(b.ReservedSat, " in unconfirmed payments, of which "+amount(b.ChangeSat)+" come back")},
+		{"queued", noted(b.QueuedSat, " in approved payouts that have not begun")},
+	}
+	for _, account := range b.Accounts {
+		if account.Account != "treasury" {
+			rows = append(rows, [2]string{"account " + account.Account, unlessZero(account.ValueSat, amount)})
+		}
+	}
+	return rows
+}
+
+func (a *app) walletAddressCmd() *cobra.Command {
+	var label, requestID string
+	cmd := &cobra.Command{
+		Use:   "address",
+		Short: "Get a new address to receive at",
+		Long: `Reserve a new address of the treasury, and print it. No member hands it out again, and it keeps
+working when the members change. The ledger shows the label with each payment to the address.
+
+JSON: ReceivingAddress of the API.`,
+		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
+	}
+	cmd.Flags().StringVar(&label, "label", "", "a note, which all members can read")
+	requestIDFlag(cmd, &requestID, "address")
+	s := new(session)
+	return a.withSession(cmd, s, func([]string) error {
+		if requestID == "" {
+			requestID = rand.Text()
+		}
+		address, err := s.member.CreateReceivingAddress(s.submit, &pb.CreateReceivingAddressRequest{
+			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
+		})
+		if err != nil {
+			return s.repeatWith(requestID, operator.IfSent(err))
+		}
+		return a.show(address, func(w io.Writer) { fmt.Fprintln(w, address.Address) })
+	})
+}
+
+func requestIDFlag(cmd *cobra.Command, id *string, result string) {
+	cmd.Flags().StringVar(id, "request-id", "", "an idempotency key: the same `ID` gives the same "+result)
+}
+
+// repeatWith is voteError for a command that is safe to repeat only with its request ID.
+func (s *session) repeatWith(requestID string, err error) error {
+	err = s.voteError(err)
+	if f := new(failure); errors.As(err, &f) && f.code == exitUnknown {
+		f.hint = "this may still take effect. Repeat the command with " + quoteCommand("--request-id", requestID)
+	}
+	return err
+}
+
+func (a *app) walletAddressesCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "addresses",
+		Short: "List the addresses that members have reserved",
+		Long: `List the receiving addresses of all members, with the first block that has paid each.
+
+JSON: ListReceivingAddressesResponse of the API.`,
+		Example: "  frostfed wallet addresses",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, r := range res.ReceivingAddresses {
+				rows = append(rows, []string{
+					idOf(r.Name), r.Address, r.Member.GetDisplayName(), unlessZero(r.PaidHeight, count), r.Label,
+				})
+			}
+			return a.show(res, func(w io.Writer) { table(w, "INDEX ADDRESS MEMBER PAID LABEL", rows) })
+		}),
+	}
+}
+
+func (a *app) walletUTXOsCmd() *cobra.Command {
+	var account string
+	cmd := &cobra.Command{
+		Use:   "utxos",
+		Short: "List the unspent outputs",
+		Long: `List the confirmed UTXOs of an account. PAYMENT is the unconfirmed payment that spends a UTXO.
+
+JSON: ListUtxosResponse of the API.`,
+		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListUtxos, &pb.ListUtxosRequest{Account: account})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, u := range res.Utxos {
+				rows = append(rows,
+					[]string{u.Outpoint, btc(u.ValueSat), count(u.Confirmations), u.Path, idOf(u.Payment)})
+			}
+			return a.show(res, func(w io.Writer) { table(w, "OUTPOINT BTC CONFIRMATIONS PATH PAYMENT", rows) })
+		}),
+	}
+	cmd.Flags().StringVar(&account, "account", "treasury", "treasury, bonds or hub")
+	return cmd
+}
+
+func (a *app) walletHistoryCmd() *cobra.Command {
+	var account string
+	var asCSV, reversals bool
+	cmd := &cobra.Command{
+		Use:   "history",
+		Short: "Show the ledger: money in, money out, and fees",
+		Long: `Show each movement of money that a block holds, oldest first. Change is neither in nor out. For
+each account, in - out - fee adds up to its balance. Movements that a reorganisation has taken
+back are left out, unless --reversals is given.
+
+In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front.
+
+JSON: ListLedgerEntriesResponse of the API.`,
+		Example: "  frostfed wallet history\n  frostfed wallet history --account treasury --csv > ledger.csv",
+		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+			if asCSV && a.json {
+				return usage(errors.New("--csv and --json exclude each other"), "")
+			}
+			req := &pb.ListLedgerEntriesRequest{HideReversed: !reversals}
+			if account != "" {
+				req.Filter = "account = " + strconv.Quote(account)
+			}
+			res, err := operator.All(ctx, c.ListLedgerEntries, req)
+			if err != nil {
+				return err
+			}
+			if asCSV {
+				return ledgercsv.Write(a.out, res.LedgerEntries)
+			}
+			return a.show(res, func(w io.Writer) { printLedger(w, res.LedgerEntries) })
+		}),
+	}
+	cmd.Flags().StringVar(&account, "account", "", "show only this account: treasury, bonds or hub")
+	cmd.Flags().BoolVar(&asCSV, "csv", false, "print CSV, with whole txids and addresses")
+	cmd.Flags().BoolVar(&reversals, "reversals", false, "also show what reorganisations have taken back")
+	return cmd
+}
+
+func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
+	var rows [][]string
+	var in, out, fee int64
+	for _, e := range entries {
+		kind, date := strings.ReplaceAll(ledgercsv.Kind(e), "_", " "), ""
+		if e.Reversal {
+			kind += " (reversed)"
+		}
+		if e.BlockTime != nil {
+			date = e.BlockTime.AsTime().Local().Format("2006-01-02 15:04")
+		}
+		rows = append(rows, []string{
+			date, count(e.Height), e.Account, kind, unlessZero(e.InSat, btc), unlessZero(e.OutSat, btc),
+			unlessZero(e.FeeSat, btc), short(e.Txid), strings.TrimSpace(e.Reference + " " + e.Label),
+			refNames(e.Approvers),
+		})
+		in, out, fee = in+e.InSat, out+e.OutSat, fee+e.FeeSat
+	}
+	table(w, "TIME BLOCK ACCOUNT KIND IN(BTC) OUT(BTC) FEE(BTC) TXID FOR APPROVERS", rows)
+	fmt.Fprintf(w, "\nin %s - out %s - fees %s = %s\n", btc(in), btc(out), btc(fee), amount(in-out-fee))
+}
+
+func (a *app) walletLimitsCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "limits",
+		Short: "Show this member's limits on spends",
+		Long: `Show the limits within which this member votes for spends. Each member has its own. To change them,
+edit config.toml in the data folder and run 'frostfed admin reload'.
+
+JSON: Limits of the API.`,
+		Example: "  frostfed wallet limits",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			limit := func(sat int64) string {
+				if sat == 0 {
+					return "no limit"
+				}
+				return amount(sat)
+			}
+			return ask(cmd, a, memberClient.GetLimits, &pb.GetLimitsRequest{}, func(w io.Writer, l *pb.Limits) {
+				rows := [][2]string{
+					{"one address", limit(l.PayeeSat)}, {"one spend", limit(l.SpendSat)}, {"one fee", limit(l.FeeSat)},
+					{"144 blocks", limit(l.DailySat) + "; used: " + amount(l.DailyUsedSat)},
+				}
+				for _, address := range l.AllowedAddresses {
+					rows = append(rows, [2]string{"allowed address", address})
+				}
+				fields(w, rows)
+			})
+		},
+	}
+}
+
+func (a *app) walletDescriptorCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "descriptor",
+		Short: "Print the descriptors for a watch-only wallet",
+		Long: `Print the output descriptor of each treasury key, one on each line and the current key last. Each
+change of members adds a key. Import all descriptors, and never the xpub alone: a wallet would
+derive other addresses from it, from which nobody can spend.
+
+JSON: WalletStatus of the API.`,
+		Example: "  frostfed wallet descriptor",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			req := &pb.GetWalletStatusRequest{}
+			return ask(cmd, a, memberClient.GetWalletStatus, req, func(w io.Writer, s *pb.WalletStatus) {
+				for _, key := range s.TreasuryKeys {
+					fmt.Fprintln(w, key.OutputDescriptor)
+				}
+				fmt.Fprintf(a.err, "frostfed: note: the members watch the indexes 0 to %d\n", s.WatchedAddressCount-1)
+			})
+		},
+	}
+}
+
+func (a *app) walletWatchCmd() *cobra.Command {
+	var lookahead, unpaid int32
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Watch more addresses, or let members reserve more",
+		Long: `Vote to raise the limits on receiving addresses. Raise --lookahead if another wallet derives
+addresses from the descriptor by itself. Past blocks are not searched; see 'frostfed wallet import'.`,
+		Example: "  frostfed wallet watch --lookahead 5000",
+	}
+	cmd.Flags().Int32Var(&lookahead, "lookahead", 0, "watch this `NUMBER` of addresses beyond the reserved addresses")
+	cmd.Flags().Int32Var(&unpaid, "unpaid", 0, "let each member hold this `NUMBER` of addresses without a payment")
+	cmd.MarkFlagsOneRequired("lookahead", "unpaid")
+	return a.withVote(cmd, "the members have decided", func(s *session, _ []string) error {
+		if cmd.Flags().Changed("lookahead") && lookahead <= 0 || cmd.Flags().Changed("unpaid") && unpaid <= 0 {
+			return usage(errors.New("a limit must be positive"), "")
+		}
+		status, err := s.member.GetWalletStatus(s.submit, &pb.GetWalletStatusRequest{})
+		if err != nil {
+			return err
+		}
+		old := status.AddressQuota
+		quota := &pb.AddressQuota{Lookahead: max(lookahead, old.Lookahead), Unpaid: max(unpaid, old.Unpaid)}
+		if quota.Lookahead == old.Lookahead && quota.Unpaid == old.Unpaid {
+			return s.showDecision(nil,
+				fmt.Sprintf("The limits are %d for --lookahead and %d for --unpaid.", old.Lookahead, old.Unpaid))
+		}
+		return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: quota}})
+	})
+}
+
+func (a *app) walletImportCmd() *cobra.Command {
+	var index int32
+	var key []byte
+	cmd := &cobra.Command{
+		Use:   "import OUTPOINT --index INDEX",
+		Short: "Track a payment that the federation has missed",
+		Long: `Vote to track an unspent output that was too small, or that pays an address which was not watched.
+The outpoint is TXID:VOUT. After the approval each member looks the output up in its own node.`,
+		Example: "  frostfed wallet import 9f3c...e1:0 --index 4711",
+	}
+	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
+	cmd.Flags().BytesHexVar(&key, "key", nil, "the treasury key of the address in `HEX` (default the current key)")
+	_ = cmd.MarkFlagRequired("index") // the flag exists
+	return a.withVote(cmd, "the members have decided", func(s *session, args []string) error {
+		status, err := s.member.GetWalletStatus(s.submit, &pb.GetWalletStatusRequest{})
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(status.TreasuryKeys, (*pb.WalletStatus_TreasuryKey).GetCurrent); i >= 0 && key == nil {
+			key = status.TreasuryKeys[i].PublicKey
+		}
+		outputs := &pb.Proposal_ImportOutputs{Outputs: []*pb.Proposal_ImportOutputs_Output{
+			{Outpoint: strings.ToLower(args[0]), TreasuryKey: key, Index: index},
+		}}
+		return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_ImportOutputs_{ImportOutputs: outputs}})
+	})
+}
+
+func (a *app) walletAbandonCmd() *cobra.Command {
+	return a.withVote(&cobra.Command{
+		Use:   "abandon PAYMENT",
+		Short: "Give up a payment whose input a reorganisation has removed",
+		Long: `Vote to give up a payment whose input has left the chain, so that its payouts are paid from other
+UTXOs. 'frostfed status' names the number of such a payment. If the input ever returns, both
+payments can confirm, and the payees are paid twice.`,
+		Example: "  frostfed wallet abandon 12",
+	}, "the members have decided", func(s *session, args []string) error {
+		abandon := &pb.Proposal_AbandonPayment{Payment: "payments/" + args[0]}
+		return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
+	})
+}
