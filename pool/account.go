@@ -41,6 +41,10 @@ func ParseAccount(network bitcoin.Network, name string) AccountID {
 // ScriptAccount returns the account of an output script, which must be one that [bitcoin.TypeOf] accepts.
 func ScriptAccount(script []byte) AccountID { return AccountID(scriptPrefix + string(script)) }
 
+// NameAccount returns the account whose [AccountID.Name] is exactly this name. For the name under which a miner works,
+// use [ParseAccount].
+func NameAccount(name string) AccountID { return AccountID(namePrefix + name) }
+
 // Script returns the account's output script, or nil if the account has only a name.
 func (id AccountID) Script() []byte {
 	if script, ok := strings.CutPrefix(string(id), scriptPrefix); ok {

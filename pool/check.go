@@ -80,6 +80,9 @@ type Report struct {
 
 	// Unknown is the whole value of the UTXOs whose table is undecided or was not verified. The account may own a part.
 	Unknown bitcoin.Sat
+
+	// Undecided is the part of Unknown that has no table yet.
+	Undecided bitcoin.Sat
 }
 
 // A UTXOReport is what [Check] has verified about one UTXO.
@@ -94,6 +97,10 @@ type UTXOReport struct {
 	// then holds what each rung pays the account, starting with the lowest fee.
 	Will  Verdict
 	Rungs []bitcoin.Sat
+
+	// Opens is the first block that can hold the will's first transaction. It is 0 unless Will is Passed and the UTXO
+	// is in a block.
+	Opens bitcoin.Height
 
 	// Unspent is Passed if the node has the UTXO with this value and script. It is Failed if the node has not: the
 	// statement is false or out of date, or the node is behind.
@@ -147,6 +154,9 @@ func (r *Report) add(u UTXOReport) {
 	}
 	if u.Table != Passed {
 		r.Unknown += u.Entry.Value
+		if u.Entry.State == Undecided {
+			r.Undecided += u.Entry.Value
+		}
 		return
 	}
 	switch u.Entry.State {
@@ -187,8 +197,11 @@ func (u *UTXOReport) checkFiles(m Mirror, id AccountID) error {
 		u.Will = Absent
 		return nil
 	}
-	u.Rungs, err = findRungs(m, u.Entry, r)
-	u.Will = verdictOf(err)
+	rungs, lock, err := findRungs(m, u.Entry, r)
+	u.Will, u.Rungs = verdictOf(err), rungs
+	if err == nil && u.Entry.Height > 0 {
+		u.Opens = u.Entry.Height + lock
+	}
 	return err
 }
 
@@ -208,31 +221,34 @@ func findRow(m Mirror, e Entry, id AccountID) (row, error) {
 	return row{route: noRoute}, nil
 }
 
-// findRungs follows a row's route through the will, and returns what each rung of the page pays the account.
-func findRungs(m Mirror, e Entry, r row) ([]bitcoin.Sat, error) {
+// findRungs follows a row's route through the will, and returns what each rung of the page pays the account. It also
+// returns the relative lock time of the will's first transaction.
+func findRungs(m Mirror, e Entry, r row) (rungs []bitcoin.Sat, lock bitcoin.Height, _ error) {
 	ref := e.rootRef()
 	p, _, err := ref.fetch(m)
+	if err == nil {
+		lock = bitcoin.Height(p.txs[0].TxIn[0].Sequence)
+	}
 	for step := 0; err == nil && p.level > 0; step++ {
 		output := int(r.route[step])
 		if output >= len(p.children) {
-			return nil, invalidf("the will lacks the page that the table names")
+			return nil, 0, invalidf("the will lacks the page that the table names")
 		}
 		ref = ref.child(p, output)
 		p, _, err = ref.fetch(m)
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	var rungs []bitcoin.Sat
 	script := r.ID.Script()
 	for _, tx := range p.txs {
 		i := slices.IndexFunc(tx.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, script) })
 		if i < 0 || script == nil {
-			return nil, invalidf("%s does not pay the account, although the table names that page", ref.name)
+			return nil, 0, invalidf("%s does not pay the account, although the table names that page", ref.name)
 		}
 		rungs = append(rungs, bitcoin.Sat(tx.TxOut[i].Value))
 	}
-	return rungs, nil
+	return rungs, lock, nil
 }
 
 func (u *UTXOReport) checkNode(node Node) error {

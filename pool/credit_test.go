@@ -2,17 +2,18 @@ package pool
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/pooltest"
 )
 
 // rewardOf returns the reward of a coinbase that pays the pool in output 0, and then some accounts directly.
@@ -28,7 +29,7 @@ func rewardOf(hub bitcoin.Sat, direct ...Account) Reward {
 
 func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 	var cases []struct {
-		Function, Case    string
+		Case              string
 		Arguments, Result json.RawMessage
 	}
 	decode := func(raw []byte, into any) {
@@ -36,13 +37,10 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	decode(pooltest.File(t, "vectors.json"), &cases)
-	id := func(hex any) AccountID { return ScriptAccount([]byte(pooltest.Script(t, hex.(string)))) }
+	decode(must(os.ReadFile("testdata/credits.json")), &cases)
+	id := func(script any) AccountID { return ScriptAccount(must(hex.DecodeString(script.(string)))) }
 	checked := 0
 	for _, c := range cases {
-		if c.Function != "credits" {
-			continue
-		}
 		var in struct {
 			Outputs, Fees [][2]any
 			Hub           string

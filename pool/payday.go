@@ -56,6 +56,16 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 	return p, nil
 }
 
+// Threshold returns the smallest balance that [PlanPayday] pays to an account at a fee rate, while the account is not
+// idle. It returns false for an account without an address, which no payday pays.
+func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
+	dust := id.dustLimit()
+	if dust == 0 {
+		return 0, false
+	}
+	return max(100*rate.Fee(bitcoin.Weight(4*id.outputSize())), (3*dust+1)/2), true
+}
+
 // RebuildPayday returns the payday of these inputs for payees that were chosen earlier; only their IDs count. With the
 // inputs and the [Payday.Payees] of a plan it returns that plan again.
 //

@@ -304,3 +304,21 @@ func TestRenewalOfAnUndecidedUTXO(t *testing.T) {
 		t.Error("at 1 sat/vB a renewal of 111 vB should begin at exactly 11,100 sat")
 	}
 }
+
+func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
+	for _, rate := range []bitcoin.SatPerKWU{bitcoin.LowestFeeRate, bitcoin.MinFeeRate, 333, bitcoin.PerVByte(50)} {
+		for i := range 4 {
+			threshold, _ := Threshold(miner(i), rate)
+			for amount, want := range map[bitcoin.Sat]bool{threshold - 1: false, threshold: true} {
+				table := NewTable([]Account{{miner(i), amount, 1}, {miner(9), 100_000_000, 1}})
+				plan := must(PlanPayday([]UTXO{utxoOf(1, table)}, rate, 2, testTerms))
+				if got := plan.Payees().Find(miner(i)).Amount > 0; got != want {
+					t.Errorf("%d sat at %v: paid is %t, but the threshold is %d", amount, rate, got, threshold)
+				}
+			}
+		}
+	}
+	if threshold, ok := Threshold(named("typo"), bitcoin.MinFeeRate); ok {
+		t.Errorf("a name has the threshold %d, want none", threshold)
+	}
+}

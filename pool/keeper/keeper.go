@@ -130,8 +130,8 @@ func New(config Config) (*Keeper, error) {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	k := &Keeper{config: config, store: &countingStore{Folder: config.Folder}}
 	for i, text := range config.Mirrors {
-		u, err := url.Parse(text)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		u, ok := httpURL(text)
+		if !ok {
 			return nil, fmt.Errorf("mirror %d is no http or https URL", i+1)
 		}
 		k.mirrors, k.status.Mirrors = append(k.mirrors, &mirror{url: u}), append(k.status.Mirrors, ErrNotPolled)

@@ -37,10 +37,8 @@ func (k *Keeper) dueAndPrune(ctx context.Context) ([]*wire.MsgTx, error) {
 	if err != nil {
 		return nil, err
 	}
-	rate, err := backend.FeeRate(ctx, feeTarget)
-	if errors.Is(err, chain.ErrNotFound) || errors.Is(err, chain.ErrUnsupported) {
-		rate = 0
-	} else if err != nil {
+	rate, err := estimate(ctx, backend)
+	if err != nil {
 		return nil, err
 	}
 

@@ -1,118 +1,178 @@
-// Package pooltest has vectors and a year of blocks of a mining pool with 1,000 miners, with what an implementation
-// in another language makes of them. FROSTFED_POOLS names another folder with such files.
+// Package pooltest publishes a pool's files without running a federation. Ordinary keys stand for the threshold keys,
+// so tests can make any statement quickly, and can forge files.
 package pooltest
 
 import (
-	"cmp"
-	"embed"
-	"encoding/csv"
-	"encoding/hex"
-	"io/fs"
-	"os"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
+	"time"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-//go:embed vectors.json year-1000
-var embedded embed.FS
+// Terms holds the lock times of the wills.
+var Terms = pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 1000}
 
-// Miner is one of the pool.
-type Miner struct{ Class, Script string }
-
-// Block is one that the pool found.
-type Block struct {
-	Height   bitcoin.Height
-	Value    bitcoin.Sat
-	Orphaned bool // it left the chain a few blocks later
-	Weights  map[string]uint64
-}
-
-// File returns a file of the folder.
-func File(t testing.TB, name string) []byte {
-	t.Helper()
-	var files fs.FS = embedded
-	if dir := os.Getenv("FROSTFED_POOLS"); dir != "" {
-		files = os.DirFS(dir)
-	}
-	raw, err := fs.ReadFile(files, name)
+func must[T any](value T, err error) T {
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
-	return raw
+	return value
 }
 
-// Rows returns the lines of a file of the year, without the names of the columns.
-func Rows(t testing.TB, name string) [][]string {
-	t.Helper()
-	rows, err := csv.NewReader(strings.NewReader(string(File(t, "year-1000/"+name)))).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return rows[1:]
+// A Key is derived from its name.
+type Key string
+
+func (k Key) keys() *memberkey.Keys {
+	seed := sha256.Sum256([]byte(k))
+	return must(memberkey.Derive(seed[:], 0))
 }
 
-// Script reads a script in hex.
-func Script(t testing.TB, s string) string {
-	t.Helper()
-	script, err := hex.DecodeString(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(script)
+// Public returns the x-only public key.
+func (k Key) Public() [32]byte {
+	public := k.keys().Host.Public()
+	return [32]byte(public[1:])
 }
 
-// Number reads a whole number.
-func Number(t testing.TB, s string) int64 {
-	t.Helper()
-	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+// Script returns the Taproot script whose output key this is.
+func (k Key) Script() []byte {
+	public := k.Public()
+	return append([]byte{0x51, 32}, public[:]...)
 }
 
-// Year returns the miners, and the blocks in order.
-func Year(t testing.TB) (miners []Miner, blocks []Block) {
-	t.Helper()
-	for _, row := range Rows(t, "miners.csv") {
-		miners = append(miners, Miner{row[1], Script(t, row[3])})
+// Address returns the regtest address of the script.
+func (k Key) Address() string { return must(bitcoin.EncodeAddress(bitcoin.Regtest, k.Script())) }
+
+// Sign returns a BIP 340 signature.
+func (k Key) Sign(message [32]byte) [64]byte {
+	return must(k.keys().Host.Sign(message[:], [32]byte{1}))
+}
+
+// Miner returns a P2WPKH address of regtest that is derived from a name.
+func Miner(name string) string {
+	hash := sha256.Sum256([]byte(name))
+	return must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
+}
+
+// A Federation has three founders, and publishes into a temporary folder. Tests may change its fields between calls.
+type Federation struct {
+	ID     pool.Hash
+	Folder keeper.Folder
+
+	// Key signs the statements and owns new UTXOs. Chain ends with it.
+	Key   Key
+	Chain pool.KeyChain
+
+	// Height, Block and Time are those of the next statement.
+	Height bitcoin.Height
+	Block  chainhash.Hash
+	Time   time.Time
+
+	t     *testing.T
+	count uint32 // of the UTXOs and statements so far
+}
+
+// New returns a federation that has published nothing yet.
+func New(t *testing.T) *Federation {
+	founders := []Key{"alice", "bob", "carol"}
+	var cards []*membership.Card
+	for _, k := range founders {
+		random := func() [32]byte { return [32]byte{1} }
+		cards = append(cards, must(membership.NewCard(k.keys(), string(k), 1, []string{"/ip4/192.0.2.1/tcp/1"}, random)))
 	}
-	weights := Rows(t, "weights.csv")
-	for i, row := range Rows(t, "blocks.csv") {
-		b := Block{bitcoin.Height(Number(t, row[1])), bitcoin.Sat(Number(t, row[2])), row[3] == "1", make(map[string]uint64)}
-		for m, w := range weights[i][1:] {
-			if w != "" {
-				b.Weights[miners[m].Script] = uint64(Number(t, w))
-			}
+	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
+	charter := must(membership.NewCharter("northpool", "regtest", cards, modules))
+	f := &Federation{
+		ID: pool.Hash(charter.ID()), Folder: keeper.Folder(t.TempDir()), Key: "pool",
+		Height: 1234, Block: chainhash.Hash{7}, Time: time.Now().Add(-3*time.Hour - time.Minute), t: t,
+	}
+	f.Chain = pool.KeyChain{Charter: charter.Bytes(), First: f.Key.Public()}
+	message := pool.KeyMessage(f.ID, 0, f.Chain.First)
+	for _, k := range founders[:2] {
+		identity := k.keys().Identity
+		f.Chain.Endorsements = append(f.Chain.Endorsements, pool.Endorsement{
+			Identity: [32]byte(identity[32:]), Signature: [64]byte(ed25519.Sign(identity, message[:])),
+		})
+	}
+	return f
+}
+
+// Rotate certifies a new key.
+func (f *Federation) Rotate(next Key) {
+	message := pool.KeyMessage(f.ID, uint32(len(f.Chain.Certificates)+1), next.Public())
+	certificate := pool.Certificate{Key: next.Public(), Signature: f.Key.Sign(message)}
+	f.Chain.Certificates, f.Key = append(f.Chain.Certificates, certificate), next
+}
+
+// UTXO returns a UTXO of the pool that is in no chain.
+func (f *Federation) UTXO(owners map[string]bitcoin.Sat) pool.UTXO {
+	var accounts []pool.Account
+	for miner, amount := range owners {
+		accounts = append(accounts, pool.Account{ID: pool.ParseAccount(bitcoin.Regtest, miner), Amount: amount})
+	}
+	f.count++
+	table := pool.NewTable(accounts)
+	outpoint := wire.OutPoint{Hash: sha256.Sum256(fmt.Append(nil, f.count)), Index: f.count}
+	return pool.UTXO{OutPoint: outpoint, Value: table.Sum(), Script: f.Key.Script(), Table: table}
+}
+
+// Add publishes the table and the will of a UTXO that is in block 1000, and returns its entry.
+func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
+	e := pool.Entry{OutPoint: u.OutPoint, Value: u.Value, Script: u.Script, Height: 1000, State: state}
+	if state == pool.Undecided {
+		return e
+	}
+	newWill := pool.NewWill
+	if state == pool.Page {
+		newWill = pool.NewPageWill
+	}
+	will, err := newWill(u, Terms)
+	if err == nil {
+		e.Will = will.ID()
+		var signatures [][64]byte
+		for _, hash := range will.Sighashes() {
+			signatures = append(signatures, f.Key.Sign(hash))
 		}
-		blocks = append(blocks, b)
+		f.put(must(will.Files(signatures))...)
+	} else if !errors.Is(err, pool.ErrNoWill) {
+		f.t.Fatal(err)
 	}
-	return miners, blocks
+	var files []pool.File
+	e.Index, files = pool.TableFiles(u.Table, will)
+	f.put(files...)
+	return e
 }
 
-// Coinbase pays the largest miners exactly, and the rest in its last output to the hub.
-func (b Block) Coinbase(outputs int, hub []byte) (out []*wire.TxOut) {
-	var total uint64
-	scripts := make([]string, 0, len(b.Weights))
-	for s, w := range b.Weights {
-		scripts = append(scripts, s)
-		total += w
+// Publish signs and publishes a statement.
+func (f *Federation) Publish(entries ...pool.Entry) {
+	f.count++
+	s := &pool.Statement{
+		Federation: f.ID, Signer: f.Key.Public(), Number: uint64(f.count),
+		Height: f.Height, Block: f.Block, Time: f.Time.Unix(),
+		Entries: slices.SortedFunc(slices.Values(entries), func(a, b pool.Entry) int {
+			return bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint)
+		}),
 	}
-	slices.SortFunc(scripts, func(x, y string) int { return cmp.Or(cmp.Compare(b.Weights[y], b.Weights[x]), strings.Compare(x, y)) })
-	if len(scripts) > outputs {
-		scripts = scripts[:outputs-1]
+	s.Signature = f.Key.Sign(s.ID())
+	f.put(f.Chain.File())
+	f.put(s.Files()...)
+}
+
+func (f *Federation) put(files ...pool.File) {
+	for _, file := range files {
+		if err := f.Folder.Put(file); err != nil {
+			f.t.Fatal(err)
+		}
 	}
-	rest := b.Value
-	for _, s := range scripts {
-		sat := bitcoin.Sat(uint64(b.Value) * b.Weights[s] / total)
-		out = append(out, wire.NewTxOut(int64(sat), []byte(s)))
-		rest -= sat
-	}
-	return append(out, wire.NewTxOut(int64(rest), hub))
 }

@@ -1,0 +1,85 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// OpenMirror returns the mirror at a location, which is an http or https URL or the path of a folder. See [HTTPMirror]
+// for the context.
+func OpenMirror(ctx context.Context, location string) (pool.Mirror, error) {
+	if strings.Contains(location, "://") {
+		u, ok := httpURL(location)
+		if !ok {
+			return nil, errors.New("the mirror is no http or https URL")
+		}
+		return HTTPMirror(ctx, nil, u), nil
+	}
+	info, err := os.Stat(location)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		return nil, fmt.Errorf("%s is no folder", location)
+	}
+	return Folder(location), nil
+}
+
+func httpURL(text string) (*url.URL, bool) {
+	u, err := url.Parse(text)
+	return u, err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+}
+
+// A Position says where a statement lies in the best chain of the reader's own node.
+type Position struct {
+	// Tip is the height of the node's newest block.
+	Tip bitcoin.Height
+
+	// Block is Passed if the best chain holds the statement's block, and Failed if it has another block at that height.
+	// It is NotChecked if the chain is shorter.
+	Block pool.Verdict
+
+	// FeeRate is the node's estimate, or 0 if it has none.
+	FeeRate bitcoin.SatPerKWU
+}
+
+// Locate looks for a statement's block in a node's best chain. It returns an error if the node is not ready, for
+// example because it is still syncing.
+func Locate(ctx context.Context, backend chain.Backend, s *pool.Statement) (Position, error) {
+	if err := backend.Ready(ctx); err != nil {
+		return Position{}, err
+	}
+	tip, err := backend.Tip(ctx)
+	if err != nil {
+		return Position{}, err
+	}
+	p := Position{Tip: bitcoin.Height(tip.Height)}
+	if s.Height <= p.Tip {
+		hash, err := backend.BlockHashAt(ctx, int32(s.Height))
+		if err != nil {
+			return Position{}, err
+		}
+		if p.Block = pool.Passed; hash != s.Block {
+			p.Block = pool.Failed
+		}
+	}
+	p.FeeRate, err = estimate(ctx, backend)
+	return p, err
+}
+
+// estimate returns the node's fee estimate, or 0 if it has none.
+func estimate(ctx context.Context, backend chain.Backend) (bitcoin.SatPerKWU, error) {
+	rate, err := backend.FeeRate(ctx, feeTarget)
+	if errors.Is(err, chain.ErrNotFound) || errors.Is(err, chain.ErrUnsupported) {
+		return 0, nil
+	}
+	return rate, err
+}
