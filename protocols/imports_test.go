@@ -64,6 +64,8 @@ var layers = map[string]layer{
 	"internal/chainnode": {imports: "bitcoin bitcoin/chain modules/chain"},
 	"internal/ledgercsv": {imports: "api/..."},
 	"internal/operator":  {imports: "api/..."},
+	"internal/poolnode":  {imports: shell + "bitcoin pool"},
+	"internal/poolsite":  {imports: shell + "internal/web pool pool/keeper"},
 	"internal/codec":     {pure: true},
 	"internal/config":    {imports: shell + "bitcoin bitcoin/chain/rpc p2p"},
 	"internal/core":      {pure: true, imports: pureCore},
@@ -84,7 +86,7 @@ var layers = map[string]layer{
 	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 internal/durable modules/bonds " +
 		"protocols protocols/evidence protocols/membership"},
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
-	"examples":     {imports: ". api/... bitcoin/signing frostfedtest protocols/module"},
+	"examples":     {imports: ". api/... bitcoin bitcoin/signing pool frostfedtest protocols/module"},
 
 	"cmd":  {imports: everything + " test/lab"},
 	"test": {imports: everything + " test/..."},

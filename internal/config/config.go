@@ -36,6 +36,7 @@ type File struct {
 	API    API    `toml:"api"`
 	Chain  Chain  `toml:"chain"`
 	Policy Policy `toml:"policy"`
+	Pool   Pool   `toml:"pool"`
 }
 
 // API says where the API is served, in addition to the socket that has all rights.

@@ -36,6 +36,7 @@ var Sections = map[string]string{
 	"api":    "Ways to this member beside the socket api.sock in the data folder, which has all rights.",
 	"chain":  "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
 	"policy": `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
+	"pool":   "For a federation that pays miners. Folders and files are relative to the data folder.",
 }
 
 // Settings lists all keys in the order of the file. Some defaults depend on f.Network.
@@ -128,6 +129,25 @@ func (f *File) Settings() []Setting {
 			"Its approval is this member's vote: no operator is asked."),
 		setting("policy.external_timeout", &f.Policy.ExternalTimeout, 10,
 			"Seconds that the validator has for an answer, 1 to 600. After a timeout it is asked again."),
+
+		setting("pool.source", &f.Pool.Source, SourceNone,
+			"How this member learns the miners' weights from its own pool node: command, file or http. With none it",
+			"votes only for tables that its operator gives it. At least t members need a source."),
+		setting("pool.command", &f.Pool.Command, "",
+			"For command: a program that gets a block's hash and prints the weights. Exit code 75: not known yet."),
+		setting("pool.folder", &f.Pool.Folder, "",
+			"For file: a folder with the file HASH.json or HASH.csv for each block."),
+		setting("pool.url", &f.Pool.URL, "",
+			"For http: a URL in which {block} stands for a block's hash. Status 404 or 503: not known yet."),
+		setting("pool.max_accounts", &f.Pool.MaxAccounts, 2_000_000,
+			"Largest number of miners in a reward for which this member votes."),
+		setting("pool.address_file", &f.Pool.AddressFile, "",
+			"File in which this member keeps the address that the pool's blocks should pay, as JSON. Empty: none."),
+		setting("pool.public_folder", &f.Pool.PublicFolder, "public",
+			"Folder for the pool's statements, tables and last wills, which hold no secret."),
+		setting("pool.public", &f.Pool.Public, "",
+			"IP address and port at which anybody can read that folder and the page for miners, such as",
+			"127.0.0.1:9482. Last wills protect miners only if keepers can copy them. Empty: off."),
 	}
 }
 

@@ -26,6 +26,7 @@ func (f File) Validate() error {
 		f.checkListeners(),
 		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
 		f.API.check(),
+		f.Pool.check(),
 		f.checkPaths(),
 	}
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
