@@ -12,8 +12,9 @@ import (
 
 // After an update, compare a library with what its authors publish, and write its checksum here.
 var libraries = map[string]string{
-	"lib/LICENSES.txt":    "bc7c0115f93496d9cb3f634ba55376a794a85237949783fb21f9f785f11d6c59",
+	"lib/LICENSES.txt":    "b92960212ba7801259739dfe531d67ee27ef1cadd4c6d7b115704b2f703aa5c2",
 	"lib/base.js":         "4bd334e6606db7216143c7bffbc5c00716d2c137744a0c48b51495fa6d05444a",
+	"lib/ed25519.js":      "a4f631d1876b5d9e43a86cd71194ca27b5e1451edf4ba4db9a418f40a475569a",
 	"lib/hashes/_md.js":   "42e514786ef8c7f68c07c9c421a3163541106fd1bec17b97ca3237335cce1807",
 	"lib/hashes/_u64.js":  "7d77cd3ac53dff972d8b1287c179a704c073f1699c9b9ecb701bec6d37d29c04",
 	"lib/hashes/sha2.js":  "795faf0867cf58ba80587d2b0e717228c75522b45fed04859745e0e5dec69ee6",

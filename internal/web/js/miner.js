@@ -1,0 +1,228 @@
+// The page for miners. It shows only what poolfiles.js has verified, and says what was not checked.
+import { html, render } from '../lib/lit-html.js';
+import { btc, int, plural, short, tick } from './format.js';
+import { Invalid, accountOf, checkAccount, threshold, verifyStatement } from './poolfiles.js';
+
+/** An older statement gets a warning; in seconds. Members sign a new statement at least every 144 blocks. */
+const STALE = 2 * 86400;
+
+/**
+ * The link's fragment holds the federation's ID, the pool's address and the miner. Browsers do not send it to the
+ * server. After a check the page fills it in, so that a bookmark notices another federation or an older key.
+ */
+const link = () => new URLSearchParams(location.hash.slice(1));
+
+/** Whether the federation's ID came from the reader, and not from the files. */
+let wasNamed;
+
+/** The state of the present check: miner, and then statement or error, account, progress and report. */
+let s;
+const draw = () => render(view(), document.getElementById('page'));
+
+async function check(miner) {
+  const mine = s = { miner: miner.trim().replace(/^bitcoin:([^?]*).*/i, '$1') };
+  draw();
+  try {
+    mine.statement = await verifyStatement(link().get('federation'), link().get('pool'));
+  } catch (error) {
+    mine.error = error;
+  }
+  if (s === mine && mine.statement) {
+    const { federation, address: pool, network } = mine.statement;
+    history.replaceState(null, '', '#' + new URLSearchParams({ federation, pool, miner: mine.miner }));
+    if (mine.miner) {
+      mine.account = accountOf(network, mine.miner);
+      mine.report = await checkAccount(mine.statement, mine.account, (done, all) => {
+        mine.progress = `${int(done)} of ${plural(all, 'UTXO')}`;
+        draw();
+        return s === mine;
+      });
+    }
+  }
+  draw();
+}
+
+const ageOf = statement => Date.now() / 1000 - statement.time;
+
+function age(statement) {
+  const minutes = Math.floor(ageOf(statement) / 60);
+  if (minutes < 0) return 'dated in the future by your clock';
+  if (minutes < 120) return `${plural(minutes, 'minute')} old`;
+  return `${minutes < 2880 ? plural(Math.floor(minutes / 60), 'hour') : plural(Math.floor(minutes / 1440), 'day')} old`;
+}
+
+const total = r => r.provisional + r.credited + r.inFlight;
+const hasFailed = u => u.table === 'failed' || u.will === 'failed';
+const box = (kind, title, ...lines) =>
+  html`<div class="box ${kind}"><h2>${title}</h2>${lines.map(line => html`<p>${line}</p>`)}</div>`;
+
+function view() {
+  const { statement, report } = s;
+  if (s.error) return html`<main>${failure(s.error)}</main>`;
+  if (!statement) return html`<main><section><h1 class="title">Checking the pool’s statement…</h1></section></main>`;
+  const failed = report?.utxos.find(hasFailed);
+  return html`
+    <header>
+      <b>${statement.name}</b>
+      <span class="soft">Statement of block ${int(statement.height)}, ${age(statement)}</span>
+      ${statement.network === 'mainnet' ? '' : html`<span class="tag">${statement.network}</span>`}
+    </header>
+    <main>
+      ${form()}
+      <div aria-live="polite">
+        ${failed ? box('alarm', 'A check has failed', html`<span class="mono">${failed.problem}</span>`,
+          'Try another mirror. If the result stays, tell the pool’s operators.') : ''}
+        ${ageOf(statement) > STALE ? box('notice', `This statement is ${age(statement)}`,
+          `Members sign a new statement about once a day. Try another mirror. If no mirror has a newer statement, the
+          federation may have stopped, and the last wills matter.`) : ''}
+        ${report ? balance(report, failed) : s.miner ? '' : overview(statement)}
+      </div>
+      ${s.miner && !report ? html`<section><p class="soft">Checked ${s.progress}…</p></section>` : ''}
+      ${report && s.account.script ? thresholds(s.account.script) : ''}
+      ${checks(report)}
+      ${notChecked(statement)}
+      ${report ? utxos(report) : ''}
+    </main>
+    <footer class="soft">Bookmark this page. Its link now names this federation, and the page refuses the files of any
+      other. All balances are public.</footer>`;
+}
+
+const failure = error => error instanceof Invalid
+  ? html`<section><h1 class="title">Do not rely on this mirror</h1></section>
+    ${box('alarm', 'The pool’s statement is not valid', html`<span class="mono">${error.message}</span>`,
+      'Check your link, and try another mirror. If the result stays, tell the pool’s operators.')}`
+  : html`<section><h1 class="title">Nothing could be checked</h1></section>
+    ${box('notice', 'This server did not give the pool’s statement', html`<span class="mono">${error.message}</span>`,
+      'Try again in a minute, or at another mirror. Your balance does not depend on this page.')}`;
+
+function form() {
+  const submit = event => {
+    event.preventDefault();
+    check(new FormData(event.target).get('miner'));
+  };
+  return html`<form role="search" @submit=${submit}>
+    ${s.report ? '' : html`<h1 class="title">Check your balance</h1>`}
+    <label for="miner">The address or user name under which you mine</label>
+    <div class="field">
+      <input id="miner" name="miner" .value=${s.miner} placeholder="bc1q…" autocomplete="off" autocapitalize="off"
+        spellcheck="false" ?autofocus=${!s.miner}>
+      <button class=${s.report ? '' : 'main'}>Check</button>
+    </div>
+  </form>`;
+}
+
+const row = (title, meaning, sat, tone = '') =>
+  html`<div><dt>${title}<span>${meaning}</span></dt><dd class=${tone}>${btc(sat)}</dd></div>`;
+
+const sums = ({ provisional, credited, inFlight }) => html`
+  ${row('Provisional', 'Operators can correct it until its payday', provisional)}
+  ${row('Credited', 'Final, and waits for a payday', credited)}
+  ${row('In flight', 'A payday is paying it', inFlight)}`;
+
+function overview({ entries }) {
+  const of = state => entries.reduce((sat, e) => e.height && e.state === state ? sat + e.value : sat, 0);
+  return html`<section><h2>All miners together</h2><dl class="sums">
+    ${row('Undecided', 'Rewards that have no owners yet', of('undecided'))}
+    ${sums({ provisional: of('provisional'), credited: of('carry'), inFlight: of('page') })}</dl></section>`;
+}
+
+const balance = (r, failed) => html`<section class="owed">
+  <h1>${r.unverified ? 'The verified part of your balance' : 'Your balance'} at block ${int(s.statement.height)}
+    <strong class=${failed || r.unverified ? 'void' : ''}>${btc(total(r))}</strong></h1>
+  <p>${outlook(r)}</p>
+  ${r.undecided ? box('notice', html`${btc(r.undecided)} of rewards is undecided`,
+    'The members have not agreed on its owners yet. You may own a part of it. No last will covers it.') : ''}
+  ${total(r) ? html`<dl class="sums">${sums(r)}
+    ${row('Without a last will', 'The part that is at risk if the members disappear', r.uncovered,
+      r.uncovered ? 'warn' : '')}</dl>` : ''}
+</section>`;
+
+/** Says whether the balance qualifies for a payday. It names no time, because the files promise none. */
+function outlook(r) {
+  const { script } = s.account, waiting = r.provisional + r.credited;
+  if (!script) {
+    return `This name is no ${s.statement.network} address. Check it for typing errors. A name keeps its credit, but is
+      not paid unless the operators assign an address to it.`;
+  }
+  if (r.unverified) return html`The owners of ${btc(r.unverified)} were not verified, so your balance may be higher.`;
+  if (!total(r)) return 'No table of this statement lists you. The files do not show past payments; your wallet does.';
+  if (!waiting) return 'A payday is paying this balance. Its transaction was in no block yet.';
+  if (waiting < threshold(script, 1)) {
+    return html`The waiting balance is below the payout threshold, which is ${btc(threshold(script, 1))} at 1 sat/vB.
+      It stays in the pool until it reaches the threshold.`;
+  }
+  const highestRate = Math.floor(waiting / threshold(script, 1));
+  return `The waiting balance reaches the payout threshold ${highestRate >= 1000 ? 'at any usual fee rate'
+    : `while fees are at most ${highestRate} sat/vB`}. A reward counts when it is 100 blocks deep.`;
+}
+
+const thresholds = script => html`<section><h2>Payout threshold</h2>
+  <p class="soft">A payday pays you if your output costs at most 1 % of your balance. You pay that cost.</p>
+  <dl class="rates">${[1, 5, 20, 100].map(rate =>
+    html`<div><dt>At ${rate} sat/vB</dt><dd>${btc(threshold(script, rate))}</dd></div>`)}</dl>
+  <p class="soft">After a long time without new credit, by default half a year, the cost may be 10 %.</p>
+</section>`;
+
+const item = (mark, title, text) => html`<li>${tick(mark)}<div><h3>${title}</h3><p class="soft">${text}</p></div></li>`;
+
+const checks = r => html`<section><h2>Checked in this browser</h2><ul class="checks">
+  ${wasNamed
+    ? item('good', 'The statement is signed', 'Its key leads back to the federation that your link names.')
+    : item('wait', 'The statement is signed, but by whom?',
+      'Your link named no federation. Compare the ID below with the ID that your pool publishes.')}
+  ${r ? [tableCheck(r), willCheck(r)] : ''}</ul></section>`;
+
+function tableCheck({ utxos }) {
+  const count = verdict => utxos.filter(u => u.table === verdict).length;
+  if (count('failed')) return item('bad', 'A table is not valid', 'Its amounts are left out of your balance.');
+  if (count('not checked')) {
+    return item('wait', 'A table could not be fetched', 'Try again in a minute, or at another mirror.');
+  }
+  return count('passed') ? item('good', 'The tables match the statement',
+    `Your share of ${plural(count('passed'), 'UTXO')} is verified, and each table adds up to its UTXO.`) : '';
+}
+
+function willCheck(r) {
+  const mine = r.utxos.filter(u => u.amount), covered = mine.filter(u => u.will === 'passed');
+  const has = verdict => mine.some(u => u.will === verdict);
+  if (!mine.length) return '';
+  if (has('failed')) return item('bad', 'A last will is not valid', html`No valid will covers ${btc(r.uncovered)}.`);
+  const paid = pick => btc(covered.reduce((sat, u) => sat + pick(...u.rungs), 0));
+  const pays = covered.length ? html`If the members disappear, signed transactions pay you between ${paid(Math.min)} and
+    ${paid(Math.max)}, depending on fees. All of these wills are open from block
+    ${int(covered.reduce((height, u) => Math.max(height, u.opens), 0))}. ` : '';
+  if (!r.uncovered) return item('good', `Last wills cover ${r.unverified ? 'the verified part' : 'your balance'}`, pays);
+  const reason = has('not checked') ? 'This server lacks a will. A new will takes some minutes to be signed.'
+    : s.account.script ? 'An amount that is too small for its fees gets no will.' : 'A will cannot pay a name.';
+  return item('wait', html`No verified last will covers ${btc(r.uncovered)}`, html`${pays}${reason}`);
+}
+
+function notChecked(statement) {
+  const miner = /^[\w.]+$/.test(s.miner) ? s.miner : 'MINER'; // Text from a link must not become a shell command.
+  return html`<section><h2>Not checked</h2><ul class="notes soft">
+    <li>That this federation is your pool’s. Its ID is <code>${statement.federation}</code></li>
+    <li>That the UTXOs exist and are unspent, and that this statement is the newest.</li>
+    <li>That the pool counted your shares correctly, that the members will not steal, or that anybody will send a last
+      will.</li>
+    <li>That this page is honest: it comes from the same server as the files. This command does not depend on the page,
+      and asks your own Bitcoin node for the UTXOs:
+      <code class="command">frostfed verify balance ${miner} --mirror ${new URL('.', location).href}
+        --federation ${statement.federation} --node</code></li></ul></section>`;
+}
+
+function utxos(r) {
+  const shown = r.utxos.filter(u => u.amount || u.table !== 'passed');
+  return shown.length ? html`<details><summary>${plural(shown.length, 'UTXO')} in detail</summary>
+    <ul class="utxos">${shown.map(u => html`<li>
+      <p class="line">${short(u.entry.outpoint, 10, 8)}${u.table === 'passed' ? btc(u.amount) : 'share unknown'}</p>
+      <p class="soft">Block ${int(u.entry.height)}, ${u.entry.state}. Table: ${u.table}. Will: ${u.will}.</p>
+      ${u.problem ? html`<p class="mono ${hasFailed(u) ? 'bad' : 'warn'}">${u.problem}</p>` : ''}</li>`)}
+    </ul></details>` : '';
+}
+
+function start() {
+  wasNamed = Boolean(link().get('federation'));
+  check(link().get('miner') ?? '');
+}
+addEventListener('hashchange', start);
+start();
