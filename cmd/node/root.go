@@ -26,11 +26,12 @@ func (a *app) sections() []section {
 			a.keyCmd(),
 			a.signCmd(),
 			a.memberCmd(),
-			// pool
+			a.poolCmd(),
 		}},
 		{"Without a running member:", []*cobra.Command{
 			a.demoCmd(),
-			// verify, backup, rescue, relay, dev
+			a.verifyCmd(),
+			// backup, rescue, relay, dev
 			a.versionCmd(),
 		}},
 	}

@@ -1,0 +1,240 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+)
+
+func (a *app) poolCmd() *cobra.Command {
+	return group("pool", "Credit and pay the miners of a mining pool",
+		a.poolStatusCmd(), a.poolAddressCmd(), a.poolMinerCmd(), a.poolUTXOsCmd(), a.poolRewardsCmd(),
+		a.poolRewardCmd(), a.poolTableCmd(), a.poolCorrectCmd(), a.poolAssignCmd(), a.poolKeepCmd())
+}
+
+// poolPageSize is the largest page that the API returns.
+const poolPageSize = 500
+
+func (a *app) poolUTXOs(ctx context.Context) (*pb.ListPoolUtxosResponse, error) {
+	all, request := new(pb.ListPoolUtxosResponse), &pb.ListPoolUtxosRequest{PageSize: poolPageSize}
+	for {
+		page, err := call(ctx, a, memberClient.ListPoolUtxos, request)
+		if err != nil {
+			return nil, err
+		}
+		all.PoolUtxos = append(all.PoolUtxos, page.PoolUtxos...)
+		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			return all, nil
+		}
+	}
+}
+
+func (a *app) poolStatusCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the pool's address, balances and terms",
+		Long: `Shows the address that the pool's blocks should pay, the sum of the miners'
+balances in each state, the next payday and the pool's terms. With --json it
+prints Pool of the API; 'frostfed pool utxos' has the amounts.`,
+		Example: "  frostfed pool status",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			utxos, err := a.poolUTXOs(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return ask(cmd, a, memberClient.GetPool, &pb.GetPoolRequest{}, func(w io.Writer, p *pb.Pool) {
+				printPool(w, p, utxos.PoolUtxos)
+			})
+		},
+	}
+}
+
+func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
+	sums := make(map[pb.PoolUtxo_State]int64)
+	for _, u := range utxos {
+		sums[u.State] += u.ValueSat
+	}
+	undecided := amount(sums[pb.PoolUtxo_STATE_UNDECIDED])
+	if sums[pb.PoolUtxo_STATE_UNDECIDED] > 0 {
+		undecided += "; see 'frostfed pool rewards'"
+	}
+	payday := "as soon as a reward is mature"
+	if p.PaydayProposal != "" {
+		payday = "waits for votes as proposal " + strings.TrimPrefix(p.PaydayProposal, "proposals/")
+	} else if p.NextPaydayHeight > 0 {
+		payday = fmt.Sprintf("at block %d or later", p.NextPaydayHeight)
+	}
+	fields(w, [][2]string{
+		{"address", p.Address},
+		{"undecided", undecided},
+		{"provisional", amount(sums[pb.PoolUtxo_STATE_PROVISIONAL])},
+		{"credited", amount(sums[pb.PoolUtxo_STATE_CARRY])},
+		{"in flight", amount(sums[pb.PoolUtxo_STATE_PAGE])},
+		{"next payday", payday},
+		{"terms", fmt.Sprintf("a payday every %d blocks, renewal after %d, wills open after %d",
+			p.PaydayBlocks, p.RenewalBlocks, p.WillDelayBlocks)},
+		{"cut", unlessZero(p.CutBasisPoints, func(n int32) string {
+			return fmt.Sprintf("%d.%02d %% to %s", n/100, n%100, p.CutAddress)
+		})},
+		{"statement", p.StatementId},
+	})
+	var rows [][]string
+	for _, assignment := range p.Assignments {
+		rows = append(rows, []string{assignment.Miner, assignment.Address})
+	}
+	tableBelow(w, "NAME ADDRESS", rows)
+}
+
+func (a *app) poolAddressCmd() *cobra.Command {
+	var files poolFiles
+	cmd := &cobra.Command{
+		Use:   "address",
+		Short: "Print the address that the pool's blocks should pay",
+		Long: `Prints the address for the pool's coinbase. It changes with each change of
+members. An old address works until the operators retire its key.
+
+With --mirror it needs no member: it verifies the address in the pool's public
+files against the federation's ID. A mirror can be out of date, so pass the
+address that you got last time as --known-address. An older address is then
+refused, and so is a successor that former members have forged.`,
+		Example: `  frostfed pool address
+  frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			address, err := a.poolAddress(cmd.Context(), files)
+			if err != nil {
+				return err
+			}
+			return a.show(map[string]string{"address": address}, func(w io.Writer) { fmt.Fprintln(w, clean(address)) })
+		},
+	}
+	files.register(cmd)
+	cmd.MarkFlagsRequiredTogether("mirror", "federation")
+	return cmd
+}
+
+func (a *app) poolAddress(ctx context.Context, files poolFiles) (string, error) {
+	if files != (poolFiles{}) {
+		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
+		defer cancel()
+		_, verified, _, err := files.open(ctx)
+		if err != nil {
+			return "", err
+		}
+		return signerAddress(verified), nil
+	}
+	p, err := call(ctx, a, memberClient.GetPool, &pb.GetPoolRequest{})
+	if err == nil && p.Address == "" {
+		err = notReady(errors.New("the founders have not endorsed the pool's first address yet"),
+			"start the other members; 'frostfed status' shows who is missing")
+	}
+	return p.GetAddress(), err
+}
+
+// signerAddress returns the pool's address as of a statement.
+func signerAddress(v *pool.Verified) string {
+	return pool.ScriptAccount(append([]byte(taprootPrefix), v.Statement.Signer[:]...)).Text(v.Network)
+}
+
+func (a *app) poolMinerCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "miner MINER",
+		Short: "Show the balances of a miner",
+		Long: `Shows what this member's state says about a miner, given by its address or by
+the name under which it works. Fees that are still to be paid are not subtracted.
+Miners check the same without a member, with 'frostfed verify balance'.`,
+		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &pb.GetMinerRequest{Name: "miners/" + args[0]}
+			return ask(cmd, a, memberClient.GetMiner, request, func(w io.Writer, m *pb.Miner) {
+				fields(w, balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
+					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat)))
+			})
+		},
+	}
+}
+
+// balanceRows explains a miner's balances.
+func balanceRows(provisional, credited, inFlight, undecided bitcoin.Sat) [][2]string {
+	return [][2]string{
+		{"provisional", amount(int64(provisional)) + ", which operators can correct until its payday"},
+		{"credited", amount(int64(credited)) + ", which waits for a payday"},
+		{"in flight", amount(int64(inFlight)) + ", which a payday is paying"},
+		{"undecided", unlessZero(int64(undecided), func(sat int64) string {
+			return amount(sat) + " of the pool has no owners yet; the miner may own a part"
+		})},
+	}
+}
+
+func (a *app) poolUTXOsCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "utxos",
+		Short: "List the pool's UTXOs",
+		Long: `Lists the UTXOs that belong to the miners. An undecided UTXO has no owners yet.
+The table of a provisional UTXO can still be corrected. A carry holds balances
+that wait for a payday, and a page holds balances that are being paid.`,
+		Example: "  frostfed pool utxos",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, err := a.poolUTXOs(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return a.show(all, func(w io.Writer) {
+				var rows [][]string
+				for _, u := range all.PoolUtxos {
+					rows = append(rows, []string{
+						outPointOfName(u.Name), count(u.Height), btc(u.ValueSat), word(u.State, "STATE_"),
+						strings.TrimPrefix(u.Payment, "payments/"),
+					})
+				}
+				table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)
+			})
+		},
+	}
+}
+
+// outPointOfName returns TXID:INDEX from the API's name of a reward or a UTXO.
+func outPointOfName(name string) string { return name[strings.IndexByte(name, '/')+1:] }
+
+func (a *app) poolAssignCmd() *cobra.Command {
+	var remove bool
+	cmd := &cobra.Command{
+		Use:   "assign NAME [ADDRESS]",
+		Short: "Propose an address for a miner whose name is no address",
+		Long: `A miner who works under a name that is no address keeps its credit, but is not
+paid. This proposes an address for the name, and votes for it. When t operators
+have approved, the next payday pays that address.
+
+Anybody can claim a name, so find out who the miner is before you approve.`,
+		Example: `  frostfed pool assign ben bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4
+  frostfed pool assign ben --remove`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if remove == (len(args) == 2) || !remove && args[1] == "" {
+				return usage(errors.New("give either an address or --remove"), "")
+			}
+			assignment := &pb.Assignment{Miner: args[0]}
+			if !remove {
+				assignment.Address = args[1]
+			}
+			request := &pb.CreateProposalRequest{
+				Proposal: &pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}},
+			}
+			return ask(cmd, a, memberClient.CreateProposal, request, func(w io.Writer, p *pb.Proposal) {
+				number := strings.TrimPrefix(p.Name, "proposals/")
+				fmt.Fprintf(w, "Proposal %s is %s.\n", number, word(p.State, "STATE_"))
+				if p.State == pb.Proposal_STATE_OPEN {
+					fmt.Fprintf(w, "The other operators approve it with 'frostfed proposal approve %s'.\n", number)
+				}
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&remove, "remove", false, "take back the name's address")
+	return cmd
+}

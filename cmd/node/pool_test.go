@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/poolsite"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/pooltest"
+)
+
+// awaitPool repeats a command until it succeeds with an output that matches a pattern.
+func awaitPool(t *testing.T, dir, pattern string, args ...string) (o outcome) {
+	t.Helper()
+	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
+		if o = execute(t, dir, "", args...); o.code != exitOK || !regexp.MustCompile("(?m)"+pattern).MatchString(o.stdout) {
+			return errors.New(o.stdout + o.stderr)
+		}
+		return nil
+	})
+	return o
+}
+
+func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()))
+	one, two := c.Config("member1").Dir, c.Config("member2").Dir
+	status, err := c.Member("member1").Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := []string{"--mirror", filepath.Join(one, "public"), "--federation", status.Federation}
+	address := strings.TrimSpace(awaitPool(t, one, "^bcrt1p", "pool", "address").stdout)
+
+	const hostile = "=cmd\x1b\xff"
+	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, "ben": 1, hostile: 1}).String()
+	awaitPool(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
+	awaitPool(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
+	execute(t, one, "", "pool", "rewards").want(t, exitOK, ` 50.00000000 +provisional `)
+	owners := execute(t, one, "", "pool", "table", block).want(t, exitOK,
+		`^miner,sat$`, `^ben,1000000000$`, `^"""=cmd\\x1b\\xff""",1000000000$`).stdout
+
+	// A correction needs both operators, and the first operator need not wait for the second.
+	owners = strings.Replace(owners, "ben,", benTheMiner+",", 1)
+	execute(t, one, "miner,sat\nben,1\n", "pool", "correct", block, "-").want(t, exitError, "1")
+	execute(t, one, "ben,1\n", "pool", "correct", block, "-").want(t, exitError, `write the header "miner,sat"`)
+	execute(t, one, "", "pool", "correct", block).want(t, exitUsage, "exactly one of")
+	execute(t, one, "", "pool", "reward", "999").want(t, exitError, "see 'frostfed pool rewards'")
+	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, exitOK)
+	kit.Eventually(t, "the first operator's vote is in the log", func(context.Context) error {
+		execute(t, one, owners, "pool", "correct", block, "-", "--timeout", "300ms").want(t, exitUnknown, "pool reward")
+		if o := execute(t, two, "", "pool", "reward", block); !strings.Contains(o.stdout, "member1") {
+			return errors.New(o.stdout + o.stderr)
+		}
+		return nil
+	})
+	execute(t, two, owners, "pool", "correct", block, "-").want(t, exitOK, `^revision +2$`)
+	execute(t, two, "", "pool", "table", block).want(t, exitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
+
+	gift := c.Send(address, 100_000).String()
+	c.Mine(1)
+	awaitPool(t, one, `^undecided +0.00100000 BTC; see 'frostfed pool rewards'`, "pool", "status")
+	execute(t, one, "", "pool", "utxos").want(t, exitOK, gift+` .* undecided`)
+	execute(t, one, "", "pool", "table", gift).want(t, exitNotReady, "no table yet")
+	execute(t, one, "", "pool", "reward", gift).want(t, exitOK, "no coinbase", "frostfed pool correct "+gift)
+	awaitPool(t, "", `^provisional +10.00000000 BTC(.*\n)+undecided +0.00100000 BTC.*\nwithout a will +0.00000000`,
+		append([]string{"verify", "balance", benTheMiner}, files...)...)
+
+	execute(t, one, "", "pool", "assign", "ben").want(t, exitUsage, "either an address or --remove")
+	execute(t, one, "", "pool", "assign", "ben", benTheMiner).want(t, exitOK, `frostfed proposal approve \d+`)
+}
+
+func TestAKeeperServesItsCopyWhileItsNodeIsDown(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	f.Publish(f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry))
+	member := httptest.NewServer(poolsite.Handler(f.Folder))
+	defer member.Close()
+	listen := kit.FreeAddress(t)
+	ctx, stop := context.WithCancel(t.Context())
+	var log strings.Builder
+	done := make(chan int)
+	args := []string{
+		"pool", "keep", t.TempDir(), "--mirror", member.URL, "--federation", f.ID.String(), "--network", "regtest",
+		"--listen", listen, "--chain-url", "http://127.0.0.1:1",
+	}
+	go func() { done <- run(ctx, args, func(string) string { return "" }, nil, &log, &log) }()
+	defer func() {
+		stop()
+		if code := <-done; code != exitOK || !strings.Contains(log.String(), "/#federation="+f.ID.String()) {
+			t.Errorf("the keeper ended with code %d, want 0 and a link to the page:\n%s", code, &log)
+		}
+	}()
+	awaitPool(t, "", `^credited +0.01000000 BTC`,
+		"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
+}

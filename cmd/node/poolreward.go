@@ -1,0 +1,198 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// poolRewards returns all rewards whose tables can still change, oldest first.
+func (a *app) poolRewards(ctx context.Context) (*pb.ListRewardsResponse, error) {
+	all, request := new(pb.ListRewardsResponse), &pb.ListRewardsRequest{PageSize: poolPageSize}
+	for {
+		page, err := call(ctx, a, memberClient.ListRewards, request)
+		if err != nil {
+			return nil, err
+		}
+		all.Rewards = append(all.Rewards, page.Rewards...)
+		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			slices.SortStableFunc(all.Rewards, func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
+			return all, nil
+		}
+	}
+}
+
+var errNoReward = errors.New("no reward whose table can still change")
+
+// findReward returns the reward with an outpoint, a block hash or a block height.
+func (a *app) findReward(ctx context.Context, id string) (*pb.Reward, error) {
+	all, err := a.poolRewards(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(all.Rewards, func(r *pb.Reward) bool {
+		return id == "" || id != outPointOfName(r.Name) && id != r.BlockHash && id != count(r.Height)
+	})
+	switch len(found) {
+	case 0:
+		return nil, hinted(fmt.Errorf("%w matches %q", errNoReward, id), "see 'frostfed pool rewards'")
+	case 1:
+		return found[0], nil
+	}
+	return nil, hinted(fmt.Errorf("block %s holds %d rewards", id, len(found)),
+		"name the reward as TXID:INDEX; see 'frostfed pool rewards'")
+}
+
+func (a *app) poolRewardsCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "rewards",
+		Short: "List the rewards whose tables can still change",
+		Long: `Lists the payments to the pool that no payday has spent yet. A reward is
+undecided until t members have the same table of its owners. Nobody is paid from
+an undecided reward, and no last will covers it.`,
+		Example: "  frostfed pool rewards",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, err := a.poolRewards(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return a.show(all, func(w io.Writer) {
+				var rows [][]string
+				for _, r := range all.Rewards {
+					rows = append(rows, []string{
+						count(r.Height), btc(r.ValueSat), rewardState(r), short(r.TableId), outPointOfName(r.Name),
+					})
+				}
+				table(w, "BLOCK BTC STATE TABLE REWARD", rows)
+			})
+		},
+	}
+}
+
+func rewardState(r *pb.Reward) string {
+	if r.Decided {
+		return "provisional"
+	}
+	return "undecided"
+}
+
+func (a *app) poolRewardCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "reward REWARD",
+		Short: "Show a reward, and which table each member wants",
+		Long: `Shows a reward, given by its block's height or hash or as TXID:INDEX. For each
+member it shows the table that the member wants, or why the member has none.`,
+		Example: "  frostfed pool reward 930966",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := a.findReward(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return a.show(r, func(w io.Writer) { printReward(w, r) })
+		},
+	}
+}
+
+func printReward(w io.Writer, r *pb.Reward) {
+	id := outPointOfName(r.Name)
+	fields(w, [][2]string{
+		{"reward", id},
+		{"amount", amount(r.ValueSat)},
+		{"block", strings.TrimSpace(count(r.Height) + " " + r.BlockHash)},
+		{"state", rewardState(r)},
+		{"table", r.TableId},
+		{"revision", unlessZero(r.Revision, count)},
+		{"problem", r.OwnProblem},
+	})
+	var rows [][]string
+	for _, report := range r.Reports {
+		rows = append(rows, []string{
+			report.Member.GetDisplayName(), short(report.TableId), word(report.Problem, "PROBLEM_"),
+		})
+	}
+	tableBelow(w, "MEMBER TABLE PROBLEM", rows)
+	if r.Decided {
+		return
+	}
+	if r.BlockHash == "" {
+		fmt.Fprintln(w, "\nThis payment is no coinbase, so no pool node knows its owners.")
+	} else {
+		fmt.Fprintln(w, "\nThe members ask their pool nodes again with each block.")
+	}
+	fmt.Fprintf(w, "t operators can give it a table with 'frostfed pool correct %s FILE'.\n", id)
+}
+
+func (a *app) poolCorrectCmd() *cobra.Command {
+	var remove, withdraw bool
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "correct REWARD [FILE]",
+		Short: "Vote for a table of a reward's owners",
+		Long: `Votes for a reward's first table, or for a table that replaces the present one.
+That is possible until a payday spends the reward. The table is decided when t
+operators have given the same table to their members.
+
+FILE is CSV as 'frostfed pool table' prints it, or - for standard input. Its
+amounts must add up to the reward.
+
+The command waits for the other operators. If the time is up first, it ends with
+exit code 7. The vote then stands until you withdraw it or the member stops.`,
+		Example: `  frostfed pool table 930966 > owners.csv    # edit it, and send it to the other operators
+  frostfed pool correct 930966 owners.csv
+  frostfed pool correct 930966 --withdraw`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || remove && withdraw {
+				return usage(errors.New("give exactly one of FILE, --remove and --withdraw"), "")
+			}
+			if timeout <= 0 {
+				return usage(errors.New("--timeout must be positive"), "")
+			}
+			r, err := a.findReward(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if withdraw {
+				return ask(cmd, a, memberClient.WithdrawCorrection, &pb.WithdrawCorrectionRequest{Name: r.Name},
+					func(w io.Writer, _ *pb.WithdrawCorrectionResponse) {
+						fmt.Fprintln(w, "This member no longer votes for a table that you gave it.")
+					})
+			}
+			request := &pb.CorrectRewardRequest{Name: r.Name, RemoveTable: remove}
+			if !remove {
+				if request.TableRows, err = a.readOwners(args[1]); err != nil {
+					return err
+				}
+			}
+			return a.correctReward(cmd.Context(), request, timeout)
+		},
+	}
+	cmd.Flags().BoolVar(&remove, "remove", false, "vote to make the reward undecided again")
+	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "take back this member's vote")
+	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the other operators")
+	return cmd
+}
+
+func (a *app) correctReward(ctx context.Context, request *pb.CorrectRewardRequest, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	fmt.Fprintf(a.err, "Waiting up to %v until t operators have voted for the same.\n", timeout)
+	r, err := call(ctx, a, memberClient.CorrectReward, request)
+	if client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN || err != nil && ctx.Err() != nil {
+		return &failure{exitUnknown, errors.New("the vote is not decided yet"),
+			fmt.Sprintf("see who has voted with 'frostfed pool reward %s'", outPointOfName(request.Name))}
+	}
+	if err != nil {
+		return err
+	}
+	return a.show(r, func(w io.Writer) { printReward(w, r) })
+}

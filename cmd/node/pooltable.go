@@ -1,0 +1,130 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// maxOwnersFile bounds the CSV file of a table in bytes.
+const maxOwnersFile = 200 << 20
+
+var ownersHeader = []string{"miner", "sat"}
+
+func (a *app) poolTableCmd() *cobra.Command {
+	var mismatched, payday bool
+	cmd := &cobra.Command{
+		Use:   "table ID",
+		Short: "Print who owns a reward or a UTXO, or whom a payday pays",
+		Long: `Prints a table of miners and amounts as CSV. ID is a reward, a UTXO of the pool,
+or with --payday the number of a payday's proposal. A name with unusual
+characters is written as a quoted string with backslash escapes.`,
+		Example: `  frostfed pool table 930966 > owners.csv
+  frostfed pool table 930966 --mismatched
+  frostfed pool table 41 --payday`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &pb.ListTableRowsRequest{Parent: "proposals/" + args[0], Mismatched: mismatched}
+			if !payday {
+				r, err := a.findReward(cmd.Context(), args[0])
+				switch {
+				case errors.Is(err, errNoReward) && strings.Contains(args[0], ":") && !mismatched:
+					request.Parent = "poolUtxos/" + args[0]
+				case err != nil:
+					return err
+				case !r.Decided && !mismatched:
+					return notReady(errors.New("the reward has no table yet"),
+						"see why with 'frostfed pool reward %s'", args[0])
+				default:
+					request.Parent = r.Name
+				}
+			}
+			all, err := a.poolTable(cmd.Context(), request)
+			if err != nil {
+				return err
+			}
+			return a.show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
+		},
+	}
+	cmd.Flags().BoolVar(&mismatched, "mismatched", false,
+		"print the table of this member's pool node, whose weights contradict the coinbase")
+	cmd.Flags().BoolVar(&payday, "payday", false, "ID is the number of a payday's proposal")
+	cmd.MarkFlagsMutuallyExclusive("mismatched", "payday")
+	return cmd
+}
+
+func (a *app) poolTable(ctx context.Context, request *pb.ListTableRowsRequest) (*pb.ListTableRowsResponse, error) {
+	all := new(pb.ListTableRowsResponse)
+	request.PageSize = poolPageSize
+	for {
+		page, err := call(ctx, a, memberClient.ListTableRows, request)
+		if err != nil {
+			return nil, err
+		}
+		all.TableRows = append(all.TableRows, page.TableRows...)
+		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			return all, nil
+		}
+	}
+}
+
+// plainMiner matches the names that need no quotes. Miners choose their names, so any other name could be a command to
+// a terminal or a formula in a spreadsheet.
+var plainMiner = regexp.MustCompile(`^\w[\w-]*$`)
+
+func writeOwners(w io.Writer, rows []*pb.TableRow) {
+	records := [][]string{ownersHeader}
+	for _, row := range rows {
+		miner := row.Miner
+		if name, ok := pool.AccountID(row.AccountId).Name(); ok && !plainMiner.MatchString(name) {
+			miner = strconv.QuoteToASCII(name)
+		}
+		records = append(records, []string{miner, count(row.AmountSat)})
+	}
+	_ = csv.NewWriter(w).WriteAll(records) // w is memory
+}
+
+// readOwners reads what writeOwners has written.
+func (a *app) readOwners(file string) ([]*pb.TableRow, error) {
+	text, err := a.readText(file, maxOwnersFile)
+	if err != nil {
+		return nil, err
+	}
+	bad := func(err error) error {
+		return hinted(fmt.Errorf("%s: %w", file, err), `write the header "miner,sat", then a row for each miner`)
+	}
+	records, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+	if err != nil {
+		return nil, bad(err)
+	}
+	if len(records) < 2 || !slices.Equal(records[0], ownersHeader) {
+		return nil, bad(errors.New("the header or the rows are missing"))
+	}
+	var rows []*pb.TableRow
+	for i, record := range records[1:] {
+		row := &pb.TableRow{Miner: strings.TrimSpace(record[0])}
+		if row.AmountSat, err = strconv.ParseInt(strings.TrimSpace(record[1]), 10, 64); err != nil {
+			return nil, bad(fmt.Errorf("row %d: %q is no whole number of satoshis", i+1, record[1]))
+		}
+		if strings.HasPrefix(row.Miner, `"`) {
+			name, err := strconv.Unquote(row.Miner)
+			if err != nil {
+				return nil, bad(fmt.Errorf("row %d: the quoted name: %w", i+1, err))
+			}
+			row.Miner, row.AccountId = "", []byte(pool.NameAccount(name))
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
