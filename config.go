@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -70,6 +71,22 @@ type Config struct {
 	// LAN says that all members are in one private network, so that private addresses may be published and dialed.
 	LAN bool
 
+	// Reachability says whether other nodes can dial this member. Empty means "auto": other nodes try it.
+	Reachability Reachability
+
+	// QUIC allows dialing QUIC addresses. It is implied if Listen has such an address.
+	QUIC bool
+
+	// PortMapping asks the router to forward the port, by UPnP or NAT-PMP.
+	PortMapping bool
+
+	// NoRelay keeps a public member from relaying connections for members behind NAT.
+	NoRelay bool
+
+	// Neighbours is for tests of sparse networks. If it is not empty, the member connects to no other nodes than these,
+	// and reaches the other members through them. Each item is a founder's name or a peer ID.
+	Neighbours []string
+
 	// Host is your own libp2p host for the member to run on. It must have the key that [Identity] returns, and Listen
 	// must be nil. The member registers handlers under /frostfed/, protects its connections, and never closes the host.
 	//
@@ -97,11 +114,18 @@ type Config struct {
 	Restored bool
 }
 
+// Reachability is "auto", "public" or "private". A private member is reached through relays and by hole punching.
+type Reachability = p2p.Reachability
+
 func (c Config) node() node.Config {
+	network := node.Network{
+		Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host, Neighbours: c.Neighbours,
+		Reachability: c.Reachability, QUIC: c.QUIC, PortMapping: c.PortMapping, NoRelay: c.NoRelay,
+	}
 	return node.Config{
 		Dir:        node.Dir(c.Dir),
 		Passphrase: c.Passphrase,
-		Network:    node.Network{Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host},
+		Network:    network,
 		Log:        c.Logger,
 		Validator:  c.Validator.adapt(),
 		Modules:    c.Modules,

@@ -81,6 +81,12 @@ type ByCards struct {
 	Bitcoin *Terms // nil for a federation that holds no bitcoin
 }
 
+// ByCharter founds the federation of a charter that another founder has made with [ByCards]. The charter must include
+// this member's card. Get it over an authenticated channel, or compare [Status.Federation] with all founders.
+type ByCharter struct {
+	Text []byte // the content of charter.toml in that founder's data folder
+}
+
 // NewCode starts a founding and makes the short code with which the other founders take part.
 type NewCode struct {
 	Name     string // as in ByCards
@@ -92,12 +98,16 @@ type NewCode struct {
 	Show func(code string)
 
 	Confirm Confirm
+
+	// Arrived is optional. It is called when the number of founders that have entered the code changes.
+	Arrived func(present, founders int)
 }
 
 // ByCode takes part in the founding that another founder has started with [NewCode].
 type ByCode struct {
 	Code    string
 	Confirm Confirm
+	Arrived func(present, founders int) // as in NewCode
 }
 
 // A Confirm function shows a summary to the operator, and returns whether all founders see the same check. The
@@ -124,19 +134,27 @@ func (b ByCards) found(ctx context.Context, cfg node.Config) error {
 	return cfg.Found(ctx, node.Founding{Name: b.Name, Network: b.Network, Terms: (*node.Terms)(b.Bitcoin)}, cards)
 }
 
+func (b ByCharter) found(ctx context.Context, cfg node.Config) error {
+	charter, err := membership.ParseCharter(b.Text)
+	if err != nil {
+		return err
+	}
+	return cfg.Adopt(ctx, charter)
+}
+
 func (n NewCode) found(ctx context.Context, cfg node.Config) error {
 	if n.Show == nil || n.Confirm == nil {
 		return errors.New("NewCode needs Show and Confirm")
 	}
 	founding := node.Founding{Name: n.Name, Network: n.Network, Terms: (*node.Terms)(n.Bitcoin)}
-	return node.Founder{Config: cfg, Confirm: n.Confirm.ask}.Start(ctx, founding, n.Founders, n.Show)
+	return node.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}.Start(ctx, founding, n.Founders, n.Show)
 }
 
 func (b ByCode) found(ctx context.Context, cfg node.Config) error {
 	if b.Confirm == nil {
 		return errors.New("ByCode needs Confirm")
 	}
-	return node.Founder{Config: cfg, Confirm: b.Confirm.ask}.Enter(ctx, b.Code)
+	return node.Founder{Config: cfg, Confirm: b.Confirm.ask, Arrived: b.Arrived}.Enter(ctx, b.Code)
 }
 
 func (c Confirm) ask(ctx context.Context, charter *membership.Charter, check string) (bool, error) {

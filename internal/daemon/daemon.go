@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -71,6 +72,10 @@ type Config struct {
 	Records []protocols.Record // all that Store holds
 	Store   Store
 	Log     *slog.Logger
+
+	// NewRoster, unless it is nil, gets the cards of the nodes to connect to whenever they change. It must not keep the
+	// slice, nor block.
+	NewRoster func([]*membership.Card)
 
 	// Name is the name on this member's card.
 	Name string

@@ -71,6 +71,9 @@ func (d *Daemon) updateLinks() {
 	}
 	d.roster.isStale, d.roster.successors = false, successors.ID
 
+	if d.cfg.NewRoster != nil {
+		d.cfg.NewRoster(d.roster.cards)
+	}
 	var members []p2p.Member
 	for _, id := range successors.Members {
 		if d.roster.card(id) == nil {

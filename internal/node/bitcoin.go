@@ -189,7 +189,7 @@ func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *d
 	context.AfterFunc(ctx, unsubscribe)
 	cfg.NewTips, cfg.SpendValidator, cfg.SaveClaims = newTips, b.Validator, c.Dir.saveClaims
 	cfg.Core.Bitcoin = &core.BitcoinConfig{
-		Node:         node,
+		Node:         &loggedNode{Node: node, lifetime: ctx, log: c.Log},
 		FeeMax:       b.FeeMax,
 		Poll:         milliseconds(b.Poll),
 		Limits:       b.Limits,

@@ -35,6 +35,17 @@ func (c Config) Found(ctx context.Context, p Founding, cards []*membership.Card)
 	return c.Dir.Found(charter)
 }
 
+// Adopt makes the member a founder of a charter that another founder has written.
+func (c Config) Adopt(ctx context.Context, charter *membership.Charter) error {
+	if err := c.checkModules(charter.Modules); err != nil {
+		return err
+	}
+	if err := c.Bitcoin.checkBirthday(ctx, charter.Plan()); err != nil {
+		return err
+	}
+	return c.Dir.Found(charter)
+}
+
 // Join makes the member a node of the invitation's federation.
 func (c Config) Join(invitation *membership.Invitation) error {
 	if err := c.checkModules(invitation.Charter.Modules); err != nil {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
@@ -86,6 +87,58 @@ func (d Dir) Init(name string, network Network, passphrase []byte, workFactor in
 	}
 	return card, nil
 }
+
+// RenewCard returns the member's card. If the member belongs to no federation yet, and the card's addresses no longer
+// follow from the network, it calls passphrase and replaces the card first.
+func (d Dir) RenewCard(network Network, passphrase func() ([]byte, error)) (*membership.Card, error) {
+	card, err := d.Card()
+	if err != nil {
+		return nil, err
+	}
+	addrs, err := network.cardAddrs()
+	if _, noCharter := d.Charter(); err != nil || noCharter == nil || slices.Equal(addrs, card.Addrs) {
+		return card, err
+	}
+	phrase, err := passphrase()
+	if err != nil {
+		return nil, err
+	}
+	defer clear(phrase)
+	keys, err := d.Keys(phrase)
+	if err != nil {
+		return nil, err
+	}
+	if card, err = newCard(keys, card.Name, network); err != nil {
+		return nil, err
+	}
+	return card, durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600)
+}
+
+// CheckInit returns the error that Init would give about the folder or the name, so that nobody has to choose a
+// passphrase in vain.
+func (d Dir) CheckInit(name string, network Network) error {
+	if keystore.Exists(d.path(keysDir)) {
+		return fmt.Errorf("%w: %s", ErrInitialized, d)
+	}
+	seed := random() // for a card that is thrown away
+	keys, err := memberkey.Derive(seed[:], 0)
+	if err == nil {
+		_, err = newCard(keys, name, network)
+	}
+	return hint.Join(err, d.checkWriters())
+}
+
+// ChangePassphrase encrypts the seed with a new passphrase. It is safe beside a running member.
+func (d Dir) ChangePassphrase(old, fresh []byte, workFactor int) error {
+	err := keystore.ChangePassphrase(d.path(keysDir), old, fresh, workFactor)
+	if errors.Is(err, keystore.ErrMissing) {
+		return fmt.Errorf("%w: %s", ErrNotInitialized, d)
+	}
+	return err
+}
+
+// CharterPath returns the path of the charter's file.
+func (d Dir) CharterPath() string { return d.path(charterFile) }
 
 func newCard(keys *memberkey.Keys, name string, network Network) (*membership.Card, error) {
 	addrs, err := network.cardAddrs()

@@ -38,6 +38,9 @@ type Founder struct {
 
 	// Confirm shows the operator the charter and the check, and returns whether all founders see the same.
 	Confirm func(ctx context.Context, charter *membership.Charter, check string) (bool, error)
+
+	// Arrived, unless it is nil, is called when the number of founders in the meeting has changed.
+	Arrived func(present, founders int)
 }
 
 // An asker sends one question to the meeting and returns the answer.
@@ -227,6 +230,7 @@ func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *
 }
 
 func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
+	var present int
 	for heard := time.Now(); founder.Step() < founding.Adopted; {
 		step := founder.Step()
 		answer, err := ask(ctx, founder.Question())
@@ -241,6 +245,11 @@ func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *memb
 				return err
 			}
 			heard = time.Now()
+			isGathering := founder.Step() == founding.Entered && founder.Stage() == founding.Looking
+			if count, _ := founder.Waiting(); isGathering && count > 0 && count != present && f.Arrived != nil {
+				present = count
+				f.Arrived(present, founder.Plan().Founders)
+			}
 		case time.Since(heard) > maxSilence:
 			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error())
 		}

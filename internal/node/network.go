@@ -12,9 +12,11 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -33,6 +35,11 @@ type Network struct {
 	Seeds    []string  // nodes to connect to first; each ends in /p2p/ and a peer ID
 	LAN      bool      // all members are in one private network
 	Host     host.Host // the application's own host, which takes the place of Listen
+
+	// Package frostfed documents these fields.
+	Reachability               p2p.Reachability
+	QUIC, PortMapping, NoRelay bool
+	Neighbours                 []string
 }
 
 func (n Network) listenAddrs() []string {
@@ -64,6 +71,10 @@ func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
 		Identity:      key,
 		Agent:         agent,
 		Seeds:         n.Seeds,
+		Reachability:  n.Reachability,
+		QUIC:          n.QUIC,
+		PortMapping:   n.PortMapping,
+		NoRelay:       n.NoRelay,
 		AllowPrivate:  n.LAN,
 		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback),
 	}
@@ -72,11 +83,28 @@ func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
 		return cfg, nil
 	}
 	cfg.Announce = n.Announce
-	cfg.QUIC = slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return strings.HasSuffix(a.String(), "/quic-v1") })
+	cfg.QUIC = n.QUIC || slices.ContainsFunc(own, isQUIC)
 	cfg.Listen, err = listenable(own)
 	return cfg, err
 }
 
+// Neighbours returns the peer IDs that the names of founders, or peer IDs in text form, stand for. It returns nil for an
+// empty list, and joins all problems with hint.Join.
+func Neighbours(charter *membership.Charter, names []string) (ids []peer.ID, _ error) {
+	var problems []error
+	for _, name := range names {
+		if i := slices.IndexFunc(charter.Founders, func(c *membership.Card) bool { return c.Name == name }); i >= 0 {
+			ids = append(ids, peer.ID(charter.Founders[i].NodeID()))
+		} else if id, err := peer.Decode(name); err == nil {
+			ids = append(ids, id)
+		} else {
+			problems = append(problems, fmt.Errorf("neighbours: %q is neither a founder's name nor a peer ID", name))
+		}
+	}
+	return ids, hint.Join(problems...)
+}
+
+func isQUIC(a ma.Multiaddr) bool        { return strings.HasSuffix(a.String(), "/quic-v1") }
 func isNotLoopback(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }
 
 // listenable checks that no other process has the addresses, because libp2p would share a port with any other libp2p

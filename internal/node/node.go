@@ -51,6 +51,7 @@ type Node struct {
 	Card    *membership.Card
 
 	db      *store.Store
+	names   nameBook
 	history sync.WaitGroup // the goroutine of followHistory
 
 	// disconnect ends the calls to the Bitcoin node, for which the daemon's Close would wait.
@@ -144,6 +145,7 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 		Name:         n.Card.Name,
 		Validator:    cfg.Validator,
 		SaveEvidence: cfg.Dir.saveEvidence,
+		NewRoster:    n.names.set,
 	}
 	var lifetime context.Context
 	lifetime, n.disconnect = context.WithCancel(context.Background())
@@ -162,7 +164,11 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 	pc.Registerer = cfg.Metrics
 	pc.Capacity = daemon.MaxLinks
 	pc.Cards, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
-	pc.Logger = logging.Limit(cfg.Log)
+	n.names.set(n.FirstPeers())
+	pc.Logger = slog.New(namingHandler{logging.Limit(cfg.Log).Handler(), &n.names})
+	if pc.Neighbours, err = Neighbours(n.Charter, cfg.Network.Neighbours); err != nil {
+		return nil, err
+	}
 	pc.MemberAddrs = make(map[peer.ID][]string)
 	for _, card := range n.FirstPeers() {
 		id := peer.ID(card.NodeID())

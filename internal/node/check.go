@@ -1,0 +1,84 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// Check returns all problems of the folder that would stop [Open], joined by hint.Join, and the charter if it can be
+// read. It needs no passphrase, does not read the database, and is safe beside a running member.
+func (d Dir) Check(isRestored bool) (*membership.Charter, error) {
+	charter, charterErr := d.Charter()
+	_, cardErr := d.Card()
+	_, invitationErr := d.Invitation()
+	seedErr := keystore.Check(d.path(keysDir))
+	if errors.Is(seedErr, keystore.ErrMissing) {
+		seedErr = hint.Add(seedErr, "put back keys/%s from the backup: see docs/run/recover.md", keystore.FileName)
+	}
+	problems := []error{d.checkWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable()}
+	if !isRestored {
+		problems = append(problems, d.checkDatabase())
+	}
+	return charter, hint.Join(problems...)
+}
+
+// CheckState returns the error that opening the database would give, and changes nothing. It finds nothing while a
+// process has the database open.
+func (d Dir) CheckState() error {
+	contents, err := store.Read(d.path(stateDir))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, store.ErrLocked) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	charter, charterErr := d.Charter()
+	card, cardErr := d.Card()
+	if charterErr != nil || cardErr != nil {
+		return nil //nolint:nilerr // Check reports these problems
+	}
+	if id := charter.ID(); !bytes.Equal(contents.Owner, append(id[:], card.NodeID()...)) {
+		return fmt.Errorf("the database in %s: %w", d.path(stateDir), store.ErrOwner)
+	}
+	return nil
+}
+
+// checkWritable checks that the database is private, and that this process can write to it and to the folder.
+func (d Dir) checkWritable() error {
+	database := filepath.Join(d.path(stateDir), store.File)
+	probe := func(folder string) error {
+		f, err := os.CreateTemp(folder, durable.Unfinished)
+		if err == nil {
+			err = errors.Join(f.Close(), os.Remove(f.Name()))
+		}
+		return notWritable(folder, err)
+	}
+	f, err := os.OpenFile(database, os.O_RDWR, 0)
+	if err == nil {
+		err = f.Close()
+	}
+	return hint.Join(
+		filemode.CheckPrivate(database), probe(string(d)), probe(d.path(stateDir)), notWritable(database, err))
+}
+
+// notWritable explains the error of a write to a path. A path that does not exist yet is no problem.
+func notWritable(path string, err error) error {
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if pathErr := new(fs.PathError); errors.As(err, &pathErr) {
+		err = pathErr.Err // without the name of the temporary file
+	}
+	return hint.Add(fmt.Errorf("user %d cannot write to %s: %w", os.Geteuid(), path, err),
+		"mount it writable, with free space, and give it to this user or to one of its groups (fsGroup in Kubernetes)")
+}
