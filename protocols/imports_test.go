@@ -85,6 +85,9 @@ var layers = map[string]layer{
 	"internal/doctor":     {imports: everything},
 	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 internal/durable modules/bonds " +
 		"protocols protocols/evidence protocols/membership"},
+	"internal/external": {imports: ". bitcoin " + shell},
+	"internal/service":  {imports: everything},
+
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
 	"examples":     {imports: ". api/... bitcoin bitcoin/signing pool frostfedtest protocols/module"},
 
