@@ -10,6 +10,10 @@ func (a *app) adminCmd() *cobra.Command {
 		a.vouchCmd(),
 		a.stopCmd(),
 		a.reloadCmd(),
+		a.adminConfigCmd(),
+		a.adminPassphraseCmd(),
+		a.adminCharterCmd(),
+		a.adminCardCmd(),
 		a.tokenCmd(),
 		a.auditCmd(),
 	)

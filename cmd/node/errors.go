@@ -16,7 +16,10 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
 )
 
 // The exit codes. Scripts and service managers rely on them.
@@ -120,12 +123,13 @@ func (a *app) explain(err error) (code int, text, next string) {
 	case errors.As(err, &list):
 		return exitError, strings.TrimSuffix(err.Error(), ": "+list.Hint()), list.Hint()
 	}
+	text = strings.TrimSuffix(err.Error(), " ("+hint.Of(err)+")") // the library has put the hint into the text
 	for _, known := range knownErrors {
 		if errors.Is(err, known.err) {
-			return known.code, err.Error(), cmp.Or(hint.Of(err), known.hint)
+			return known.code, text, cmp.Or(hint.Of(err), known.hint)
 		}
 	}
-	return exitError, err.Error(), hint.Of(err)
+	return exitError, text, hint.Of(err)
 }
 
 // knownErrors gives the exit codes and hints for errors of the library, which names no command itself.
@@ -135,6 +139,22 @@ var knownErrors = []struct {
 	hint string
 }{
 	{frostfed.ErrDisk, exitHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
+	{frostfed.ErrCloned, exitHalted, "stop the other process first: see Moving a member in docs/run/recover.md"},
+	{frostfed.ErrHalted, exitHalted, "keep the data folder and the log, and report the error"},
+	{frostfed.ErrInitialized, exitError, "choose another folder with --dir"},
+	{frostfed.ErrNotInitialized, exitError, "make a member with 'frostfed init', or name its data folder with --dir"},
+	{frostfed.ErrNoFederation, exitNotReady, "run 'frostfed found' or 'frostfed join' first"},
+	{frostfed.ErrFederated, exitError, "make another member with 'frostfed init --dir NEW'"},
+	{frostfed.ErrDatabaseLost, exitConfig, "see docs/run/recover.md before you run 'frostfed run --restored'"},
+	{frostfed.ErrPassphrase, exitError, "check the passphrase; the seed cannot be used without it"},
+	{frostfed.ErrLocked, exitError, "if it is this member's daemon, 'frostfed admin stop' ends it"},
+	{frostfed.ErrBirthday, exitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},
+	{frostfed.ErrModules, exitConfig, "run the same program and version as the other members"},
+	{config.ErrInvalid, exitConfig, "correct it, and run 'frostfed admin config check'"},
+	{node.ErrNotFounder, exitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
+	{node.ErrNoMeeting, exitNotReady, "check that 'frostfed found' still runs there, and the address after the @"},
+	{founding.ErrCode, exitError, "ask for the code again; it has 24 characters, and may end with @ and an address"},
+	{founding.ErrEnded, exitError, "this member is unchanged; start again with a new code"},
 	{client.ErrAddress, exitUsage, "give --api the path of a socket, or a URL such as https://192.0.2.1:9472"},
 	{client.ErrPlainHTTP, exitUsage, "use https://, or forward the port to this machine with ssh -L"},
 	{client.ErrCertificate, exitError, "copy api.crt from the member's data folder"},

@@ -11,10 +11,12 @@ type section struct {
 func (a *app) sections() []section {
 	return []section{
 		{"Set up a member:", []*cobra.Command{
-			// init, found, join
+			a.initCmd(),
+			a.foundCmd(),
+			a.joinCmd(),
 		}},
 		{"Run it:", []*cobra.Command{
-			// run, doctor
+			a.runCmd(),
 			a.statusCmd(),
 			a.openCmd(),
 			a.adminCmd(),
@@ -31,7 +33,8 @@ func (a *app) sections() []section {
 		{"Without a running member:", []*cobra.Command{
 			a.demoCmd(),
 			a.verifyCmd(),
-			// backup, rescue, relay, dev
+			a.relayCmd(),
+			a.devCmd(),
 			a.versionCmd(),
 		}},
 	}

@@ -1,0 +1,200 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A charterView is the JSON of a charter. Delays are in blocks.
+type charterView struct {
+	Federation string          `json:"federation,omitempty"` // the ID; founders by code compare a check instead
+	Name       string          `json:"name"`
+	Network    string          `json:"network"`
+	Founders   []string        `json:"founders"`
+	Threshold  int             `json:"threshold"`
+	Birthday   *bitcoin.Height `json:"birthday,omitempty"` // nil if the federation holds no bitcoin
+	Bonds      *bondTermsView  `json:"bonds,omitempty"`
+	Pool       *poolTermsView  `json:"pool,omitempty"`
+}
+
+type bondTermsView struct {
+	AmountSat    int64     `json:"amountSat"`
+	EntryFeeSat  int64     `json:"entryFeeSat"`
+	ExitDelay    uint16    `json:"exitDelay"`
+	DepositDelay uint16    `json:"depositDelay"`
+	Renewal      uint16    `json:"renewal"`
+	LeaveTimeout uint16    `json:"leaveTimeout"`
+	Fines        [3]uint16 `json:"finesBasisPoints"` // for silence, a fault and equivocation
+}
+
+type poolTermsView struct {
+	PaydayEvery uint16 `json:"paydayEvery"`
+	Renewal     uint16 `json:"renewal"`
+	WillDelay   uint16 `json:"willDelay"`
+	RungDelay   uint16 `json:"rungDelay"`
+	IdleAfter   uint32 `json:"idleAfter"`
+	Cut         uint16 `json:"cutBasisPoints"`
+	CutAddress  string `json:"cutAddress,omitempty"`
+}
+
+func viewCharter(c *membership.Charter) (charterView, error) {
+	terms, err := node.TermsOf(c.Modules)
+	view := viewSummary(frostfed.Summary{
+		Name: c.Name, Network: c.Network, Bitcoin: (*frostfed.Terms)(terms),
+		Founders: protocols.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
+	})
+	view.Federation = c.ID().String()
+	return view, err
+}
+
+func viewSummary(s frostfed.Summary) charterView {
+	threshold := protocols.Threshold(len(s.Founders))
+	view := charterView{Name: s.Name, Network: s.Network, Founders: s.Founders, Threshold: threshold}
+	if s.Bitcoin == nil {
+		return view
+	}
+	view.Birthday = &s.Bitcoin.Birthday
+	if b := s.Bitcoin.Bonds; b != nil {
+		view.Bonds = &bondTermsView{
+			int64(b.Amount), int64(b.EntryFee), b.Delay, b.DepositDelay, b.Renewal, b.LeaveTimeout,
+			[3]uint16{b.Fines.Silence, b.Fines.Fault, b.Fines.Equivocation},
+		}
+	}
+	if p := s.Bitcoin.Pool; p != nil {
+		view.Pool = &poolTermsView{
+			p.PaydayEvery, p.RenewAfter, p.Terms.WillDelay, p.Terms.RungDelay, p.Terms.IdleAfter, p.Cut.BasisPoints, "",
+		}
+		if network, err := bitcoin.ParseNetwork(s.Network); err == nil && len(p.Cut.Script) > 0 {
+			if view.Pool.CutAddress, err = bitcoin.EncodeAddress(network, p.Cut.Script); err != nil {
+				view.Pool.CutAddress = fmt.Sprintf("script %x", p.Cut.Script)
+			}
+		}
+	}
+	return view
+}
+
+func (v charterView) rows() [][2]string {
+	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
+	holds := "none; only signer keys"
+	if v.Birthday != nil {
+		holds = fmt.Sprintf("the members read the chain after block %d", *v.Birthday)
+	}
+	rows := [][2]string{
+		{"federation", v.Name + " on " + v.Network},
+		{"ID", v.Federation},
+		{"founders", strings.Join(v.Founders, ", ")},
+		{"threshold", fmt.Sprintf("%d of %d", v.Threshold, len(v.Founders))},
+		{"bitcoin", holds},
+	}
+	add := func(name, format string, args ...any) {
+		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
+	}
+	if b := v.Bonds; b != nil {
+		add("bond", "at least %s, and an entry fee of %s", amount(b.AmountSat), amount(b.EntryFeeSat))
+		add("exit", "a bond after %d blocks, a deposit after %d; bonds are renewed after %d",
+			b.ExitDelay, b.DepositDelay, b.Renewal)
+		add("leaving", "a member that leaves is refunded after at most %d blocks", b.LeaveTimeout)
+		add("fines", "%s for silence, %s for a fault, %s for equivocation",
+			percent(b.Fines[0]), percent(b.Fines[1]), percent(b.Fines[2]))
+	}
+	if p := v.Pool; p != nil {
+		add("pool", "a payday every %d blocks; UTXOs are renewed after %d", p.PaydayEvery, p.Renewal)
+		add("last wills", "open after %d blocks, and at a higher fee rate every %d more", p.WillDelay, p.RungDelay)
+		if p.Cut > 0 {
+			add("cut", "%s of each reward, to %s", percent(p.Cut), p.CutAddress)
+		}
+	}
+	return rows
+}
+
+func (a *app) adminCharterCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "charter [FILE]",
+		Short: "Show the federation's founding document",
+		Long: `Show the charter in the data folder, or in a file: the federation's ID, its founders
+and its terms. A charter never changes; 'frostfed member list' shows today's members.
+
+JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
+		Example: "  frostfed admin charter\n  frostfed admin charter charter.toml",
+		RunE: func(_ *cobra.Command, args []string) error {
+			var charter *membership.Charter
+			dir, err := a.dir()
+			if len(args) > 0 {
+				charter, err = a.readCharterFile(args[0])
+			} else if err == nil {
+				charter, err = node.Dir(dir).Charter()
+			}
+			if err != nil {
+				return err
+			}
+			view, err := viewCharter(charter)
+			if err != nil {
+				return err
+			}
+			return a.show(view, func(w io.Writer) { fields(w, view.rows()) })
+		},
+	}
+}
+
+func (a *app) readCharterFile(path string) (*membership.Charter, error) {
+	text, err := a.readText(path, maxSetupFile)
+	if err != nil {
+		return nil, err
+	}
+	charter, err := membership.ParseCharter(text)
+	if err != nil {
+		return nil, hinted(fmt.Errorf("%s: %w", path, err), "get an unchanged copy of a member's charter.toml")
+	}
+	return charter, nil
+}
+
+func (a *app) adminCardCmd() *cobra.Command {
+	var phrase phraseFlags
+	cmd := &cobra.Command{
+		Use:   "card",
+		Short: "Print this member's card",
+		Long: `Print this member's card: one line that binds its name to its public keys and addresses.
+It holds no secret. Send it over a channel on which the others know that it is yours.
+
+If listen or announce has changed and the member belongs to no federation yet, the card
+is signed again. Only then is the passphrase needed.
+
+JSON: card, name, peerId, addresses.`,
+		Example: "  frostfed admin card > alice.card",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, file, err := a.loadConfig(runFlags{})
+			if err != nil {
+				return err
+			}
+			card, err := a.renewCard(cmd.Context(), dir, file, phrase)
+			if err != nil {
+				return err
+			}
+			result := map[string]any{
+				"card": card.String(), "name": card.Name, "peerId": peer.ID(card.NodeID()).String(),
+				"addresses": append([]string{}, card.Addrs...),
+			}
+			return a.show(result, func(w io.Writer) { fmt.Fprintln(w, card) })
+		},
+	}
+	phrase.add(cmd)
+	return cmd
+}
+
+// renewCard is service.RenewCard with the passphrase that the flags name.
+func (a *app) renewCard(ctx context.Context, dir string, f config.File, p phraseFlags) (*membership.Card, error) {
+	return service.RenewCard(dir, f, func() ([]byte, error) { return a.passphrase(ctx, p, false) })
+}

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/redact"
+)
+
+// loadConfig returns the data folder, and its configuration with the environment and the flags applied.
+func (a *app) loadConfig(flags runFlags) (string, config.File, error) {
+	dir, err := a.dir()
+	if err != nil {
+		return "", config.File{}, err
+	}
+	file, err := config.Load(dir, a.override(flags))
+	return dir, file, hint.Join(err, filemode.CheckWriters(config.Path(dir)))
+}
+
+func (a *app) adminConfigCmd() *cobra.Command {
+	return group("config", "Check and show config.toml", a.configCheckCmd(), a.configShowCmd(), a.configDefaultCmd())
+}
+
+func (a *app) configCheckCmd() *cobra.Command {
+	var flags runFlags
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check that 'frostfed run' would start",
+		Long: `Make the checks of 'frostfed run', with the same flags and environment variables, and
+list all problems: settings, charter, seed, database, file modes, certificates and ports.
+Run it as the daemon's user. It changes nothing.
+
+The passphrase is checked only if a file or a descriptor has it. While the daemon runs,
+its database and the ports in use are not checked. The Bitcoin node and the other
+members are not contacted; 'frostfed doctor' does that.
+
+JSON: file, ok, unchecked.`,
+		Example: "  frostfed admin config check && systemctl restart frostfed",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := a.dir()
+			if err != nil {
+				return err
+			}
+			report, err := a.preflight(dir, flags)
+			a.printProblems("warning", hint.Join(report.Warnings...))
+			unchecked := []string{}
+			isChecked, phraseErr := a.checkPassphrase(cmd.Context(), dir, flags.phrase)
+			if !isChecked {
+				unchecked = append(unchecked, "passphrase")
+			}
+			if report.Running {
+				unchecked = append(unchecked, "database", "ports in use")
+			} else {
+				err = hint.Join(err, node.Dir(dir).CheckState())
+			}
+			if err := hint.Join(err, phraseErr); err != nil {
+				return cannotStart(err)
+			}
+			result := map[string]any{"file": config.Path(dir), "ok": true, "unchecked": unchecked}
+			return a.show(result, func(w io.Writer) {
+				fmt.Fprintln(w, "no problems found")
+				if len(unchecked) > 0 {
+					fmt.Fprintln(w, "not checked:", strings.Join(unchecked, ", "))
+				}
+			})
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+func (a *app) configShowCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "show",
+		Short: "Print the settings, with defaults and environment applied",
+		Long: `Print config.toml with the defaults of all missing keys, and with the environment
+variables applied. The path and query of a URL are hidden, because they may hold a key.
+
+JSON: the keys of the file.`,
+		Example: "  frostfed admin config show\n  frostfed admin config show --json | jq .policy",
+		RunE: func(*cobra.Command, []string) error {
+			_, file, err := a.loadConfig(runFlags{})
+			if err != nil {
+				return err
+			}
+			return a.showConfig(file)
+		},
+	}
+}
+
+func (a *app) configDefaultCmd() *cobra.Command {
+	var network string
+	cmd := &cobra.Command{
+		Use:     "default",
+		Short:   "Print the default settings",
+		Long:    "Print the default config.toml, with a comment for every key.\n\nJSON: the keys of the file.",
+		Example: "  frostfed admin config default --network signet",
+		RunE: func(*cobra.Command, []string) error {
+			file := config.Default(network)
+			if err := file.Validate(); err != nil {
+				return usage(err, "")
+			}
+			return a.showConfig(file)
+		},
+	}
+	addNetworkFlag(cmd, &network, "mainnet")
+	return cmd
+}
+
+func (a *app) showConfig(file config.File) error {
+	file.Chain.URL = redact.URL(file.Chain.URL)
+	var keys map[string]any
+	if err := toml.Unmarshal(file.Text(), &keys); err != nil {
+		return err
+	}
+	return a.show(keys, func(w io.Writer) { fmt.Fprintf(w, "%s", file.Text()) })
+}
+
+func (a *app) adminPassphraseCmd() *cobra.Command {
+	var old, fresh phraseFlags
+	var workFactor int
+	cmd := &cobra.Command{
+		Use:   "passphrase",
+		Short: "Change the passphrase of the seed",
+		Long: `Encrypt this member's seed with a new passphrase. Its keys stay the same. The daemon may
+keep running, and needs the new passphrase at its next start.
+
+Old backups of keys/seed.age still open with the old passphrase, so replace them.
+
+JSON: an empty object.`,
+		Example: `  frostfed admin passphrase
+  frostfed admin passphrase --passphrase-file old --new-passphrase-file new`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := a.dir()
+			if err := hint.Join(err, checkWorkFactor(workFactor)); err != nil {
+				return err
+			}
+			before, err := a.passphrase(cmd.Context(), old, false)
+			if err != nil {
+				return err
+			}
+			defer clear(before)
+			var after []byte
+			if fresh.fd < 0 && fresh.file == "" { // the environment names the old passphrase
+				after, err = a.askPassphrase(cmd.Context(), true)
+			} else {
+				after, err = a.passphrase(cmd.Context(), fresh, true)
+			}
+			if err != nil {
+				return err
+			}
+			defer clear(after)
+			if bytes.Equal(before, after) {
+				return hinted(errors.New("the new passphrase is the same as the old passphrase"), "choose another")
+			}
+			if err := node.Dir(dir).ChangePassphrase(before, after, workFactor); err != nil {
+				return err
+			}
+			return a.show(struct{}{}, func(w io.Writer) {
+				fmt.Fprintln(w, "The passphrase is changed. If the daemon reads it from a file, update that file.")
+				fmt.Fprintln(w, "Old backups of keys/seed.age still open with the old passphrase, so replace them.")
+			})
+		},
+	}
+	old.add(cmd)
+	cmd.Flags().StringVar(&fresh.file, "new-passphrase-file", "", "file whose first line is the new passphrase")
+	cmd.Flags().IntVar(&fresh.fd, "new-passphrase-fd", -1, "inherited file descriptor with the new passphrase")
+	cmd.MarkFlagsMutuallyExclusive("new-passphrase-file", "new-passphrase-fd")
+	addWorkFactorFlag(cmd, &workFactor)
+	return cmd
+}

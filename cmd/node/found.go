@@ -1,0 +1,362 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// maxSetupFile bounds a card, a charter or an invitation.
+const maxSetupFile = 1 << 20
+
+const bitcoinNodeHint = "check that the node runs and has synced, and check [chain] in config.toml; " +
+	"a new regtest node must mine a block first"
+
+type foundFlags struct {
+	name    string
+	members int
+	cards   []string
+	charter string
+	terms   termFlags
+	seeds   []string
+	yes     bool
+	timeout time.Duration
+	phrase  phraseFlags
+}
+
+func (a *app) foundCmd() *cobra.Command {
+	var f foundFlags
+	cmd := &cobra.Command{
+		Use:   "found [CARD...]",
+		Short: "Found a federation together with other members",
+		Long: `Found a federation. Afterwards every founder starts 'frostfed run'.
+
+By code, for up to 32 founders in a call: one founder gives --name and --members, and
+reads out the code. All others run 'frostfed found' and enter it. Everybody then sees
+the terms and a check of eight digits. Compare the check by voice, or in a chat that
+you trust, and answer yes. If anybody answers no, nothing is written.
+
+The code is secret. It ends with an address, as in RM3G-...-MHKE@192.0.2.1, which you
+can replace by any name or address of that machine. For scripts, the code is read from
+standard input, and --yes skips the comparison, which trusts all who know the code.
+
+By files, for up to 128 founders: each sends the output of 'frostfed admin card' to one
+founder, who gives --name and --cards. That founder sends charter.toml back, and the
+others give --charter and compare the federation's ID.
+
+The federation holds bitcoin unless --no-bitcoin is given, so each founder's Bitcoin
+node must be running. The founder who gives --name chooses the terms. They never change.
+
+JSON, one object for each event: event (code, compare, founded), code, check, charter.`,
+		Example: `  frostfed found --name treasury --members 5    # prints a code
+  frostfed found                                # the others: asks for the code
+  frostfed found --name pool --members 5 --pool --bonds 0.1btc
+  frostfed found --name treasury --cards *.card
+  frostfed found --charter charter.toml`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && len(f.cards) == 0 {
+				return usage(errors.New("found takes no argument without --cards"),
+					"a code is secret, so run 'frostfed found' alone and enter the code when it asks")
+			}
+			f.cards = append(f.cards, args...)
+			if err := f.check(cmd); err != nil {
+				return err
+			}
+			return a.found(cmd, f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "", "name of the federation")
+	flags.IntVar(&f.members, "members", 0, "found by code: the number of founders, including this member")
+	flags.StringArrayVar(&f.cards, "cards", nil, "found by files: the `files` with the other founders' cards")
+	flags.StringVar(&f.charter, "charter", "", "found by files: the charter `file` that another founder has made")
+	f.terms.add(cmd)
+	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a node that all founders can reach (repeatable)")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask whether all founders see the same")
+	flags.DurationVar(&f.timeout, "timeout", time.Hour, "how long to wait for the other founders")
+	f.phrase.add(cmd)
+	cmd.MarkFlagsMutuallyExclusive("members", "cards", "charter")
+	return cmd
+}
+
+func (f foundFlags) check(cmd *cobra.Command) error {
+	starts := cmd.Flags().Changed("members") || len(f.cards) > 0
+	switch given := f.terms.given(cmd); {
+	case starts != (f.name != ""):
+		return usage(errors.New("--name goes together with --members or --cards"),
+			"frostfed found --name treasury --members 5")
+	case !starts && len(given) > 0:
+		return usage(fmt.Errorf("--%s is for the founder who gives --name", given[0]), "leave the flag out")
+	case f.timeout <= 0:
+		return usage(fmt.Errorf("--timeout %v is not positive", f.timeout), "give a time such as 30m")
+	}
+	return nil
+}
+
+// A foundRun is one execution of 'found'.
+type foundRun struct {
+	*app
+	flags foundFlags
+	file  config.File
+	cfg   frostfed.Config
+	input *bufio.Scanner
+}
+
+// foundEvent is the JSON of one line of 'found'.
+type foundEvent struct {
+	Event   string       `json:"event"`
+	Code    string       `json:"code,omitempty"`
+	Check   string       `json:"check,omitempty"`
+	Charter *charterView `json:"charter,omitempty"`
+}
+
+func (a *app) found(cmd *cobra.Command, flags foundFlags) (err error) {
+	dir, file, err := a.loadConfig(runFlags{seeds: flags.seeds})
+	if err != nil {
+		return err
+	}
+	if old, err := node.Dir(dir).Charter(); err == nil && flags.charter == "" {
+		return hinted(fmt.Errorf("this member already belongs to the federation %s", old.Name),
+			"start it with '%s', or make another member with 'frostfed init --dir NEW'", a.next("run"))
+	}
+	terms, err := flags.terms.terms(cmd, file.Network)
+	if err != nil {
+		return err
+	}
+	f := foundRun{app: a, flags: flags, file: file, cfg: service.Config(dir, file), input: bufio.NewScanner(a.in)}
+	ctx, cancel := context.WithTimeout(cmd.Context(), flags.timeout)
+	defer cancel()
+	if terms != nil {
+		backend, closeChain, err := service.OpenChain(dir, file, nil)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = closeChain() }() // the founding has its result by then
+		f.cfg.Chain = backend
+		if err := f.prepareNode(ctx, terms, flags.name != "" && !cmd.Flags().Changed("birthday")); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case flags.charter != "":
+		err = f.byCharter(ctx)
+	case len(flags.cards) > 0:
+		err = f.byCards(ctx, terms)
+	default:
+		err = f.byCode(ctx, terms)
+	}
+	switch {
+	case err == nil:
+		return f.showFounded()
+	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
+		return notReady(err, bitcoinNodeHint)
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return notReady(fmt.Errorf("the founding was not complete after %v", flags.timeout),
+			"start again; --timeout waits longer")
+	}
+	return err
+}
+
+// prepareNode waits for a light client, and sets the birthday if this founder must choose it.
+func (f foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choosesBirthday bool) (err error) {
+	if f.file.Chain.Light() {
+		err = service.AwaitSync(ctx, f.cfg.Chain, func(reason string) {
+			fmt.Fprintf(f.err, "frostfed: waiting for the light client: %s\n", clean(reason))
+		})
+	}
+	if err != nil || !choosesBirthday {
+		return err
+	}
+	if terms.Birthday, err = service.Birthday(ctx, f.cfg.Chain); err != nil {
+		return notReady(err, bitcoinNodeHint+". A federation with --no-bitcoin needs no node")
+	}
+	return nil
+}
+
+func (f foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
+	own, err := f.renewCard(ctx, f.cfg.Dir, f.file, f.flags.phrase)
+	if err != nil {
+		return err
+	}
+	cards := []frostfed.Card{frostfed.Card(own.String())}
+	var problems []error
+	for _, path := range f.flags.cards {
+		card, err := f.readCardFile(path)
+		if problems = append(problems, err); err == nil && card.NodeID() != own.NodeID() {
+			cards = append(cards, frostfed.Card(card.String()))
+		}
+	}
+	if err := hint.Join(problems...); err != nil {
+		return err
+	}
+	how := frostfed.ByCards{Name: f.flags.name, Network: f.file.Network, Cards: cards, Bitcoin: terms}
+	return frostfed.Found(ctx, f.cfg, how)
+}
+
+func (a *app) readCardFile(path string) (*membership.Card, error) {
+	text, err := a.readText(path, maxSetupFile)
+	if err != nil {
+		return nil, err
+	}
+	card, err := membership.ParseCard(string(text))
+	if err != nil {
+		return nil, hinted(fmt.Errorf("%s: %w", path, err), "its owner makes the file with 'frostfed admin card'")
+	}
+	return card, nil
+}
+
+func (f foundRun) byCharter(ctx context.Context) error {
+	charter, err := f.readCharterFile(f.flags.charter)
+	if err != nil {
+		return err
+	}
+	view, err := viewCharter(charter)
+	if err := hint.Join(err, service.CheckNetwork(f.file, charter.Network)); err != nil {
+		return err
+	}
+	if same, err := f.compare(ctx, view, "", "the same federation ID"); err != nil {
+		return err
+	} else if !same {
+		return hinted(errors.New("the charter was not confirmed"), "nothing was written; ask for the right file")
+	}
+	text, err := charter.Text()
+	if err != nil {
+		return err
+	}
+	return frostfed.Found(ctx, f.cfg, frostfed.ByCharter{Text: text})
+}
+
+func (f foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error) {
+	peering := config.File{Listen: f.file.Listen}
+	if err := peering.CheckPorts(false); err != nil {
+		return err
+	}
+	if f.cfg.Passphrase, err = f.passphrase(ctx, f.flags.phrase, false); err != nil {
+		return err
+	}
+	defer clear(f.cfg.Passphrase)
+	copyPhrase := func() ([]byte, error) { return slices.Clone(f.cfg.Passphrase), nil }
+	if _, err := service.RenewCard(f.cfg.Dir, f.file, copyPhrase); err != nil {
+		return err
+	}
+	arrived := func(present, founders int) {
+		fmt.Fprintf(f.err, "frostfed: %d of %d founders are here\n", present, founders)
+	}
+	if f.flags.name != "" {
+		return frostfed.Found(ctx, f.cfg, frostfed.NewCode{
+			Name: f.flags.name, Network: f.file.Network, Founders: f.flags.members, Bitcoin: terms,
+			Show: f.showCode, Confirm: f.confirm, Arrived: arrived,
+		})
+	}
+	code, err := f.promptLine(ctx, f.input, "Code: ")
+	if errors.Is(err, io.EOF) {
+		return usage(errors.New("no code was entered"),
+			"enter the code that the first founder reads out, or start with --name and --members")
+	} else if err != nil {
+		return err
+	}
+	return frostfed.Found(ctx, f.cfg, frostfed.ByCode{Code: code, Confirm: f.confirm, Arrived: arrived})
+}
+
+func (f foundRun) showCode(code string) {
+	_ = f.show(foundEvent{Event: "code", Code: code}, func(w io.Writer) { // without the code, the founding times out
+		fmt.Fprintf(w, "Code: %s\nThe other founders run 'frostfed found' and enter this code.\n", code)
+	})
+	_, host, _ := strings.Cut(code, "@")
+	ip, _ := netip.ParseAddr(host)
+	if withPort, err := netip.ParseAddrPort(host); err == nil {
+		ip = withPort.Addr()
+	}
+	if ip.IsPrivate() || ip.IsLoopback() {
+		fmt.Fprintln(f.err, "frostfed: note: this address works only in your own network; see docs/run/network.md")
+	}
+}
+
+func (f foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
+	if err := service.CheckNetwork(f.file, s.Network); err != nil {
+		return false, err
+	}
+	return f.compare(ctx, viewSummary(s), s.Check, "the check "+s.Check)
+}
+
+// compare shows what is about to be founded, and asks whether all founders see the same.
+func (f foundRun) compare(ctx context.Context, view charterView, check, subject string) (bool, error) {
+	err := f.show(foundEvent{Event: "compare", Check: check, Charter: &view}, func(w io.Writer) {
+		fmt.Fprintln(w)
+		fields(w, append(view.rows(), [2]string{"check", check}))
+		fmt.Fprintln(w)
+	})
+	if err != nil || f.flags.yes {
+		return f.flags.yes, err
+	}
+	fmt.Fprintln(f.err, "Compare with all other founders, by voice or in a chat that you trust.")
+	for {
+		answer, err := f.promptLine(ctx, f.input, "Does everybody see "+subject+"? [yes/no] ")
+		if errors.Is(err, io.EOF) {
+			return false, usage(errors.New("nobody has confirmed, because there is no input"),
+				"answer yes or no on standard input, or give --yes to skip the comparison")
+		} else if err != nil {
+			return false, err
+		}
+		switch strings.ToLower(strings.TrimSpace(answer)) {
+		case "yes", "y":
+			if check != "" {
+				fmt.Fprintln(f.err, "frostfed: waiting until all founders have confirmed")
+			}
+			return true, nil
+		case "no", "n":
+			return false, nil
+		}
+	}
+}
+
+func (f foundRun) showFounded() error {
+	charter, err := node.Dir(f.cfg.Dir).Charter()
+	if err != nil {
+		return err
+	}
+	view, err := viewCharter(charter)
+	if err != nil {
+		return err
+	}
+	return f.show(foundEvent{Event: "founded", Charter: &view}, func(w io.Writer) {
+		if len(f.flags.cards) > 0 {
+			fields(w, view.rows())
+			fmt.Fprintf(w, "\nSend %s to the other founders. They run 'frostfed found --charter FILE'.\n",
+				node.Dir(f.cfg.Dir).CharterPath())
+		}
+		fmt.Fprintf(w, "The federation %s is founded. Next: %s\n", clean(view.Name), f.next("run"))
+		if view.Bonds != nil {
+			fmt.Fprintf(w, "Then pay your deposit: %s\n", f.next("member deposit"))
+		}
+	})
+}
+
+// promptLine prints a prompt and reads a line. It returns io.EOF if the input has ended.
+func (a *app) promptLine(ctx context.Context, input *bufio.Scanner, prompt string) (string, error) {
+	fmt.Fprint(a.err, prompt)
+	return interruptible(ctx, func() (string, error) {
+		if !input.Scan() {
+			return "", cmp.Or(input.Err(), io.EOF)
+		}
+		return input.Text(), nil
+	})
+}

@@ -1,0 +1,196 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/redact"
+	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// The bounds of --work-factor. With less, a stolen seed file is soon guessed. With more, a start takes minutes.
+const minWorkFactor, maxWorkFactor = keystore.WorkFast, 22
+
+type initFlags struct {
+	name, network, metrics  string
+	port                    uint16
+	listen, announce, seeds []string
+	lan                     bool
+	chain                   config.Chain
+	workFactor              int
+	phrase                  phraseFlags
+}
+
+func (a *app) initCmd() *cobra.Command {
+	var f initFlags
+	cmd := &cobra.Command{
+		Use:   "init --name NAME --network NETWORK",
+		Short: "Make the data folder of a new member",
+		Long: `Make the data folder of a new member: a fresh seed that a passphrase encrypts, the
+member's card, and config.toml. Nothing that exists is changed.
+
+Without --chain flags, the member asks the Bitcoin Core of this user on this machine.
+Members on the same machine each need their own --dir and --port.
+
+Back up the folder and the passphrase. See docs/run/recover.md.
+
+JSON: dir, config, name, network, card.`,
+		Example: `  frostfed init --name alice --network signet --announce /dns4/alice.example.org/tcp/9470
+  frostfed init --name bob --network regtest --dir bob --port 9471 \
+      --chain-url http://127.0.0.1:18443 --chain-cookie-file ~/.bitcoin/regtest/.cookie`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.initMember(cmd, f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "", "name of the member, which the other members see")
+	addNetworkFlag(cmd, &f.network, "")
+	flags.Uint16Var(&f.port, "port", config.DefaultPort, "TCP port on which other members reach this member")
+	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on, in place of --port (repeatable)")
+	flags.StringArrayVar(&f.announce, "announce", nil,
+		"multiaddr at which others reach this member, if that is no address of this machine (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	flags.BoolVar(&f.lan, "lan", false, "all members are in one private network")
+	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for metrics and health, such as 127.0.0.1:9471")
+	flags.StringVar(&f.chain.Backend, "chain-backend", config.BackendRPC, "rpc, or neutrino for a light client")
+	flags.StringVar(&f.chain.URL, "chain-url", "", "JSON-RPC of the Bitcoin node (default Core's port on this machine)")
+	flags.StringVar(&f.chain.CookieFile, "chain-cookie-file", "",
+		"Bitcoin Core's cookie file (default the file in ~/.bitcoin, unless --chain-url is given)")
+	flags.StringVar(&f.chain.User, "chain-user", "", "RPC user")
+	flags.StringVar(&f.chain.PasswordFile, "chain-password-file", "", "file whose first line is the RPC password")
+	flags.StringVar(&f.chain.CertFile, "chain-cert-file", "", "TLS certificate of the Bitcoin node")
+	flags.StringArrayVar(&f.chain.Peers, "chain-peer", nil,
+		"for neutrino: HOST:PORT of a node that serves compact filters (repeatable)")
+	addWorkFactorFlag(cmd, &f.workFactor)
+	f.phrase.add(cmd)
+	cmd.MarkFlagsMutuallyExclusive("port", "listen")
+	return cmd
+}
+
+func (a *app) initMember(cmd *cobra.Command, f initFlags) error {
+	dir, err := a.dir()
+	if err != nil {
+		return err
+	}
+	if f.name == "" || f.network == "" {
+		return usage(errors.New("--name and --network are needed"), "frostfed init --name alice --network regtest")
+	}
+	file := f.file(a.env("HOME"))
+	if err := hint.Join(checkWorkFactor(f.workFactor), file.Validate()); err != nil {
+		return withCode{err, exitUsage}
+	}
+	if err := node.Dir(dir).CheckInit(f.name, node.Network{Listen: file.Listen, Announce: file.Announce}); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(config.Path(dir)); err == nil {
+		return hinted(fmt.Errorf("%s exists", config.Path(dir)), "move it away, or choose another --dir")
+	}
+
+	cfg := service.Config(dir, file)
+	cfg.WorkFactor = f.workFactor
+	if cfg.Passphrase, err = a.passphrase(cmd.Context(), f.phrase, true); err != nil {
+		return err
+	}
+	defer clear(cfg.Passphrase)
+	card, err := frostfed.Init(cfg, f.name)
+	if err != nil {
+		return err
+	}
+	if err := file.Write(dir); err != nil {
+		return err
+	}
+	parsed, err := membership.ParseCard(string(card))
+	if err != nil {
+		return err
+	}
+	result := map[string]any{"dir": dir, "config": config.Path(dir), "name": f.name, "network": f.network, "card": card}
+	return a.show(result, func(w io.Writer) {
+		fields(w, [][2]string{
+			{"member", f.name + " on " + f.network},
+			{"folder", dir},
+			{"reached at", cmp.Or(strings.Join(parsed.Addrs, " "), "no fixed address")},
+			{"Bitcoin node", describeLogin(file.Chain)},
+		})
+		fmt.Fprintf(w, "\nNext, one of:\n")
+		fmt.Fprintf(w, "  %s --name NAME --members N   (start a founding)\n", a.next("found"))
+		fmt.Fprintf(w, "  %s   (enter the code of a founding)\n", a.next("found"))
+		fmt.Fprintf(w, "  %s   (join a federation that exists)\n", a.next("join"))
+	})
+}
+
+// file returns the configuration that the flags describe.
+func (f initFlags) file(home string) config.File {
+	file := config.Default(f.network)
+	file.Listen, file.Announce, file.Seeds = config.ListenOn(f.port), f.announce, f.seeds
+	file.LAN, file.Metrics = f.lan, f.metrics
+	if len(f.listen) > 0 {
+		file.Listen = f.listen
+	}
+	c := f.chain
+	if !c.Light() && c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // a cookie is a password: no other node gets it
+		c.CookieFile = service.UsualCookie(home, f.network)
+	}
+	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
+	for _, path := range []*string{&c.CookieFile, &c.PasswordFile, &c.CertFile} {
+		// The daemon may start in another folder. A tilde stays, so that the file's check can explain it.
+		if whole, err := filepath.Abs(*path); err == nil && *path != "" && !strings.HasPrefix(*path, "~") {
+			*path = whole
+		}
+	}
+	file.Chain = c
+	return file
+}
+
+// describeLogin says which node a member asks, and how it logs in.
+func describeLogin(c config.Chain) string {
+	switch {
+	case c.Light():
+		return "none; a light client"
+	case c.CookieFile != "":
+		return redact.URL(c.URL) + ", with " + c.CookieFile
+	case c.User != "":
+		return redact.URL(c.URL) + ", as " + c.User
+	}
+	return redact.URL(c.URL) + ", without a login; to hold bitcoin, set chain.cookie_file in " + config.Name
+}
+
+// next returns a command line for the same data folder as this command.
+func (a *app) next(command string) string {
+	switch {
+	case a.folder == "":
+		return "frostfed " + command
+	case strings.ContainsAny(a.folder, " \t\"$&'()*;<>?[\\`|"):
+		return "frostfed " + command + " --dir '" + strings.ReplaceAll(a.folder, "'", `'\''`) + "'"
+	}
+	return "frostfed " + command + " --dir " + a.folder
+}
+
+func addNetworkFlag(cmd *cobra.Command, network *string, standard string) {
+	cmd.Flags().StringVar(network, "network", standard, "Bitcoin network: mainnet, testnet4, signet or regtest")
+	complete := cobra.FixedCompletions(membership.Networks, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("network", complete) // the flag exists, and has no completion yet
+}
+
+func addWorkFactorFlag(cmd *cobra.Command, workFactor *int) {
+	cmd.Flags().IntVar(workFactor, "work-factor", keystore.WorkDefault,
+		"scrypt cost of the seed file, as a power of two; use less only in tests")
+}
+
+func checkWorkFactor(n int) error {
+	if n < minWorkFactor || n > maxWorkFactor {
+		return usage(fmt.Errorf("--work-factor %d is not between %d and %d", n, minWorkFactor, maxWorkFactor),
+			"leave the flag out")
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+func (a *app) joinCmd() *cobra.Command {
+	var phrase phraseFlags
+	cmd := &cobra.Command{
+		Use:   "join [INVITATION]",
+		Short: "Join a federation that exists",
+		Long: `Prepare this member to enter a federation, and print the card that its members need.
+
+INVITATION is the line that 'frostfed member invite' prints, or a file that holds it.
+Without the argument, the command asks for the line. Get the invitation from a member
+that you trust, over a channel on which you know that it is theirs.
+
+Afterwards start 'frostfed run'. The member enters when enough members have run
+'frostfed member admit' with its card.
+
+JSON: charter, members, card.`,
+		Example: "  frostfed join\n  frostfed join invitation.txt",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dir, file, err := a.loadConfig(runFlags{})
+			if err != nil {
+				return err
+			}
+			invitation, err := a.readInvitation(cmd.Context(), args)
+			if err != nil {
+				return err
+			}
+			view, err := viewCharter(invitation.Charter)
+			if err := hint.Join(err, service.CheckNetwork(file, invitation.Charter.Network)); err != nil {
+				return err
+			}
+			card, err := a.renewCard(cmd.Context(), dir, file, phrase)
+			if err != nil {
+				return err
+			}
+			for _, member := range invitation.Members {
+				if member.Name == card.Name && member.NodeID() != card.NodeID() {
+					return hinted(fmt.Errorf("the federation already has a member named %s", card.Name),
+						"make a member with another name: frostfed init --dir NEW --name OTHER")
+				}
+			}
+			if err := frostfed.Join(service.Config(dir, file), frostfed.Invitation(invitation.String())); err != nil {
+				return err
+			}
+
+			members := protocols.Map(invitation.Members, func(c *membership.Card) string { return c.Name })
+			result := map[string]any{"charter": view, "members": members, "card": card.String()}
+			return a.show(result, func(w io.Writer) {
+				fields(w, append(view.rows(), [2]string{"members now", strings.Join(members, ", ")}))
+				fmt.Fprintf(w, "\nYour card:\n%s\n\nNext:\n", card)
+				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.next("run"))
+				if view.Bonds != nil {
+					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.next("member deposit"))
+				}
+				fmt.Fprintln(w, "  - Send your card to the members. They run: frostfed member admit CARD")
+			})
+		},
+	}
+	phrase.add(cmd)
+	return cmd
+}
+
+// readInvitation reads the invitation from the argument, from the file that it names, or from standard input.
+func (a *app) readInvitation(ctx context.Context, args []string) (*membership.Invitation, error) {
+	const advice = "give the whole line that 'frostfed member invite' prints, or a file that holds it"
+	var text string
+	var err error
+	if len(args) == 0 || args[0] == "-" {
+		text, err = a.promptLongLine(ctx, "Invitation: ")
+	} else if _, notFile := os.Stat(args[0]); notFile != nil {
+		text = args[0]
+	} else {
+		var raw []byte
+		raw, err = a.readText(args[0], maxSetupFile)
+		text = string(raw)
+	}
+	if errors.Is(err, io.EOF) {
+		return nil, usage(errors.New("no invitation was entered"), advice)
+	} else if err != nil {
+		return nil, err
+	}
+	invitation, err := membership.ParseInvitation(strings.TrimSpace(text))
+	if err != nil {
+		return nil, hinted(err, advice)
+	}
+	return invitation, nil
+}
+
+// promptLongLine is promptLine for text that may be longer than a terminal's line buffer, which has 1 to 4 KiB. It
+// therefore reads from a terminal in raw mode, without echo.
+func (a *app) promptLongLine(ctx context.Context, prompt string) (string, error) {
+	input := bufio.NewScanner(a.in)
+	input.Buffer(nil, maxSetupFile)
+	in, ok := a.in.(*os.File)
+	if !ok || !term.IsTerminal(int(in.Fd())) {
+		return a.promptLine(ctx, input, "")
+	}
+	before, err := term.MakeRaw(int(in.Fd()))
+	if err != nil {
+		return "", err
+	}
+	input.Split(func(data []byte, _ bool) (int, []byte, error) {
+		switch i := strings.IndexAny(string(data), "\r\n\x03\x04"); {
+		case i < 0:
+			return 0, nil, nil
+		case data[i] == '\r' || data[i] == '\n':
+			return i + 1, data[:i], nil
+		}
+		return 0, nil, context.Canceled // Ctrl-C or Ctrl-D
+	})
+	line, err := a.promptLine(ctx, input, "Paste, then press Enter. Nothing is shown.\r\n"+prompt)
+	fmt.Fprint(a.err, "\r\n")
+	return line, errors.Join(err, term.Restore(int(in.Fd()), before))
+}

@@ -1,0 +1,223 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/logging"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/process"
+	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/internal/store"
+)
+
+// runFlags are the flags that 'run' and 'admin config check' share.
+type runFlags struct {
+	listen, seeds                          []string
+	chainURL, apiListen, metrics, logLevel string
+	restored                               bool
+	phrase                                 phraseFlags
+}
+
+func (f *runFlags) add(cmd *cobra.Command) {
+	f.addForAnyDaemon(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.chainURL, "chain-url", "", "JSON-RPC of the Bitcoin node")
+	flags.StringVar(&f.apiListen, "api-listen", "", "IP address and port of the API for callers with a token")
+	flags.BoolVar(&f.restored, "restored", false, "the folder was restored from a backup, or its database was lost")
+	f.phrase.add(cmd)
+}
+
+func (f *runFlags) addForAnyDaemon(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
+	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
+}
+
+// override returns the function that applies the environment, and then the flags, to the configuration.
+func (a *app) override(flags runFlags) func(*config.File) {
+	return func(f *config.File) {
+		f.ApplyEnv(a.env)
+		if len(flags.listen) > 0 {
+			f.Listen = flags.listen
+		}
+		if len(flags.seeds) > 0 {
+			f.Seeds = flags.seeds
+		}
+		f.Chain.URL, f.API.Listen = cmp.Or(flags.chainURL, f.Chain.URL), cmp.Or(flags.apiListen, f.API.Listen)
+		f.Metrics, f.LogLevel = cmp.Or(flags.metrics, f.Metrics), cmp.Or(flags.logLevel, f.LogLevel)
+	}
+}
+
+func (a *app) runCmd() *cobra.Command {
+	var flags runFlags
+	var logFormat string
+	cmd := &cobra.Command{
+		Use:   "run",
+		Short: "Run this member's daemon",
+		Long: `Run this member's daemon in the foreground. It logs to standard error, serves the API
+on api.sock in the data folder, and notifies systemd when it runs (Type=notify).
+
+SIGHUP reloads the log level and the limits, like 'frostfed admin reload'. SIGTERM stops
+the daemon within 20 seconds. If it cannot start as configured, it lists all problems
+and exits with code 6.
+
+After a restore from a backup, start it once with --restored. Otherwise the member may
+contradict votes that it has forgotten, and be expelled for cheating.
+
+A flag overrides its environment variable, which overrides config.toml. The variables
+are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,
+FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS and FROSTFED_LOG_LEVEL.`,
+		Example: `  frostfed run
+  frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
+  frostfed run --log-level debug --metrics 127.0.0.1:9471`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.asDaemon(cmd.Context(), logFormat, func(ctx context.Context, env service.Env) error {
+				return a.runMember(ctx, env, flags)
+			})
+		},
+	}
+	flags.add(cmd)
+	addLogFormatFlag(cmd, &logFormat)
+	return cmd
+}
+
+func addLogFormatFlag(cmd *cobra.Command, format *string) {
+	cmd.Flags().StringVar(format, "log-format", "", "text or json (default text on a terminal, otherwise json)")
+}
+
+func (a *app) runMember(ctx context.Context, env service.Env, flags runFlags) error {
+	dir, err := a.dir()
+	if err != nil {
+		return cannotStart(err)
+	}
+	report, err := a.preflight(dir, flags)
+	if err != nil {
+		_, phraseErr := a.checkPassphrase(ctx, dir, flags.phrase) // so that one attempt lists all problems
+		return cannotStart(hint.Join(err, phraseErr))
+	}
+	if report.Running {
+		return cannotStart(fmt.Errorf("%w: %s", frostfed.ErrLocked, dir))
+	}
+	phrase, err := a.passphrase(ctx, flags.phrase, false)
+	if err != nil {
+		return cannotStart(err)
+	}
+	a.logProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
+	process.LimitMemory(ctx, env.Log)
+	err = service.Run(ctx, env, service.Options{
+		Dir: dir, File: report.File, Override: a.override(flags), Passphrase: phrase, Restored: flags.restored,
+	})
+	for _, permanent := range []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules} {
+		if errors.Is(err, permanent) {
+			return cannotStart(err)
+		}
+	}
+	return err
+}
+
+// preflight is service.Preflight with the flags, and with a warning about the passphrase's file.
+func (a *app) preflight(dir string, flags runFlags) (service.Report, error) {
+	report, err := service.Preflight(dir, a.override(flags), flags.restored)
+	if file := a.phraseFile(flags.phrase); flags.phrase.fd < 0 && filemode.Exposed(file) {
+		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
+			"that is fine in a container with one user; elsewhere run: chmod go= %s", file))
+	}
+	return report, err
+}
+
+// checkPassphrase opens the seed if a file or a descriptor has the passphrase. It never asks at the terminal, and it
+// leaves the problems of the seed's file to the preflight.
+func (a *app) checkPassphrase(ctx context.Context, dir string, p phraseFlags) (isChecked bool, _ error) {
+	if p.fd < 0 && a.phraseFile(p) == "" {
+		return false, nil
+	}
+	phrase, err := a.passphrase(ctx, p, false)
+	if err != nil {
+		return false, err
+	}
+	defer clear(phrase)
+	if _, err = node.Dir(dir).Keys(phrase); errors.Is(err, frostfed.ErrPassphrase) {
+		return true, err
+	}
+	return err == nil, nil
+}
+
+// cannotStart gives problems the exit code that tells a service manager whether another attempt can succeed.
+func cannotStart(err error) error {
+	code := exitError
+	for _, problem := range hint.Split(err) {
+		switch {
+		case errors.Is(problem, context.Canceled):
+			return problem
+		case errors.Is(problem, config.ErrUnavailable), errors.Is(problem, frostfed.ErrLocked):
+		case errors.Is(problem, frostfed.ErrNoFederation):
+			code = max(code, exitNotReady)
+		default:
+			code = exitConfig
+		}
+	}
+	return withCode{err, code}
+}
+
+// asDaemon runs work as service managers, containers and log collectors expect. SIGHUP and a closed output do not end
+// the process, stopping takes a bounded time, and standard error has one format up to the last error.
+func (a *app) asDaemon(ctx context.Context, logFormat string, work func(context.Context, service.Env) error) error {
+	if logFormat != "" && logFormat != "json" && logFormat != "text" {
+		return usage(fmt.Errorf("--log-format %q is unknown", logFormat), "use text or json")
+	}
+	// Both signals stay caught until the process exits. Children would inherit an ignored SIGPIPE.
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+
+	forPeople := isTerminalOutput(a.err) && logFormat != "json"
+	level := new(slog.LevelVar)
+	log := logging.New(a.err, !forPeople && logFormat != "text", level)
+	defer log.Close()
+	logging.CaptureLibraries(log.Logger)
+
+	err := process.Run(ctx, func(ctx context.Context, stop context.CancelCauseFunc) error {
+		go process.ReapOrphans(ctx)
+		systemd := process.Systemd{Env: a.env, Log: log.Logger}
+		return work(ctx, service.Env{Log: log.Logger, Level: level, Systemd: systemd, Hangup: hangup, Stop: stop})
+	})
+	switch {
+	case err == nil, ctx.Err() != nil && errors.Is(err, context.Canceled): // a signal during the start is no failure
+		return nil
+	case forPeople:
+		return err
+	}
+	a.logProblems(log.Logger, slog.LevelError, "exiting", err)
+	return logged{err}
+}
+
+// logProblems writes one line for each problem in err.
+func (a *app) logProblems(log *slog.Logger, level slog.Level, message string, err error) {
+	for _, problem := range problemsOf(err) {
+		_, text, next := a.explain(problem)
+		log.Log(context.Background(), level, message, "err", text, "hint", next)
+	}
+}
+
+func isTerminalOutput(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
