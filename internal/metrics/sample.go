@@ -3,7 +3,6 @@ package metrics
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -88,8 +87,8 @@ func (s *sample) failures() []failure {
 		return []failure{{checkDaemon, s.err.Error()}}
 	}
 	failures := []failure{}
-	if c := s.status.Committee; !s.status.Ready || c.ReachableCount < c.Threshold {
-		failures = append(failures, failure{checkLog, fmt.Sprintf("%d members answer", c.ReachableCount)})
+	if !s.status.GetHealthy() {
+		failures = append(failures, failure{checkLog, "waiting until " + s.status.GetHealthWait().GetEndingEvent()})
 	}
 	switch {
 	case s.wallet.GetNode().GetFailure() != "":
