@@ -83,7 +83,7 @@ func hostOf(r *http.Request) string {
 
 var sameOrigin = http.NewCrossOriginProtection()
 
-// admit returns the grant under which a request runs. It looks only at the headers.
+// admit returns the grant under which a request runs. It reads the body only if the caller has the right.
 //
 // A browser cannot reach a Unix socket, but it can reach a port that somebody forwards to the socket. So all listeners
 // check Host against DNS rebinding, and Origin against pages of other sites.
@@ -106,10 +106,13 @@ func (s *Server) admit(e entrance, r *http.Request) (*grant, error) {
 		s.audit.record(caller{g, r}, r.URL.Path, err)
 		return nil, err
 	}
-	if g != operatorGrant && isCompressed(r.Header, r.URL.Query()) {
+	switch {
+	case g == operatorGrant:
+		return g, nil
+	case isCompressed(r.Header, r.URL.Query()):
 		return nil, invalid("only the operator's socket accepts compressed requests")
 	}
-	return g, nil
+	return g, checkValues(r)
 }
 
 var errorWriter = connect.NewErrorWriter()
@@ -122,6 +125,7 @@ func (s *Server) enter(e entrance) http.Handler {
 			_ = errorWriter.Write(w, r, toStatus(err)) // the caller may be gone
 			return
 		}
+		w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold back the messages of a stream
 		ctx, cancel := g.during(r.Context())
 		defer cancel()
 		s.services.ServeHTTP(w, r.WithContext(context.WithValue(ctx, callerKey{}, caller{g, r})))

@@ -112,11 +112,12 @@ const (
 	smallBody     = 16 << 10 // for requests without a file or a list
 	orderBody     = 2 << 20  // holds the largest order, also as base64 in JSON
 	signingBody   = 3 << 20  // the same for a signing request
-	tableBody     = 16 << 20 // holds a table of 100,000 miners
+	tableBody     = 8 << 20  // holds a table of 50,000 miners; larger tables need the operator's socket
 )
 
 // largeBodies lists the methods for which smallBody is too small.
 var largeBodies = map[string]int64{
+	rpc.MemberServiceCheckPayoutProcedure:          orderBody,
 	rpc.MemberServiceCorrectRewardProcedure:        tableBody,
 	rpc.MemberServiceCreatePayoutProcedure:         orderBody,
 	rpc.MemberServiceCreateProposalProcedure:       orderBody,

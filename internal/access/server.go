@@ -142,20 +142,10 @@ func (s *Server) Start(h Handlers) error {
 	if !s.cfg.Socket && s.cfg.ReadSocket == "" && s.cfg.Listen == "" {
 		return nil
 	}
-	var err error
-	if s.tokens, err = openTokens(s.cfg.path(TokenFile)); err != nil {
+	err := s.open(h)
+	if err != nil {
 		return err
 	}
-	s.audit.log = s.cfg.Log
-	if s.audit.store, err = openAuditStore(s.cfg.path(AuditFile)); err != nil {
-		return err
-	}
-	mux := http.NewServeMux()
-	mux.Handle("/", h.API)
-	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
-		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
-	s.member, s.services, s.files = h.Member, mux, h.Page
-
 	if s.cfg.ReadSocket != "" {
 		server := s.budgeted("read_socket", readerEntrance)
 		if err := s.serveSocket(server, s.cfg.path(s.cfg.ReadSocket), 0o660); err != nil {
@@ -175,6 +165,23 @@ func (s *Server) Start(h Handlers) error {
 		Name: "socket", Handler: s.enter(s.operatorEntrance()), HTTP2: true, Trusted: true, Stopped: s.cfg.Stopped,
 		Log: s.cfg.Log,
 	}, s.cfg.path(client.SocketName), 0o600)
+}
+
+// open reads the tokens, opens the audit log and assembles the services.
+func (s *Server) open(h Handlers) (err error) {
+	if s.tokens, err = openTokens(s.cfg.path(TokenFile)); err != nil {
+		return err
+	}
+	s.audit.log = s.cfg.Log
+	if s.audit.store, err = openAuditStore(s.cfg.path(AuditFile)); err != nil {
+		return err
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", h.API)
+	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
+		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
+	s.member, s.services, s.files = h.Member, mux, h.Page
+	return nil
 }
 
 // URLs returns where this machine reaches Config.Listen and Config.Metrics. A URL is empty if its listener is off.
@@ -211,6 +218,16 @@ func (s *Server) pageURL() (url string, err error) {
 	if s.page != "" {
 		return s.page, nil
 	}
+	forceTLS := s.cfg.Page != "" && s.cfg.CertFile != ""
+	if url, err = s.serveTCP(s.pageServer(), cmp.Or(s.cfg.Page, "127.0.0.1:0"), forceTLS); err != nil {
+		return "", err
+	}
+	s.page = url + "/"
+	return s.page, nil
+}
+
+// pageServer serves the page's files to everybody, and the API to callers with a token.
+func (s *Server) pageServer() httpd.Server {
 	server := s.budgeted("page", s.tokenEntrance())
 	mux := http.NewServeMux()
 	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
@@ -218,12 +235,7 @@ func (s *Server) pageURL() (url string, err error) {
 	mux.Handle("/", s.files)
 	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.
 	server.Handler, server.HTTP2 = mux, false
-	forceTLS := s.cfg.Page != "" && s.cfg.CertFile != ""
-	if url, err = s.serveTCP(server, cmp.Or(s.cfg.Page, "127.0.0.1:0"), forceTLS); err != nil {
-		return "", err
-	}
-	s.page = url + "/"
-	return s.page, nil
+	return server
 }
 
 // serveTCP serves callers with a token, and returns its URL. It uses TLS if other machines can reach the address, or

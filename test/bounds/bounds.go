@@ -61,12 +61,12 @@ func HTTPTable() string {
 	row("connections", fair, fmt.Sprintf("2 × %d", httpd.MaxAnonymous),
 		"internal/httpd: TestOneAddressOnlyDisplacesItsOwnConnections")
 	row("memory for connections and requests", fair, mib(HTTPMemory),
-		"internal/legacy/api: TestMemoryOfAnonymousClients")
+		"internal/access: TestMemoryOfAnonymousClients")
 	row("memory for unread responses, in each queue", fair, mib(httpd.MaxUnread),
 		"internal/httpd: TestUnreadResponsesAreBounded")
-	row("time for TLS handshakes and HTTP/2 frames", one, "2 × "+all, "internal/legacy/api: TestWorkOfAnonymousClients")
+	row("time for TLS handshakes and HTTP/2 frames", one, "2 × "+all, "internal/access: TestWorkOfAnonymousClients")
 	row("time for handlers, in each queue", one, all, "internal/httpd: TestPacedWorkKeepsToItsFractionOfTheTime")
 	each := fmt.Sprintf("%d ms each", HTTPConnectionWork.Milliseconds())
-	row("other time for a connection", each, each, "internal/legacy/api: TestWorkOfOneConnection")
+	row("other time for a connection", each, each, "internal/access: TestWorkOfOneConnection")
 	return b.String()
 }

@@ -1,0 +1,48 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+func TestDialRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
+	for address, want := range map[string]error{
+		"/run/api.sock":              nil,
+		"http://localhost:9472":      nil,
+		"http://[::1]:9472/":         nil,
+		"https://192.0.2.1:9472":     nil,
+		"http://192.0.2.1:9472":      ErrPlainHTTP,
+		"http://localhost.example":   ErrPlainHTTP,
+		"api.sock":                   ErrAddress,
+		"https://me:secret@example":  ErrAddress,
+		"https://example/?t=secret":  ErrAddress,
+		"https://example/#t=secret":  ErrAddress,
+		"https://example/the/secret": ErrAddress,
+	} {
+		_, err := Dial(Target{Address: address})
+		if !errors.Is(err, want) || err != nil && strings.Contains(err.Error(), "secret") {
+			t.Errorf("Dial(%q) = %v, want %v without the address", address, err, want)
+		}
+	}
+}
+
+func TestTokenDoesNotFollowARedirect(t *testing.T) {
+	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("another server got the header %q, want no request", r.Header.Get("Authorization"))
+	}))
+	defer other.Close()
+	member := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
+	defer member.Close()
+	c, err := Dial(Target{Address: member.URL, Token: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.GetStatus(t.Context(), new(pb.GetStatusRequest)); err == nil {
+		t.Error("a redirect counts as an answer, want an error")
+	}
+}
