@@ -98,7 +98,7 @@ func serve(r *http.Request, b chain.Backend, method string, params []json.RawMes
 	case "getblockchaininfo":
 		tip, err := b.Tip(ctx)
 		return map[string]any{"blocks": tip.Height, "headers": tip.Height, "bestblockhash": tip.Hash.String()}, err
-	case "getnetworkinfo":
+	case "getnetworkinfo", "getmempoolinfo":
 		return struct{}{}, nil
 	case "getblockhash":
 		var height int32
