@@ -33,7 +33,7 @@ type order struct {
 	Deadline time.Time `json:"deadline"`
 }
 
-func newOrder(given *bitcoin.PSBT, deadline time.Time) (*order, error) {
+func newOrder(given *bitcoin.PSBT) (*order, error) {
 	tx := given.Tx()
 	bare, err := psbt.NewFromUnsignedTx(tx)
 	if err != nil {
@@ -46,7 +46,7 @@ func newOrder(given *bitcoin.PSBT, deadline time.Time) (*order, error) {
 	if err := bare.Serialize(&raw); err != nil {
 		return nil, err
 	}
-	o := &order{TxID: tx.TxID(), PSBT: raw.Bytes(), Deadline: deadline.Truncate(time.Millisecond)}
+	o := &order{TxID: tx.TxID(), PSBT: raw.Bytes()}
 	for i, out := range tx.TxOut {
 		if out.Value > 0 && len(given.Packet().Outputs[i].TaprootBip32Derivation) == 0 {
 			o.Payees = append(o.Payees, out.PkScript)
@@ -74,9 +74,6 @@ const (
 func (j journal) path(txid string) string { return filepath.Join(string(j), txid+orderSuffix) }
 
 func (j journal) orders() (orders []*order, err error) {
-	if err := os.MkdirAll(string(j), 0o700); err != nil {
-		return nil, err
-	}
 	entries, err := os.ReadDir(string(j))
 	if err != nil {
 		return nil, err

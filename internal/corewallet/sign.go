@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -17,7 +18,7 @@ import (
 
 // Each error of [Signer.Sign] wraps exactly one of these errors.
 var (
-	// ErrNotPaid means that the transaction is not paid, and that this call cannot cause it to be paid.
+	// ErrNotPaid means that no call has paid the transaction or will pay it, unless an earlier call has succeeded.
 	ErrNotPaid = errors.New("NOT PAID")
 
 	// ErrUnknown means that the transaction is paid or may still be paid, or that this is so for an earlier transaction
@@ -50,30 +51,21 @@ func (s *Signer) Sign(ctx context.Context, unsigned []byte, deliver func(signed 
 	if err != nil {
 		return notPaid(err)
 	}
-	o, err := newOrder(packet, time.Now().Add(s.Timeout))
+	o, err := newOrder(packet)
 	if err != nil {
 		return notPaid(err)
 	}
-	if err := s.settleEarlier(ctx, o); err != nil {
+	isApproved, err := s.settleEarlier(ctx, o)
+	if err != nil {
 		return err
 	}
-	o.Deadline = time.Now().Add(s.Timeout).Truncate(time.Millisecond) // settling may have taken long
+	o.Deadline = time.Now().Add(s.Timeout).Truncate(time.Millisecond)
 	ctx, cancel := context.WithTimeout(ctx, 2*s.Timeout)
 	defer cancel()
-
-	book := journal(s.Journal)
-	p := &proposer{member: s.Member, order: o}
-	if err := p.awaitMember(ctx); err != nil {
-		return notPaid(err)
-	}
-	if err := book.add(o); err != nil {
-		return notPaid(fmt.Errorf("%w: %w", ErrJournal, err))
-	}
-	if err := p.decide(ctx); errors.Is(err, ErrNotPaid) {
-		book.remove(o)
-		return err
-	} else if err != nil {
-		return fmt.Errorf("%w: transaction %s may still be paid: %w", ErrUnknown, o.TxID, err)
+	if !isApproved {
+		if err := s.getApproval(ctx, o); err != nil {
+			return err
+		}
 	}
 	signed, err := s.awaitSigned(ctx, o, unsigned)
 	if err == nil {
@@ -83,19 +75,40 @@ func (s *Signer) Sign(ctx context.Context, unsigned []byte, deliver func(signed 
 		return fmt.Errorf("%w: the members have approved transaction %s and will broadcast it, "+
 			"but the wallet has not got its signatures: %w", ErrUnknown, o.TxID, err)
 	}
-	book.remove(o)
+	journal(s.Journal).remove(o)
 	return nil
+}
+
+// getApproval records an order, and then has the members decide it.
+func (s *Signer) getApproval(ctx context.Context, o *order) error {
+	book, p := journal(s.Journal), &proposer{member: s.Member, order: o}
+	if err := p.awaitMember(ctx); err != nil {
+		return notPaid(err)
+	}
+	if err := book.add(o); err != nil {
+		return notPaid(fmt.Errorf("%w: %w", ErrJournal, err))
+	}
+	err := p.decide(ctx)
+	if errors.Is(err, ErrNotPaid) {
+		book.remove(o)
+	} else if err != nil {
+		return fmt.Errorf("%w: transaction %s may still be paid: %w", ErrUnknown, o.TxID, err)
+	}
+	return err
 }
 
 func notPaid(cause error) error { return fmt.Errorf("%w: %w", ErrNotPaid, cause) }
 
-// settleEarlier returns an error unless all earlier orders that o may repeat have ended unpaid. An approved order with
-// the same txid is no obstacle, because the log pays a txid only once.
-func (s *Signer) settleEarlier(ctx context.Context, o *order) error {
+// settleEarlier returns an error unless all other transactions that an order may repeat have ended unpaid. It reports
+// whether the members have approved this same transaction in an earlier call.
+func (s *Signer) settleEarlier(ctx context.Context, o *order) (isApproved bool, _ error) {
 	book := journal(s.Journal)
+	if err := os.MkdirAll(s.Journal, 0o700); err != nil {
+		return false, notPaid(fmt.Errorf("%w: %w", ErrJournal, err))
+	}
 	orders, err := book.orders()
 	if err != nil {
-		return notPaid(fmt.Errorf("%w: %w", ErrJournal, err))
+		return false, fmt.Errorf("%w: an earlier payment may be open: %w: %w", ErrUnknown, ErrJournal, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*s.Timeout)
 	defer cancel()
@@ -107,15 +120,17 @@ func (s *Signer) settleEarlier(ctx context.Context, o *order) error {
 		case errors.Is(err, ErrNotPaid):
 			book.remove(earlier)
 		case err != nil:
-			return fmt.Errorf("%w: the earlier transaction %s to the same address may still be paid: %w",
+			return false, fmt.Errorf("%w: the earlier transaction %s to the same address may still be paid: %w",
 				ErrUnknown, earlier.TxID, err)
 		case earlier.TxID != o.TxID:
-			return fmt.Errorf("%w: the members have approved the earlier transaction %s to the same address, "+
+			return false, fmt.Errorf("%w: the members have approved the earlier transaction %s to the same address, "+
 				"although the wallet got no answer. If you do want a further payment, first delete %s",
 				ErrUnknown, earlier.TxID, book.path(earlier.TxID))
+		default:
+			isApproved = true
 		}
 	}
-	return nil
+	return isApproved, nil
 }
 
 // awaitSigned waits until the member has the signatures of an approved order, and adds them to the wallet's PSBT.
