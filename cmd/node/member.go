@@ -10,5 +10,9 @@ func (a *app) memberCmd() *cobra.Command {
 		a.memberRemoveCmd(),
 		a.memberLeaveCmd(),
 		a.memberHistoryCmd(),
+		a.memberEvidenceCmd(),
+		a.memberDepositCmd(),
+		a.memberBondsCmd(),
+		a.memberExitCmd(),
 	)
 }

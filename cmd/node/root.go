@@ -19,6 +19,7 @@ func (a *app) sections() []section {
 			a.runCmd(),
 			a.statusCmd(),
 			a.openCmd(),
+			a.doctorCmd(),
 			a.adminCmd(),
 		}},
 		{"Use it:", []*cobra.Command{

@@ -20,7 +20,8 @@ import (
 func (a *app) walletCmd() *cobra.Command {
 	return group("wallet", "Receive bitcoin, and see the balance and the ledger",
 		a.walletBalanceCmd(), a.walletAddressCmd(), a.walletAddressesCmd(), a.walletUTXOsCmd(), a.walletHistoryCmd(),
-		a.walletLimitsCmd(), a.walletDescriptorCmd(), a.walletWatchCmd(), a.walletImportCmd(), a.walletAbandonCmd())
+		a.walletLimitsCmd(), a.walletDescriptorCmd(), a.walletWatchCmd(), a.walletImportCmd(), a.walletAbandonCmd(),
+		a.walletSignerCmd())
 }
 
 func (a *app) walletBalanceCmd() *cobra.Command {

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/internal/doctor"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+type doctorResult struct {
+	doctor.Report
+	OK       bool `json:"ok"` // whether there is no problem
+	Problems int  `json:"problems"`
+	Warnings int  `json:"warnings"`
+}
+
+func (a *app) doctorCmd() *cobra.Command {
+	o := doctor.Options{Getenv: a.env}
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Find this member's problems, and the next step for each",
+		Long: `Check this member: its configuration, seed, charter and database, file modes, disk,
+Bitcoin node and clock. If the daemon runs, also check the other members, whether
+the log moves, the limits, and all that the member waits for. Otherwise check the
+ports, and dial the seeds and the members.
+
+Run it on the member's machine, as the daemon's user. It needs no passphrase. The
+exit code is 1 if there is a problem; warnings do not change it.
+
+JSON: running, checks (name, subject, verdict, seen, action), ok, problems, warnings.
+A verdict is ok, warning, problem or skipped.`,
+		Example: `  frostfed doctor
+  frostfed doctor --json | jq -r '.checks[] | select(.verdict == "problem") | .action'`,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if o.Timeout <= 0 {
+				return usage(fmt.Errorf("--timeout %v is not positive", o.Timeout), "give a time such as 15s")
+			}
+			if o.Dir, err = a.dir(); err != nil {
+				return err
+			}
+			if o.Member, err = a.client(); err != nil {
+				return err
+			}
+			report := doctor.Examine(cmd.Context(), o)
+			if err := cmd.Context().Err(); err != nil {
+				return err
+			}
+			return a.showReport(report)
+		},
+	}
+	cmd.Flags().DurationVar(&o.Timeout, "timeout", 15*time.Second, "how long each check may take")
+	return cmd
+}
+
+// showReport prints a report, and returns an error if it holds a problem.
+func (a *app) showReport(report doctor.Report) error {
+	problems := report.With(doctor.Problem)
+	result := doctorResult{report, len(problems) == 0, len(problems), len(report.With(doctor.Warning))}
+	err := a.show(result, func(w io.Writer) {
+		for _, c := range report.Checks {
+			fmt.Fprintf(w, "%-8s %s: %s\n", c.Verdict, clean(c.Title()), clean(c.Seen))
+			if c.Action != "" {
+				fmt.Fprintf(w, "%-8s -> %s\n", "", clean(c.Action))
+			}
+		}
+	})
+	switch {
+	case err != nil || result.OK:
+		return err
+	case len(problems) == 1:
+		return hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "%s", problems[0].Action)
+	}
+	titles := strings.Join(protocols.Map(problems, doctor.Check.Title), ", ")
+	return hinted(fmt.Errorf("there are %d problems: %s", len(problems), titles),
+		"begin with the first problem, which may cause the later problems")
+}

@@ -1,0 +1,214 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/verify"
+)
+
+func (a *app) memberDepositCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "deposit [CARD]",
+		Short: "Show where to pay the deposit for a bond",
+		Long: `Show the address and the amount of this node's deposit, or of the node whose card is
+in the file CARD. Pay the amount in a single output. The federation turns the deposit
+into a bond. A deposit that does not become a bond returns with 'frostfed member exit'.
+
+A founder has an address once all founders have been online together.
+
+JSON: DepositAddress of the API.`,
+		Example: "  frostfed member deposit",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := new(pb.GetDepositAddressRequest)
+			if len(args) > 0 {
+				card, err := a.readText(args[0], 1<<16)
+				if err != nil {
+					return err
+				}
+				request.Card = strings.TrimSpace(string(card))
+			}
+			return ask(cmd, a, memberClient.GetDepositAddress, request, func(w io.Writer, d *pb.DepositAddress) {
+				fields(w, [][2]string{
+					{"address", d.Address},
+					{"amount", amount(d.AmountSat) + " or more, in a single output"},
+					{"descriptor", d.OutputDescriptor},
+				})
+				fmt.Fprintln(w, "\nnext: pay it. A newcomer then sends its card and the outpoint (TXID:INDEX) to the "+
+					"members. Keep the outpoint.")
+			})
+		},
+	}
+}
+
+// bondsView is all that "member bonds" shows.
+type bondsView struct {
+	status      *pb.BondStatus
+	bonds       *pb.ListBondsResponse
+	transitions *pb.ListTransitionsResponse
+}
+
+// MarshalJSON gives each part the JSON of the API.
+func (v bondsView) MarshalJSON() ([]byte, error) {
+	out := make(map[string]json.RawMessage)
+	for key, part := range map[string]proto.Message{"status": v.status, "bonds": v.bonds, "history": v.transitions} {
+		text, err := jsonOf(part)
+		if err != nil {
+			return nil, err
+		}
+		out[key] = json.RawMessage(text)
+	}
+	return json.Marshal(out)
+}
+
+func (a *app) memberBondsCmd() *cobra.Command {
+	var folder string
+	cmd := &cobra.Command{
+		Use:   "bonds",
+		Short: "Show the bonds, their terms and their history",
+		Long: `Show the terms of the bonds, the fee reserve, each node's bond, and the newest
+transitions. A transition is a transaction that locks, renews or refunds bonds.
+
+--export writes the charter and the proof of each transition into a folder, for
+'frostfed verify federation'. It adds the file exit.claims, with which a member that
+was offline finds its bond in 'frostfed member exit'. No file holds a secret. Repeat
+the command to bring the folder up to date.
+
+JSON: status, bonds and history, which are BondStatus, ListBondsResponse and
+ListTransitionsResponse of the API. With --export: folder, federationId, proofs.`,
+		Example: `  frostfed member bonds
+  frostfed member bonds --export ./bonds`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v, err := a.viewBonds(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if folder != "" {
+				return a.exportBonds(cmd.Context(), v, folder)
+			}
+			return a.show(v, v.print)
+		},
+	}
+	cmd.Flags().StringVar(&folder, "export", "", "folder to which the public files are written")
+	return cmd
+}
+
+func (a *app) viewBonds(ctx context.Context) (v bondsView, err error) {
+	if v.status, err = call(ctx, a, memberClient.GetBondStatus, &pb.GetBondStatusRequest{}); err != nil {
+		return v, err
+	}
+	v.bonds, v.transitions = new(pb.ListBondsResponse), new(pb.ListTransitionsResponse)
+	for token, more := "", true; more; more = token != "" {
+		page, err := call(ctx, a, memberClient.ListBonds, &pb.ListBondsRequest{PageToken: token})
+		if err != nil {
+			return v, err
+		}
+		v.bonds.Bonds, token = append(v.bonds.Bonds, page.Bonds...), page.NextPageToken
+	}
+	for token, more := "", true; more; more = token != "" {
+		page, err := call(ctx, a, memberClient.ListTransitions, &pb.ListTransitionsRequest{PageToken: token})
+		if err != nil {
+			return v, err
+		}
+		v.transitions.Transitions, token = append(v.transitions.Transitions, page.Transitions...), page.NextPageToken
+	}
+	return v, nil
+}
+
+// shownTransitions is how many transitions people see.
+const shownTransitions = 10
+
+func (v bondsView) print(w io.Writer) {
+	s := v.status
+	reserve := amount(s.ReserveSat + s.DonationsSat)
+	if s.ReserveLow {
+		reserve += ", which is LOW: a renewal costs " + amount(s.RenewalFeeSat)
+	}
+	fields(w, [][2]string{
+		{"bond", fmt.Sprintf("%s, and an entry fee of %s", amount(s.BondSat), amount(s.EntryFeeSat))},
+		{"exit delay", fmt.Sprintf("%d blocks for a bond, %d for a deposit", s.ExitDelayBlocks, s.DepositDelayBlocks)},
+		{"fines", fmt.Sprintf("%s for silence, %s for a fault, %s for equivocation",
+			amount(s.SilenceFineSat), amount(s.FaultFineSat), amount(s.EquivocationFineSat))},
+		{"next renewal", unlessZero(s.RenewalHeight, func(h int32) string { return "at block " + count(h) })},
+		{"fee reserve", reserve},
+		{"donate to", s.ReserveAddress},
+	})
+	var rows [][]string
+	for _, b := range v.bonds.Bonds {
+		rows = append(rows, []string{
+			b.Member.GetDisplayName(), word(b.Stage, "STAGE_"), unlessZero(b.ValueSat, btc), unlessZero(b.FineSat, btc),
+			unlessZero(b.ExitHeight, count[int32]), b.Outpoint,
+		})
+	}
+	tableBelow(w, "MEMBER STAGE BTC FINE EXIT-FROM OUTPOINT", rows)
+	rows = nil
+	all := v.transitions.Transitions
+	for _, t := range all[max(0, len(all)-shownTransitions):] {
+		number := strings.TrimPrefix(t.Name, "transitions/")
+		rows = append(rows, []string{number, count(t.Height), count(t.Committee), count(len(t.Bonds)), t.Txid})
+	}
+	tableBelow(w, "TRANSITION BLOCK COMMITTEE BONDS TXID", rows)
+}
+
+// claimsFile is the name of the exported file for "member exit --claims".
+const claimsFile = "exit.claims"
+
+func (a *app) exportBonds(ctx context.Context, v bondsView, folder string) error {
+	// An invitation is the API's only way to the charter.
+	text, err := call(ctx, a, memberClient.GetInvitation, &pb.GetInvitationRequest{})
+	if err != nil {
+		return err
+	}
+	invitation, err := membership.ParseInvitation(text.Text)
+	if err != nil {
+		return err
+	}
+	files := &verify.Files{Charter: invitation.Charter}
+	for _, listed := range v.transitions.Transitions {
+		t, err := call(ctx, a, memberClient.GetTransition, &pb.GetTransitionRequest{Name: listed.Name})
+		if err != nil {
+			return err
+		}
+		proof, err := bond.DecodeProof(t.Proof)
+		if err != nil {
+			return err
+		}
+		files.Proofs = append(files.Proofs, proof)
+	}
+	var claims []bond.UTXO
+	for _, b := range v.bonds.Bonds {
+		exit, err := call(ctx, a, memberClient.GetExitData, &pb.GetExitDataRequest{BondKey: b.BondKey})
+		if err != nil {
+			return err
+		}
+		owned, err := bond.DecodeUTXOs(exit.Data)
+		if err != nil {
+			return err
+		}
+		claims = append(claims, owned...)
+	}
+
+	if err := files.Write(folder); err != nil {
+		return hinted(err, "choose another folder")
+	}
+	if err := durable.Replace(filepath.Join(folder, claimsFile), bond.EncodeUTXOs(claims), 0o644); err != nil {
+		return err
+	}
+	id := files.Charter.ID().String()
+	result := map[string]any{"folder": folder, "federationId": id, "proofs": len(files.Proofs)}
+	return a.show(result, func(w io.Writer) {
+		fmt.Fprintf(w, "%s holds the charter and the proofs of all transitions (%d)\n", clean(folder), len(files.Proofs))
+		fmt.Fprintf(w, "next: anybody can run 'frostfed verify federation %s --federation %s'\n", clean(folder), id)
+	})
+}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+const evidencePrefix = "evidence/"
+
+func (a *app) memberEvidenceCmd() *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:   "evidence [ID]",
+		Short: "List the proofs that members have cheated, or export a proof",
+		Long: `List the proofs of cheating that this member holds. With an ID, or the beginning of
+an ID, write that proof as a file. It holds no secret, and anybody can check it with
+'frostfed verify evidence'.
+
+JSON: ListEvidenceResponse of the API, or Evidence.`,
+		Example: `  frostfed member evidence
+  frostfed member evidence 4f1c2ab8 --out bob.pem`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 && out != "" {
+				return usage(errors.New("--out needs the ID of a proof"), "'frostfed member evidence' lists the IDs")
+			}
+			all, err := a.allEvidence(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if len(args) == 0 {
+				return a.show(all, func(w io.Writer) { printEvidence(w, all.Evidence) })
+			}
+			return a.exportEvidence(cmd.Context(), all.Evidence, args[0], out)
+		},
+	}
+	cmd.Flags().StringVarP(&out, "out", "o", "", "file to write, which must not exist (default standard output)")
+	return cmd
+}
+
+func (a *app) allEvidence(ctx context.Context) (*pb.ListEvidenceResponse, error) {
+	all := new(pb.ListEvidenceResponse)
+	for token := ""; ; {
+		page, err := call(ctx, a, memberClient.ListEvidence, &pb.ListEvidenceRequest{PageToken: token})
+		if err != nil {
+			return nil, err
+		}
+		if all.Evidence, token = append(all.Evidence, page.Evidence...), page.NextPageToken; token == "" {
+			return all, nil
+		}
+	}
+}
+
+func printEvidence(w io.Writer, all []*pb.Evidence) {
+	if len(all) == 0 {
+		fmt.Fprintln(w, "this member holds no proof of cheating")
+		return
+	}
+	var rows [][]string
+	for _, e := range all {
+		summary := e.Summary
+		if e.VerificationError != "" {
+			summary = "proves nothing: " + e.VerificationError
+		}
+		id := short(strings.TrimPrefix(e.Name, evidencePrefix))
+		rows = append(rows, []string{id, e.Culprit.GetDisplayName(), e.Offence, when(e.CreateTime), summary})
+	}
+	table(w, "ID MEMBER OFFENCE SAVED SUMMARY", rows)
+}
+
+func (a *app) exportEvidence(ctx context.Context, all []*pb.Evidence, id, out string) error {
+	var names []string
+	for _, e := range all {
+		if strings.HasPrefix(e.Name, evidencePrefix+id) {
+			names = append(names, e.Name)
+		}
+	}
+	if len(names) != 1 {
+		return hinted(fmt.Errorf("%d proofs have an ID that begins with %q", len(names), id),
+			"'frostfed member evidence' lists the IDs")
+	}
+	e, err := call(ctx, a, memberClient.GetEvidence, &pb.GetEvidenceRequest{Name: names[0]})
+	if err != nil {
+		return err
+	}
+	if e.VerificationError != "" {
+		return hinted(fmt.Errorf("the file proves nothing: %s", e.VerificationError), "ask another member for its proof")
+	}
+	if out == "" {
+		return a.show(e, func(w io.Writer) { fmt.Fprintf(w, "%s", e.Pem) })
+	}
+	if err := writeNew(out, e.Pem); err != nil {
+		return err
+	}
+	return a.show(e, func(w io.Writer) {
+		fmt.Fprintf(w, "the proof against %s is in %s\n", clean(e.Culprit.GetDisplayName()), clean(out))
+		fmt.Fprintf(w, "next: anybody can run 'frostfed verify evidence %s --charter charter.toml --peer %s'\n",
+			clean(out), clean(strings.TrimPrefix(e.Culprit.GetName(), "members/")))
+	})
+}

@@ -1,0 +1,216 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/btcsuite/btcd/wire/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/node"
+)
+
+type exitFlags struct {
+	phrase     phraseFlags
+	node       chainFlags
+	to, claims string
+	outputs    []string
+	feeRate    float64
+	send       bool
+}
+
+// maxExitFeeRate is in sat/vB. A higher rate is a typing error.
+const maxExitFeeRate = 10_000
+
+func (a *app) memberExitCmd() *cobra.Command {
+	var f exitFlags
+	cmd := &cobra.Command{
+		Use:   "exit --to ADDRESS",
+		Short: "Withdraw your bond, deposit or refund without the other members",
+		Long: `Withdraw this member's money without the federation and without a daemon: its refund
+after it has left, a deposit that never became a bond, or its bond once the federation
+has not renewed the bond for the exit delay. If the federation still works, run
+'frostfed member leave' first.
+
+It needs the data folder, the passphrase and a full Bitcoin node. Without --send it
+only prints the signed transactions. If the fee was too low, repeat the command with
+a higher --fee-rate. With --send, exit code 3 means that an output is still locked.
+
+JSON: exits (outpoint, amountSat, validFromHeight, state, error, txid, tx). A state
+is ready, sent, locked, rejected or dust.`,
+		Example: `  frostfed member exit --to bc1q...
+  frostfed member exit --to bc1q... --fee-rate 8.5 --send
+  frostfed member exit --to bc1q... --output 4f1c...:0 --send    # a deposit that was never admitted`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("fee-rate") && !(f.feeRate >= 0.1 && f.feeRate <= maxExitFeeRate) {
+				return usage(fmt.Errorf("--fee-rate %g is out of range", f.feeRate), "give 0.1 to 10000 sat/vB")
+			}
+			exits, err := a.exit(cmd.Context(), f)
+			switch {
+			case errors.Is(err, frostfed.ErrNothingToExit):
+				return hinted(err, "name a deposit with --output; if the bond has moved while this member was "+
+					"offline, give the file exit.claims from 'frostfed member bonds --export' as --claims")
+			case errors.Is(err, bitcoin.ErrFeeRate):
+				return usage(err, "give --fee-rate in sat/vB")
+			case errors.Is(err, chain.ErrUnsupported):
+				return hinted(err, "name a full node with --chain-backend rpc and --chain-url")
+			case err != nil:
+				return err
+			}
+			return a.showExits(exits, f.send)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.to, "to", "", "address of your own wallet")
+	flags.Float64Var(&f.feeRate, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
+	flags.BoolVar(&f.send, "send", false, "broadcast the transactions that are valid already")
+	flags.StringArrayVar(&f.outputs, "output", nil, "`TXID:INDEX` of a deposit or a refund that is not found otherwise")
+	flags.StringVar(&f.claims, "claims", "", "`FILE` exit.claims from another member; it need not be trusted")
+	_ = cmd.MarkFlagRequired("to") // fails only for a flag that does not exist
+	f.phrase.add(cmd)
+	f.node.add(cmd)
+	return cmd
+}
+
+// withoutBroadcast is a Bitcoin node that drops transactions instead of sending them.
+type withoutBroadcast struct{ chain.Backend }
+
+func (withoutBroadcast) Submit(context.Context, *wire.MsgTx) error { return nil }
+
+func (a *app) exit(ctx context.Context, f exitFlags) ([]frostfed.ExitTx, error) {
+	dir, err := a.dir()
+	if err != nil {
+		return nil, err
+	}
+	charter, err := node.Dir(dir).Charter()
+	if err != nil {
+		return nil, hinted(err, "name the member's data folder with --dir")
+	}
+	order, err := a.exitOrder(f, charter.Network)
+	if err != nil {
+		return nil, err
+	}
+	backend, done, err := a.syncedChain(ctx, charter.Network, f.node)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if !f.send {
+		backend = withoutBroadcast{backend}
+	}
+	phrase, err := a.passphrase(ctx, f.phrase, false)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(phrase)
+	return frostfed.Exit(ctx, frostfed.Config{Dir: dir, Passphrase: phrase, Chain: backend}, order)
+}
+
+func (a *app) exitOrder(f exitFlags, networkName string) (frostfed.ExitOrder, error) {
+	order := frostfed.ExitOrder{To: f.to, FeeRate: bitcoin.SatPerKWU(f.feeRate * float64(bitcoin.PerVByte(1)))}
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return order, err
+	}
+	if _, err := bitcoin.ParseDefinedAddress(network, f.to); err != nil {
+		return order, usage(fmt.Errorf("--to: %w", err), "give an address of your own wallet on %s", networkName)
+	}
+	for _, text := range f.outputs {
+		output, err := wire.NewOutPointFromString(text)
+		if err != nil {
+			return order, usage(fmt.Errorf("--output %q: %w", text, err), "give TXID:INDEX")
+		}
+		order.Outputs = append(order.Outputs, *output)
+	}
+	if f.claims != "" {
+		raw, err := a.readFile(f.claims, 64<<20)
+		if err != nil {
+			return order, err
+		}
+		if order.Claims, err = bond.DecodeUTXOs(raw); err != nil {
+			return order, hinted(fmt.Errorf("%s: %w", f.claims, err),
+				"give the file exit.claims from 'frostfed member bonds --export'")
+		}
+	}
+	return order, nil
+}
+
+type exitResult struct {
+	OutPoint  string `json:"outpoint"`
+	AmountSat int64  `json:"amountSat"` // after the fee
+	ValidFrom uint32 `json:"validFromHeight"`
+	State     string `json:"state"`
+	Error     string `json:"error"`
+	TxID      string `json:"txid"`
+	Tx        string `json:"tx"` // signed, in hexadecimal
+}
+
+func newExitResult(exit frostfed.ExitTx, isSent bool) exitResult {
+	r := exitResult{ValidFrom: uint32(exit.ValidFrom), State: "ready"}
+	switch {
+	case exit.Tx == nil:
+		r.State = "dust"
+	case errors.Is(exit.Err, frostfed.ErrTooEarly):
+		r.State = "locked"
+	case exit.Err != nil:
+		r.State = "rejected"
+	case isSent:
+		r.State = "sent"
+	}
+	if exit.Err != nil {
+		r.Error = exit.Err.Error()
+	}
+	if exit.Tx != nil {
+		var raw bytes.Buffer
+		_ = exit.Tx.Serialize(&raw) // a buffer does not fail
+		r.OutPoint, r.AmountSat = exit.Tx.TxIn[0].PreviousOutPoint.String(), exit.Tx.TxOut[0].Value
+		r.TxID, r.Tx = exit.Tx.TxID(), hex.EncodeToString(raw.Bytes())
+	}
+	return r
+}
+
+// showExits prints the result of an exit. With send, it returns an error unless all outputs that can pay their fees
+// were sent.
+func (a *app) showExits(exits []frostfed.ExitTx, send bool) error {
+	var results []exitResult
+	states := make(map[string]int)
+	for _, exit := range exits {
+		r := newExitResult(exit, send)
+		results = append(results, r)
+		states[r.State]++
+	}
+	err := a.show(map[string]any{"exits": results}, func(w io.Writer) {
+		for _, r := range results {
+			fields(w, [][2]string{
+				{"output", r.OutPoint}, {"state", r.State}, {"reason", r.Error},
+				{"you get", unlessZero(r.AmountSat, amount)}, {"valid from", "block " + count(r.ValidFrom)},
+				{"txid", r.TxID}, {"transaction", r.Tx},
+			})
+			fmt.Fprintln(w)
+		}
+		if states["ready"] > 0 {
+			fmt.Fprintln(w, "nothing was sent\nnext: run the same command with --send")
+		}
+	})
+	switch {
+	case err != nil || !send:
+		return err
+	case states["rejected"] > 0:
+		return hinted(fmt.Errorf("the Bitcoin node has rejected %d of %d exits", states["rejected"], len(exits)),
+			"if the reason is the fee, give a higher --fee-rate")
+	case states["locked"] > 0:
+		return notReady(fmt.Errorf("%d of %d outputs are still locked", states["locked"], len(exits)),
+			"run this again from the block shown")
+	case states["sent"] == 0:
+		return hinted(errors.New("no output can pay its fee"), "give a lower --fee-rate")
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/verify"
+)
+
+// federationFlags name the federation that an outsider means.
+type federationFlags struct{ id, charter string }
+
+func (f *federationFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.id, "federation", "", "ID of the federation, from a source that you trust")
+	cmd.Flags().StringVar(&f.charter, "charter", "", "file with its charter, from a source that you trust")
+	cmd.MarkFlagsMutuallyExclusive("federation", "charter")
+}
+
+// federationOf returns the ID that the flags name, and otherwise the ID of the data folder's federation. The charter is
+// nil if only the ID is known.
+func (a *app) federationOf(f federationFlags) (id [32]byte, charter *membership.Charter, err error) {
+	switch {
+	case f.id != "":
+		raw, err := hex.DecodeString(f.id)
+		if err != nil || len(raw) != len(id) {
+			return id, nil, usage(fmt.Errorf("--federation %q is not an ID", f.id), "give all 64 hexadecimal digits")
+		}
+		return [32]byte(raw), nil, nil
+	case f.charter != "":
+		text, err := a.readText(f.charter, 1<<20)
+		if err != nil {
+			return id, nil, err
+		}
+		if charter, err = membership.ParseCharter(text); err != nil {
+			return id, nil, hinted(fmt.Errorf("%s: %w", f.charter, err), "ask a member for its charter.toml")
+		}
+		return charter.ID(), charter, nil
+	}
+	dir, err := a.dir()
+	if err == nil {
+		charter, err = node.Dir(dir).Charter()
+	}
+	if err != nil {
+		return id, nil, usage(errors.New("no federation given"),
+			"give --federation ID or --charter FILE, because anybody can invent a federation of the same name")
+	}
+	return charter.ID(), charter, nil
+}
+
+type verdictResult struct {
+	ID           string `json:"id"`
+	Offence      string `json:"offence"`
+	PeerID       string `json:"peerId"`
+	Name         string `json:"name"` // empty unless the charter has the culprit's card
+	Summary      string `json:"summary"`
+	FederationID string `json:"federationId"`
+}
+
+func (a *app) verifyEvidenceCmd() *cobra.Command {
+	var federation federationFlags
+	var accused string
+	cmd := &cobra.Command{
+		Use:   "evidence FILE",
+		Short: "Check a proof that a member has cheated",
+		Long: `Check a proof of cheating from scratch, without a daemon. The exit code is 0 only
+if the file convicts a founder in the charter, or the peer that --peer names.
+
+Anybody can make a new peer ID and convict it. So if the culprit is not known to be
+a member, the exit code is 3. Without --federation and --charter, the federation is
+that of the data folder.
+
+JSON: id, offence, peerId, name, summary, federationId.`,
+		Example: `  frostfed verify evidence bob.pem --charter charter.toml
+  frostfed verify evidence bob.pem --federation 8bac54ab... --peer 12D3KooW...`,
+		RunE: func(_ *cobra.Command, args []string) error {
+			id, charter, err := a.federationOf(federation)
+			if err != nil {
+				return err
+			}
+			file, err := a.readText(args[0], evidence.MaxFileSize)
+			if err != nil {
+				return err
+			}
+			verdict, err := verify.Evidence(id, file)
+			if err != nil {
+				return hinted(fmt.Errorf("%s: %w", args[0], err), "the file convicts nobody here; ask for it again")
+			}
+			r := verdictResult{
+				ID: verdict.ID.String(), Offence: verdict.Kind, PeerID: peer.ID(verdict.Culprit).String(),
+				Summary: verdict.Summary, FederationID: verdict.Federation.String(),
+			}
+			if charter != nil {
+				for _, card := range charter.Founders {
+					if card.NodeID() == verdict.Culprit {
+						r.Name = card.Name
+					}
+				}
+			}
+			switch {
+			case accused != "" && accused != r.PeerID:
+				return hinted(fmt.Errorf("%s convicts %s, and not %s", args[0], r.PeerID, accused), "check --peer")
+			case accused == "" && r.Name == "":
+				return notReady(fmt.Errorf("%s convicts %s, which is not known to be a member", args[0], r.PeerID),
+					"if 'frostfed verify federation' or a member that you trust shows that peer ID, give it as --peer")
+			}
+			return a.show(r, func(w io.Writer) { printVerdict(w, r) })
+		},
+	}
+	federation.add(cmd)
+	cmd.Flags().StringVar(&accused, "peer", "", "peer ID of the accused member; needed unless it is in the charter")
+	return cmd
+}
+
+func printVerdict(w io.Writer, r verdictResult) {
+	name := r.Name
+	if name == "" {
+		name = r.PeerID
+	}
+	fmt.Fprintf(w, "guilty: %s %s\n\n", clean(name), clean(r.Summary))
+	fields(w, [][2]string{
+		{"offence", r.Offence}, {"peer", r.PeerID}, {"evidence", r.ID}, {"federation", r.FederationID},
+	})
+}
