@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/demo/cheat"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -26,9 +24,6 @@ type tour struct {
 	seeds   []string
 	mallory cheat.Member
 
-	// books holds the orders that each honest member expects, by reference. It never changes.
-	books map[string]frostfed.Order
-
 	address string        // the federation's first address
 	key     *frostfed.Key // the Ed25519 key, as a key of alice
 }
@@ -36,14 +31,7 @@ type tour struct {
 // Tour tells the life of a federation. Its members find each other, make keys, refuse a tampered payout, pay, admit a
 // newcomer, expel a cheat, are paid at their first address again, and make an Ed25519 signature.
 func Tour(ctx context.Context, options Options) (err error) {
-	t := &tour{stage: newStage(ctx, options), books: map[string]frostfed.Order{
-		"week 1": {Reference: "week 1", Payees: []frostfed.Payee{
-			{Address: addressOf("ann"), Amount: 300 * milliBTC},
-			{Address: addressOf("ben"), Amount: 200 * milliBTC},
-			{Address: addressOf("cleo"), Amount: 100 * milliBTC},
-		}},
-		"week 2": {Reference: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: 2 * oneBTC}}},
-	}}
+	t := &tour{stage: newStage(ctx, options)}
 	seed, err := startSeed(ctx)
 	if err != nil {
 		return err
@@ -60,34 +48,9 @@ func Tour(ctx context.Context, options Options) (err error) {
 }
 
 func (t *tour) configure(name string, cfg *frostfed.Config) {
-	cfg.Seeds, cfg.ValidateSpends = t.seeds, true
-	if name == "mallory" {
+	if cfg.Seeds = t.seeds; name == "mallory" {
 		t.hosts.attach(name, cfg, t.mallory.Tap)
-	} else {
-		cfg.Validator = t.validate
 	}
-}
-
-// validate is the policy of the honest members. It approves messages and sweeps, and compares payouts with the books.
-func (t *tour) validate(_ context.Context, r frostfed.Request) error {
-	if r.Kind != frostfed.KindSpend || r.Spend.Kind == "sweep" {
-		return nil
-	}
-	order, isKnown := t.books[r.Spend.Reference]
-	if !isKnown {
-		return frostfed.Later("it is not in the books, so the operator decides")
-	}
-	byAddress := func(payees []frostfed.Payee) map[string]bitcoin.Sat {
-		amounts := make(map[string]bitcoin.Sat)
-		for _, payee := range payees {
-			amounts[payee.Address] += payee.Amount
-		}
-		return amounts
-	}
-	if r.Spend.Rest != "" || !reflect.DeepEqual(byAddress(r.Spend.Payees), byAddress(order.Payees)) {
-		return errors.New("it differs from the books")
-	}
-	return nil
 }
 
 func (t *tour) found() error {
@@ -176,42 +139,74 @@ func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
 	return nil, nil, fmt.Errorf("transaction %v holds no bond of %s", tx.TxHash(), name)
 }
 
+// payroll returns the order that the honest operators expect.
+func payroll() frostfed.Order {
+	return frostfed.Order{Reference: "week 1", Payees: []frostfed.Payee{
+		{Address: addressOf("ann"), Amount: 300 * milliBTC},
+		{Address: addressOf("ben"), Amount: 200 * milliBTC},
+		{Address: addressOf("cleo"), Amount: 100 * milliBTC},
+	}}
+}
+
 func (t *tour) refuse() error {
-	t.step("mallory proposes a payout in which she has replaced one address by her own")
-	order := t.books["week 1"]
-	order.Payees = slices.Clone(order.Payees)
-	order.Payees[0].Address = addressOf("mallory")
-	if _, err := t.Member("mallory").Wallet().Pay(t.ctx, order); !errors.Is(err, frostfed.ErrRefused) {
+	t.step("mallory proposes the payroll, with one address replaced by her own")
+	tampered := payroll()
+	tampered.Payees[0].Address = addressOf("mallory")
+	ctx, wallet, outcome := t.ctx, t.Member("mallory").Wallet(), make(chan error, 1)
+	go func() {
+		_, err := wallet.Pay(ctx, tampered)
+		outcome <- err
+	}()
+	for _, name := range []string{"alice", "bob"} { // two refusals leave fewer than three approvals
+		if err := t.rejectConflict(name, payroll()); err != nil {
+			return err
+		}
+	}
+	if err := <-outcome; !errors.Is(err, frostfed.ErrRefused) {
 		return errors.Join(err, errors.New("the tampered payout was not refused"))
 	}
-	t.fact("refused: each member compares a payout with its own books")
+	t.fact("alice and bob see where it differs from their own lists, and it is refused")
 	return nil
 }
 
+// rejectConflict does what an operator does with 'frostfed payout check' and 'frostfed proposal reject'. It waits for
+// a proposal that has the reference of an order but other payees, and votes against it.
+func (t *tour) rejectConflict(name string, order frostfed.Order) error {
+	client := t.Member(name).Client()
+	check := &pb.CheckPayoutRequest{PayoutId: order.Reference, Order: new(pb.Order)}
+	for _, payee := range order.Payees {
+		row := &pb.Payee{Address: payee.Address, AmountSat: int64(payee.Amount)}
+		check.Order.Payees = append(check.Order.Payees, row)
+	}
+	return t.await(func() error {
+		checked, err := client.CheckPayout(t.ctx, check)
+		if err != nil {
+			return err
+		}
+		if len(checked.Conflicts) == 0 || checked.Conflicts[0].RowCount == 0 {
+			return fmt.Errorf("%s sees no proposal that differs from %q", name, order.Reference)
+		}
+		vote := &pb.VoteProposalRequest{Name: checked.Conflicts[0].Other, Vote: pb.Vote_VOTE_NO}
+		_, err = client.VoteProposal(t.ctx, vote)
+		return err
+	})
+}
+
 func (t *tour) pay() error {
-	t.step("alice proposes the true payout")
-	tx, err := t.payOrder("alice", "week 1")
+	t.step("The members approve the true payroll")
+	tx, err := t.payOrder(payroll())
 	if err != nil {
 		return err
 	}
-	t.fact("3 payees are paid, and the chain sees one ordinary 64-byte Schnorr signature")
+	t.fact("%d payees are paid, and the chain sees one ordinary 64-byte Schnorr signature", len(payroll().Payees))
 	t.fact("txid %v", tx.TxHash())
 	return nil
 }
 
-// payOrder has a member propose an order from the books, and mines it. It checks that the payees have their amounts,
-// that mallory has nothing, and that the transaction looks like that of a single owner.
-func (t *tour) payOrder(proposer, reference string) (*wire.MsgTx, error) {
-	order, wallet := t.books[reference], t.Member(proposer).Wallet()
-	payout, err := wallet.Pay(t.ctx, order)
-	for err == nil && payout.State != frostfed.PayoutConfirmed {
-		t.AwaitBroadcast()
-		t.Mine(1)
-		payout, err = wallet.Payout(t.ctx, reference)
-	}
-	if err != nil {
-		return nil, err
-	}
+// payOrder has the members approve an order, and mines it. It checks that the payees have their amounts, that mallory
+// has nothing, and that the transaction looks like that of a single owner.
+func (t *tour) payOrder(order frostfed.Order) (*wire.MsgTx, error) {
+	payout := t.Pay(order)
 	chain, err := t.readBlocks()
 	if err != nil {
 		return nil, err
@@ -284,7 +279,8 @@ func (t *tour) receiveAgain() error {
 	const amount = 2 * oneBTC
 	output := t.Send(t.address, amount)
 	t.Mine(safeDepth)
-	if _, err := t.payOrder("dave", "week 2"); err != nil {
+	order := frostfed.Order{Reference: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: amount}}}
+	if _, err := t.payOrder(order); err != nil {
 		return err
 	}
 	chain, err := t.readBlocks()
