@@ -1,7 +1,8 @@
 # Five members, a Bitcoin node of regtest, and the dashboard on one machine, to try things out: see Containers in
 # docs/run/install.md. All shares are on one machine here, so use worthless coins only.
 #
-# For signet replace "regtest" by "signet" and port 18443 by 38332, and remove the service "miner".
+# For signet replace "regtest" by "signet", port 18443 by 38332, and the service "miner" by "bitcoin" in the
+# founding's depends_on. Remove that service, and give the founding a --timeout within which the node can sync.
 name: frostfed
 
 x-member: &member
@@ -17,15 +18,15 @@ x-member: &member
   security_opt: ["no-new-privileges:true"]
 
 services:
-  # Makes the members' folders at the first start, and later nothing.
+  # Makes the members' folders at the first start, and changes nothing later.
   founding:
     image: frostfed
     pull_policy: never
     command: >-
-      localnet /var/lib/frostfed/members alice bob carol dave erin --network regtest
+      dev localnet /var/lib/frostfed/members alice bob carol dave erin --network regtest
       --chain-url http://bitcoin:18443 --chain-cookie-file /bitcoin/regtest/.cookie --metrics 0.0.0.0:9471
-    volumes: ["members:/var/lib/frostfed"]
-    network_mode: none
+    depends_on: [miner]
+    volumes: ["members:/var/lib/frostfed", "bitcoin:/bitcoin:ro"]
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
 
@@ -39,18 +40,26 @@ services:
     ports: ["127.0.0.1:9473:9473"]
   bob:
     <<: *member
-    environment: {FROSTFED_DIR: /var/lib/frostfed/members/bob, FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/bob/passphrase}
+    environment:
+      FROSTFED_DIR: /var/lib/frostfed/members/bob
+      FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/bob/passphrase
   carol:
     <<: *member
-    environment: {FROSTFED_DIR: /var/lib/frostfed/members/carol, FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/carol/passphrase}
+    environment:
+      FROSTFED_DIR: /var/lib/frostfed/members/carol
+      FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/carol/passphrase
   dave:
     <<: *member
-    environment: {FROSTFED_DIR: /var/lib/frostfed/members/dave, FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/dave/passphrase}
+    environment:
+      FROSTFED_DIR: /var/lib/frostfed/members/dave
+      FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/dave/passphrase
   erin:
     <<: *member
-    environment: {FROSTFED_DIR: /var/lib/frostfed/members/erin, FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/erin/passphrase}
+    environment:
+      FROSTFED_DIR: /var/lib/frostfed/members/erin
+      FROSTFED_PASSPHRASE_FILE: /var/lib/frostfed/members/erin/passphrase
 
-  # Members log in with the cookie of the node. Only its user can read that, so the node runs as the user of the members.
+  # Members log in with the node's cookie. Only the node's user can read it, so the members have the same user.
   bitcoin:
     image: bitcoin/bitcoin:30.2
     environment: {UID: 65532, GID: 65532}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -41,8 +42,8 @@ func TestCompose(t *testing.T) {
 	read("compose/prometheus.yml", &prometheus)
 
 	founded := strings.Fields(compose.Services["founding"].Command.(string))
-	folder := founded[1]
-	founded = founded[2:slices.IndexFunc(founded, func(s string) bool { return strings.HasPrefix(s, "--") })]
+	folder := founded[2]
+	founded = founded[3:slices.IndexFunc(founded, func(s string) bool { return strings.HasPrefix(s, "--") })]
 	var members, targets []string
 	for name, s := range compose.Services {
 		for _, v := range s.Volumes {
@@ -56,7 +57,8 @@ func TestCompose(t *testing.T) {
 			continue
 		}
 		members, targets = append(members, name), append(targets, name+":9471")
-		if dir := s.Environment["FROSTFED_DIR"]; dir != folder+"/"+name || s.Environment["FROSTFED_PASSPHRASE_FILE"] != dir+"/passphrase" {
+		dir := s.Environment["FROSTFED_DIR"]
+		if dir != folder+"/"+name || s.Environment["FROSTFED_PASSPHRASE_FILE"] != dir+"/passphrase" {
 			t.Errorf("%s: has the folder of another member: %v", name, s.Environment)
 		}
 	}
@@ -70,8 +72,8 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// TestComposeRuns does what docs/run/install.md says about compose.yaml, for which it needs a Docker engine: five members
-// make a key and pay, and one that restarts still has both.
+// TestComposeRuns does what docs/run/install.md says about compose.yaml, for which it needs a Docker engine. Five
+// members make a key and pay, and one that restarts still has both.
 func TestComposeRuns(t *testing.T) {
 	if out, err := exec.Command("docker", "compose", "ls").CombinedOutput(); err != nil {
 		t.Skipf("there is no Docker engine with compose: %v: %.200s", err, out)
@@ -79,7 +81,8 @@ func TestComposeRuns(t *testing.T) {
 	run := func(input string, args ...string) string {
 		t.Helper()
 		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Stdin, cmd.Env = strings.NewReader(input), append(os.Environ(), "CGO_ENABLED=0", "SOURCE_DATE_EPOCH=1700000000")
+		cmd.Stdin = strings.NewReader(input)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "SOURCE_DATE_EPOCH=1700000000")
 		var log strings.Builder
 		cmd.Stderr = &log
 		out, err := cmd.Output()
@@ -100,18 +103,29 @@ func TestComposeRuns(t *testing.T) {
 		t.Helper()
 		return run(input, slices.Concat(compose, []string{"exec", "-T", service}, args)...)
 	}
-	in("alice", "", "frostfed", "status", "--wait", "1m")
-	in("alice", "", "frostfed", "key", "new", "pool", "--wait")
-	in("miner", "", "bitcoin-cli", "-chain=regtest", "-rpcconnect=bitcoin", "-datadir=/bitcoin", "generatetoaddress", "101",
-		in("alice", "", "frostfed", "address", "new", "pool"))
+	awaitHealth := func() {
+		t.Helper()
+		status := slices.Concat(compose, []string{"exec", "-T", "alice", "frostfed", "status"})
+		for deadline, retry := time.Now().Add(2*time.Minute), time.Tick(time.Second); ; <-retry {
+			out, err := exec.Command(status[0], status[1:]...).CombinedOutput()
+			if err == nil {
+				return
+			} else if time.Now().After(deadline) {
+				t.Fatalf("alice is not healthy: %v\n%s", err, out)
+			}
+		}
+	}
+	awaitHealth()
+	in("miner", "", "bitcoin-cli", "-chain=regtest", "-rpcconnect=bitcoin", "-datadir=/bitcoin",
+		"generatetoaddress", "101", in("alice", "", "frostfed", "wallet", "address"))
 	const list = "reference,first\naddress,sats\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,250000\n"
 	for _, member := range []string{"bob", "carol", "dave"} {
-		in(member, list, "frostfed", "payouts", "add", "-")
+		in(member, list, "frostfed", "payout", "add", "-")
 	}
-	in("alice", list, "frostfed", "pay", "-", "--wait=confirmed", "--timeout=2m")
+	in("alice", list, "frostfed", "payout", "add", "-", "--wait=confirmed")
 	run("", append(compose, "restart", "alice")...)
-	in("alice", "", "frostfed", "status", "--check", "--wait", "1m")
-	if got := in("alice", "", "frostfed", "payouts", "list"); !strings.Contains(got, "confirmed") {
+	awaitHealth()
+	if got := in("alice", "", "frostfed", "payout", "show", "first"); !strings.Contains(got, "confirmed") {
 		t.Errorf("after a restart: %s", got)
 	}
 	if got := in("alice", "", "frostfed", "open", "--print"); !strings.HasPrefix(got, "https://127.0.0.1:9473/#t=") {

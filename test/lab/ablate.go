@@ -72,31 +72,38 @@ func channelAblations() []struct {
 
 // Ablate takes the elements away one by one. runs is how many graphs the elements of
 // forwarding are tried on.
-func Ablate(seed uint64, runs int) AblateResult {
-	r := AblateResult{Seed: seed}
+func Ablate(seed uint64, runs int, progress Progress) AblateResult {
+	const forwardingRows = 6
+	r, channels := AblateResult{Seed: seed}, channelAblations()
+	add := func(row AblateRow) {
+		r.Rows = append(r.Rows, row)
+		progress.report(len(r.Rows), len(channels)+forwardingRows)
+	}
 	attacks := map[string]Attack{}
 	for _, a := range Attacks() {
 		attacks[a.Name] = a
 	}
-	for _, c := range channelAblations() {
+	for _, c := range channels {
 		outcome := func(p Pattern) string {
 			return runCell(seed, p, attacks[c.attack]).Outcome
 		}
-		r.Rows = append(r.Rows, AblateRow{c.element, c.without, c.attack, "as in lab multihop", outcome(c.kept), outcome(c.removed)})
+		add(AblateRow{c.element, c.without, c.attack, "as in lab multihop", outcome(c.kept), outcome(c.removed)})
 	}
 	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 2, 64) }
 	for _, b := range []int{1, 2, 3} {
-		r.Rows = append(r.Rows, AblateRow{"frames do not change on their way", "a time to live, the first copy counts",
-			fmt.Sprintf("%d of 16 hurry copies with no time left", b), "floods that reach all that honest members connect",
+		add(AblateRow{"frames do not change on their way", "a time to live, the first copy counts",
+			fmt.Sprintf("%d of 16 hurry copies with no time left", b),
+			"floods that reach all that honest members connect",
 			share(floodShare(seed, b, runs, false)), share(floodShare(seed, b, runs, true))})
 	}
-	r.Rows = append(r.Rows, AblateRow{"the signature is verified before the budget is charged", "after",
-		"1,000 forged frames in a second", "of the victim's budget left to it", share(budgetShare(seed, true)), share(budgetShare(seed, false))})
+	add(AblateRow{"the signature is verified before the budget is charged", "after",
+		"1,000 forged frames in a second", "of the victim's budget left to it",
+		share(budgetShare(seed, true)), share(budgetShare(seed, false))})
 	paths, flood := ladderShare(seed, runs)
-	r.Rows = append(r.Rows, AblateRow{"the last attempt floods", "b+1 paths are the last", "3 of 16 drop, 3 links for each member",
+	add(AblateRow{"the last attempt floods", "b+1 paths are the last", "3 of 16 drop, 3 links for each member",
 		"of pairs that honest members connect", share(flood), share(paths)})
 	lie := liesRow(GraphOptions{Seed: seed, Members: 16, Runs: min(runs, 4)}, 4, 3, lieAlone)
-	r.Rows = append(r.Rows, AblateRow{"a link counts if both ends claim it", "one end", "3 of 16 claim links to everybody",
+	add(AblateRow{"a link counts if both ends claim it", "one end", "3 of 16 claim links to everybody",
 		"frames that arrive by the first path", share(lie.Path), share(lie.Believed)})
 	return r
 }

@@ -12,7 +12,7 @@ func TestAblate(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
 	}
-	r := Ablate(1, 500)
+	r := Ablate(1, 500, nil)
 	for _, row := range r.Rows {
 		if row.Kept == row.Removed {
 			t.Errorf("%s: %s with it and without", row.Element, row.Kept)

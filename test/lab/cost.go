@@ -52,13 +52,14 @@ var topologies = []struct {
 }
 
 // Cost broadcasts once with the project's machines, for each size and topology.
-func Cost(seed uint64, sizes []int) CostResult {
+func Cost(seed uint64, sizes []int, progress Progress) CostResult {
 	r := CostResult{Seed: seed}
 	for _, n := range sizes {
 		for _, topology := range topologies {
 			f := newFleet(topology.make(n), seed, 0)
 			f.direct = topology.direct
 			r.Rows = append(r.Rows, costOf(f, topology.name))
+			progress.report(len(r.Rows), len(sizes)*len(topologies))
 		}
 	}
 	return r

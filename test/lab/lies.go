@@ -57,12 +57,13 @@ func (r LiesResult) Table() Table {
 
 // Lies lets Byzantine members draw routes to themselves by claims about links, and
 // drop what comes. Link states and routes are those of protocols/overlay.
-func Lies(o GraphOptions) LiesResult {
+func Lies(o GraphOptions, progress Progress) LiesResult {
 	r := LiesResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
 	for _, degree := range o.Degrees {
 		for _, b := range o.Faulty {
 			for lie := range lies {
 				r.Rows = append(r.Rows, liesRow(o, degree, b, lie))
+				progress.report(len(r.Rows), len(o.Degrees)*len(o.Faulty)*lies)
 			}
 		}
 	}

@@ -61,11 +61,12 @@ func (m Matrix) Table() Table {
 }
 
 // Multihop runs every attack on every pattern.
-func Multihop(seed uint64) Matrix {
+func Multihop(seed uint64, progress Progress) Matrix {
 	m := Matrix{Seed: seed, Patterns: Patterns(), Attacks: Attacks()}
 	for _, a := range m.Attacks {
 		for _, p := range m.Patterns {
 			m.Cells = append(m.Cells, runCell(seed, p, a))
+			progress.report(len(m.Cells), len(m.Attacks)*len(m.Patterns))
 		}
 	}
 	return m

@@ -21,7 +21,7 @@ func TestMatrix(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
 	}
-	docblock.Check(t, page, "multihop", bold(Multihop(1)), *update)
+	docblock.Check(t, page, "multihop", bold(Multihop(1, nil)), *update)
 }
 
 // bold is the matrix with what mallory achieved standing out.

@@ -50,12 +50,12 @@ func TestFilesAreOfThisCode(t *testing.T) {
 	if !*full {
 		reach := pageReach
 		reach.Degrees, reach.Faulty = reach.Degrees[:1], reach.Faulty[:1]
-		compare(t, "reach", Reach(reach).Table())
+		compare(t, "reach", Reach(reach, nil).Table())
 		return
 	}
-	compare(t, "reach", Reach(pageReach).Table())
-	compare(t, "lies", Lies(pageLies).Table())
-	compare(t, "cost", Cost(1, pageSizes).Table())
+	compare(t, "reach", Reach(pageReach, nil).Table())
+	compare(t, "lies", Lies(pageLies, nil).Table())
+	compare(t, "cost", Cost(1, pageSizes, nil).Table())
 }
 
 func compare(t *testing.T, name string, part Table) {

@@ -70,7 +70,7 @@ func (r ReachResult) Table() Table {
 
 // Reach broadcasts on random graphs. Between members, delivery is what the way gives;
 // above it run Bracha's rules with the quorums of the product.
-func Reach(o GraphOptions) ReachResult {
+func Reach(o GraphOptions, progress Progress) ReachResult {
 	r := ReachResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
 	for _, degree := range o.Degrees {
 		// The same graphs for every b, so that rows differ by b alone.
@@ -116,6 +116,7 @@ func Reach(o GraphOptions) ReachResult {
 			row.AlwaysKeyed, row.AlwaysDolev = share(keyed), share(dolev)
 			row.Forged = float64(forged) / float64(targets)
 			r.Rows = append(r.Rows, row)
+			progress.report(len(r.Rows), len(o.Degrees)*len(o.Faulty))
 		}
 	}
 	return r

@@ -53,12 +53,12 @@ func TestWaysAreOrdered(t *testing.T) {
 // The table of the docs, or a part of it.
 func TestReach(t *testing.T) {
 	o := GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4}, Faulty: []int{1}, Runs: 100}
-	r := Reach(o)
+	r := Reach(o, nil)
 	row := r.Rows[0]
 	if row.Flood < row.Paths || row.Paths < row.Path || row.Flood < row.Dolev || row.Forged < 0.5 {
 		t.Errorf("%+v", row)
 	}
-	if again := Reach(o); again.Rows[0] != row {
+	if again := Reach(o, nil); again.Rows[0] != row {
 		t.Error("the same seed gives another row")
 	}
 }
@@ -71,7 +71,7 @@ func TestLies(t *testing.T) {
 		o = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
 	}
 	wide, cut, weaker := 0, 0, 0
-	for _, row := range Lies(o).Rows {
+	for _, row := range Lies(o, nil).Rows {
 		if row.Flood != row.Connected {
 			t.Errorf("%+v: the flood reaches %v of pairs, honest members connect %v", row, row.Flood, row.Connected)
 		}
@@ -99,8 +99,8 @@ func TestCost(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
 	}
-	all := Cost(1, []int{4, 7}).Rows
-	for i, row := range Cost(1, []int{4}).Rows {
+	all := Cost(1, []int{4, 7}, nil).Rows
+	for i, row := range Cost(1, []int{4}, nil).Rows {
 		if row != all[i] {
 			t.Errorf("the same seed gives %+v and %+v", row, all[i])
 		}

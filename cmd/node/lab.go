@@ -1,0 +1,217 @@
+//go:build !release
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/test/lab"
+)
+
+// labProgressInterval is the least time between two lines about an experiment's progress.
+const labProgressInterval = 2 * time.Second
+
+// A labApp is the app with the flags of all experiments.
+type labApp struct {
+	*app
+	seed uint64
+	csv  bool
+}
+
+func (a *app) labCmd() *cobra.Command {
+	l := &labApp{app: a}
+	cmd := group("lab", "Try attacks on channels over many hops, and measure what forwarding costs",
+		l.multihopCmd(), l.reachCmd(), l.liesCmd(), l.costCmd(), l.ablateCmd())
+	cmd.Long = `Experiments about members that reach each other only through other members. They
+run in this process, in virtual time, and use neither a network nor a data folder.
+A result follows from the flags and the seed. docs/multi-hop.md explains the results.
+
+Releases do not contain the experiments.`
+	cmd.PersistentFlags().Uint64Var(&l.seed, "seed", 1, "seed of all randomness")
+	cmd.PersistentFlags().BoolVar(&l.csv, "csv", false, "print comma-separated values")
+	return cmd
+}
+
+// progress returns a function that reports a slow experiment on standard error.
+func (l *labApp) progress() lab.Progress {
+	last := time.Now()
+	return func(done, total int) {
+		if done < total && time.Since(last) >= labProgressInterval {
+			fmt.Fprintf(l.err, "%d of %d done\n", done, total)
+			last = time.Now()
+		}
+	}
+}
+
+// print prints a result. note continues the last line, which names the seed.
+func (l *labApp) print(result interface{ Table() lab.Table }, note string) error {
+	if l.csv && !l.json {
+		return result.Table().CSV(l.out)
+	}
+	return l.show(result, func(w io.Writer) {
+		result.Table().Text(w)
+		fmt.Fprintf(w, "\nseed %d%s\n", l.seed, note)
+	})
+}
+
+func (l *labApp) multihopCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "multihop",
+		Short: "Try each attack of a forwarder on each handshake",
+		Long: `In each cell, alice and bob send 8 and 4 messages through mallory, who is a member
+herself. The last column is the code of this program (protocols/sealed).
+
+  ok          all messages arrived once, unchanged and unread
+  none, 1/12  only so many messages arrived
+  READ        mallory has read a message
+  FORGE       a member has accepted a message that its sender never sent to it
+  TWICE       a message was accepted twice
+  WRONG       a message was accepted by the wrong member
+
+JSON: seed, patterns, attacks, and cells with pattern, attack, outcome, delivered
+and sent.`,
+		Example: `  frostfed dev lab multihop
+  frostfed dev lab multihop --seed 7 --json`,
+		RunE: func(*cobra.Command, []string) error { return l.print(lab.Multihop(l.seed, l.progress()), "") },
+	}
+}
+
+func (l *labApp) reachCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "reach",
+		Short: "Measure broadcast on random graphs with silent Byzantine members",
+		Long: `Broadcast on random connected graphs in which b members are Byzantine and silent.
+
+The columns from "one path" to "Dolev" give the share of the graphs on which every
+honest member delivers. Three methods use keys: one shortest path, b+1 disjoint
+paths, and flooding. Two methods need no keys: certified propagation (Koo 2004) and
+Dolev's flooding (1982). "always" is the share of the graphs that survive every
+placement of the b members. "forged" is the share of the members that accept a
+forgery if Dolev's method meets one faulty member too many.
+
+JSON: seed, members, runs and rows.`,
+		Example: `  frostfed dev lab reach
+  frostfed dev lab reach --runs 2000 --degrees 3,4,6,8,12 --csv > reach.csv`,
+	}
+	standard := lab.GraphOptions{Degrees: []float64{3, 4, 6, 8, 12}, Faulty: []int{1, 2, 3, 5}, Runs: 300}
+	return onGraphs(l, cmd, standard, lab.Reach)
+}
+
+func (l *labApp) liesCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "lies",
+		Short: "Measure how false claims of links affect routes",
+		Long: `Byzantine members claim links that do not exist, and drop all that they should
+forward. The columns give the share of the frames between honest members that arrive.
+
+The first column takes one shortest path, and believes links that only one end
+claims. The next three are the code of this program (protocols/overlay) at its first,
+second and third attempt: one path, b+1 disjoint paths, and a flood. "connected" is
+the share of the pairs that honest members connect, which no method can exceed.
+
+JSON: seed, members, runs and rows.`,
+		Example: `  frostfed dev lab lies
+  frostfed dev lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > lies.csv`,
+	}
+	return onGraphs(l, cmd, lab.GraphOptions{Degrees: []float64{4, 8}, Faulty: []int{1, 3}, Runs: 5}, lab.Lies)
+}
+
+// onGraphs completes the command of an experiment on random graphs. o holds the defaults of its flags.
+func onGraphs[Result interface{ Table() lab.Table }](
+	l *labApp, cmd *cobra.Command, o lab.GraphOptions, experiment func(lab.GraphOptions, lab.Progress) Result,
+) *cobra.Command {
+	cmd.Flags().IntVar(&o.Members, "members", 16, "number of members")
+	cmd.Flags().Float64SliceVar(&o.Degrees, "degrees", o.Degrees, "mean numbers of links of a member")
+	cmd.Flags().IntSliceVar(&o.Faulty, "faulty", o.Faulty, "numbers of Byzantine members")
+	cmd.Flags().IntVar(&o.Runs, "runs", o.Runs, "number of random graphs for each row")
+	cmd.RunE = func(*cobra.Command, []string) error {
+		if err := checkGraphs(o); err != nil {
+			return err
+		}
+		o.Seed = l.seed
+		note := fmt.Sprintf(", %d members, %d graphs in each row", o.Members, o.Runs)
+		return l.print(experiment(o, l.progress()), note)
+	}
+	return cmd
+}
+
+func (l *labApp) costCmd() *cobra.Command {
+	var sizes []int
+	cmd := &cobra.Command{
+		Use:   "cost",
+		Short: "Measure the frames, bytes and time of a broadcast over many hops",
+		Long: `Broadcast 40 bytes with the code of this program, over links that take 20 ms.
+In the row "direct", all members are connected and do not use the overlay. In the
+other rows they use it, on a full mesh, a ring with chords, a ring and a line.
+
+Frames and KiB are counted twice: until the last member has delivered, and until all
+frames are acknowledged. Sessions and routes exist beforehand.
+
+JSON: seed and rows.`,
+		Example: `  frostfed dev lab cost
+  frostfed dev lab cost --members 4,7,10,16 --csv > cost.csv`,
+		RunE: func(*cobra.Command, []string) error {
+			for _, n := range sizes {
+				if n < 4 || n > 20 {
+					return usage(fmt.Errorf("--members has the value %d", n), "give 4 to 20")
+				}
+			}
+			return l.print(lab.Cost(l.seed, sizes, l.progress()), "")
+		},
+	}
+	cmd.Flags().IntSliceVar(&sizes, "members", []int{4, 7, 10}, "sizes of the federation")
+	return cmd
+}
+
+func (l *labApp) ablateCmd() *cobra.Command {
+	var runs int
+	cmd := &cobra.Command{
+		Use:   "ablate",
+		Short: "Remove each element of the design in turn, and attack",
+		Long: `Each row removes one element of the sessions or of the forwarding, and shows what
+an attack achieves with and without that element. An outcome is a share, or a word
+of 'frostfed dev lab multihop'.
+
+JSON: seed and rows.`,
+		Example: `  frostfed dev lab ablate
+  frostfed dev lab ablate --runs 2000 --json`,
+		RunE: func(*cobra.Command, []string) error {
+			if err := checkRuns(runs); err != nil {
+				return err
+			}
+			return l.print(lab.Ablate(l.seed, runs, l.progress()), fmt.Sprintf(", %d graphs", runs))
+		},
+	}
+	cmd.Flags().IntVar(&runs, "runs", 500, "number of random graphs")
+	return cmd
+}
+
+func checkGraphs(o lab.GraphOptions) error {
+	if o.Members < 4 || o.Members > 40 {
+		return usage(fmt.Errorf("--members is %d", o.Members), "give 4 to 40")
+	}
+	for _, degree := range o.Degrees {
+		if isPossible := degree >= 1 && degree <= float64(o.Members-1); !isPossible { // it may be NaN
+			err := fmt.Errorf("--degrees has the value %v", degree)
+			return usage(err, "give 1 to %d for %d members", o.Members-1, o.Members)
+		}
+	}
+	for _, faulty := range o.Faulty {
+		if most := (o.Members - 1) / 3; faulty < 1 || faulty > most {
+			err := fmt.Errorf("--faulty has the value %d", faulty)
+			return usage(err, "give 1 to %d, which is the most that %d members tolerate", most, o.Members)
+		}
+	}
+	return checkRuns(o.Runs)
+}
+
+func checkRuns(runs int) error {
+	if runs < 1 || runs > 100_000 {
+		return usage(fmt.Errorf("--runs is %d", runs), "give 1 to 100000")
+	}
+	return nil
+}
