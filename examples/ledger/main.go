@@ -1,0 +1,83 @@
+// Command ledger keeps the books of a federation from one member's API. It stores the balances together with its
+// position in the ledger, and so counts each entry exactly once, even if this program or the member is restarted.
+//
+//	go run ./examples/ledger -dir ~/.frostfed -books books.json
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"io/fs"
+	"log"
+	"os"
+	"time"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// books is all that the program remembers. A real service would write both fields in one database transaction.
+type books struct {
+	After    int64            // the number of the last entry that is counted
+	Balances map[string]int64 // in satoshis, by account
+}
+
+func main() {
+	dir := flag.String("dir", "", "data folder of the member")
+	file := flag.String("books", "books.json", "file that holds the balances")
+	flag.Parse()
+	for retry := time.Tick(time.Second); ; <-retry {
+		log.Print(follow(context.Background(), *dir, *file))
+	}
+}
+
+// follow continues the books in a file, until the member's stream ends.
+func follow(ctx context.Context, dir, file string) error {
+	b, err := load(file)
+	if err != nil {
+		return err
+	}
+	stream, err := client.New(dir).StreamLedger(ctx, &pb.StreamLedgerRequest{AfterNumber: b.After})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = stream.Close() }() // Err reports what has ended the stream
+	for stream.Receive() {
+		for _, e := range stream.Msg().LedgerEntries {
+			// A reorganisation needs no special case: it appends entries with the opposite amounts.
+			b.Balances[e.Account] += e.InSat - e.OutSat - e.FeeSat
+			b.After = e.Number
+			log.Printf("%d %v %s: %s has %d sat", e.Number, e.Kind, e.Txid, e.Account, b.Balances[e.Account])
+		}
+		if err := save(file, b); err != nil {
+			return err
+		}
+	}
+	return stream.Err()
+}
+
+func load(file string) (books, error) {
+	b := books{Balances: make(map[string]int64)}
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return b, nil
+	} else if err != nil {
+		return b, err
+	}
+	err = json.Unmarshal(text, &b)
+	return b, err
+}
+
+// save replaces the file as a whole.
+func save(file string, b books) error {
+	text, err := json.Marshal(b)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(file+".new", text, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}

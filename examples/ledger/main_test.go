@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {
+	serve := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true })
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), serve)
+	dir, file := c.Config("member1").Dir, filepath.Join(t.TempDir(), "books.json")
+	catchUp := func() {
+		t.Helper()
+		balance, err := c.Member("member1").Wallet().Balance(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- follow(ctx, dir, file) }()
+		defer func() { stop(); <-ended }()
+		want := int64(balance.Spendable + balance.Immature + balance.Reserved)
+		kit.Eventually(t, "the books have the wallet's balance", func(context.Context) error {
+			if b, err := load(file); err != nil || b.Balances["treasury"] != want {
+				return fmt.Errorf("books = %+v (error %w), want %d sat", b, err, want)
+			}
+			return nil
+		})
+	}
+	c.Fund(1_000_000)
+	catchUp()
+
+	payee := frostfed.Payee{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 250_000}
+	c.Pay(frostfed.Order{Reference: "while the program is down", Payees: []frostfed.Payee{payee}})
+	c.Restart("member1")
+	c.Sync()
+	catchUp()
+}
