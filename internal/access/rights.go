@@ -38,7 +38,6 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceGetMemberProcedure:              read,
 	rpc.MemberServiceGetMinerProcedure:               read,
 	rpc.MemberServiceGetPaymentProcedure:             read,
-	rpc.MemberServiceCheckPayoutProcedure:            read,
 	rpc.MemberServiceGetPayoutProcedure:              read,
 	rpc.MemberServiceGetPoolProcedure:                read,
 	rpc.MemberServiceGetProposalProcedure:            read,
@@ -50,10 +49,10 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceGetWalletStatusProcedure:        read,
 	rpc.MemberServiceListAddressesProcedure:          read,
 	rpc.MemberServiceListBondsProcedure:              read,
+	rpc.MemberServiceListCommitteesProcedure:         read,
 	rpc.MemberServiceListEvidenceProcedure:           read,
 	rpc.MemberServiceListKeysProcedure:               read,
 	rpc.MemberServiceListLedgerEntriesProcedure:      read,
-	rpc.MemberServiceListCommitteesProcedure:         read,
 	rpc.MemberServiceListMembersProcedure:            read,
 	rpc.MemberServiceListPaymentsProcedure:           read,
 	rpc.MemberServiceListPayoutsProcedure:            read,
@@ -73,6 +72,7 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceWaitSigningRequestProcedure:     read,
 
 	rpc.MemberServiceCancelSigningRequestProcedure:   propose,
+	rpc.MemberServiceCheckPayoutProcedure:            propose, // a large order keeps the member busy
 	rpc.MemberServiceCreateProposalProcedure:         propose,
 	rpc.MemberServiceCreateReceivingAddressProcedure: propose,
 	rpc.MemberServiceCreateSigningRequestProcedure:   propose, // this member's validator is asked like all others

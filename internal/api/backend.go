@@ -78,6 +78,7 @@ type proposalSource interface {
 	OpenOnce(context.Context, daemon.Opening) (archive.Proposal, error)
 	Proposal(context.Context, module.RequestID) (daemon.Proposal, error)
 	Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (daemon.Page[daemon.Proposal], error)
+	OpenProposals(context.Context) ([]archive.Proposal, error)
 	AwaitProposal(context.Context, module.RequestID) error
 	Vote(ctx context.Context, id module.RequestID, yes bool) error
 	Withdraw(context.Context, module.RequestID) error

@@ -74,21 +74,17 @@ type openOrder struct {
 // openOrders returns the open orders by their payout IDs, oldest first.
 func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error) {
 	orders := make(map[string][]openOrder)
-	for q := (archive.ProposalQuery{OpenOnly: true}); ; {
-		page, err := s.proposals.Proposals(ctx, q, daemon.MaxPage)
-		for _, p := range page.Items {
-			if q.After = p.ID; p.Module != treasury.Name {
-				continue
-			}
-			r, err := treasury.ParseRequest(p.Body)
-			if err == nil && (r.Action == treasury.PayList || r.Action == treasury.PayPSBT) {
-				orders[r.Reference] = append(orders[r.Reference], openOrder{p.Proposal, r})
-			}
+	open, err := s.proposals.OpenProposals(ctx)
+	for _, p := range open {
+		if p.Module != treasury.Name {
+			continue
 		}
-		if !page.More {
-			return orders, err
+		r, err := treasury.ParseRequest(p.Body)
+		if err == nil && (r.Action == treasury.PayList || r.Action == treasury.PayPSBT) {
+			orders[r.Reference] = append(orders[r.Reference], openOrder{p, r})
 		}
 	}
+	return orders, err
 }
 
 // appendConflicts adds a conflict for each rival whose body is not the order's own body.

@@ -6,7 +6,9 @@ import (
 	"go/token"
 	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/archive"
+	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -91,6 +94,25 @@ func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	w := roster{}.wait(module.Wait{Reason: "oracle_late"})
 	if w.Reason != pb.Wait_REASON_MODULE || w.ModuleReason != "oracle_late" {
 		t.Errorf("the wait of an application's module = {%v}, want REASON_MODULE with its own name", w)
+	}
+}
+
+func TestNoticesAndEventTypesMatch(t *testing.T) {
+	source, err := os.ReadFile("../daemon/notice.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := map[pb.Event_Type]bool{pb.Event_TYPE_UNSPECIFIED: true, pb.Event_TYPE_STARTED: true}
+	for _, match := range regexp.MustCompile(`return \w+\("(\w+)", `).FindAllSubmatch(source, -1) {
+		typ := eventOf(daemon.Notice{Type: string(match[1])}).Type
+		if used[typ] = true; typ == pb.Event_TYPE_UNSPECIFIED {
+			t.Errorf("the notice %q has no value in event.proto", match[1])
+		}
+	}
+	for number, name := range pb.Event_Type_name {
+		if !used[pb.Event_Type(number)] {
+			t.Errorf("no notice has the type %s", name)
+		}
 	}
 }
 
@@ -207,7 +229,8 @@ func FuzzProposal(f *testing.F) {
 			p := archive.Proposal{
 				Module: name, Body: body, HasBody: true, Description: string(body), Deadline: deadline,
 			}
-			response := &pb.ListProposalsResponse{Proposals: []*pb.Proposal{r.proposal(p)}}
+			item := r.proposal(daemon.Proposal{Proposal: p}, "")
+			response := &pb.ListProposalsResponse{Proposals: []*pb.Proposal{item}}
 			makePrintable(response.ProtoReflect())
 			if _, err := protojson.Marshal(response); err != nil {
 				t.Errorf("a proposal to %s cannot be encoded: %v", name, err)

@@ -31,7 +31,11 @@ func testVotes(t *testing.T, f federation) {
 	brief := &pb.WaitProposalRequest{Name: p.Name, Timeout: durationpb.New(time.Millisecond)}
 	wantEqual(t, "WaitProposal whose time is up", call(t, c.WaitProposal, brief), p)
 
+	f.catchUp(t, "member4")
+	wantInbox(t, c)
+	wantInbox(t, other, p)
 	f.vote(t, p, pb.Vote_VOTE_NO, "member4")
+	wantInbox(t, other)
 	withdraw := &pb.WithdrawProposalRequest{Name: p.Name}
 	refuse(t, other.WithdrawProposal, withdraw, connect.CodePermissionDenied, pb.ErrorInfo_REASON_NOT_AUTHOR)
 	f.vote(t, p, pb.Vote_VOTE_YES, "member2", "member3")

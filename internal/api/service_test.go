@@ -15,6 +15,7 @@ import (
 
 	"connectrpc.com/connect"
 	"connectrpc.com/grpcreflect"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/frostfed/frostfed"
@@ -79,6 +80,9 @@ func testStatus(t *testing.T, f federation) {
 		t.Errorf("GetMember of this member = {%v}, want REACHABILITY_SELF", m)
 	}
 	refuseInvalid(t, c.GetMember, &pb.GetMemberRequest{Name: "member1"})
+	refuseInvalid(t, c.Vouch, &pb.VouchRequest{Name: "members/other"})
+	until(t, c.Vouch, &pb.VouchRequest{Name: s.Self.Name}, func(*pb.VouchResponse) bool { return true })
+	until(t, c.GetStatus, new(pb.GetStatusRequest), (*pb.Status).GetHealthy)
 }
 
 func testSocket(t *testing.T, f federation) {
@@ -106,7 +110,7 @@ func testSocket(t *testing.T, f federation) {
 	services, err := reflection.ListServices()
 	must(t, "list the services", err)
 	files, err := reflection.FileContainingSymbol(frostfedv1connect.MemberServiceName)
-	if err != nil || len(files) == 0 || len(services) != 1 || services[0] != frostfedv1connect.MemberServiceName {
+	if err != nil || len(files) == 0 || !slices.Contains(services, frostfedv1connect.MemberServiceName) {
 		t.Errorf("reflection shows %v in %d files, %v; want MemberService", services, len(files), err)
 	}
 	_, err = reflection.Close()
@@ -180,7 +184,8 @@ func testOutage(t *testing.T, f federation) {
 
 	health := call(t, c.CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(50 * time.Millisecond)})
 	quorum := protocols.Find(health.Status.Waits, func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_QUORUM })
-	if health.Healthy || displayNames(quorum.GetMembers()) != "member3 member4" || quorum.GetEndingEvent() == "" {
+	if health.Healthy || health.Status.Healthy || !proto.Equal(health.Status.HealthWait, quorum) ||
+		displayNames(quorum.GetMembers()) != "member3 member4" || quorum.GetEndingEvent() == "" {
 		t.Errorf("CheckHealth without a quorum = {%v}, want unhealthy and a wait for member3 and member4", health)
 	}
 	stopped := call(t, c.ListMembers, &pb.ListMembersRequest{Filter: "display_name = member3"}).Members[0]
@@ -234,5 +239,15 @@ func testMembership(t *testing.T, f federation) {
 	m = call(t, c.GetMember, &pb.GetMemberRequest{Name: name})
 	if m.Role != pb.Role_ROLE_DEPARTED || !slices.Equal(m.Causes, []pb.Member_Cause{pb.Member_CAUSE_LEFT}) {
 		t.Errorf("GetMember after Leave = {%v}, want ROLE_DEPARTED with CAUSE_LEFT", m)
+	}
+
+	c = f.Restart("member1").Client()
+	history := until(t, c.ListCommittees, new(pb.ListCommitteesRequest), func(r *pb.ListCommitteesResponse) bool {
+		return len(r.Committees) == 4
+	}).Committees
+	if displayNames(history[0].JoinedMembers) != "member1 member2 member3 member4" ||
+		displayNames(history[2].JoinedMembers) != "newcomer" || history[2].Threshold != 4 ||
+		displayNames(history[3].DepartedMembers) != "newcomer" || history[3].StartTime == nil {
+		t.Errorf("ListCommittees = %v, want the founders, the newcomer's entry and its departure", history)
 	}
 }

@@ -130,7 +130,7 @@ func TestLedgerIsReadInPagesAndByFilters(t *testing.T) {
 		b.observe(b.apply(event)...)
 	}
 	b.restart()
-	for q, want := range map[LedgerQuery][]uint64{
+	for q, want := range map[*LedgerQuery][]uint64{
 		{Limit: 2}:                      {1, 2, 3, 4, 5},
 		{After: 3}:                      {4, 5},
 		{After: 9}:                      nil,
@@ -140,8 +140,8 @@ func TestLedgerIsReadInPagesAndByFilters(t *testing.T) {
 		{Reference: "block 9"}:          {4},
 		{HideReversed: true}:            {1, 4, 5},
 	} {
-		if got := numbers(b.read(q)); !slices.Equal(got, want) {
-			t.Errorf("rows of %+v = %v, want %v", q, got, want)
+		if got := numbers(b.read(*q)); !slices.Equal(got, want) {
+			t.Errorf("rows of %+v = %v, want %v", *q, got, want)
 		}
 	}
 }

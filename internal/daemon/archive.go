@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/frostfed/frostfed/internal/archive"
@@ -110,6 +111,13 @@ func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, e
 func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
 	return query(ctx, d, func(t turn) (Page[Proposal], error) {
 		return pageOf(d.archive.Proposals(q), limit, func(p archive.Proposal) Proposal { return d.review(t, p) }), nil
+	})
+}
+
+// OpenProposals returns all open proposals, oldest first. Unlike [Daemon.Proposals] it decodes none of them.
+func (d *Daemon) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
+	return query(ctx, d, func(turn) ([]archive.Proposal, error) {
+		return slices.Collect(d.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
 	})
 }
 

@@ -216,7 +216,8 @@ func TestMoneyNeedsItsModules(t *testing.T) {
 		_, balanceErr := n.Wallet().Balance(ctx)
 		_, bondsErr := n.Bonds().Status(ctx)
 		_, poolErr := n.Pool().Address(ctx)
-		got := []error{addressErr, balanceErr, n.Policy().Pause(ctx, ""), n.Payouts().Drop(ctx, "a"), bondsErr, poolErr}
+		pauseErr, dropErr := n.Policy().Pause(ctx, ""), n.Payouts().Drop(ctx, "a")
+		got := []error{addressErr, balanceErr, pauseErr, dropErr, bondsErr, poolErr}
 		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
 		if !slices.EqualFunc(got, want, errors.Is) {
 			t.Errorf("errors = %v, want %v", got, want)

@@ -20,7 +20,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A Notice is an event as the log and the API show it. To show a new event in both, add a case to this file.
+// A Notice is an event as the log and the API show it. To show a new event in both, add a case to this file. A
+// new Type also needs its value in event.proto, and a test of package api fails without it.
 type Notice struct {
 	// Type names a value of Event.Type in the API, in lower case and without the prefix.
 	Type string

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -37,16 +38,18 @@ func (d *Daemon) review(t turn, stored archive.Proposal) Proposal {
 	if p.Outcome != archive.Open {
 		return p
 	}
-	p.Wait = t.votesWait(stored)
 	if b := t.Bitcoin; b != nil {
 		p.OwnWait, p.IsSpend = b.Approval.Wait(p.ID)
-		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
 		if p.Module == treasury.Name {
-			if spend, ok := b.Treasury.Spend(p.Body); ok && spend.Kind != approval.KindPayout {
+			spend, ok := b.Treasury.Spend(p.Body)
+			if ok && spend.Kind != approval.KindPayout {
 				p.Effect = &spend
 			}
+			p.IsSpend = p.IsSpend || ok
 		}
+		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
 	}
+	p.Wait = t.votesWait(p)
 	if !slices.Contains(p.Wait.Members, d.self) || p.Objection != "" {
 		return p
 	}
@@ -60,7 +63,7 @@ func (d *Daemon) review(t turn, stored archive.Proposal) Proposal {
 }
 
 // votesWait names the members that have not voted on an open proposal, and for a spend the pauses among them.
-func (t turn) votesWait(p archive.Proposal) module.Wait {
+func (t turn) votesWait(p Proposal) module.Wait {
 	committee, voters := t.Replica.Committee(), slices.Concat(p.Yes, p.No)
 	threshold := committee.Threshold()
 	wait := module.Wait{
@@ -72,7 +75,7 @@ func (t turn) votesWait(p archive.Proposal) module.Wait {
 			continue
 		}
 		wait.Members = append(wait.Members, id)
-		if pause, isPaused := t.pauseOf(id); isPaused && isSpend(p.Module, p.Body) {
+		if pause, isPaused := t.pauseOf(id); isPaused && p.IsSpend {
 			wait.Until += "; " + t.Bitcoin.WalletReactor.DescribePause(pause)
 		}
 	}
@@ -95,11 +98,14 @@ func (d *Daemon) explainVotes(id module.RequestID, err error) error {
 			return slices.DeleteFunc(all, func(w Wait) bool { return w.Reason != replica.WaitCommand }), nil
 		}
 		p := d.review(t, stored)
-		waits := []Wait{d.nameWait(p.Wait)}
-		if p.OwnWait.Reason != "" {
-			waits = append(waits, Wait{Wait: module.Wait{Until: "this member votes when " + p.OwnWait.Until}})
+		text := p.Wait.Until
+		if len(p.Wait.Members) > 0 {
+			text += "; votes are missing from " + strings.Join(d.names(p.Wait.Members), ", ")
 		}
-		return waits, nil
+		if p.OwnWait.Reason != "" {
+			text += "; this member votes when " + p.OwnWait.Until
+		}
+		return []Wait{{Wait: module.Wait{Until: text}}}, nil
 	})
 	return withWaits(err, waits)
 }
