@@ -64,6 +64,7 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceListTableRowsProcedure:          read,
 	rpc.MemberServiceListTransitionsProcedure:        read,
 	rpc.MemberServiceListUtxosProcedure:              read,
+	rpc.MemberServiceParsePayoutListProcedure:        read,
 	rpc.MemberServiceStreamEventsProcedure:           read,
 	rpc.MemberServiceStreamLedgerProcedure:           read,
 	rpc.MemberServiceVerifyDepositProcedure:          read,

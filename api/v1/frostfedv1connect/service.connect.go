@@ -128,6 +128,9 @@ const (
 	// MemberServiceCreatePayoutProcedure is the fully-qualified name of the MemberService's
 	// CreatePayout RPC.
 	MemberServiceCreatePayoutProcedure = "/frostfed.v1.MemberService/CreatePayout"
+	// MemberServiceParsePayoutListProcedure is the fully-qualified name of the MemberService's
+	// ParsePayoutList RPC.
+	MemberServiceParsePayoutListProcedure = "/frostfed.v1.MemberService/ParsePayoutList"
 	// MemberServiceCheckPayoutProcedure is the fully-qualified name of the MemberService's CheckPayout
 	// RPC.
 	MemberServiceCheckPayoutProcedure = "/frostfed.v1.MemberService/CheckPayout"
@@ -282,6 +285,8 @@ type MemberServiceClient interface {
 	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
 	// validator apply. To return before the members have voted, create a proposal instead.
 	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
+	// Turns the text of a payout file into an order, so that no client needs a parser of its own. A bad list is no error.
+	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
 	// Tells what CreatePayout would do with an order, and changes nothing. Only a malformed order is an error.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have accepted. Until then it is only a proposal.
@@ -586,6 +591,13 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
+		parsePayoutList: connect.NewClient[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse](
+			httpClient,
+			baseURL+MemberServiceParsePayoutListProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ParsePayoutList")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		checkPayout: connect.NewClient[v1.CheckPayoutRequest, v1.CheckPayoutResponse](
 			httpClient,
 			baseURL+MemberServiceCheckPayoutProcedure,
@@ -800,6 +812,7 @@ type memberServiceClient struct {
 	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
 	streamLedger           *connect.Client[v1.StreamLedgerRequest, v1.StreamLedgerResponse]
 	createPayout           *connect.Client[v1.CreatePayoutRequest, v1.Payout]
+	parsePayoutList        *connect.Client[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse]
 	checkPayout            *connect.Client[v1.CheckPayoutRequest, v1.CheckPayoutResponse]
 	getPayout              *connect.Client[v1.GetPayoutRequest, v1.Payout]
 	listPayouts            *connect.Client[v1.ListPayoutsRequest, v1.ListPayoutsResponse]
@@ -1125,6 +1138,15 @@ func (c *memberServiceClient) CreatePayout(ctx context.Context, req *v1.CreatePa
 	return nil, err
 }
 
+// ParsePayoutList calls frostfed.v1.MemberService.ParsePayoutList.
+func (c *memberServiceClient) ParsePayoutList(ctx context.Context, req *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
+	response, err := c.parsePayoutList.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // CheckPayout calls frostfed.v1.MemberService.CheckPayout.
 func (c *memberServiceClient) CheckPayout(ctx context.Context, req *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
 	response, err := c.checkPayout.CallUnary(ctx, connect.NewRequest(req))
@@ -1433,6 +1455,8 @@ type MemberServiceHandler interface {
 	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
 	// validator apply. To return before the members have voted, create a proposal instead.
 	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
+	// Turns the text of a payout file into an order, so that no client needs a parser of its own. A bad list is no error.
+	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
 	// Tells what CreatePayout would do with an order, and changes nothing. Only a malformed order is an error.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have accepted. Until then it is only a proposal.
@@ -1733,6 +1757,13 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
+	memberServiceParsePayoutListHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceParsePayoutListProcedure,
+		svc.ParsePayoutList,
+		connect.WithSchema(memberServiceMethods.ByName("ParsePayoutList")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	memberServiceCheckPayoutHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceCheckPayoutProcedure,
 		svc.CheckPayout,
@@ -1978,6 +2009,8 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceStreamLedgerHandler.ServeHTTP(w, r)
 		case MemberServiceCreatePayoutProcedure:
 			memberServiceCreatePayoutHandler.ServeHTTP(w, r)
+		case MemberServiceParsePayoutListProcedure:
+			memberServiceParsePayoutListHandler.ServeHTTP(w, r)
 		case MemberServiceCheckPayoutProcedure:
 			memberServiceCheckPayoutHandler.ServeHTTP(w, r)
 		case MemberServiceGetPayoutProcedure:
@@ -2171,6 +2204,10 @@ func (UnimplementedMemberServiceHandler) StreamLedger(context.Context, *v1.Strea
 
 func (UnimplementedMemberServiceHandler) CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CreatePayout is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ParsePayoutList is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
