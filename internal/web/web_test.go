@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// After an update, compare a library with what its authors publish, and write its checksum here.
+// libraries holds the checksums. After an update, compare the file with its authors' release before you change one.
 var libraries = map[string]string{
 	"lib/LICENSES.txt":    "b92960212ba7801259739dfe531d67ee27ef1cadd4c6d7b115704b2f703aa5c2",
 	"lib/base.js":         "4bd334e6606db7216143c7bffbc5c00716d2c137744a0c48b51495fa6d05444a",
@@ -24,7 +24,7 @@ var libraries = map[string]string{
 	"lib/secp256k1.js":    "ba5aadb469e9208f2da1c9878ab6bb93d2c894f84e6c7ebf9dbf9462741b9fb7",
 }
 
-func TestLibraries(t *testing.T) {
+func TestLibrariesAreAsPublished(t *testing.T) {
 	found := 0
 	if err := fs.WalkDir(files, "lib", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -44,29 +44,35 @@ func TestLibraries(t *testing.T) {
 	}
 }
 
-func TestPages(t *testing.T) {
-	for name, handler := range map[string]http.Handler{"member.html": Member()} {
-		get := func(path string) *httptest.ResponseRecorder {
-			w := httptest.NewRecorder()
-			handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-			return w
+func get(path string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	Member().ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+	return w
+}
+
+func TestMembersPageHasThePolicyInItsHeaderAndItsText(t *testing.T) {
+	page := get("/")
+	if got, want := page.Header().Get("Content-Security-Policy"), Policy+"; frame-ancestors 'none'"; got != want {
+		t.Errorf("policy = %q, want %q", got, want)
+	}
+	if !strings.Contains(page.Body.String(), `content="`+Policy+`"`) {
+		t.Error("member.html does not repeat the policy")
+	}
+}
+
+func TestOnlyAssetsAreServedBesideThePage(t *testing.T) {
+	for path, want := range map[string]string{
+		"/js/member/state.js": "text/javascript", "/css/frost.css": "text/css",
+		"/favicon.svg": "image/svg+xml", "/lib/inter.woff2": "font/woff2",
+	} {
+		w := get(path)
+		if got := w.Header().Get("Content-Type"); w.Code != http.StatusOK || !strings.HasPrefix(got, want) {
+			t.Errorf("GET %s = %d with the type %s, want 200 with %s", path, w.Code, got, want)
 		}
-		page := get("/")
-		if policy := page.Header().Get("Content-Security-Policy"); policy != Policy+"; frame-ancestors 'none'" {
-			t.Errorf("%s: policy %q", name, policy)
-		}
-		if !strings.Contains(page.Body.String(), `content="`+Policy+`"`) {
-			t.Errorf("%s does not repeat the policy", name)
-		}
-		for path, kind := range map[string]string{"/js/format.js": "text/javascript", "/css/frost.css": "text/css", "/favicon.svg": "image/svg+xml", "/lib/inter.woff2": "font/woff2"} {
-			if w := get(path); w.Code != http.StatusOK || !strings.HasPrefix(w.Header().Get("Content-Type"), kind) {
-				t.Errorf("%s: %s: status %d, type %s", name, path, w.Code, w.Header().Get("Content-Type"))
-			}
-		}
-		for _, path := range []string{"/member.html", "/miner.html", "/js", "/js/", "/web.go", "/../web.go", "//js/check.js"} {
-			if w := get(path); w.Code != http.StatusNotFound {
-				t.Errorf("%s: %s: status %d", name, path, w.Code)
-			}
+	}
+	for _, path := range []string{"/member.html", "/miner.html", "/js", "/js/", "/../web.go", "//js/api.js"} {
+		if w := get(path); w.Code != http.StatusNotFound {
+			t.Errorf("GET %s = %d, want 404", path, w.Code)
 		}
 	}
 }

@@ -1,0 +1,182 @@
+// One description for each kind of proposal, with all that an operator needs to judge it.
+import { html } from '../../lib/lit-html.js';
+import { btc, int, plural } from '../format.js';
+import { call, listAll } from '../api.js';
+import { refresh, state } from './state.js';
+import { facts, foreign, hex, idOf, mono, payeeTable, quoted, scrolling, sum } from './parts.js';
+import { SUITES } from './federation.js';
+
+/** Shows bytes as text if they are printable UTF-8, and otherwise in hexadecimal. */
+function bytes(base64) {
+  const text = new TextDecoder().decode(Uint8Array.from(atob(base64), c => c.charCodeAt(0)));
+  const shown = /[\p{C}\ufffd]/u.test(text.replaceAll('\n', '')) ? mono(hex(base64)) : quoted(text);
+  return text.length > 400 ? scrolling('Attached data', shown) : shown;
+}
+
+function member(name) {
+  const known = state.members.find(m => m.name === name);
+  return foreign(known?.displayName ?? idOf(name));
+}
+
+const lookups = new Map(); // by the name of a proposal: the view of its look-up, and when that began
+
+/** Shows the result of a further call for a proposal. The call is repeated each minute, as the chain moves. */
+function lookUp(proposal, view) {
+  const entry = lookups.get(proposal.name) ?? { view: html`<span class="soft">Looking it up…</span>`, began: 0 };
+  if (Date.now() - entry.began > 60000) {
+    entry.began = Date.now();
+    lookups.set(proposal.name, entry);
+    view().catch(e => html`<span class="bad">Not verified: ${e.message}.</span>`).then(result => {
+      entry.view = result;
+      refresh();
+    });
+  }
+  return entry.view;
+}
+
+const list = (label, items) => scrolling(label, html`<ul>${items.map(item => html`<li>${mono(item)}</li>`)}</ul>`);
+
+function payout({ payoutId, order = {} }, p) {
+  const payees = (order.psbt ? p.spend?.payees : order.payees) ?? [], total = sum(payees.map(x => x.amountSat));
+  const title = html`Pay ${quoted(payoutId)}`;
+  if (order.psbt && !p.spend) {
+    return { title, isSpend: true, body: html`<p class="warn">This is a PSBT whose inputs the treasury no longer has, so
+      its effect cannot be shown.</p>` };
+  }
+  return {
+    title, isSpend: true,
+    effect: 'A payment cannot be taken back once it is signed.',
+    body: facts(
+      ['Amount', html`<b>${btc(total)}</b> to ${plural(payees.length, 'address', 'addresses')}`],
+      order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>
+        to ${mono(order.restAddress)}`],
+      order.psbt && ['Fee', html`${btc(p.spend.feeSat)}, fixed by a PSBT`],
+      order.psbt && ['Transaction', mono(p.spend.txid)],
+      order.lastHeight && ['Must begin by', `block ${int(order.lastHeight)}`],
+      order.context && ['Context', bytes(order.context)]),
+    rows: payeeTable(`The payees of ${p.name}`, payees, order.restAddress),
+  };
+}
+
+/** By the field of Proposal.change. rows is a long table, which the dialog shows and the card does not. */
+const CHANGES = {
+  createPayout: payout,
+  admitMember: (c, p) => ({
+    title: c.replaces ? html`Replace ${member(c.replaces)} with a new member` : 'Admit a new member',
+    effect: 'The newcomer gets a share of every key, and a vote.',
+    body: html`${facts(
+      p.description && ['Request', foreign(p.description)],
+      ['Card', mono(c.card)],
+      c.deposit && ['Deposit', html`${mono(c.deposit.outpoint)}<br>${lookUp(p, async () => {
+        await call('VerifyDeposit', { card: c.card, outpoint: c.deposit.outpoint });
+        return html`<span class="good">Your Bitcoin node confirms this deposit.</span>`;
+      })}`])}
+      <p class="soft">Anybody can choose any name. Compare the whole card with the newcomer, over a channel that you
+        trust.</p>`,
+  }),
+  removeMember: c => ({
+    title: html`Remove ${member(c.member)}`,
+    effect: 'The remaining members get new shares. A member stays until four other members would remain.',
+    body: facts(['Peer ID', mono(idOf(c.member))]),
+  }),
+  rotateShares: () => ({
+    title: 'Renew all shares',
+    body: html`<p>The same members get new shares of all keys, and make a new treasury key. Existing addresses
+      keep working.</p>`,
+  }),
+  createKey: c => ({
+    title: html`Make the key ${quoted(c.keyId)}`,
+    effect: 'The key will sign whatever enough members’ validators approve.',
+    body: facts(['Scheme', SUITES[c.suite] ?? c.suite]),
+  }),
+  retireKey: c => ({
+    title: html`Retire the key ${quoted(idOf(c.key))}`,
+    body: html`<p class="warn">Later committees will not have this key. Move all that it controls first.</p>`,
+  }),
+  upgradeModule: c => {
+    const own = state.status.modules.find(m => m.module === c.module);
+    return {
+      title: html`Run version ${c.version} of the module ${quoted(c.module)}`,
+      effect: 'A member whose program lacks this version stops following the log.',
+      body: facts(['Your program', Number(own?.newest) >= Number(c.version) ? 'has this version'
+        : html`<span class="bad">lacks this version</span>`]),
+    };
+  },
+  moduleRequest: (c, p) => ({
+    title: html`A request to the module ${quoted(c.module)}`,
+    body: facts(p.description && ['Description', foreign(p.description)], ['Request', bytes(c.body ?? '')]),
+  }),
+  cancelPayout: c => {
+    const target = state.openPayouts.find(p => p.name === c.payout);
+    return {
+      title: html`Cancel the payout ${quoted(idOf(c.payout))}`,
+      effect: 'Rows that a transaction pays already may be paid all the same.',
+      body: target && facts(['Amount', btc(target.amountSat)], ['In no transaction', btc(target.queuedSat)]),
+    };
+  },
+  resumeSpending: c => ({
+    title: 'Resume spending after an unknown spend',
+    body: html`${facts(['Transaction', mono(c.txid)])}
+      <p class="warn">Approve only if you know who has signed this transaction, and why.</p>`,
+  }),
+  abandonPayment: c => ({
+    title: `Abandon payment ${idOf(c.payment)}`,
+    body: html`<p class="warn">A reorganisation has removed its input, and its payees will be paid afresh. If that input
+      ever returns, they can be paid twice.</p>`,
+  }),
+  bumpFee: (c, p) => ({
+    title: `Bump the fee of payment ${idOf(c.payment)}`,
+    effect: 'The fee rises by half or more, within the members’ limits.',
+    body: facts(['New rate', `${c.feeRateSatPerKvb / 1000} sat/vB`], ['Present fee', lookUp(p, async () => {
+      const { feeSat, weight } = (await call('GetPayment', { name: c.payment })).attempts.at(-1);
+      return html`${btc(feeSat)}, or ${(feeSat * 4 / weight).toFixed(1)} sat/vB`;
+    })]),
+  }),
+  importOutputs: c => ({
+    title: `Import ${plural(c.outputs.length, 'output')}`,
+    effect: 'Each member looks the outputs up in its own Bitcoin node. Nothing is spent.',
+    body: list('Outputs', c.outputs.map(o => `${o.outpoint} at /${o.branch}/${o.index}`)),
+  }),
+  raiseAddressQuota: c => ({
+    title: 'Raise the limits on receiving addresses',
+    body: facts(
+      ['Watched ahead', `${int(c.lookahead)}, now ${int(state.wallet.addressQuota.lookahead)}`],
+      ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet.addressQuota.unpaid)}`]),
+  }),
+  assignMiner: (c, p) => ({
+    title: html`${c.address ? 'Assign an address to' : 'Take back the address of'} the miner ${quoted(c.miner)}`,
+    effect: c.address && 'The pool then pays all that it owes this miner to the address.',
+    body: facts(c.address && ['Address', mono(c.address)], ['Owed', lookUp(p, async () => {
+      const miner = await call('GetMiner', { name: `miners/${c.miner}` });
+      return btc(sum([miner.creditedSat, miner.provisionalSat]));
+    })]),
+  }),
+  sweep: (c, p) => ({
+    title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`, isSpend: true,
+    body: facts(['Leaves the treasury', p.spend ? html`only the fee, about ${btc(p.spend.feeSat)}`
+      : 'nothing, because the UTXOs are gone']),
+    rows: list('UTXOs', c.outpoints),
+  }),
+  payday: (c, p) => ({
+    title: `Pay ${plural(c.payeeCount, 'miner')}`, isSpend: true,
+    body: facts(['Amount', html`<b>${btc(c.amountSat)}</b>, including all fees`],
+      ['Drafted at', `block ${int(c.height)}`]),
+    rows: lookUp(p, async () => {
+      const rows = await listAll('ListTableRows', 'tableRows', { parent: p.name });
+      return payeeTable('Miners', rows.map(r => ({ address: r.miner, amountSat: r.amountSat })));
+    }),
+  }),
+};
+
+/** Returns the title, body, rows, effect and isSpend of a proposal. Only the title is always set. */
+export function describe(proposal) {
+  for (const name of lookups.keys()) if (!state.proposals.some(p => p.name === name)) lookups.delete(name);
+  const kind = Object.keys(CHANGES).find(field => proposal[field]);
+  if (kind) return CHANGES[kind](proposal[kind], proposal);
+  return {
+    title: html`A request to the module ${quoted(proposal.module)}`,
+    body: html`<p>${foreign(proposal.description ?? '')}</p>
+      <p class="warn">The page cannot show this request. See
+        <code>frostfed proposal show ${idOf(proposal.name)}</code>.</p>`,
+  };
+}

@@ -1,0 +1,32 @@
+// The ledger as CSV, byte for byte as package ledgercsv writes it. A browser test compares the two.
+
+const HEADER = ['number', 'time', 'height', 'account', 'kind', 'in_btc', 'out_btc', 'fee_btc', 'reference', 'label',
+  'address', 'txid', 'approved_by', 'reversal'];
+
+/** Defuses a cell that another member has chosen, so that no spreadsheet runs a part of it as a formula. */
+function text(cell) {
+  let out = '', atStart = true;
+  for (const c of cell.replace(/[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu, '\ufffd')) {
+    out += atStart && '=+-@＝＋－＠'.includes(c) ? `'${c}` : c;
+    atStart = ';,'.includes(c) || atStart && ' "'.includes(c);
+  }
+  return out;
+}
+
+function btc(sat) {
+  const digits = sat.replace('-', '').padStart(9, '0');
+  return `${sat < 0 ? '-' : ''}${digits.slice(0, -8)}.${digits.slice(-8)}`;
+}
+
+const kind = e => e.kind === 'KIND_MODULE' ? e.moduleKind : e.kind.replace('KIND_', '').toLowerCase();
+
+const cells = e => [
+  e.number, e.blockTime?.replace(/\.\d+/, '') ?? '', String(e.height), text(e.account), text(kind(e)),
+  btc(e.inSat), btc(e.outSat), btc(e.feeSat), text(e.reference), text(e.label), e.address,
+  e.txid, text(e.approvers.map(m => m.displayName).join(' ')), String(e.reversal),
+];
+
+/** Quotes the same cells as Go's encoding/csv. */
+const quote = cell => /[,"]|^ |^\\\.$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
+
+export const ledgerCSV = entries => [HEADER, ...entries.map(cells)].map(r => r.map(quote).join(',') + '\n').join('');

@@ -1,0 +1,96 @@
+// The open proposals. Those that wait for the operator come first.
+import { html } from '../../lib/lit-html.js';
+import { btc, dateTime, pips, plural, sentence } from '../format.js';
+import { call, may } from '../api.js';
+import { isMember, state } from './state.js';
+import { badge, foreign, idOf, mono, scrolling, sum, until, who } from './parts.js';
+import { confirm } from './dialog.js';
+import { describe } from './changes.js';
+
+export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
+
+/** Shows the rows in which another order with the same reference differs. */
+export function conflict(c) {
+  const other = c.other.startsWith('payouts/') ? 'the accepted payout' : `proposal ${idOf(c.other)}`;
+  const cell = (amount, rest) => rest ? 'the rest' : Number(amount) ? btc(amount, false) : 'nothing';
+  const rows = c.rows;
+  const row = r => html`<tr><th scope="row">${mono(r.address)}</th>
+    <td data-column="This list"><b>${cell(r.amountSat, r.rest)}</b></td>
+    <td data-column="The other list">${cell(r.otherAmountSat, r.otherRest)}</td></tr>`;
+  return html`<div class="note warn-box">
+    <h3>Differs from ${other}${c.otherAuthor ? html` by ${who([c.otherAuthor])}` : ''}</h3>
+    <p>${foreign(sentence(c.description))} A reference is paid at most once.</p>
+    ${rows.length ? scrolling(`Differences from ${other}`, html`<table class="table stacked">
+      <thead><tr><th scope="col">Address</th><th scope="col">This list, BTC</th><th scope="col">The other list</th></tr>
+      </thead><tbody>${rows.map(row)}</tbody></table>`) : ''}
+    ${c.rowCount > rows.length ? html`<p>And ${plural(c.rowCount - rows.length, 'more row')}.</p>` : ''}</div>`;
+}
+
+const origin = p => html`<p class="soft">Proposal ${idOf(p.name)} by
+  ${p.author ? who([p.author]) : `the module ${p.module}`}${p.expireTime
+    ? `, open until ${dateTime(p.expireTime)}` : ''}</p>`;
+
+function tally(p) {
+  const { threshold, members } = state.status.committee, yes = p.yesVoters, no = p.noVoters;
+  return html`<p>${pips(yes.length, no.length, members.length, threshold)}
+    ${yes.length} of ${threshold} approvals${yes.length ? html`: ${who(yes)}` : ''}.
+    ${no.length ? html`Rejected by ${who(no)}.` : ''}
+    ${p.ownVote !== 'VOTE_YES' && yes.length + 1 === threshold ? html`<b>Your approval decides it.</b>` : ''}</p>`;
+}
+
+// The dialog holds the proposal as it was at the click. A proposal's content never changes, so the vote is for
+// exactly what the operator has read, however the cards move meanwhile.
+function approve(p, d, overridePolicy) {
+  const held = d.isSpend && !overridePolicy && p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
+  confirm({
+    title: html`Approve: ${d.title}`, verb: overridePolicy ? 'Override and approve' : 'Approve',
+    style: overridePolicy ? 'danger' : 'main',
+    body: html`${origin(p)}${d.body}${d.rows}${p.conflicts.map(conflict)}${tally(p)}
+      ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
+      ${held ? html`<p class="warn">This member cannot vote at once. ${until(p.ownWait)}</p>` : ''}
+      ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}`,
+    change: () => call('VoteProposal', { name: p.name, vote: 'VOTE_YES', overridePolicy }),
+  });
+}
+
+const reject = (p, d) => confirm({
+  title: html`Reject: ${d.title}`, verb: 'Reject', style: 'danger',
+  body: html`<p class="soft">The other members can still approve proposal ${idOf(p.name)} if
+    ${state.status.committee.threshold} of them agree.</p>`,
+  change: () => call('VoteProposal', { name: p.name, vote: 'VOTE_NO' }),
+});
+
+const withdraw = (p, d) => confirm({
+  title: html`Withdraw: ${d.title}`, verb: 'Withdraw', style: 'danger',
+  body: html`<p class="soft">This ends proposal ${idOf(p.name)}, unless the members approve it first.</p>`,
+  change: () => call('WithdrawProposal', { name: p.name }),
+});
+
+function actions(p, d) {
+  if (!isMember() || !may('RIGHT_APPROVE')) return '';
+  const override = Boolean(d.isSpend) && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
+  const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
+  return html`<div class="row">
+    ${p.ownVote === 'VOTE_YES' || override && !may('RIGHT_ADMIN') ? ''
+      : button(override ? 'Approve anyway' : 'Review and approve', () => approve(p, d, override),
+        p.awaitsOperator ? 'main' : '')}
+    ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p, d))}
+    ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p, d)) : ''}</div>`;
+}
+
+function card(p) {
+  const d = describe(p), waitsForMember = p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
+  return html`<article class="card ${p.awaitsOperator ? 'yours' : ''}" id="proposal-${idOf(p.name)}">
+    <header><div class="head"><h2>${d.title}</h2>
+      ${{ VOTE_YES: badge('you approved', 'good'), VOTE_NO: badge('you rejected', 'warn') }[p.ownVote]}</div>
+      ${origin(p)}</header>
+    ${d.body}
+    ${d.rows ? html`<details><summary>All rows</summary>${d.rows}</details>` : ''}
+    ${p.conflicts.map(conflict)}
+    ${p.ownObjection ? html`<p class="warn">This member has voted no by itself: ${foreign(p.ownObjection)}.</p>` : ''}
+    ${waitsForMember ? html`<p class="soft">This member has not voted. ${until(p.ownWait)}</p>` : ''}
+    ${tally(p)}${actions(p, d)}</article>`;
+}
+
+export const proposals = () => html`<section id="inbox" tabindex="-1" aria-label="Open proposals">
+  ${[...inbox(), ...state.proposals.filter(p => !p.awaitsOperator)].map(card)}</section>`;

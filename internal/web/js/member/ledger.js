@@ -1,0 +1,54 @@
+// The ledger. The page only shows the member's entries and never derives a movement itself, so change is not income.
+import { html } from '../../lib/lit-html.js';
+import { btc, capital, dateTime, int, short } from '../format.js';
+import { listAll } from '../api.js';
+import { refresh, state } from './state.js';
+import { badge, enumText, moreButton, quoted, sum, who } from './parts.js';
+import { closeButton, show } from './dialog.js';
+import { ACCOUNTS } from './wallet.js';
+import { ledgerCSV } from './csv.js';
+
+function row(e) {
+  const kind = e.moduleKind || enumText(e.kind).replace('psbt', 'PSBT'), name = e.reference || e.label;
+  const cell = (column, amount, tone = '') => Number(amount)
+    ? html`<td data-column=${column} class=${e.reversal ? '' : tone}>${btc(amount, false)}</td>`
+    : html`<td data-column=${column} class="empty"></td>`;
+  return html`<tr class=${Number(e.reversedBy) ? 'reversed' : ''}>
+    <th scope="row"><b class=${e.kind === 'KIND_UNKNOWN_SPEND' ? 'bad' : ''}>${capital(kind)}</b>
+      ${name ? quoted(name) : ''}
+      ${e.account === 'treasury' ? '' : badge(ACCOUNTS[e.account] ?? e.account)}
+      ${e.reversal ? badge('taken back by a reorganisation', 'warn') : ''}
+      <small>${e.blockTime ? `${dateTime(e.blockTime)}, ` : ''}block ${int(e.height)}
+        ${e.txid ? html`· ${short(e.txid, 8, 4)}` : ''}</small>
+      ${e.approvers.length ? html`<small>Approved by ${who(e.approvers)}</small>` : ''}</th>
+    ${cell('In', e.inSat, 'good')}${cell('Out', e.outSat)}${cell('Fee', e.feeSat, 'soft')}</tr>`;
+}
+
+async function download() {
+  try {
+    const entries = await listAll('ListLedgerEntries', 'ledgerEntries', { hideReversed: true });
+    const href = URL.createObjectURL(new Blob([ledgerCSV(entries)], { type: 'text/csv' }));
+    Object.assign(document.createElement('a'), { href, download: 'ledger.csv' }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60000);
+  } catch (e) {
+    show('The ledger was not downloaded', () => html`<p role="alert">${capital(e.message)}.</p>
+      <div class="row">${closeButton()}</div>`);
+  }
+}
+
+export function ledger() {
+  if (!state.balance) return '';
+  const entries = state.ledger.ledgerEntries;
+  return html`<section id="ledger" aria-labelledby="ledger-title">
+    <div class="head"><h2 id="ledger-title">Ledger</h2>
+      ${entries.length ? html`<button @click=${download}>Download CSV</button>` : ''}</div>
+    ${entries.length ? html`<table class="table stacked ledger">
+      <thead><tr><th scope="col">Newest first, amounts in BTC</th>
+        <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
+      <tbody>${entries.map(row)}</tbody></table>`
+    : html`<p class="none">No block holds a payment to or from the federation yet.</p>`}
+    ${state.ledger.nextPageToken ? moreButton(state.ledgerRows, 'wallet history', rows => {
+      state.ledgerRows = rows;
+      refresh();
+    }) : ''}</section>`;
+}

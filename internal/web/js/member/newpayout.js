@@ -1,0 +1,114 @@
+// The form for a payout list. The member parses and checks the list; the operator then confirms what the member read.
+import { html } from '../../lib/lit-html.js';
+import { btc, plural, sentence } from '../format.js';
+import { call, may, newRequestId } from '../api.js';
+import { state } from './state.js';
+import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
+import { Attempt, closeButton, show } from './dialog.js';
+import { conflict } from './inbox.js';
+
+const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
+const EXAMPLE = 'reference,week 47\naddress,btc\nbc1q…,0.25';
+
+/** Asks for a list. draft keeps the input while the operator goes back and forth. */
+export function newPayout(draft = { reference: '', text: '' }) {
+  let problems = [], busy = false;
+
+  async function read({ target: { files: [file] } }) {
+    if (!file) return;
+    problems = file.size > MAX_FILE ? [{ description: 'the file is too large for a payout list' }] : [];
+    draft.text = problems.length ? '' : await file.text();
+    document.getElementById('list-text').value = draft.text;
+    redraw();
+  }
+
+  async function check() {
+    if (busy) return;
+    busy = true;
+    redraw();
+    try {
+      const { order, payoutId: inFile, problems: found = [] } = await call('ParsePayoutList', { text: draft.text });
+      const typed = draft.reference.trim(), payoutId = typed || inFile;
+      problems = found;
+      if (order && !payoutId) problems = [{ description: 'the payout needs a reference' }];
+      if (typed && inFile && typed !== inFile) {
+        problems = [{ description: `the list has the reference “${inFile}”, and the form has “${typed}”` }];
+      }
+      if (!problems.length) {
+        const checked = await call('CheckPayout', { payoutId, order });
+        if (document.getElementById('list-text')?.checkVisibility()) review(draft, { payoutId, order }, checked);
+      }
+    } catch (e) {
+      problems = [{ description: e.message }];
+    }
+    busy = false;
+    redraw();
+  }
+
+  const redraw = show('New payout', () => html`
+    <label>Reference <small>The name under which it is paid at most once. The list may contain it instead.</small>
+      <input id="list-reference" autofocus maxlength="64" .value=${draft.reference}
+        @input=${e => draft.reference = e.target.value}></label>
+    <label>List <small>CSV or JSON. Paste it, or choose a file.</small>
+      <textarea id="list-text" rows="7" spellcheck="false" placeholder=${EXAMPLE} .value=${draft.text}
+        @input=${e => draft.text = e.target.value}></textarea></label>
+    <input type="file" aria-label="File with the list" accept=".csv,.json,.txt" @change=${read}>
+    ${problems.length ? html`<div class="note bad-box" role="alert"><h3>Nothing was proposed</h3>
+      <ul>${problems.map(p => html`<li>${p.line ? html`<b>Line ${p.line}:</b>` : ''} ${foreign(sentence(p.description))}
+        ${p.hint ? html`<span class="soft">${sentence(p.hint)}</span>` : ''}</li>`)}</ul></div>` : ''}
+    <div class="row">${closeButton(false)}
+      <button class="main" aria-disabled=${busy} @click=${check}>Check the list</button></div>`);
+}
+
+/** Says why the list cannot or need not be proposed, or returns nothing. */
+function obstacle(checked) {
+  const open = state.proposals.find(p => p.name === checked.proposal);
+  if (checked.accepted) {
+    return html`<div class="note" role="status"><h3>The members have approved this list before</h3>
+      <p>Its state is “${enumText(checked.accepted.state)}”. It is not paid again.</p></div>`;
+  }
+  if (checked.refusal) {
+    return html`<div class="note bad-box" role="alert"><h3>This member refuses the list</h3>
+      <p>${foreign(sentence(checked.refusal))}</p></div>`;
+  }
+  if (open?.ownVote === 'VOTE_YES') {
+    return html`<div class="note" role="status"><h3>You have approved this list before</h3>
+      <p>It is proposal ${idOf(open.name)}, and waits for the other members.</p></div>`;
+  }
+}
+
+function review(draft, createPayout, checked) {
+  const { payoutId, order } = createPayout, payees = checked.payees ?? order.payees ?? [];
+  const attempt = new Attempt(), requestId = newRequestId(), blocked = obstacle(checked), votes = may('RIGHT_APPROVE');
+  const verb = checked.proposal ? 'Approve' : votes ? 'Propose and approve' : 'Propose';
+
+  async function send() {
+    const proposal = checked.proposal ? await call('VoteProposal', { name: checked.proposal, vote: 'VOTE_YES' })
+      : await call('CreateProposal', { proposal: { createPayout }, requestId });
+    const outcome = proposal.state === 'STATE_OPEN'
+      ? `is open, and is paid once ${state.status.committee.threshold} members have approved it`
+      : `has ended as “${enumText(proposal.state)}”`;
+    show(html`Payout ${quoted(payoutId)}`, () => html`
+      <p role="status">Proposal ${idOf(proposal.name)} ${outcome}. ${foreign(proposal.failure ?? '')}</p>
+      <div class="row">${closeButton()}</div>`);
+  }
+
+  show(html`Pay ${quoted(payoutId)}?`, redraw => html`
+    ${facts(
+      ['Amount', html`<b>${btc(sum(payees.map(p => p.amountSat)))}</b>
+        to ${plural(payees.length, 'address', 'addresses')}`],
+      order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>`],
+      !blocked && Number(checked.feeSat) && ['Fee', html`about ${btc(checked.feeSat)}, paid by the federation`])}
+    ${payeeTable('Payees', payees, order.restAddress)}
+    ${checked.conflicts.map(conflict)}
+    ${blocked ?? html`
+      ${checked.proposal ? html`<p>Proposal ${idOf(checked.proposal)} has exactly this list.</p>` : ''}
+      ${Number(checked.missingSat) ? html`<p class="warn">The treasury lacks ${btc(checked.missingSat)}. If the members
+        approve, the payout waits for funds.</p>` : ''}
+      ${checked.ownWait ? html`<p class="warn">This member cannot vote at once. ${until(checked.ownWait)}</p>` : ''}`}
+    ${attempt.view('Trying again is safe. Never send this list under another reference: both could be paid.')}
+    <div class="row">
+      ${attempt.busy || attempt.uncertain ? '' : html`<button @click=${() => newPayout(draft)}>Back</button>`}
+      ${closeButton()}
+      ${blocked || checked.proposal && !votes ? '' : attempt.button(verb, () => attempt.run(redraw, send))}</div>`);
+}

@@ -1,0 +1,61 @@
+// Small views that several sections share. Text from other members is only ever bound as text, and inside <bdi>, so
+// that it can neither become markup nor reorder the words around it.
+import { html } from '../../lib/lit-html.js';
+import { btc, capital } from '../format.js';
+
+/** "payouts/week 47" gives "week 47". */
+export const idOf = name => name.slice(name.indexOf('/') + 1);
+
+/** "STATE_PARTLY_PAID" gives "partly paid". */
+export const enumText = value => (value ?? '').replace(/^[A-Z]+_/, '').replaceAll('_', ' ').toLowerCase();
+
+export const hex = base64 => Array.from(atob(base64), c => c.charCodeAt(0).toString(16).padStart(2, '0')).join('');
+export const sum = amounts => amounts.reduce((total, amount) => total + Number(amount), 0);
+export const foreign = text => html`<bdi>${text}</bdi>`;
+export const quoted = text => html`“<bdi>${text}</bdi>”`;
+export const mono = text => html`<span class="mono break">${text}</span>`;
+
+/** "erin, dave and bob", from references to members. */
+export const who = members => members.map((m, i) =>
+  html`${i === 0 ? '' : i === members.length - 1 ? ' and ' : ', '}${foreign(m.displayName)}`);
+
+/** A description list of [term, value] pairs. Falsy pairs are left out. */
+export const facts = (...pairs) => html`<dl class="facts">${pairs.filter(Boolean).map(([term, value]) =>
+  html`<dt>${term}</dt><dd>${value}</dd>`)}</dl>`;
+
+/** The event that ends a wait, and the members that must act unless the event names them already. */
+export function until(wait) {
+  const members = wait.members, named = members.every(m => wait.endingEvent.includes(m.displayName));
+  const [, subject = '', event] = wait.endingEvent.match(/^(for .*?: )?(.*)$/s); // as in "for payment 1: a block…"
+  return html`Waiting ${foreign(subject.replace(': ', ' '))}until ${foreign(event)}${named ? ''
+    : html` (${who(members)})`}.`;
+}
+
+/** A table that scrolls if it is long. A keyboard must be able to reach it for that. */
+export const scrolling = (label, table) =>
+  html`<div class="rows" tabindex="0" role="group" aria-label=${label}>${table}</div>`;
+
+/** All payees with their whole addresses, because an attacker can match the ends of a shortened address. */
+export const payeeTable = (label, payees, restAddress) => scrolling(label, html`<table class="table">
+  <thead><tr><th scope="col">Address</th><th scope="col">BTC</th></tr></thead>
+  <tbody>${payees.map(p => html`<tr><th scope="row">${mono(p.address)}</th><td>${btc(p.amountSat, false)}</td></tr>`)}
+    ${restAddress ? html`<tr><th scope="row">${mono(restAddress)}</th><td class="warn">all the rest</td></tr>` : ''}
+  </tbody></table>`);
+
+/** A button that shows more rows of a list, up to the API's largest page. command lists all of them. */
+export const moreButton = (shown, command, raise) => shown >= 500
+  ? html`<p class="foot">Older rows: <code>frostfed ${command}</code></p>`
+  : html`<button class="link more" @click=${() => raise(Math.min(500, shown * 4))}>Show more</button>`;
+
+export const badge = (text, tone = '') => html`<span class="badge ${tone}">${capital(text)}</span>`;
+
+/** Copies a text. Where the browser offers no clipboard, the button says so. */
+export const copyButton = (label, text) => html`<button @click=${async ({ currentTarget: button }) => {
+  try {
+    await navigator.clipboard.writeText(text);
+    button.dataset.result = 'copied';
+  } catch {
+    button.dataset.result = 'not possible here';
+  }
+  setTimeout(() => delete button.dataset.result, 2000);
+}}>${label}</button>`;

@@ -1,0 +1,73 @@
+// The payouts that the members have approved: all that are under way, and the newest of the others.
+import { html, nothing } from '../../lib/lit-html.js';
+import { btc, int, plural, short } from '../format.js';
+import { call, may, newRequestId } from '../api.js';
+import { isMember, refresh, state } from './state.js';
+import { badge, enumText, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
+import { confirm } from './dialog.js';
+import { newPayout } from './newpayout.js';
+
+const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
+const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
+const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
+
+/** A payout is as far as its slowest part. It is broadcast only if this member's node has accepted each part. */
+function steps(p) {
+  const paying = p.parts.filter(part => part.state === 'STATE_PAYING');
+  const doing = p.state === 'STATE_QUEUED' || Number(p.queuedSat) ? 1
+    : paying.every(part => part.nodeAnswer?.acceptedTxid) ? 3 : 2;
+  return html`<ol class="steps" aria-label="Progress">${STEPS.map((text, i) => html`
+    <li class=${i < doing ? 'done' : i === doing ? 'doing' : ''} aria-current=${i === doing ? 'step' : nothing}>
+      ${text}</li>`)}</ol>`;
+}
+
+function part(x) {
+  if (!x.txid || x.state === 'STATE_CANCELLED') return '';
+  const depth = state.balance.height - x.height + 1;
+  return html`<p>${plural(x.rowCount, 'row')} in ${short(x.txid)}${x.height
+    ? `, block ${int(x.height)}, ${plural(Math.max(1, depth), 'confirmation')}` : ', unconfirmed'}
+    ${x.nodeAnswer?.refusal ? html`<span class="warn">Your node refuses it: ${foreign(x.nodeAnswer.refusal)}</span>`
+      : ''}</p>`;
+}
+
+function cancel(p) {
+  const requestId = newRequestId();
+  confirm({
+    title: html`Cancel ${quoted(idOf(p.name))}?`, verb: 'Propose to cancel', style: 'danger',
+    body: html`<p class="soft">${state.status.committee.threshold} members must approve. Rows that a transaction pays
+      already may be paid all the same, so do not pay them again before the payout has ended.</p>`,
+    change: () => call('CreateProposal', { proposal: { cancelPayout: { payout: p.name } }, requestId }),
+  });
+}
+
+function payout(p) {
+  const mayCancel = isUnderWay(p) && !p.cancelApproved && may('RIGHT_APPROVE') && isMember()
+    && !state.proposals.some(open => open.cancelPayout?.payout === p.name);
+  const paid = sum(p.parts.filter(x => x.state !== 'STATE_CANCELLED').map(x => x.amountSat));
+  const unpaid = ['STATE_CANCELLED', 'STATE_EXPIRED'].includes(p.state);
+  // Only the parts know the amount of a rest.
+  const amount = unpaid ? p.amountSat : paid + (p.ended ? 0 : Number(p.queuedSat));
+  return html`<li class="payout">
+    <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
+      ${badge(enumText(p.state), TONES[p.state] ?? '')}
+      ${p.cancelApproved && !p.ended ? badge('being cancelled', 'warn') : ''}</span>
+      ${unpaid ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
+    ${isUnderWay(p) ? steps(p) : ''}${p.parts.map(part)}
+    ${p.waits.map(w => html`<p>${until(w)}</p>`)}
+    ${mayCancel ? html`<p><button class="link" @click=${() => cancel(p)}>Cancel…</button></p>` : ''}</li>`;
+}
+
+export function payouts() {
+  if (!state.balance) return '';
+  const underWay = state.openPayouts.filter(isUnderWay).reverse();
+  const all = [...underWay, ...state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name))];
+  return html`<section id="payouts" aria-labelledby="payouts-title">
+    <div class="head"><h2 id="payouts-title">Payouts</h2>
+      ${may('RIGHT_PROPOSE') && isMember()
+        ? html`<button @click=${() => newPayout()}>New payout…</button>` : ''}</div>
+    ${all.length ? html`<ul>${all.map(payout)}</ul>` : html`<p class="none">No payout has been approved yet.</p>`}
+    ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', rows => {
+      state.payoutRows = rows;
+      refresh();
+    }) : ''}</section>`;
+}

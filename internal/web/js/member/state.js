@@ -1,0 +1,122 @@
+// The page's copy of the member's state, and the loops that keep it current.
+import { CallError, call, events, listAll } from '../api.js';
+
+const POLL_MS = 3000; // votes and reachability change without an event
+const STALE_MS = 15000; // GetStatus may test the log for five seconds before it answers
+export const ROWS = 8; // the payouts and ledger entries that are shown at first
+
+/** The request_id of each receiving address that the page reserves begins with this. */
+export const ADDRESS_PREFIX = 'page-';
+
+/** Only load writes the answers of the API, all at once. Without bitcoin, wallet and balance stay null. */
+export const state = {
+  status: null, members: [], keys: [], proposals: [],
+  wallet: null, balance: null, address: null, openPayouts: [], payouts: {}, ledger: {},
+  payoutRows: ROWS, ledgerRows: ROWS, // raised by "Show more"
+  loaded: Date.now(), // when the answers came
+  failure: null, // the error of the last load, if it has failed
+  denied: null, // the error that has ended the session
+};
+
+/** Old news must never look like good news: a stale page says so, and takes no clicks. */
+export const isStale = () => state.failure !== null || Date.now() - state.loaded > STALE_MS;
+export const isMember = () => ['ROLE_MEMBER', 'ROLE_LEAVING'].includes(state.status.role);
+
+let onChange;
+let addressIsDue = true; // finding the address may take many calls, so only events trigger it
+
+/**
+ * Returns the newest unpaid address that the page has reserved under the current key. An address that a program has
+ * reserved may belong to an invoice, so the page does not offer it.
+ */
+async function findAddress(self, wallet) {
+  const key = wallet.treasuryKeys.find(k => k.current)?.publicKey;
+  const unpaid = await listAll('ListReceivingAddresses', 'receivingAddresses',
+    { filter: `paid = false AND member.name = "${self.name}"` });
+  return unpaid.findLast(a => a.treasuryKey === key && a.requestId.startsWith(ADDRESS_PREFIX)) ?? null;
+}
+
+async function loadMoney(status) {
+  let wallet;
+  try {
+    wallet = await call('GetWalletStatus');
+  } catch (e) {
+    if (['REASON_NOT_IN_CHARTER', 'REASON_NOT_MEMBER'].includes(e.reason)) return { wallet: null, balance: null };
+    throw e;
+  }
+  const due = addressIsDue;
+  addressIsDue = false;
+  const [balance, openPayouts, payouts, ledger, address] = await Promise.all([
+    call('GetBalance'),
+    listAll('ListPayouts', 'payouts', { filter: 'ended = false' }),
+    call('ListPayouts', { newestFirst: true, pageSize: state.payoutRows }),
+    call('ListLedgerEntries', { newestFirst: true, pageSize: state.ledgerRows }),
+    due ? findAddress(status.self, wallet) : state.address,
+  ]);
+  return { wallet, balance, openPayouts, payouts, ledger, address };
+}
+
+async function load() {
+  const status = await call('GetStatus');
+  if (status.role === 'ROLE_OUTSIDER') return { status };
+  const [members, keys, proposals, money] = await Promise.all([
+    listAll('ListMembers', 'members'),
+    listAll('ListKeys', 'keys'),
+    listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' }),
+    loadMoney(status),
+  ]);
+  return { status, members, keys, proposals, ...money };
+}
+
+const delay = ms => new Promise(resolve => setTimeout(resolve, ms));
+let loading = false, again = false;
+
+/** Loads the state again, at most twice a second. */
+export async function refresh() {
+  again = true;
+  if (loading) return;
+  loading = true;
+  while (again && !state.denied) {
+    again = false;
+    try {
+      Object.assign(state, await load(), { loaded: Date.now(), failure: null });
+    } catch (e) {
+      if (!(e instanceof CallError)) console.error(e);
+      state[e.code === 'unauthenticated' ? 'denied' : 'failure'] = e;
+      addressIsDue = true;
+    }
+    onChange();
+    await delay(500);
+  }
+  loading = false;
+}
+
+async function follow() {
+  while (!state.denied) {
+    try {
+      for await (const event of events()) {
+        addressIsDue ||= /STARTED|MISSED|ADDRESS|LEDGER|KEY|COMMITTEE/.test(event.type);
+        refresh();
+      }
+    } catch { /* the next load reports why */ }
+    addressIsDue = true;
+    refresh();
+    await delay(2000);
+  }
+}
+
+/** Keeps the state current, and calls draw after each change. */
+export function start(draw) {
+  onChange = draw;
+  refresh();
+  follow();
+  setInterval(() => {
+    if (isStale()) draw();
+    refresh();
+  }, POLL_MS);
+  // Browsers slow down the timers of hidden pages, and a sleeping computer stops them.
+  document.addEventListener('visibilitychange', () => {
+    draw();
+    refresh();
+  });
+}

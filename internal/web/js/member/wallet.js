@@ -1,0 +1,114 @@
+// The balance, receiving addresses, and this member's pause.
+import { html, svg } from '../../lib/lit-html.js';
+import { btc, int } from '../format.js';
+import { call, may, newRequestId } from '../api.js';
+import { ADDRESS_PREFIX, isMember, state } from './state.js';
+import { copyButton, foreign, idOf, mono, quoted, sum } from './parts.js';
+import { Attempt, closeButton, confirm, show } from './dialog.js';
+
+export const ACCOUNTS = { treasury: 'Treasury', bonds: 'Bonds and their fee reserve', hub: 'Mining pool' };
+
+function bar(parts) {
+  const total = sum(parts.map(p => p.amount));
+  let x = 0;
+  return html`<svg class="bar" viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">${parts.map(p => {
+    const width = p.amount / total * 100;
+    x += width;
+    return svg`<rect class=${p.key} x=${x - width} width=${width} height="8"></rect>`;
+  })}</svg>`;
+}
+
+export function balance() {
+  const b = state.balance;
+  if (!b) return '';
+  const change = Number(b.changeSat);
+  const parts = [
+    { key: 'spendable', label: 'Spendable', amount: Number(b.spendableSat) },
+    { key: 'immature', label: 'Immature', note: 'not deep enough yet', amount: Number(b.immatureSat) },
+    { key: 'change', label: 'Change', note: 'returns with a payment', amount: change },
+    { key: 'leaving', label: 'Leaving', note: 'in unconfirmed payments', amount: Number(b.reservedSat) - change },
+  ].filter(p => p.amount > 0);
+  const others = b.accounts.filter(a => a.account !== 'treasury' && Number(a.valueSat));
+  return html`<section class="balance" aria-labelledby="balance-title">
+    <div class="head"><h2 id="balance-title">Balance</h2></div>
+    <p class="total">${btc(sum(parts.map(p => p.amount)))}</p>
+    ${parts.length ? bar(parts) : ''}
+    <dl class="sums">
+      ${parts.map(p => html`<dt class="key ${p.key}">${p.label}${p.note ? html`<small>${p.note}</small>` : ''}</dt>
+        <dd>${btc(p.amount, false)}</dd>`)}
+      ${Number(b.queuedSat) ? html`<dt>Queued<small>approved, and not paid yet</small></dt>
+        <dd>${btc(-b.queuedSat, false)}</dd>` : ''}
+      ${others.map(a => html`<dt>${ACCOUNTS[a.account] ?? a.account}<small>not part of the balance</small></dt>
+        <dd>${btc(a.valueSat, false)}</dd>`)}
+    </dl></section>`;
+}
+
+function newAddress() {
+  const attempt = new Attempt(), requestId = ADDRESS_PREFIX + newRequestId();
+  let label = '', reserved;
+  const reserve = async () => {
+    reserved = await call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
+  };
+  show('New address', redraw => reserved ? html`
+    <p class="address" role="status">${mono(reserved.address)}</p>
+    <p class="soft">Before a large payment, have another member confirm that its own
+      <code>frostfed wallet addresses</code> lists this address.</p>
+    <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>` : html`
+    <label>Label <small>Optional. All members can read it, and the ledger shows it with each payment.</small>
+      <input autofocus maxlength="128" ?readonly=${attempt.busy || attempt.uncertain}
+        @input=${e => label = e.target.value}></label>
+    ${attempt.view('Trying again returns the same address.')}
+    <div class="row">${closeButton(false)}
+      ${attempt.button('Reserve the address', () => attempt.run(redraw, reserve))}</div>`);
+}
+
+export function receive() {
+  if (!state.balance) return '';
+  const a = state.address, mayReserve = may('RIGHT_PROPOSE') && isMember();
+  return html`<section class="receive" aria-labelledby="receive-title">
+    <div class="head"><h2 id="receive-title">Receive</h2></div>
+    ${a ? html`<p class="address">${mono(a.address)}</p>
+      <p class="foot">Address ${idOf(a.name)}${a.label ? html`, labelled ${quoted(a.label)}` : ''}. Not paid yet.</p>`
+    : html`<p class="soft">Reserve a new address for each payment.</p>`}
+    <div class="row">${a ? copyButton('Copy', a.address) : ''}
+      ${mayReserve ? html`<button @click=${newAddress}>New address…</button>` : ''}</div></section>`;
+}
+
+function pause() {
+  let reason = '';
+  confirm({
+    title: 'Pause spending?', verb: 'Pause', change: () => call('PauseSpending', { reason }),
+    body: html`<p class="soft">This member then votes for no spend and signs none, also after a restart. The other
+        members can still spend if ${state.status.committee.threshold} of them agree. Signed transactions can still
+        confirm.</p>
+      <label>Reason <small>Optional. All members can read it.</small>
+        <input maxlength="200" @input=${e => reason = e.target.value}></label>`,
+  });
+}
+
+const resume = () => confirm({
+  title: 'Resume spending?', verb: 'Resume', change: () => call('UnpauseSpending'),
+  body: html`<p class="soft">This member then votes for spends and signs them again, including those that have waited
+    during the pause.</p>`,
+});
+
+export function spending() {
+  const w = state.wallet;
+  if (!w || !isMember()) return '';
+  const paused = w.hold === 'HOLD_PAUSED' || w.pauses.some(p => p.member.name === state.status.self.name);
+  const rate = Number(w.feeRateSatPerKvb) / 1000;
+  const button = paused ? may('RIGHT_ADMIN') && html`<button @click=${resume}>Resume spending…</button>`
+    : may('RIGHT_APPROVE') && html`<button @click=${pause}>Pause spending…</button>`;
+  return html`<section class="spending" aria-labelledby="spending-title">
+    <div class="head"><h2 id="spending-title">Spending</h2></div>
+    <dl class="sums">
+      <dt>This member</dt>
+      <dd>${w.hold === 'HOLD_NONE' ? 'signs spends' : html`<span class="warn">${paused ? 'paused' : 'on hold'}</span>`}
+      </dd>
+      <dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
+      <dt>Bitcoin node</dt>
+      <dd>${w.node?.failure ? html`<span class="bad">fails</span>`
+        : w.node?.synced ? `block ${int(w.node.height)}` : foreign(w.node?.progress || 'syncing')}</dd>
+    </dl>
+    ${button ? html`<div class="row">${button}</div>` : ''}</section>`;
+}
