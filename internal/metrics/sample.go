@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/frostfed/frostfed/api/client"
+	"connectrpc.com/connect"
+
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
@@ -57,8 +58,7 @@ func get[Request, Response any](
 		return nil
 	}
 	response, err := call(ctx, request)
-	if reason := client.ErrorInfo(err).GetReason(); reason != pb.ErrorInfo_REASON_NOT_IN_CHARTER &&
-		reason != pb.ErrorInfo_REASON_NOT_MEMBER { // a newcomer has no state yet
+	if connect.CodeOf(err) != connect.CodeFailedPrecondition { // the part is not in the charter, or does not exist yet
 		s.err = err
 	}
 	return response
