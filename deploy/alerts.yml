@@ -1,5 +1,5 @@
-# Alerts for Prometheus. What to do about each: docs/run/monitoring.md.
-# The member is expected as job "frostfed".
+# Alerts for Prometheus. docs/run/monitoring.md says what to do about each.
+# The member is expected as the job "frostfed".
 groups:
   - name: frostfed
     rules:
@@ -9,67 +9,76 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-      - alert: FrostfedCannotSign
+      - alert: FrostfedNotReady
         expr: frostfed_unready == 1
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot sign or pay: {{ $labels.check }}"
+          summary: "{{ $labels.instance }} is not ready: {{ $labels.check }}"
       - alert: FrostfedMemberAway
-        expr: frostfed_p2p_member_up == 0
+        expr: frostfed_member_up == 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has had no connection to {{ $labels.member }} for an hour"
+          summary: "{{ $labels.member }} has not answered {{ $labels.instance }} for an hour"
+      - alert: FrostfedFault
+        expr: increase(frostfed_events_total{type=~"member_faulty|evidence_saved|problem"}[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has seen a fault: {{ $labels.type }}"
+      - alert: FrostfedNearLimit
+        expr: frostfed_bound_used > 0.8 * frostfed_bound_limit
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used over 80% of a limit: {{ $labels.bound }}"
+      - alert: FrostfedUnknownSpend
+        expr: frostfed_spending_held{hold="unknown_spend"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has seen a spend that the log does not know"
       - alert: FrostfedNoBlocks
-        expr: changes(frostfed_tip_height[10m]) == 0
+        expr: changes(frostfed_chain_height[10m]) == 0
         for: 3h
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has read no block for three hours"
+      - alert: FrostfedChainLag
+        expr: abs(frostfed_chain_lag_blocks) > 3
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The Bitcoin node of {{ $labels.instance }} and the federation are {{ $value }} blocks apart"
       - alert: FrostfedPaymentStuck
-        expr: |
-          sum by (instance) (frostfed_requests{state=~"approved|signed"}) > 0
-          and on (instance) changes(frostfed_requests{state="confirmed"}[1h]) == 0
-        for: 6h
+        expr: frostfed_unconfirmed_payment_age_blocks > 36
         labels: {severity: warning}
         annotations:
-          summary: "Approved requests of {{ $labels.instance }} have waited for six hours, and none was confirmed"
-      # A counter with labels appears with its first event, which increase() does not see.
-      - alert: FrostfedMisconduct
-        expr: frostfed_evidence_total > (frostfed_evidence_total offset 1h or frostfed_evidence_total * 0)
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} has a new proof that a member broke the protocol: {{ $labels.kind }}"
-      - alert: FrostfedCoinLost
-        expr: increase(frostfed_coins_lost_total[1d]) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "A coin came to an address of a past epoch, and nobody can spend it"
-      - alert: FrostfedCoinWaiting
-        expr: frostfed_coins_waiting > 0
+          summary: "A payment of {{ $labels.instance }} has been unconfirmed for {{ $value }} blocks"
+      - alert: FrostfedPayoutsNotCovered
+        expr: frostfed_queued_payouts_sat > on (instance) sum by (instance) (frostfed_treasury_sat)
         for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The payouts of {{ $labels.instance }} exceed its treasury"
+      - alert: FrostfedBondReserveLow
+        expr: frostfed_bonds_reserve_low == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The fee reserve of the bonds of {{ $labels.instance }} is low"
+      - alert: FrostfedBondRenewalOverdue
+        expr: frostfed_bonds_renewal_overdue_blocks > 144
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} coins of past epochs will be lost when the next epoch begins: start the members of those epochs that are away"
-      - alert: FrostfedRewardOpen
-        expr: frostfed_pool_open_blocks_max > 72
+          summary: "The renewal of the bonds of {{ $labels.instance }} is {{ $value }} blocks overdue"
+      - alert: FrostfedRewardUndecided
+        expr: frostfed_pool_undecided_reward_age_blocks > 72
         labels: {severity: warning}
         annotations:
-          summary: "The members have not agreed for {{ $value }} blocks on who earned a reward of the pool"
-      - alert: FrostfedOldPoolAddress
-        expr: frostfed_pool_coins_old_address > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $value }} coins came to an old address of the pool, and later ones will be lost"
+          summary: "A reward of the pool of {{ $labels.instance }} has had no table for {{ $value }} blocks"
       - alert: FrostfedNoLastWill
-        expr: frostfed_pool_coins_without_will > 0
+        expr: frostfed_waits{reason=~"wills|publishing_failed"} > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} coins of the pool's miners have no signed last will"
-      - alert: FrostfedNoPayday
-        expr: frostfed_pool_payday_age_blocks > 288 and frostfed_pool_balance_sat > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "The miners of the pool were last paid {{ $value }} blocks ago"
+          summary: "The last wills of the pool of {{ $labels.instance }} wait: {{ $labels.reason }}"

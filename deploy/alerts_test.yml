@@ -1,71 +1,150 @@
 # promtool test rules deploy/alerts_test.yml
+# Each test has series that must fire, and similar series that must not.
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
       - {series: 'up{job="frostfed", instance="a"}', values: '0x20'}
-      - {series: 'frostfed_unready{instance="a", check="chain"}', values: '1x20'}
-      - {series: 'frostfed_unready{instance="a", check="key"}', values: '0x20'}
-      - {series: 'frostfed_evidence_total{instance="a", kind="nonce"}', values: '_x15 1x200'}
-      - {series: 'frostfed_evidence_total{instance="b", kind="nonce"}', values: '1x400'}
-      - {series: 'frostfed_coins_lost_total{instance="a"}', values: '0x10 1x400'}
-      - {series: 'frostfed_coins_waiting{instance="a"}', values: '0x10 2x400'}
-      - {series: 'frostfed_pool_open_blocks_max{instance="a"}', values: '73x400'}
-      - {series: 'frostfed_pool_coins_old_address{instance="a"}', values: '0x10 2x20 0x400'}
-      - {series: 'frostfed_pool_coins_without_will{instance="a"}', values: '2x59 0x400'}
-      - {series: 'frostfed_pool_payday_age_blocks{instance="a"}', values: '289x400'}
-      - {series: 'frostfed_pool_balance_sat{instance="a"}', values: '5x30 0x400'}
+      - {series: 'up{job="frostfed", instance="b"}', values: '1x20'}
     alert_rule_test:
       - eval_time: 6m
         alertname: FrostfedDown
-        exp_alerts: [{exp_labels: {severity: critical, job: frostfed, instance: a}, exp_annotations: {summary: a does not answer}}]
-      - eval_time: 15m
-        alertname: FrostfedCannotSign
-        exp_alerts: [{exp_labels: {severity: critical, check: chain, instance: a}, exp_annotations: {summary: 'a cannot sign or pay: chain'}}]
-      - eval_time: 20m # the first proof is seen too
-        alertname: FrostfedMisconduct
         exp_alerts:
-          - {exp_labels: {severity: critical, kind: nonce, instance: a}, exp_annotations: {summary: 'a has a new proof that a member broke the protocol: nonce'}}
-          - {exp_labels: {severity: critical, kind: nonce, instance: b}, exp_annotations: {summary: 'b has a new proof that a member broke the protocol: nonce'}}
-      - {eval_time: 100m, alertname: FrostfedMisconduct, exp_alerts: []}
-      - eval_time: 20m
-        alertname: FrostfedCoinLost
-        exp_alerts: [{exp_labels: {severity: critical, instance: a}, exp_annotations: {summary: 'A coin came to an address of a past epoch, and nobody can spend it'}}]
-      - {eval_time: 60m, alertname: FrostfedCoinWaiting, exp_alerts: []}
-      - eval_time: 80m
-        alertname: FrostfedCoinWaiting
-        exp_alerts: [{exp_labels: {severity: critical, instance: a}, exp_annotations: {summary: '2 coins of past epochs will be lost when the next epoch begins: start the members of those epochs that are away'}}]
-      - eval_time: 20m
-        alertname: FrostfedRewardOpen
-        exp_alerts: [{exp_labels: {severity: warning, instance: a}, exp_annotations: {summary: 'The members have not agreed for 73 blocks on who earned a reward of the pool'}}]
-      - eval_time: 20m
-        alertname: FrostfedOldPoolAddress
-        exp_alerts: [{exp_labels: {severity: warning, instance: a}, exp_annotations: {summary: '2 coins came to an old address of the pool, and later ones will be lost'}}]
-      - {eval_time: 40m, alertname: FrostfedOldPoolAddress, exp_alerts: []}
-      - {eval_time: 70m, alertname: FrostfedNoLastWill, exp_alerts: []}
-      - eval_time: 20m
-        alertname: FrostfedNoPayday
-        exp_alerts: [{exp_labels: {severity: warning, instance: a}, exp_annotations: {summary: 'The miners of the pool were last paid 289 blocks ago'}}]
-      - {eval_time: 40m, alertname: FrostfedNoPayday, exp_alerts: []}
+          - exp_labels: {severity: critical, job: frostfed, instance: a}
+            exp_annotations: {summary: 'a does not answer'}
   - interval: 1m
     input_series:
-      # A member that waits, and one that pays all the time.
-      - {series: 'frostfed_requests{instance="a", state="approved"}', values: '1x1000'}
-      - {series: 'frostfed_requests{instance="a", state="confirmed"}', values: '3x1000'}
-      - {series: 'frostfed_requests{instance="b", state="signed"}', values: '1x1000'}
-      - {series: 'frostfed_requests{instance="b", state="confirmed"}', values: '0+0.02x1000'}
-      - {series: 'frostfed_tip_height{instance="a"}', values: '7x1000'}
-      - {series: 'frostfed_tip_height{instance="b"}', values: '7+1x1000'}
-      - {series: 'frostfed_p2p_member_up{instance="a", member="c"}', values: '0x1000'}
-      - {series: 'frostfed_p2p_member_up{instance="a", member="d"}', values: '1x1000'}
+      - {series: 'frostfed_unready{instance="a", check="log"}', values: '1x20'}
+      - {series: 'frostfed_unready{instance="a", check="chain"}', values: '1x5 0x15'}
     alert_rule_test:
-      - eval_time: 8h
-        alertname: FrostfedPaymentStuck
-        exp_alerts: [{exp_labels: {severity: warning, instance: a}, exp_annotations: {summary: 'Approved requests of a have waited for six hours, and none was confirmed'}}]
+      - eval_time: 15m
+        alertname: FrostfedNotReady
+        exp_alerts:
+          - exp_labels: {severity: critical, check: log, instance: a}
+            exp_annotations: {summary: 'a is not ready: log'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_member_up{instance="a", member="c"}', values: '0x90'}
+      - {series: 'frostfed_member_up{instance="a", member="d"}', values: '1x90'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedMemberAway
+        exp_alerts:
+          - exp_labels: {severity: warning, member: c, instance: a}
+            exp_annotations: {summary: 'c has not answered a for an hour'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_events_total{instance="a", type="evidence_saved"}', values: '0x10 1x100'}
+      - {series: 'frostfed_events_total{instance="a", type="blocks_read"}', values: '0+1x100'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: FrostfedFault
+        exp_alerts:
+          - exp_labels: {severity: critical, type: evidence_saved, instance: a}
+            exp_annotations: {summary: 'a has seen a fault: evidence_saved'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_bound_used{instance="a", bound="keys"}', values: '60x30'}
+      - {series: 'frostfed_bound_limit{instance="a", bound="keys"}', values: '64x30'}
+      - {series: 'frostfed_bound_used{instance="a", bound="open_proposals"}', values: '60x30'}
+      - {series: 'frostfed_bound_limit{instance="a", bound="open_proposals"}', values: '1024x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: FrostfedNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, bound: keys, instance: a}
+            exp_annotations: {summary: 'a has used over 80% of a limit: keys'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_spending_held{instance="a", hold="unknown_spend"}', values: '0x5 1x10'}
+      - {series: 'frostfed_spending_held{instance="b", hold="paused"}', values: '1x15'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: FrostfedUnknownSpend
+        exp_alerts:
+          - exp_labels: {severity: critical, hold: unknown_spend, instance: a}
+            exp_annotations: {summary: 'a has seen a spend that the log does not know'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_chain_height{instance="a"}', values: '7x300'}
+      - {series: 'frostfed_chain_height{instance="b"}', values: '7+1x300'}
+    alert_rule_test:
       - eval_time: 4h
         alertname: FrostfedNoBlocks
-        exp_alerts: [{exp_labels: {severity: critical, instance: a}, exp_annotations: {summary: a has read no block for three hours}}]
-      - eval_time: 2h
-        alertname: FrostfedMemberAway
-        exp_alerts: [{exp_labels: {severity: warning, instance: a, member: c}, exp_annotations: {summary: a has had no connection to c for an hour}}]
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: 'a has read no block for three hours'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_chain_lag_blocks{instance="a"}', values: '-5x60'}
+      - {series: 'frostfed_chain_lag_blocks{instance="b"}', values: '1x60'}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: FrostfedChainLag
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'The Bitcoin node of a and the federation are 5 blocks apart'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_unconfirmed_payment_age_blocks{instance="a"}', values: '37x5'}
+      - {series: 'frostfed_unconfirmed_payment_age_blocks{instance="b"}', values: '36x5'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: FrostfedPaymentStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'A payment of a has been unconfirmed for 37 blocks'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_queued_payouts_sat{instance="a"}', values: '9x90'}
+      - {series: 'frostfed_treasury_sat{instance="a", state="spendable"}', values: '5x90'}
+      - {series: 'frostfed_queued_payouts_sat{instance="b"}', values: '9x90'}
+      - {series: 'frostfed_treasury_sat{instance="b", state="spendable"}', values: '5x90'}
+      - {series: 'frostfed_treasury_sat{instance="b", state="immature"}', values: '5x90'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedPayoutsNotCovered
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'The payouts of a exceed its treasury'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_bonds_reserve_low{instance="a"}', values: '1x90'}
+      - {series: 'frostfed_bonds_reserve_low{instance="b"}', values: '0x90'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedBondReserveLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'The fee reserve of the bonds of a is low'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_bonds_renewal_overdue_blocks{instance="a"}', values: '145x5'}
+      - {series: 'frostfed_bonds_renewal_overdue_blocks{instance="b"}', values: '7x5'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: FrostfedBondRenewalOverdue
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: 'The renewal of the bonds of a is 145 blocks overdue'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="a"}', values: '73x5'}
+      - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="b"}', values: '3x5'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: FrostfedRewardUndecided
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'A reward of the pool of a has had no table for 73 blocks'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_waits{instance="a", reason="wills"}', values: '1x90'}
+      - {series: 'frostfed_waits{instance="a", reason="immature"}', values: '1x90'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedNoLastWill
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: wills, instance: a}
+            exp_annotations: {summary: 'The last wills of the pool of a wait: wills'}

@@ -17,12 +17,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// row is one of docs/run/metrics.md, which a test of cmd/node compares with a running member.
+// row matches a row of docs/run/metrics.md, which a test of internal/metrics generates.
 var row = regexp.MustCompile("(?m)^\\| `(frostfed_\\w+)` \\| (.*?) \\|")
 
-// TestMonitoring sees that alerts and dashboard ask for metrics and labels that a member has, and
-// that each alert has a runbook.
-func TestMonitoring(t *testing.T) {
+func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 	page, err := os.ReadFile("../docs/run/metrics.md")
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +38,8 @@ func TestMonitoring(t *testing.T) {
 	}
 	check := func(where, query string) {
 		t.Helper()
-		expr, err := parser.NewParser(parser.Options{}).ParseExpr(strings.NewReplacer("$__rate_interval", "5m", "$instance", "a").Replace(query))
+		query = strings.NewReplacer("$__rate_interval", "5m", "$instance", "a").Replace(query)
+		expr, err := parser.NewParser(parser.Options{}).ParseExpr(query)
 		if err != nil {
 			t.Errorf("%s: %v", where, err)
 			return
@@ -79,14 +78,21 @@ func TestMonitoring(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(rules.Groups) != 1 || len(rules.Groups[0].Rules) != 12 {
-		t.Errorf("not twelve alerts: %v", rules)
+	tests, err := os.ReadFile("alerts_test.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(rules.Groups) != 1 || len(rules.Groups[0].Rules) != bytes.Count(runbooks, []byte("\n### ")) {
+		t.Errorf("the alerts are %v, want one group with an alert for each runbook", rules)
 	}
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
 			check(r.Alert, r.Expr)
 			if !bytes.Contains(runbooks, []byte("\n### "+r.Alert+"\n")) {
 				t.Errorf("%s has no runbook", r.Alert)
+			}
+			if !bytes.Contains(tests, []byte("alertname: "+r.Alert+"\n")) {
+				t.Errorf("%s has no test in alerts_test.yml", r.Alert)
 			}
 		}
 	}
@@ -115,8 +121,7 @@ func TestMonitoring(t *testing.T) {
 	}
 }
 
-// TestAlerts has Prometheus evaluate the alerts over made-up series.
-func TestAlerts(t *testing.T) {
+func TestAlertsFireOnTheirSeries(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed; it comes with Prometheus")
