@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+func TestTokensAndSessions(t *testing.T) {
+	stop := make(chan struct{})
+	c := newCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.API.Listen, cfg.API.Stop = "0.0.0.0:0", func() { close(stop) }
+		cfg.API.Reload = func(context.Context) (_, _ []string, _ error) { return []string{"a"}, []string{"b"}, nil }
+		if name == "member1" {
+			cfg.Validator = func(context.Context, frostfed.Request) error { return errors.New("not in the books") }
+		}
+	}))
+	m, dir := c.Member("member1"), c.Config("member1").Dir
+	url, _ := m.URLs()
+	cert := filepath.Join(dir, "api.crt")
+	newToken := func(name, right string) (file string, _ *client.Client) {
+		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, exitOK).stdout
+		file = filepath.Join(t.TempDir(), name)
+		remote, err := client.Dial(client.Target{Address: url, Token: strings.TrimSpace(secret), CertFile: cert})
+		if err := errors.Join(err, os.WriteFile(file, []byte(secret), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		return file, remote
+	}
+
+	t.Run("propose never gives the member's vote", func(t *testing.T) {
+		_, shop := newToken("shop", "propose")
+		_, other := newToken("shop2", "propose")
+		checkProposeRight(t, c, shop, other)
+		execute(t, dir, "", "admin", "audit", "--caller", "shop").want(t, exitOK,
+			`shop +127.0.0.1 +CreateProposal +ok +change=create_payout name=proposals/\d+ payout_id=week-1`,
+			`shop .* VoteProposal +permission_denied`)
+	})
+
+	t.Run("the hints lead to a remote call", func(t *testing.T) {
+		list := []string{"admin", "token", "list", "--api", url}
+		execute(t, "", "", list...).want(t, exitError, "give it as --api-cert")
+		list = append(list, "--api-cert", cert)
+		execute(t, "", "", list...).want(t, exitError, "'frostfed admin token new' .* --token-file")
+		file, _ := newToken("root", "admin")
+		list = append(list, "--token-file", file)
+		execute(t, "", "", list...).want(t, exitOK, `^root +valid +admin `)
+
+		execute(t, dir, "", "admin", "token", "revoke", "root").want(t, exitOK, "^root is revoked")
+		execute(t, "", "", list...).want(t, exitError, "the token was revoked")
+		if err := os.Chmod(file, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		execute(t, "", "", list...).want(t, exitError, "read the token: .*other users")
+	})
+
+	t.Run("mistakes are usage errors", func(t *testing.T) {
+		for line, pattern := range map[string]string{
+			"admin token new a":                           "give --right read",
+			"admin token new a --right read --expires 0d": "--expires 30d",
+			"admin audit --limit 0":                       "at least 1",
+			"admin audit --api http://192.0.2.1:9472":     "use https://",
+			"open --print --url http://example.org":       "not an https address",
+		} {
+			execute(t, dir, "", strings.Fields(line)...).want(t, exitUsage, pattern)
+		}
+	})
+
+	t.Run("open keeps the secret out of arguments", func(t *testing.T) {
+		execute(t, dir, "", "open", "--print").want(t, exitOK, `^http://127.0.0.1:\d+/#t=\w{26}$`)
+		execute(t, dir, "", "open", "--print", "--url", "https://a.example").want(t, exitOK, `^https://a.example/#t=`)
+		checkBrowse(t, dir)
+	})
+
+	execute(t, dir, "", "admin", "audit", "--limit", "1").want(t, exitOK, "CreateSession", "raise --limit")
+	execute(t, dir, "", "admin", "reload").want(t, exitOK, `^applied +a$`, `^needs a restart +b$`)
+	stopped := make(chan outcome)
+	go func() { stopped <- execute(t, dir, "", "admin", "stop") }()
+	select {
+	case <-stop:
+		c.Stop("member1")
+		(<-stopped).want(t, exitOK, "^stopped$")
+	case early := <-stopped:
+		t.Errorf("admin stop returned before the member stopped: %+v", early)
+	}
+}
+
+// checkProposeRight has two tokens of member1 try to pay and to sign. Both members of the cluster must agree.
+func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *client.Client) {
+	ctx := t.Context()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	refused := func(_ any, err error) {
+		t.Helper()
+		if got := client.ErrorInfo(err).GetReason(); got != pb.ErrorInfo_REASON_RIGHT_MISSING {
+			t.Errorf("got %v, want REASON_RIGHT_MISSING", err)
+		}
+	}
+	c.Fund(1_000_000)
+	address, err := shop.CreateReceivingAddress(ctx, new(pb.CreateReceivingAddressRequest))
+	must(address, err)
+	order := &pb.Order{Payees: []*pb.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", AmountSat: 5000}}}
+	refused(shop.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: "week-1", Payout: &pb.Payout{Order: order}}))
+
+	for id, proposal := range map[string]*pb.Proposal{
+		"pay": {Change: &pb.Proposal_CreatePayout_{
+			CreatePayout: &pb.Proposal_CreatePayout{PayoutId: "week-1", Order: order},
+		}},
+		"key": {Change: &pb.Proposal_CreateKey_{
+			CreateKey: &pb.Proposal_CreateKey{KeyId: "k", Suite: pb.Suite_SUITE_BITCOIN},
+		}},
+	} {
+		p, err := shop.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: proposal, RequestId: id})
+		must(p, err)
+		for _, repeated := range []string{id, p.RequestId} {
+			again, err := shop.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: proposal, RequestId: repeated})
+			if again.GetName() != p.Name {
+				t.Errorf("repeating with the request_id %q gives %v, %v; want %s", repeated, again, err, p.Name)
+			}
+		}
+		vote := &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES}
+		refused(shop.VoteProposal(ctx, vote))
+		kit.Eventually(t, "member2 votes", func(ctx context.Context) error {
+			_, err := c.Member("member2").Client().VoteProposal(ctx, vote)
+			return err
+		})
+		c.Mine(1) // member1 has sent all that it wants to send
+		withdraw := &pb.WithdrawProposalRequest{Name: p.Name}
+		refused(other.WithdrawProposal(ctx, withdraw))
+		p, err = shop.WithdrawProposal(ctx, withdraw)
+		must(p, err)
+		if slices.ContainsFunc(p.YesVoters, func(m *pb.MemberRef) bool { return m.DisplayName == "member1" }) {
+			t.Errorf("%s has the votes %v, want none of member1", p.Name, p.YesVoters)
+		}
+	}
+
+	c.Key("orders")
+	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
+	signing, err := shop.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
+		SigningRequest: &pb.SigningRequest{Key: "keys/orders", Payload: payload},
+	})
+	must(signing, err)
+	refused(other.CancelSigningRequest(ctx, &pb.CancelSigningRequestRequest{Name: signing.Name}))
+	signing, err = shop.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: signing.Name})
+	if signing.GetState() != pb.SigningRequest_STATE_REFUSED {
+		t.Errorf("the signing request is %v, %v; want that the own validator refuses it", signing, err)
+	}
+}
+
+// checkBrowse checks what a browser gets as its argument.
+func checkBrowse(t *testing.T, dir string) {
+	browser := filepath.Join(t.TempDir(), "browser")
+	if err := os.WriteFile(browser, []byte("#!/bin/sh\necho \"$@\" > \"$0.args\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	a := &app{folder: dir, err: t.Output()}
+	if err := a.browse(browser, "http://127.0.0.1:1/#t=SECRET"); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, openFile)
+	kit.Eventually(t, "the browser starts", func(context.Context) error {
+		if args, _ := os.ReadFile(browser + ".args"); string(args) != file+"\n" {
+			return fmt.Errorf("its arguments are %q, want only %s", args, file)
+		}
+		return nil
+	})
+	page, _ := os.ReadFile(file)
+	info, err := os.Stat(file)
+	if err != nil || info.Mode().Perm() != 0o600 || !strings.Contains(string(page), "SECRET") {
+		t.Errorf("%s is %v, %v and holds %q; want a private file with the address", file, info, err, page)
+	}
+}
