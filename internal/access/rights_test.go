@@ -82,7 +82,8 @@ func TestContentThatNeedsMoreThanItsMethod(t *testing.T) {
 	override := &pb.VoteProposalRequest{Name: "proposals/1", Vote: pb.Vote_VOTE_YES, OverridePolicy: true}
 	err := errorOf(f.remote(f.token("approver", approve)).VoteProposal(t.Context(), override))
 	wantRefusal(t, "override_policy with approve", err, rightMissing, "override_policy needs the right admin")
-	wantOK(t, "override_policy with admin", errorOf(f.remote(f.token("root", admin)).VoteProposal(t.Context(), override)))
+	err = errorOf(f.remote(f.token("root", admin)).VoteProposal(t.Context(), override))
+	wantOK(t, "override_policy with admin", err)
 
 	releases := f.remote(f.token("releases", propose, "keys/releases"))
 	sign := func(key string) error {

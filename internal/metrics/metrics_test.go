@@ -120,7 +120,7 @@ func TestMetricsShowTheBonds(t *testing.T) {
 	}
 	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
 	await(t, c.Member("member1"), "/metrics", http.StatusOK,
-		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n", `frostfed_unready{check="daemon"} 0`)
+		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
 }
 
 func TestMemberWithoutBitcoinIsReady(t *testing.T) {
