@@ -196,7 +196,7 @@ func TestRequestsAreDescribedInOneLine(t *testing.T) {
 	described(must(treasury.DropRequest("a")), `drop the payout "a"`)
 	described(must(treasury.WatchRequest(treasury.Quota{Lookahead: 50, Unpaid: 2000})), "50 addresses ahead")
 	w.Rotate()
-	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 coins")
+	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 UTXO")
 }
 
 // TestDropCancelsAPSBTWhoseForeignInputWasADeposit checks rule T8: a PSBT can present an unconfirmed deposit as a
