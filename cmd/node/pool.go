@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/operator"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -20,21 +21,12 @@ func (a *app) poolCmd() *cobra.Command {
 		a.poolRewardCmd(), a.poolTableCmd(), a.poolCorrectCmd(), a.poolAssignCmd(), a.poolKeepCmd())
 }
 
-// poolPageSize is the largest page that the API returns.
-const poolPageSize = 500
-
 func (a *app) poolUTXOs(ctx context.Context) (*pb.ListPoolUtxosResponse, error) {
-	all, request := new(pb.ListPoolUtxosResponse), &pb.ListPoolUtxosRequest{PageSize: poolPageSize}
-	for {
-		page, err := call(ctx, a, memberClient.ListPoolUtxos, request)
-		if err != nil {
-			return nil, err
-		}
-		all.PoolUtxos = append(all.PoolUtxos, page.PoolUtxos...)
-		if request.PageToken = page.NextPageToken; request.PageToken == "" {
-			return all, nil
-		}
+	c, err := a.client()
+	if err != nil {
+		return nil, err
 	}
+	return operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
 }
 
 func (a *app) poolStatusCmd() *cobra.Command {

@@ -14,22 +14,18 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
 )
 
 // poolRewards returns all rewards whose tables can still change, oldest first.
 func (a *app) poolRewards(ctx context.Context) (*pb.ListRewardsResponse, error) {
-	all, request := new(pb.ListRewardsResponse), &pb.ListRewardsRequest{PageSize: poolPageSize}
-	for {
-		page, err := call(ctx, a, memberClient.ListRewards, request)
-		if err != nil {
-			return nil, err
-		}
-		all.Rewards = append(all.Rewards, page.Rewards...)
-		if request.PageToken = page.NextPageToken; request.PageToken == "" {
-			slices.SortStableFunc(all.Rewards, func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
-			return all, nil
-		}
+	c, err := a.client()
+	if err != nil {
+		return nil, err
 	}
+	all, err := operator.All(ctx, c.ListRewards, &pb.ListRewardsRequest{})
+	slices.SortStableFunc(all.GetRewards(), func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
+	return all, err
 }
 
 var errNoReward = errors.New("no reward whose table can still change")

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -65,18 +66,11 @@ characters is written as a quoted string with backslash escapes.`,
 }
 
 func (a *app) poolTable(ctx context.Context, request *pb.ListTableRowsRequest) (*pb.ListTableRowsResponse, error) {
-	all := new(pb.ListTableRowsResponse)
-	request.PageSize = poolPageSize
-	for {
-		page, err := call(ctx, a, memberClient.ListTableRows, request)
-		if err != nil {
-			return nil, err
-		}
-		all.TableRows = append(all.TableRows, page.TableRows...)
-		if request.PageToken = page.NextPageToken; request.PageToken == "" {
-			return all, nil
-		}
+	c, err := a.client()
+	if err != nil {
+		return nil, err
 	}
+	return operator.All(ctx, c.ListTableRows, request)
 }
 
 // plainMiner matches the names that need no quotes. Miners choose their names, so any other name could be a command to
