@@ -33,7 +33,9 @@ func (p Pool) check() error {
 	problems := []error{within("pool.max_accounts", p.MaxAccounts, 1, math.MaxInt32)}
 	isKnown := p.Source == SourceNone
 	for _, s := range []struct{ source, key, value string }{
-		{SourceCommand, "pool.command", p.Command}, {SourceFile, "pool.folder", p.Folder}, {SourceHTTP, "pool.url", p.URL},
+		{SourceCommand, "pool.command", p.Command},
+		{SourceFile, "pool.folder", p.Folder},
+		{SourceHTTP, "pool.url", p.URL},
 	} {
 		isChosen := p.Source == s.source
 		if isChosen != (s.value != "") {

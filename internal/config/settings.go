@@ -36,7 +36,7 @@ var Sections = map[string]string{
 	"api":    "Ways to this member beside the socket api.sock in the data folder, which has all rights.",
 	"chain":  "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
 	"policy": `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
-	"pool":   "For a federation that pays miners. Folders and files are relative to the data folder.",
+	"pool":   "For a federation that pays miners. Folders and pool.address_file are relative to the data folder.",
 }
 
 // Settings lists all keys in the order of the file. Some defaults depend on f.Network.

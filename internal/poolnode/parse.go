@@ -138,7 +138,8 @@ func parseCSV(data []byte) (Answer, error) {
 		}
 	}
 	if !bytes.HasSuffix(data, []byte("\n")) {
-		return Answer{}, hint.New("the last row has no line end", "check that the file is complete, then add a line end")
+		return Answer{}, hint.New("the last row has no line end",
+			"check that the file is complete, then add a line end")
 	}
 	weights, err := t.done()
 	return Answer{Shares: pool.Shares{Weights: weights}}, err

@@ -13,7 +13,7 @@ import (
 )
 
 // Config returns the library's form of a valid file. It opens nothing, so the caller adds the passphrase, the logger,
-// and the result of [OpenChain] if it needs them. [Run] also adds the validator.
+// and the result of [OpenChain] if it needs them. [Run] also adds the validator and the pool node.
 func Config(dir string, f config.File) frostfed.Config {
 	return frostfed.Config{
 		Dir: dir,

@@ -46,6 +46,8 @@ func Preflight(dir string, override func(*config.File), isRestored bool) (Report
 		return r, hint.Join(problems...)
 	}
 
+	_, poolErr := poolConfig(dir, f.Pool)
+	problems = append(problems, poolErr)
 	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), checkChainCert(f.Chain))
 	for _, path := range Programs(f) {
 		problems = append(problems, filemode.CheckProgram(path))
@@ -103,6 +105,9 @@ type command struct {
 func commands(f config.File) (all []command) {
 	if len(f.Policy.External) > 0 {
 		all = append(all, command{"policy.external", f.Policy.External})
+	}
+	if f.Pool.Command != "" {
+		all = append(all, command{"pool.command", []string{f.Pool.Command}})
 	}
 	return all
 }

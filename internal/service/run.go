@@ -59,6 +59,9 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	cfg := Config(o.Dir, o.File)
 	cfg.Passphrase, cfg.Restored, cfg.Logger = o.Passphrase, o.Restored, d.Log
 	cfg.API.Reload, cfg.API.Stop = d.reload, func() { d.Stop(nil) }
+	if cfg.Pool, err = poolConfig(o.Dir, o.File.Pool); err != nil {
+		return err
+	}
 	backend, closeChain, err := OpenChain(o.Dir, o.File, d.Log)
 	if err != nil {
 		return err
@@ -80,7 +83,12 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	}
 	clear(o.Passphrase)
 	close(d.opened)
-	return hint.Join(d.supervise(ctx), d.member.Close())
+	stopPool, err := publishPool(ctx, d.member, o, d.Log)
+	if err == nil {
+		err = d.supervise(ctx)
+		stopPool()
+	}
+	return hint.Join(err, d.member.Close())
 }
 
 // supervise serves the service manager and signals until the member must be closed.
