@@ -14,7 +14,8 @@ import (
 
 func TestOnlyThePageAndThePublicFilesAreServed(t *testing.T) {
 	folder := keeper.Folder(t.TempDir())
-	err := folder.Publish(pool.File{Name: "latest", Data: []byte("1234")}, pool.File{Name: "private", Data: []byte("x")})
+	err := folder.Publish(pool.File{Name: "latest", Data: []byte("1234")},
+		pool.File{Name: "private", Data: []byte("x")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -89,7 +89,8 @@ func New(t *testing.T) *Federation {
 	var cards []*membership.Card
 	for _, k := range founders {
 		random := func() [32]byte { return [32]byte{1} }
-		cards = append(cards, must(membership.NewCard(k.keys(), string(k), 1, []string{"/ip4/192.0.2.1/tcp/1"}, random)))
+		addresses := []string{"/ip4/192.0.2.1/tcp/1"}
+		cards = append(cards, must(membership.NewCard(k.keys(), string(k), 1, addresses, random)))
 	}
 	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
 	charter := must(membership.NewCharter("northpool", "regtest", cards, modules))

@@ -64,8 +64,8 @@ function view() {
   return html`
     <header>
       <b>${statement.name}</b>
-      <span class="soft">Statement of block ${int(statement.height)}, ${age(statement)}</span>
       ${statement.network === 'mainnet' ? '' : html`<span class="tag">${statement.network}</span>`}
+      <span class="soft">Statement of block ${int(statement.height)}, ${age(statement)}</span>
     </header>
     <main>
       ${form()}
@@ -129,7 +129,7 @@ function overview({ entries }) {
 const balance = (r, failed) => html`<section class="owed">
   <h1>${r.unverified ? 'The verified part of your balance' : 'Your balance'} at block ${int(s.statement.height)}
     <strong class=${failed || r.unverified ? 'void' : ''}>${btc(total(r))}</strong></h1>
-  <p>${outlook(r)}</p>
+  ${failed ? '' : html`<p>${outlook(r)}</p>`}
   ${r.undecided ? box('notice', html`${btc(r.undecided)} of rewards is undecided`,
     'The members have not agreed on its owners yet. You may own a part of it. No last will covers it.') : ''}
   ${total(r) ? html`<dl class="sums">${sums(r)}
@@ -157,18 +157,21 @@ function outlook(r) {
 }
 
 const thresholds = script => html`<section><h2>Payout threshold</h2>
-  <p class="soft">A payday pays you if your output costs at most 1 % of your balance. You pay that cost.</p>
+  <p class="soft">Paydays leave you out while your output would cost more than 1 % of your balance.</p>
   <dl class="rates">${[1, 5, 20, 100].map(rate =>
     html`<div><dt>At ${rate} sat/vB</dt><dd>${btc(threshold(script, rate))}</dd></div>`)}</dl>
   <p class="soft">After a long time without new credit, by default half a year, the cost may be 10 %.</p>
 </section>`;
 
-const item = (mark, title, text) => html`<li>${tick(mark)}<div><h3>${title}</h3><p class="soft">${text}</p></div></li>`;
+/** One check. Its mark is 'good', 'bad', or 'open' for something that has neither passed nor failed. */
+const item = (mark, title, text) => html`<li>
+  ${mark === 'open' ? html`<span class="open" aria-hidden="true">!</span>` : tick(mark)}
+  <div><h3>${title}</h3><p class="soft">${text}</p></div></li>`;
 
 const checks = r => html`<section><h2>Checked in this browser</h2><ul class="checks">
   ${wasNamed
     ? item('good', 'The statement is signed', 'Its key leads back to the federation that your link names.')
-    : item('wait', 'The statement is signed, but by whom?',
+    : item('open', 'The statement is signed, but by whom?',
       'Your link named no federation. Compare the ID below with the ID that your pool publishes.')}
   ${r ? [tableCheck(r), willCheck(r)] : ''}</ul></section>`;
 
@@ -176,10 +179,10 @@ function tableCheck({ utxos }) {
   const count = verdict => utxos.filter(u => u.table === verdict).length;
   if (count('failed')) return item('bad', 'A table is not valid', 'Its amounts are left out of your balance.');
   if (count('not checked')) {
-    return item('wait', 'A table could not be fetched', 'Try again in a minute, or at another mirror.');
+    return item('open', 'A table could not be fetched', 'Try again in a minute, or at another mirror.');
   }
   return count('passed') ? item('good', 'The tables match the statement',
-    `Your share of ${plural(count('passed'), 'UTXO')} is verified, and each table adds up to its UTXO.`) : '';
+    `${plural(count('passed'), 'table')} checked: each adds up to its UTXO, and shows whether you own a part.`) : '';
 }
 
 function willCheck(r) {
@@ -191,10 +194,11 @@ function willCheck(r) {
   const pays = covered.length ? html`If the members disappear, signed transactions pay you between ${paid(Math.min)} and
     ${paid(Math.max)}, depending on fees. All of these wills are open from block
     ${int(covered.reduce((height, u) => Math.max(height, u.opens), 0))}. ` : '';
-  if (!r.uncovered) return item('good', `Last wills cover ${r.unverified ? 'the verified part' : 'your balance'}`, pays);
+  const scope = r.unverified ? 'the verified part' : 'your balance';
+  if (!r.uncovered) return item('good', `Last wills cover ${scope}`, pays);
   const reason = has('not checked') ? 'This server lacks a will. A new will takes some minutes to be signed.'
     : s.account.script ? 'An amount that is too small for its fees gets no will.' : 'A will cannot pay a name.';
-  return item('wait', html`No verified last will covers ${btc(r.uncovered)}`, html`${pays}${reason}`);
+  return item('open', html`No verified last will covers ${btc(r.uncovered)}`, html`${pays}${reason}`);
 }
 
 function notChecked(statement) {
@@ -206,8 +210,8 @@ function notChecked(statement) {
       will.</li>
     <li>That this page is honest: it comes from the same server as the files. This command does not depend on the page,
       and asks your own Bitcoin node for the UTXOs:
-      <code class="command">frostfed verify balance ${miner} --mirror ${new URL('.', location).href}
-        --federation ${statement.federation} --node</code></li></ul></section>`;
+      <code class="command">frostfed verify balance ${miner} <span>--mirror</span> ${new URL('.', location).href}
+        <span>--federation</span> ${statement.federation} <span>--node</span></code></li></ul></section>`;
 }
 
 function utxos(r) {
