@@ -197,36 +197,28 @@ func outPointOfName(name string) string { return name[strings.IndexByte(name, '/
 
 func (a *app) poolAssignCmd() *cobra.Command {
 	var remove bool
-	cmd := &cobra.Command{
+	cmd := a.withVote(&cobra.Command{
 		Use:   "assign NAME [ADDRESS]",
-		Short: "Propose an address for a miner whose name is no address",
+		Short: "Vote to give an address to a miner whose name is no address",
 		Long: `A miner who works under a name that is no address keeps its credit, but is not
-paid. This proposes an address for the name, and votes for it. When t operators
-have approved, the next payday pays that address.
-
-Anybody can claim a name, so find out who the miner is before you approve.`,
+paid. This votes for an address for the name, which counts from the next payday
+on. Anybody can claim a name, so find out who the miner is before you vote.`,
 		Example: `  frostfed pool assign ben bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4
   frostfed pool assign ben --remove`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if remove == (len(args) == 2) || !remove && args[1] == "" {
-				return usage(errors.New("give either an address or --remove"), "")
-			}
-			assignment := &pb.Assignment{Miner: args[0]}
-			if !remove {
-				assignment.Address = args[1]
-			}
-			request := &pb.CreateProposalRequest{
-				Proposal: &pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}},
-			}
-			return ask(cmd, a, memberClient.CreateProposal, request, func(w io.Writer, p *pb.Proposal) {
-				number := strings.TrimPrefix(p.Name, "proposals/")
-				fmt.Fprintf(w, "Proposal %s is %s.\n", number, word(p.State, "STATE_"))
-				if p.State == pb.Proposal_STATE_OPEN {
-					fmt.Fprintf(w, "The other operators approve it with 'frostfed proposal approve %s'.\n", number)
-				}
-			})
-		},
-	}
+	}, "the members have decided", func(s *session, args []string) error {
+		if remove == (len(args) == 2) || !remove && args[1] == "" {
+			return usage(errors.New("give either an address or --remove"), "")
+		}
+		assignment, effect := &pb.Assignment{Miner: args[0]}, args[0]+" no longer has an address."
+		if !remove {
+			assignment.Address, effect = args[1], fmt.Sprintf("Paydays now pay %s at %s.", args[0], args[1])
+		}
+		p, err := s.decide(&pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}})
+		if err != nil {
+			return err
+		}
+		return s.showEffect(p, effect, func() (string, error) { return "", nil })
+	})
 	cmd.Flags().BoolVar(&remove, "remove", false, "take back the name's address")
 	return cmd
 }

@@ -23,7 +23,8 @@ import (
 func awaitPool(t *testing.T, dir, pattern string, args ...string) (o outcome) {
 	t.Helper()
 	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
-		if o = execute(t, dir, "", args...); o.code != exitOK || !regexp.MustCompile("(?m)"+pattern).MatchString(o.stdout) {
+		o = execute(t, dir, "", args...)
+		if o.code != exitOK || !regexp.MustCompile("(?m)"+pattern).MatchString(o.stdout) {
 			return errors.New(o.stdout + o.stderr)
 		}
 		return nil
@@ -77,7 +78,10 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
 
 	execute(t, one, "", "pool", "assign", "ben").want(t, exitUsage, "either an address or --remove")
-	execute(t, one, "", "pool", "assign", "ben", benTheMiner).want(t, exitOK, `frostfed proposal approve \d+`)
+	execute(t, one, "", "pool", "assign", "ben", benTheMiner).want(t, exitOK)
+	awaitPool(t, two, "ben", "proposal", "list")
+	execute(t, two, "", "pool", "assign", "ben", benTheMiner, "--wait").want(t, exitOK, "Paydays now pay ben")
+	awaitPool(t, one, "^ben +"+benTheMiner, "pool", "status")
 }
 
 func TestAKeeperServesItsCopyWhileItsNodeIsDown(t *testing.T) {
