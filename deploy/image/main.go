@@ -47,7 +47,9 @@ func write(binary, arch, version, to string) error {
 	if err != nil {
 		return err
 	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files)), nil })
+	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader(files)), nil
+	})
 	if err != nil {
 		return err
 	}
@@ -63,13 +65,18 @@ func write(binary, arch, version, to string) error {
 	config.OS, config.Architecture, config.Created = "linux", arch, v1.Time{Time: created}
 	config.History = []v1.History{{Created: config.Created, CreatedBy: "frostfed " + version}}
 	config.Config = v1.Config{
-		User:         fmt.Sprintf("%d:%[1]d", user),
-		Env:          []string{"PATH=/usr/bin", "FROSTFED_DIR=/var/lib/frostfed/member", "FROSTFED_PASSPHRASE_FILE=/etc/frostfed/passphrase"},
+		User: fmt.Sprintf("%d:%[1]d", user),
+		Env: []string{
+			"PATH=/usr/bin", "FROSTFED_DIR=/var/lib/frostfed/member",
+			"FROSTFED_PASSPHRASE_FILE=/etc/frostfed/passphrase",
+		},
 		Entrypoint:   []string{"/usr/bin/frostfed"},
 		Cmd:          []string{"run"},
 		ExposedPorts: map[string]struct{}{"9470/tcp": {}},
 		Volumes:      map[string]struct{}{"/var/lib/frostfed": {}},
-		Labels:       map[string]string{"org.opencontainers.image.title": "frostfed", "org.opencontainers.image.version": version},
+		Labels: map[string]string{
+			"org.opencontainers.image.title": "frostfed", "org.opencontainers.image.version": version,
+		},
 	}
 	if image, err = mutate.ConfigFile(image, config); err != nil {
 		return err
@@ -101,7 +108,10 @@ func files(program []byte, modified time.Time) ([]byte, error) {
 		{"var/lib/", 0o755, 0, nil},
 		{"var/lib/frostfed/", 0o700, user, nil},
 	} {
-		header := &tar.Header{Name: f.name, Mode: f.mode, Uid: f.user, Gid: f.user, ModTime: modified, Size: int64(len(f.body)), Typeflag: tar.TypeReg}
+		header := &tar.Header{
+			Name: f.name, Mode: f.mode, Uid: f.user, Gid: f.user, ModTime: modified,
+			Size: int64(len(f.body)), Typeflag: tar.TypeReg,
+		}
 		if f.body == nil {
 			header.Typeflag = tar.TypeDir
 		}
