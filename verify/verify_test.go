@@ -104,7 +104,7 @@ func TestSignaturesOfOtherLibrariesVerifyOnlyForTheirMessage(t *testing.T) {
 	} {
 		wantError(t, suite, verify.Signature(suite, c.key, message, c.signature), nil)
 		wantError(t, suite+", another message", verify.Signature(suite, c.key, other, c.signature), verify.ErrSignature)
-		wantError(t, suite+", a short key", verify.Signature(suite, c.key[1:], message, c.signature), verify.ErrSignature)
+		wantError(t, suite+", bad key", verify.Signature(suite, c.key[1:], message, c.signature), verify.ErrSignature)
 		wantError(t, suite+", no signature", verify.Signature(suite, c.key, message, nil), verify.ErrSignature)
 	}
 }

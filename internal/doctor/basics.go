@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/config"
@@ -47,13 +48,16 @@ func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
 	e.card = card
 	return slices.Concat(
 		e.readStatus(ctx), failed("card", err, "restore card.txt from the backup"),
-		e.readConfig(), e.checkSeed(), e.readCharter(), e.readDatabase(),
+		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.readDatabase(),
 	), true
 }
 
+// statusProbe is how long GetStatus may test a stalled log before it answers.
+const statusProbe = 5 * time.Second
+
 func (e *exam) readStatus(ctx context.Context) []Check {
 	const name = "daemon"
-	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout+statusProbe)
 	defer cancel()
 	status, err := e.Member.GetStatus(ctx, &pb.GetStatusRequest{})
 	switch {
@@ -107,6 +111,18 @@ func (e *exam) readCharter() []Check {
 		return []Check{problem(name, seen, action)}
 	}
 	return []Check{ok(name, "%s on %s, with the ID %v", charter.Name, charter.Network, charter.ID())}
+}
+
+// checkPoolSource checks that a member of a pool has a source for the miners' weights.
+func (e *exam) checkPoolSource() []Check {
+	if e.charter == nil || e.config == nil || e.config.Pool.Source != config.SourceNone {
+		return nil
+	}
+	if terms, _ := node.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
+		return nil
+	}
+	return []Check{warning("pool node", "this member has none, and a reward is credited only when t pool nodes agree",
+		"set pool.source in "+config.Name+"; see docs/run/pools.md")}
 }
 
 func (e *exam) readDatabase() []Check {

@@ -67,7 +67,7 @@ type Options struct {
 	Timeout time.Duration                         // for each group of checks
 }
 
-// Examine makes all checks. It takes at most about twice the timeout.
+// Examine makes all checks. Apart from reading the database, it takes at most about twice the timeout.
 func Examine(ctx context.Context, o Options) Report {
 	e := &exam{Options: o}
 	basics, isMember := e.readBasics(ctx)

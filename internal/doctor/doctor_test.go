@@ -89,7 +89,8 @@ func TestMissingMembersAreAProblemOnlyAfterTheFounding(t *testing.T) {
 		committee := &pb.Committee{Threshold: 3, Members: make([]*pb.MemberRef, 4), ReachableCount: reachable}
 		return rateQuorum(&pb.Status{Committee: committee, Ready: isReady})
 	}
-	wantVerdicts(t, "quorum", []Check{of(4, true), of(3, true), of(2, true), of(2, false)}, OK, Warning, Problem, Warning)
+	checks := []Check{of(4, true), of(3, true), of(2, true), of(2, false)}
+	wantVerdicts(t, "quorum", checks, OK, Warning, Problem, Warning)
 
 	silent := []*target{{name: "bob", err: errors.New("connection refused")}}
 	wantVerdicts(t, "nobody answers a new member", rateDials(silent, false), Warning, Warning)

@@ -129,7 +129,7 @@ func (e *exam) checkSpeed(context.Context) []Check {
 	}
 	slices.Sort(took)
 	median, worst := took[len(took)/2], took[len(took)-1]
-	seen := fmt.Sprintf("a write of %d KiB with fsync takes %v, at worst %v", syncBytes>>10, round(median), round(worst))
+	seen := fmt.Sprintf("writing %d KiB with fsync takes %v, at worst %v", syncBytes>>10, round(median), round(worst))
 	switch {
 	case median > badSync:
 		return []Check{problem(name, seen, action)}

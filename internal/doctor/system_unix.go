@@ -19,4 +19,3 @@ func room(dir string) (bytes uint64, files int64, err error) {
 	}
 	return uint64(st.Bavail) * uint64(st.Bsize), files, nil //nolint:unconvert // the types differ by system
 }
-

@@ -73,7 +73,8 @@ var remedies = []remedy{
 		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
 
 	when(Problem, readLog+"; this member needs a corrected or newer program", pb.Wait_REASON_STOPPED),
-	when(Problem, readLog+", and fix the error that it names", pb.Wait_REASON_LOCAL_PROBLEM, pb.Wait_REASON_KEYS_FAILED),
+	when(Problem, readLog+", and fix the error that it names",
+		pb.Wait_REASON_LOCAL_PROBLEM, pb.Wait_REASON_KEYS_FAILED),
 	when(Problem, "admit a new member, beginning with 'frostfed member invite'", pb.Wait_REASON_TOO_FEW_MEMBERS),
 	when(Problem, "check the proof in 'frostfed member evidence', then use 'frostfed member remove'",
 		pb.Wait_REASON_PROOF_TOO_LARGE),
