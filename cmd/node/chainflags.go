@@ -82,7 +82,8 @@ func (a *app) syncedChain(ctx context.Context, network string, flags chainFlags)
 	}
 	done := func() { _ = closeChain() } // the command has its result by then
 	if file.Chain.Light() {
-		err = service.AwaitSync(ctx, backend, func(reason string) { fmt.Fprintf(a.err, "waiting: %s\n", clean(reason)) })
+		progress := func(reason string) { fmt.Fprintf(a.err, "waiting: %s\n", clean(reason)) }
+		err = service.AwaitSync(ctx, backend, progress)
 	} else if err = backend.Ready(ctx); err != nil {
 		err = notReady(err, "check the Bitcoin node, or name another with --chain-url")
 	}

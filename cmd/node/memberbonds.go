@@ -208,7 +208,7 @@ func (a *app) exportBonds(ctx context.Context, v bondsView, folder string) error
 	id := files.Charter.ID().String()
 	result := map[string]any{"folder": folder, "federationId": id, "proofs": len(files.Proofs)}
 	return a.show(result, func(w io.Writer) {
-		fmt.Fprintf(w, "%s holds the charter and the proofs of all transitions (%d)\n", clean(folder), len(files.Proofs))
+		fmt.Fprintf(w, "%s holds the charter and the proofs of all transitions\n", clean(folder))
 		fmt.Fprintf(w, "next: anybody can run 'frostfed verify federation %s --federation %s'\n", clean(folder), id)
 	})
 }

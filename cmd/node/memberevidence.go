@@ -90,7 +90,7 @@ func (a *app) exportEvidence(ctx context.Context, all []*pb.Evidence, id, out st
 		return err
 	}
 	if e.VerificationError != "" {
-		return hinted(fmt.Errorf("the file proves nothing: %s", e.VerificationError), "ask another member for its proof")
+		return hinted(fmt.Errorf("the file proves nothing: %s", e.VerificationError), "ask another member for it")
 	}
 	if out == "" {
 		return a.show(e, func(w io.Writer) { fmt.Fprintf(w, "%s", e.Pem) })

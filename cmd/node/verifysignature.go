@@ -29,7 +29,8 @@ suite bitcoin, whose messages have 32 bytes, and otherwise by RFC 9591.
 
 JSON: valid.`,
 		Example: `  frostfed verify signature AUHd69Pr... --address bc1p... --text "reserves of week 47"
-  frostfed verify signature 9a7c... --suite ed25519 --public-key 3b6a... --file release.txt`,
+  frostfed verify signature "$(cat release.sig)" --suite ed25519 --file release.txt \
+      --public-key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			message := append([]byte(text), raw...) // only one flag is given
 			if cmd.Flags().Changed("file") {
@@ -49,7 +50,8 @@ JSON: valid.`,
 			} else if err != nil {
 				return usage(err, "")
 			}
-			return a.show(map[string]bool{"valid": true}, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
+			result := map[string]bool{"valid": true}
+			return a.show(result, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
 		},
 	}
 	f := cmd.Flags()

@@ -67,7 +67,8 @@ After the second kind, the signer refuses further payments to the same address
 until it has seen the first payment fail. It remembers them in --journal.
 
 JSON: what HWI prints, or an object with the field error.`
-	c.Example = `  bitcoind -signer="/usr/bin/frostfed --api http://127.0.0.1:9472 --token-file /etc/core.token wallet signer"
+	c.Example = `  frostfed wallet signer enumerate    # tests the connection
+  bitcoind -signer="$(command -v frostfed) --api http://127.0.0.1:9472 --token-file /etc/core.token wallet signer"
   bitcoin-cli -named createwallet wallet_name=treasury disable_private_keys=true external_signer=true`
 	needsCommand := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	execute(t, t.TempDir(), "", "doctor").want(t, exitError, "there is no member in", "hint: .*frostfed init")
+
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	dir := c.Config("member1").Dir
+	file := config.Default("regtest")
+	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
+	check(file.Write(dir))
+	doctor := func(args ...string) outcome {
+		t.Helper()
+		o := execute(t, dir, "", append([]string{"doctor"}, args...)...)
+		lines := strings.Split(o.stdout, "\n")
+		for i, line := range lines {
+			isBad := strings.HasPrefix(line, "warning") || strings.HasPrefix(line, "problem")
+			if isBad && !strings.Contains(lines[i+1], "-> ") {
+				t.Errorf("the finding %q has no next step", line)
+			}
+		}
+		return o
+	}
+	// The members need a moment to notice a change, and a loaded machine can cause further findings for a while.
+	await := func(code int, timeout string, patterns ...string) {
+		t.Helper()
+		kit.Eventually(t, fmt.Sprintf("doctor gives %d and %q", code, patterns), func(context.Context) error {
+			o := doctor("--timeout", timeout)
+			isMissing := func(p string) bool { return !regexp.MustCompile("(?m)" + p).MatchString(o.stdout + o.stderr) }
+			if o.code != code || slices.ContainsFunc(patterns, isMissing) {
+				return errors.New(o.stdout + o.stderr)
+			}
+			return nil
+		})
+	}
+	await(exitOK, "15s", "^ok +log: ", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ", "^ok +limits: ",
+		"^ok +members: 2 of 2", "^ok +spending: ")
+	if o := execute(t, dir, "", "doctor", "--json"); !strings.HasPrefix(o.stdout, `{"running":true,"checks":[{`) {
+		t.Errorf("doctor --json prints %q, want the report of a running daemon", o.stdout)
+	}
+
+	t.Log("a payout that waits is reported with its reason")
+	payees := []frostfed.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 50_000}}
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Wallet().Pay(ctx, frostfed.Order{Reference: "unfunded", Payees: payees})
+		return err
+	})
+	await(exitOK, "15s", "^warning +wait funds: until", "-> pay into an address from 'frostfed wallet address'")
+
+	t.Log("without a quorum the log does not move")
+	c.Stop("member2")
+	await(exitError, "2s", "^problem +members: 1 of 2", "^problem +log: ", "^warning +member m")
+
+	t.Log("without the daemon, doctor dials the members and reads the database")
+	c.Stop("member1")
+	file.Seeds = c.Start("member2").Addrs()
+	check(file.Write(dir))
+	await(exitOK, "15s", "^warning +daemon: it does not run",
+		"^ok +database: all", "^ok +member member2: it answers")
+
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	defer taken.Close()
+	file.Metrics, file.Chain.URL = taken.Addr().String(), "http://127.0.0.1:1"
+	file.Policy.External = []string{"/nonexistent/validator"}
+	check(file.Write(dir))
+	check(os.Chmod(filepath.Join(dir, "charter.toml"), 0o666))
+	check(os.Chmod(filepath.Join(dir, "keys", "seed.age"), 0o644))
+	check(os.RemoveAll(filepath.Join(dir, "state")))
+	await(exitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
+		"^problem +files: .*charter.toml", "^problem +seed: ", "^problem +database: .*missing", "there are 6 problems")
+
+	check(os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
+	doctor().want(t, exitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")
+}
