@@ -69,7 +69,8 @@ func TestEachRightReachesExactlyItsMethods(t *testing.T) {
 
 // This list is independent of the table, so that a careless row cannot give away the member's vote.
 func TestProposeReachesNoMethodThatVotes(t *testing.T) {
-	allowed := " CreateProposal WithdrawProposal CreateSigningRequest CancelSigningRequest CreateReceivingAddress "
+	allowed := " CreateProposal WithdrawProposal CreateSigningRequest CancelSigningRequest CreateReceivingAddress " +
+		"CheckPayout "
 	for procedure, m := range methods() {
 		if needOf(procedure) == propose && !strings.Contains(allowed, " "+string(m.Name())+" ") {
 			t.Errorf("the right propose reaches %s; check that it casts no vote, and add it here", procedure)
