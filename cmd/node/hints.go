@@ -9,7 +9,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-const policyHint = "this member's limits or its validator object; 'frostfed wallet limits' shows the limits"
+const policyHint = "check the spend against 'frostfed wallet limits', and against this member's validator"
 
 // reasonHints holds the next step for the errors of the API. The API's own hints name calls, and these name commands.
 var reasonHints = map[pb.ErrorInfo_Reason]string{

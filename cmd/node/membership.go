@@ -78,7 +78,7 @@ func memberRow(m *pb.Member) []string {
 		role += ", replaces " + m.Replaces.DisplayName
 	}
 	if len(m.Forwarders) > 0 {
-		reached += " by " + refNames(m.Forwarders)
+		reached += " by " + strings.Join(displayNames(m.Forwarders), ", ")
 	}
 	var ping, fingerprint string
 	if m.RoundTrip != nil {

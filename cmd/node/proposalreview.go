@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -68,13 +70,7 @@ func (r *proposalReview) examine(ctx context.Context, c memberClient) error {
 			r.add("payout", amount(payout.AmountSat)+", "+word(payout.State, "STATE_"))
 		}
 	case *pb.Proposal_BumpFee_:
-		payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: change.BumpFee.Payment})
-		if err == nil {
-			newest := payment.Attempts[len(payment.Attempts)-1]
-			r.add("transaction", newest.Txid+" of the account "+payment.Account)
-			r.add("present fee", attemptFee(newest))
-			r.add("fee at that rate", amount(change.BumpFee.FeeRateSatPerKvb*attemptSize(newest)/1000))
-		}
+		return r.examineBump(ctx, c, change.BumpFee)
 	case *pb.Proposal_ImportOutputs_:
 		for _, o := range change.ImportOutputs.Outputs {
 			r.add("output", fmt.Sprintf("%s at /%d/%d of the key %x", o.Outpoint, o.Branch, o.Index, o.TreasuryKey))
@@ -120,13 +116,34 @@ func (r *proposalReview) examineAdmission(ctx context.Context, c memberClient, a
 	found, err := c.VerifyDeposit(ctx, &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: admit.Deposit.Outpoint})
 	switch {
 	case err != nil:
-		r.problem = "this member's node does not confirm the deposit: " + err.Error()
+		r.problem = "this member's node does not confirm the deposit: " + plainError(err)
 	case string(found.TreasuryKey) != string(admit.Deposit.TreasuryKey):
 		r.problem = "the deposit was paid under another treasury key than the proposal says"
 	default:
 		r.add("deposit check", "ok: this member's node has it unspent and 6 blocks deep")
 	}
 	return nil
+}
+
+func (r *proposalReview) examineBump(ctx context.Context, c memberClient, bump *pb.Proposal_BumpFee) error {
+	payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: bump.Payment})
+	if hasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+		r.problem = "the payment has ended"
+		return nil
+	} else if err != nil {
+		return err
+	}
+	newest := payment.Attempts[len(payment.Attempts)-1]
+	r.add("transaction", newest.Txid+" of the account "+payment.Account)
+	r.add("present fee", attemptFee(newest))
+	r.add("fee at that rate", amount(bump.FeeRateSatPerKvb*attemptSize(newest)/1000))
+	paying, err := operator.All(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
+	for _, payout := range paying.GetPayouts() {
+		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {
+			r.add("pays", fmt.Sprintf("%q, %s", idOf(payout.Name), amount(payout.AmountSat)))
+		}
+	}
+	return err
 }
 
 // addMember adds a member by its name on the card, and by its peer ID.
@@ -196,7 +213,7 @@ func printConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 		if strings.HasPrefix(conflict.Other, "payouts/") {
 			other = "An approved payout"
 		}
-		fmt.Fprintf(w, "\nWARNING: %s from %s has the same reference and DIFFERS. Only one of the two can be paid.\n",
+		fmt.Fprintf(w, "\nWARNING: %s from %s has the same reference, and a reference is paid only once.\n",
 			other, clean(conflict.OtherAuthor.GetDisplayName()))
 		fmt.Fprintf(w, "The difference: %s\n", clean(conflict.Description))
 		var rows [][]string
@@ -229,7 +246,8 @@ func proposalTitle(p *pb.Proposal) string {
 		reference, order := change.CreatePayout.PayoutId, change.CreatePayout.Order
 		switch {
 		case p.Spend != nil:
-			return fmt.Sprintf("pay %q: a PSBT that sends %s", reference, amount(payeeTotal(p.Spend.Payees)))
+			return fmt.Sprintf("pay %q: a PSBT that sends %s, with a fee of %s",
+				reference, amount(payeeTotal(p.Spend.Payees)), amount(p.Spend.FeeSat))
 		case len(order.GetPsbt()) > 0:
 			return fmt.Sprintf("pay %q: a PSBT", reference)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -154,7 +155,7 @@ var waitHints = map[pb.Wait_Reason]string{
 
 // memberLine names the members and applicants, and says what is unusual about each.
 func (o *overview) memberLine() string {
-	var refs []*pb.MemberRef
+	var names []string
 	for _, m := range o.members {
 		if m.Role == pb.Role_ROLE_DEPARTED {
 			continue
@@ -166,9 +167,9 @@ func (o *overview) memberLine() string {
 		if r := m.Reachability; r == pb.Member_REACHABILITY_SILENT || r == pb.Member_REACHABILITY_UNREACHABLE {
 			name += " (" + word(r, "REACHABILITY_") + ")"
 		}
-		refs = append(refs, &pb.MemberRef{DisplayName: name})
+		names = append(names, name)
 	}
-	return refNames(refs)
+	return strings.Join(names, ", ")
 }
 
 func (o *overview) walletFields() [][2]string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/operator"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // logTimeout is how long a command waits for the log to take its proposal or its vote, unless --timeout is given.
@@ -50,7 +52,7 @@ func (a *app) withSession(cmd *cobra.Command, s *session, work func(args []strin
 		limit := logTimeout
 		if cmd.Flags().Changed("timeout") {
 			if timeout <= 0 {
-				return usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time such as 10m, or leave it out")
+				return usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time, such as 10m")
 			}
 			ctx, cancel := context.WithTimeout(s.ctx, timeout)
 			defer cancel()
@@ -173,16 +175,23 @@ func (s *session) await(waitsFor func() (string, error)) error {
 func (s *session) voteError(err error) error {
 	switch {
 	case errors.As(err, new(*operator.UncertainError)):
-		if call := new(connect.Error); errors.As(err, &call) {
-			_, text, _ := s.explainCall(call)
-			err = errors.New(strings.Replace(err.Error(), call.Error(), text, 1))
-		}
-		return &failure{exitUnknown, err, "this may still take effect. Repeat the same command, which does nothing " +
-			"twice; 'frostfed status' shows what this member waits for"}
+		return &failure{exitUnknown, errors.New(plainError(err)), "this may still take effect, and it is safe to " +
+			"repeat the same command. 'frostfed status' shows what this member waits for"}
 	case errors.Is(err, operator.ErrObjection):
 		return &failure{exitRefused, err, policyHint}
 	}
 	return err
+}
+
+// plainError returns the text of an error without the API's status code and hint.
+func plainError(err error) string {
+	call := new(connect.Error)
+	if !errors.As(err, &call) {
+		return err.Error()
+	}
+	text := strings.TrimSuffix(call.Message(), "; "+client.ErrorInfo(call).GetHint())
+	text = strings.Replace(text, context.DeadlineExceeded.Error(), "the time is up", 1)
+	return strings.Replace(err.Error(), call.Error(), text, 1)
 }
 
 // decisionError returns nil if a proposal is open or approved.
@@ -218,10 +227,14 @@ func printTally(w io.Writer, p *pb.Proposal) {
 }
 
 func tallyFields(p *pb.Proposal) [][2]string {
+	ownWait := waitText(p.OwnWait)
+	if p.OwnWait.GetReason() == pb.Wait_REASON_OPERATOR {
+		ownWait = "for you"
+	}
 	return [][2]string{
 		{"state", word(p.State, "STATE_")}, {"failure", p.Failure}, {"yes", refNames(p.YesVoters)},
 		{"no", refNames(p.NoVoters)}, {"no vote yet", refNames(p.Wait.GetMembers())},
-		{"ends when", p.Wait.GetEndingEvent()}, {"own vote waits", waitText(p.OwnWait)},
+		{"ends when", p.Wait.GetEndingEvent()}, {"own vote waits", ownWait},
 		{"own objection", p.OwnObjection},
 	}
 }
@@ -232,12 +245,13 @@ func idOf(name string) string {
 	return id
 }
 
+// refNames lists members in the order of their names.
 func refNames(members []*pb.MemberRef) string {
-	names := make([]string, len(members))
-	for i, m := range members {
-		names[i] = m.DisplayName
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(slices.Sorted(slices.Values(displayNames(members))), ", ")
+}
+
+func displayNames(members []*pb.MemberRef) []string {
+	return protocols.Map(members, (*pb.MemberRef).GetDisplayName)
 }
 
 // waitText returns a wait as one line, and "" for nil.

@@ -124,32 +124,41 @@ const ended = pb.ErrorInfo_REASON_ENDED
 
 func reason(err error) pb.ErrorInfo_Reason { return client.ErrorInfo(err).GetReason() }
 
-// promptVote is how long Approve waits for the vote before it looks for a reason.
+// promptVote is how long Approve waits for the vote before it first looks for a reason.
 const promptVote = 3 * time.Second
 
 // Approve votes yes, and returns when the log holds the vote. A vote on a spend can wait for days, for example for the
 // daily limit. Approve then returns at once, and Proposal.own_wait tells when the member will vote.
 func Approve(ctx context.Context, c Client, name string) (*pb.Proposal, error) {
-	vote := &pb.VoteProposalRequest{Name: name, Vote: pb.Vote_VOTE_YES}
-	prompt, cancel := context.WithTimeout(ctx, promptVote)
-	defer cancel()
-	p, err := c.VoteProposal(prompt, vote)
-	if reason(err) == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN { // the member has the operator's approval
-		p, err := c.GetProposal(ctx, &pb.GetProposalRequest{Name: name})
-		if err == nil && p.OwnWait != nil && p.OwnWait.Reason != pb.Wait_REASON_OPERATOR {
+	get := &pb.GetProposalRequest{Name: name}
+	mayHaveVoted := false
+	for limit := promptVote; ; limit *= 2 {
+		attempt, cancel := context.WithTimeout(ctx, limit)
+		p, err := c.VoteProposal(attempt, &pb.VoteProposalRequest{Name: name, Vote: pb.Vote_VOTE_YES})
+		isLate := attempt.Err() != nil || reason(err) == pb.ErrorInfo_REASON_TIMEOUT
+		cancel()
+		switch why := reason(err); {
+		case err == nil:
 			return p, nil
+		case why == pb.ErrorInfo_REASON_POLICY || why == ended:
+			if p, _ := c.GetProposal(ctx, get); p.GetOwnVote() == pb.Vote_VOTE_NO {
+				return nil, fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.OwnObjection, "it has rejected the proposal"))
+			}
+			return nil, err
+		case why == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: // the member has the operator's approval
+			p, getErr := c.GetProposal(ctx, get)
+			if getErr == nil && p.OwnWait != nil && p.OwnWait.Reason != pb.Wait_REASON_OPERATOR {
+				return p, nil
+			}
+			isLate = getErr == nil
 		}
-	}
-	if wasSent := client.OutcomeUnknown(err); err != nil && (wasSent || reason(err) == pb.ErrorInfo_REASON_TIMEOUT) {
-		p, err = c.VoteProposal(ctx, vote)
-		if err != nil && wasSent && reason(err) != ended && reason(err) != pb.ErrorInfo_REASON_POLICY {
+		mayHaveVoted = mayHaveVoted || errors.As(IfSent(err), new(*UncertainError))
+		if deadline, ok := ctx.Deadline(); isLate && ctx.Err() == nil && (!ok || time.Until(deadline) > time.Second) {
+			continue
+		}
+		if mayHaveVoted {
 			return nil, &UncertainError{err}
 		}
+		return nil, err
 	}
-	if reason(err) == pb.ErrorInfo_REASON_POLICY || reason(err) == ended {
-		if p, _ := c.GetProposal(ctx, &pb.GetProposalRequest{Name: name}); p.GetOwnVote() == pb.Vote_VOTE_NO {
-			return nil, fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.OwnObjection, "it has rejected the proposal"))
-		}
-	}
-	return p, IfSent(err)
 }
