@@ -1,0 +1,96 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/bonds"
+)
+
+// invite starts a newcomer with the code that a member prints, and returns the newcomer's card.
+func (term terminal) invite(c *frostfedtest.Cluster, name string) (*frostfed.Member, string) {
+	t, cfg := term.t, c.Config(name)
+	t.Helper()
+	card, err := frostfed.Init(cfg, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := strings.TrimSpace(term.run("member invite", exitOK).stdout)
+	if err := frostfed.Join(cfg, frostfed.Invitation(code)); err != nil {
+		t.Fatal(err)
+	}
+	m, err := frostfed.Open(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { m.Close() })
+	return m, string(card)
+}
+
+func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
+	c := newCluster(t, 4)
+	all := terminalsOf(t, c)
+	alice, bob, carol, dave := all[0], all[1], all[2], all[3]
+
+	_, card := alice.invite(c, "erin")
+	erin := terminal{t, c.Config("erin").Dir}
+	erin.run("status --timeout 200ms", exitNotReady, `erin \(outsider\)`)
+	erin.run(erin.hintOf(erin.run("key rotate", exitError))+" --timeout 200ms", exitNotReady, "outsider")
+	alice.run("member admit frostcard1:AAAA", exitError, "hint: ask the newcomer")
+	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, exitError)), exitOK, "member4")
+
+	admitted := alice.run("member admit "+alice.file(card+"\n"), exitOK)
+	fingerprint := alice.capture(admitted.stderr, `fingerprint ([0-9a-f ]+)\.`)
+	bob.approve(alice.proposalOf(admitted), "^fingerprint +"+fingerprint, "^newcomer +erin", card)
+	carol.run("member admit --wait "+card, exitOK, "erin is a member")
+	dave.until("member list", "^erin +member .*"+fingerprint)
+	dave.run("member admit "+card, exitOK, "erin is a member")
+	erin.until("status --timeout 1s", "^health +ok").want(t, exitOK, "4 of 5 must approve")
+
+	// Enough votes against a proposal end it, and the command that waits for it fails.
+	number := erin.proposalOf(erin.run("member remove member1", exitOK))
+	for _, term := range all[:2] {
+		term.until("proposal show "+number, "^removes +member1, 12D3")
+		term.run("proposal reject "+number, exitOK)
+	}
+	carol.until("proposal show "+number, "^state +refused")
+	carol.run(carol.hintOf(carol.run("proposal approve --yes "+number, exitRefused)), exitOK, "^no +member")
+
+	dave.run("member leave", exitError, "not confirmed")
+	dave.run("member leave --yes --wait", exitOK, "may be switched off")
+	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, exitOK, `^2 .* 4 of 5 +erin +-`)
+
+	_, card = alice.invite(c, "frank")
+	together(all[:3], "member admit --wait --replace erin "+card, "frank is a member")
+	together(all[:3], "member remove --wait frank", "frank has gone")
+	alice.run("status --timeout 1m", exitOK, "^members +member1, member2, member3$")
+	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
+}
+
+func TestADepositIsCheckedBeforeEachApproval(t *testing.T) {
+	if !*full {
+		t.Skip("founding a federation with bonds is slow; run with -full")
+	}
+	c := newCluster(t, 4, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	erin, card := alice.invite(c, "erin")
+	deposit, err := erin.DepositAddress(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	admit := "member admit " + card + " --deposit " + c.Send(deposit.Address, deposit.Amount).String()
+	c.Mine(5)
+	alice.run(admit, exitError, "hint: .*6 blocks deep")
+	blocks := c.Mine(1)
+	number := alice.proposalOf(alice.run(admit, exitOK))
+	bob.until("proposal show "+number, "^deposit check +ok")
+
+	if err := c.Regtest().Invalidate(blocks[0]); err != nil {
+		t.Fatal(err)
+	}
+	bob.until("proposal show "+number, "^PROBLEM +this member's node does not confirm the deposit")
+	bob.run(bob.hintOf(bob.run("proposal approve --yes "+number, exitRefused)), exitOK, "^no +member2")
+}

@@ -1,0 +1,237 @@
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+const (
+	firstPayee  = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	secondPayee = "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry"
+)
+
+// list writes a payout list with two amounts in satoshi.
+func (term terminal) list(first, second int) string {
+	return term.file(fmt.Sprintf("address,sats\n%s,%d\n%s,%d\n", firstPayee, first, secondPayee, second))
+}
+
+func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
+	c := newCluster(t, 4, frostfedtest.WithBitcoin())
+	all := terminalsOf(t, c)
+	alice, bob, carol, dave := all[0], all[1], all[2], all[3]
+
+	address := alice.run("wallet address --label =shop --request-id invoice", exitOK, `^bcrt1p\w+\n\z`).stdout
+	alice.run("wallet address --label =shop --request-id invoice", exitOK, address)
+	alice.run("wallet address --label other --request-id invoice", exitError, "hint: give a new --request-id")
+	c.Send(strings.TrimSpace(address), 100_000_000)
+	c.Mine(6)
+	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, exitOK, "Nothing waits for your vote")
+	bob.run("wallet addresses", exitOK, `member1 +\d+ +=shop`)
+
+	// The command returns at once, and says what is missing.
+	good := alice.list(25_000_000, 10_000)
+	alice.run("payout add "+good, exitUsage, "has no reference")
+	alice.run(`payout check -r "week 47" `+good, exitOK, "0.25010000 BTC to 2 addresses", "^estimated fee")
+	add := `payout add -r "week 47" ` + good
+	number := alice.proposalOf(alice.run(add, exitOK, "^state +open", "^yes +member1$", "proposal approve"))
+	alice.run(add, exitOK, "^proposal +"+number+":")
+	bob.until("status --timeout 1m", "Waiting for your vote").want(t, exitOK, `pay "week 47": 0.25010000 BTC`)
+	bob.run("payout list", exitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
+
+	// A list with a typing error shows the row that differs, and cannot be approved by its reference.
+	dave.until("proposal list", "to vote")
+	typo := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), exitOK,
+		firstPayee+" +0.52000000 +0.25000000")
+	bob.until("proposal list", "DIFFERS from proposal "+number)
+	shown := bob.run("proposal show "+number, exitOK, firstPayee+" +0.25000000 +0.52000000", secondPayee)
+	if regexp.MustCompile(secondPayee + ` +\S+ +\S+`).MatchString(shown.stdout) {
+		t.Errorf("a row that both lists share is shown as a difference:\n%s", shown.stdout)
+	}
+	bob.run(bob.hintOf(bob.run(`proposal approve "week 47" --yes`, exitUsage)), exitOK, "week 47")
+	bob.run(bob.hintOf(bob.run("proposal show 999", exitError)), exitOK, "week 47")
+	bob.run(bob.hintOf(bob.run("payout show nothing", exitError)), exitOK, "week 47")
+	notAuthor := bob.run("proposal withdraw "+dave.proposalOf(typo), exitError)
+	bob.run(bob.hintOf(notAuthor), exitOK, "^no +member2")
+	dave.run("proposal withdraw "+dave.proposalOf(typo), exitOK, "withdrawn")
+	ended := dave.run("proposal reject "+dave.proposalOf(typo), exitError)
+	dave.run(dave.hintOf(ended), exitOK, "withdrawn")
+
+	// An approval shows the rows, and needs a yes.
+	bob.run("proposal approve "+number, exitError, firstPayee, "not confirmed")
+	bob.run("proposal list", exitOK, "to vote")
+	bob.exec("y\n", "proposal approve "+number).want(t, exitOK, firstPayee, "^yes +.*member2")
+	txid := carol.capture(carol.run(add+" --wait", exitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	c.Mine(1)
+	dave.run(`payout show "week 47" --wait=confirmed`, exitOK, "^state +confirmed", txid)
+
+	// The same list pays nothing more, and another list cannot have the reference.
+	dave.run(add+" --wait=confirmed", exitOK, txid)
+	taken := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), exitError, "reference is taken")
+	dave.run(dave.hintOf(taken), exitOK, "week 47 +confirmed")
+
+	// The ledger shows neither the change as income, nor a label as a formula.
+	balance := dave.capture(dave.run("wallet balance", exitOK).stdout, `^spendable +(\S+ BTC)`)
+	dave.run("wallet history", exitOK, `deposit +1.00000000 +- +- .*=shop`, `payout +- +0.25010000 +0.0\d+ .*week 47`,
+		`^in 1.00000000 - out 0.25010000 - fees \S+ = `+balance)
+	dave.run("wallet history --csv", exitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
+	dave.run("wallet descriptor", exitOK, `^tr\(`)
+	dave.wantJSON("status", "wallet balance", "wallet addresses", "wallet utxos", "wallet history", "wallet limits",
+		"wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
+		"payout check "+good, "proposal list --all", "proposal show "+number)
+
+	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
+	large := "payout add -r large " + alice.list(500_000_000, 10_000)
+	together(all[:3], large, "the treasury lacks")
+	alice.until("payout show large", "^waits +funds")
+	alice.timesOut("payout show large --wait", "stopped waiting")
+	alice.run(alice.hintOf(alice.run("payout bump large --fee-rate 5", exitError)), exitOK, "queued")
+	number = alice.proposalOf(alice.run("payout cancel large", exitOK))
+	bob.approve(number, `cancel the payout "large"`, "5.00010000 BTC")
+	carol.approve(number)
+	carol.run("payout show large --wait", exitRefused, "is cancelled")
+	carol.run(large, exitError)
+
+	// The review of a PSBT shows its outputs and its fee.
+	invoice := "payout psbt -r invoice " + alice.spendOfFirstUTXO()
+	number = alice.proposalOf(alice.run(invoice, exitOK))
+	bob.approve(number, "a PSBT that sends", "^fee +0.00002000 BTC", firstPayee)
+	carol.run(invoice+" --wait", exitOK, "has accepted it")
+
+	together(all[:3], "wallet watch --lookahead 4000 --wait", "approved")
+	alice.run("wallet watch --lookahead 4000", exitOK, "4000 for --lookahead")
+	alice.run("wallet watch --lookahead 0", exitUsage)
+	alice.run("wallet import --index 3 "+txid+":0", exitOK, "^state +open")
+	alice.run(alice.hintOf(alice.run("wallet abandon 1", exitError, "not orphaned"))+" --timeout 1m", exitOK)
+	alice.run("admin resume --after "+txid, exitError, "not the newest unknown spend")
+}
+
+// spendOfFirstUTXO writes a PSBT that pays the treasury's first UTXO to the first payee, less 2,000 sat.
+func (term terminal) spendOfFirstUTXO() string {
+	utxos := term.run("wallet utxos --json", exitOK).stdout
+	outpoint, err := wire.NewOutPointFromString(term.capture(utxos, `"outpoint":"(.*?)"`))
+	var value int64
+	_, scanErr := fmt.Sscan(term.capture(utxos, `"valueSat":"(\d+)"`), &value)
+	script, addressErr := bitcoin.ParseAddress(bitcoin.Regtest, firstPayee)
+	if err := errors.Join(err, scanErr, addressErr); err != nil {
+		term.t.Fatal(err)
+	}
+	outputs := []*wire.TxOut{wire.NewTxOut(value-2000, script)}
+	packet, err := psbt.New([]*wire.OutPoint{outpoint}, outputs, 2, 0, []uint32{wire.MaxTxInSequenceNum - 2})
+	var raw strings.Builder
+	if err := errors.Join(err, packet.Serialize(&raw)); err != nil {
+		term.t.Fatal(err)
+	}
+	return term.file(base64.StdEncoding.EncodeToString([]byte(raw.String())))
+}
+
+// A fullMempool refuses the first transaction that any member sends.
+type fullMempool struct {
+	chain.Backend
+	refused *sync.Map
+}
+
+func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
+	if first, _ := m.refused.LoadOrStore("txid", tx.TxID()); first == tx.TxID() {
+		return &chain.RejectedError{Reason: "mempool min fee not met"}
+	}
+	return m.Backend.Submit(ctx, tx)
+}
+
+func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T) {
+	refused := new(sync.Map)
+	c := newCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		cfg.Chain, cfg.ChainPoll = fullMempool{cfg.Chain, refused}, 50*time.Millisecond
+	}))
+	c.Fund(1_000_000)
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+
+	add := `payout add -r "week 47" ` + alice.list(100_000, 10_000)
+	bob.run(add, exitOK)
+	failed := alice.run(add+" --wait", exitUnknown, `refuses the transaction \w+: .*mempool min fee not met`)
+	old := alice.capture(failed.stderr, `refuses the transaction (\w+)`)
+	alice.run("payout list", exitOK, "paying, REFUSED by this member's node")
+	alice.run(`payout show "week 47" --wait=confirmed`, exitUnknown, "mempool min fee not met")
+
+	bump := func(rate string) string { return strings.Replace(alice.hintOf(failed), "RATE", rate, 1) }
+	for _, rate := range []string{"0", "-1", "NaN", "1e99"} {
+		alice.run(bump(rate), exitUsage, "--fee-rate is")
+	}
+	alice.run(`payout bump "week 47"`, exitUsage)
+	alice.run(bump("501"), exitError, "above fee_max")
+	bob.until(`payout show "week 47"`, old)
+	number := bob.proposalOf(bob.run(bump("30"), exitOK, "30 sat/vB"))
+	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, exitOK, "^present fee")
+	txid := alice.capture(alice.run(bump("30")+" --wait", exitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	if txid == old {
+		t.Fatalf("the bump has ended with the refused txid %s, want a new txid", old)
+	}
+	alice.run(bump("30"), exitOK, "30 sat/vB or more already", txid)
+	c.Mine(1)
+	bob.run(`payout show "week 47" --wait=confirmed`, exitOK, txid)
+}
+
+func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
+	c := newCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		switch name {
+		case "member1":
+			cfg.Limits.Payee = 50_000
+		case "member2":
+			cfg.ValidateSpends = true
+			cfg.Validator = func(context.Context, frostfed.Request) error { return errors.New("no such order") }
+		}
+	}))
+	c.Fund(1_000_000)
+	all := terminalsOf(t, c)
+	limited, validating, carol, dave := all[0], all[1], all[2], all[3]
+	list := carol.list(100_000, 10_000)
+
+	// A refusal leaves nothing behind that the other members could approve.
+	limited.run("payout check -r a "+list, exitRefused)
+	limited.run(limited.hintOf(limited.run("payout add -r a "+list, exitRefused)), exitOK, "0.00050000 BTC")
+	limited.run("proposal list --all", exitOK, "No proposal")
+	validating.run("payout add -r a "+list, exitRefused, "no such order")
+	validating.run("proposal list", exitOK, "No proposal")
+
+	// The same refusal is no promise while another member proposes the list.
+	carol.until("proposal list --all", "withdrawn|refused")
+	validating.run("admin pause --reason audit", exitOK) // so that it does not vote, and the proposal stays open
+	number := carol.proposalOf(carol.run("payout add -r a "+list, exitOK))
+	limited.until("proposal show "+number, "^no +member1")
+	limited.run(limited.hintOf(limited.run("payout add -r a "+list, exitUnknown)), exitOK, "^state +open")
+	objection := limited.run("proposal approve --yes "+number, exitRefused)
+	limited.run(limited.hintOf(objection)+" --yes", exitOK, "^yes +.*member1")
+
+	// A pause delays the vote, and the command says so instead of hanging.
+	dave.run("admin pause --reason holiday", exitOK)
+	dave.run("status --timeout 1m", exitOK, `^paused +member4: "holiday"`)
+	dave.run("payout add -r a "+list, exitOK, "^own vote waits +spending held")
+	dave.run("admin resume", exitOK)
+	dave.run("payout show a --wait", exitOK, "has accepted it")
+
+	// Without a quorum the outcome is unknown, and repeating the command is safe.
+	c.Stop("member1")
+	c.Stop("member2")
+	add := "payout add -r b " + list
+	carol.timesOut(add, "safe to repeat the same command")
+	limited.run(add, exitNotReady, "no daemon runs")
+	limited.run("admin pause", exitNotReady, "no daemon runs")
+	c.Start("member2")
+	carol.run(add+" --timeout 1m", exitOK, "^yes +member3$")
+	carol.until("payout list", `\AREFERENCE.*\nb +proposal .*\na +paying.*\n\z`)
+}

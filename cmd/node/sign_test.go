@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
+	c := newCluster(t, 2, frostfedtest.WithValidator(func(_ context.Context, r frostfed.Request) error {
+		switch string(r.Context) {
+		case "bad":
+			return errors.New("no such order")
+		case "slow":
+			return frostfed.Later("not yet")
+		}
+		return nil
+	}))
+	all := terminalsOf(t, c)
+	alice := all[0]
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	fromHex := func(text string) []byte {
+		raw, err := hex.DecodeString(strings.TrimSpace(text))
+		check(err)
+		return raw
+	}
+	together(all, "key new releases --suite ed25519 --wait", "The key can sign")
+	together(all, "key new bridge --wait", "The key can sign")
+	alice.run("key new x --suite rsa", exitUsage)
+	alice.run(alice.hintOf(alice.run("key new bridge --suite p256", exitError)), exitOK, "bridge +signer +bitcoin")
+	alice.run(alice.hintOf(alice.run("sign message hello --key nothing", exitError)), exitOK, "releases")
+
+	// The public key survives a rotation of the shares.
+	block, _ := pem.Decode([]byte(alice.run("key show releases", exitOK).stdout))
+	public, err := x509.ParsePKIXPublicKey(block.Bytes)
+	check(err)
+	together(all, "key rotate --wait", "have new shares")
+	out := filepath.Join(t.TempDir(), "release.sig")
+	release := "sign message --key releases --file " + alice.file("v1.0\n") + " --out " + out
+	alice.run(release, exitOK)
+	signature, err := os.ReadFile(out)
+	check(err)
+	if !ed25519.Verify(public.(ed25519.PublicKey), []byte("v1.0\n"), fromHex(string(signature))) {
+		t.Errorf("the signature %s is not valid for the key in the PEM", signature)
+	}
+	alice.run(release, exitError, "exists")
+
+	shown := alice.run("key show bridge --addresses 4", exitOK).stdout
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, alice.capture(shown, `^address 3 +(\w+)`))
+	check(err)
+	proof := alice.run("sign message reserves --key bridge --index 3", exitOK).stdout
+	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
+
+	hash := strings.Repeat("ab", 32)
+	xOnly := fromHex(alice.capture(shown, `^public key +(\w+)`))
+	key, err := schnorr.ParsePubKey(xOnly)
+	check(err)
+	parsed, err := schnorr.ParseSignature(fromHex(alice.run("sign message --hash --key bridge "+hash, exitOK).stdout))
+	check(err)
+	if !parsed.Verify(fromHex(hash), key) {
+		t.Errorf("the signature of --hash is not valid under BIP 340")
+	}
+
+	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{1}}}, []*wire.TxOut{wire.NewTxOut(900, script)}, 2, 0,
+		[]uint32{0})
+	check(err)
+	spent, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(key))
+	check(err)
+	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(1000, spent), xOnly
+	text, err := packet.B64Encode()
+	check(err)
+	raw, err := base64.StdEncoding.DecodeString(alice.run("sign psbt --key bridge "+alice.file(text), exitOK).stdout)
+	check(err)
+	signed, err := bitcoin.DecodePSBT(raw)
+	check(err)
+	if len(signed.Packet().Inputs[0].TaprootKeySpendSig) == 0 {
+		t.Errorf("the PSBT has no signature for its key path")
+	}
+
+	refusal := alice.run("sign message hello --key releases --context bad", exitRefused)
+	alice.run(alice.hintOf(refusal), exitOK, "refuse +.*no such order")
+	slow := "sign message hello --key releases --context slow"
+	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
+	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, exitOK).stdout, `^request +(\w{8})`)
+	alice.run("sign cancel "+request, exitOK, "^state +cancelled")
+	alice.run(alice.hintOf(alice.run("sign show xyz", exitError)), exitOK, request)
+	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
+
+	together(all, "key retire releases --wait", "approved")
+	alice.run("key show releases", exitError)
+}

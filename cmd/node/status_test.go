@@ -1,0 +1,83 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+func TestStatusIsGreenOnlyIfTheLogMoves(t *testing.T) {
+	isRestored := false
+	c := newCluster(t, 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Restored = isRestored }))
+	all := terminalsOf(t, c)
+	alice, carol := all[0], all[2]
+	alice.run("status --timeout 1m", exitOK, "^health +ok", "3 of 4 must approve")
+	alice.run("status --timeout 0s", exitUsage)
+
+	c.Stop("member4")
+	alice.run("status --timeout 1m", exitOK)
+	c.Stop("member3")
+	red := alice.run("status --timeout 300ms", exitNotReady, "^health +NOT OK")
+	alice.until(alice.hintOf(red), "^member3 +member +(unreachable|silent)")
+	alice.run("status --timeout 300ms --json", exitNotReady, `"healthy":false`)
+
+	// Three members are connected again, but one of them has lost its database and does not vote.
+	if err := os.RemoveAll(filepath.Join(carol.dir, "state")); err != nil {
+		t.Fatal(err)
+	}
+	isRestored = true
+	c.Start("member3")
+	alice.until("status --timeout 300ms", "3 reachable").want(t, exitNotReady, "^health +NOT OK")
+	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, exitNotReady, "not voting")
+
+	carol.run("admin vouch", exitError, "not confirmed")
+	carol.run("admin vouch --yes", exitOK)
+	alice.run("status --timeout 1m", exitOK)
+}
+
+func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
+	alice := terminalsOf(t, newCluster(t, 2))[0]
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	reader, writer := io.Pipe()
+	code := make(chan int, 1)
+	go func() {
+		defer writer.Close()
+		code <- run(ctx, []string{"admin", "events", "--dir", alice.dir}, os.Getenv, nil, writer, io.Discard)
+	}()
+	for lines := bufio.NewScanner(reader); lines.Scan(); {
+		if strings.Contains(lines.Text(), "started") {
+			alice.run("key new bridge --no-vote", exitOK, "^no vote yet +member., member.$")
+		} else if strings.Contains(lines.Text(), "proposal opened") {
+			interrupt()
+		}
+	}
+	if got := <-code; got != exitOK || ctx.Err() == nil {
+		t.Errorf("the command has ended with the exit code %d, want %d after the new proposal", got, exitOK)
+	}
+}
+
+// TestHintsNameCommandsThatExist covers the hints that no test of a story follows.
+func TestHintsNameCommandsThatExist(t *testing.T) {
+	term := terminal{t, t.TempDir()}
+	var lines []string
+	for _, hint := range reasonHints {
+		if strings.Contains(hint, "'frostfed ") {
+			lines = append(lines, term.capture(hint, `'frostfed ([^']+)'`))
+		}
+	}
+	for _, hint := range waitHints {
+		lines = append(lines, strings.TrimPrefix(hint, "frostfed "))
+	}
+	for _, line := range lines {
+		path, _, _ := strings.Cut(line, " --")
+		term.exec("", line+" --help").want(t, exitOK, "^  frostfed "+path)
+	}
+}
