@@ -179,6 +179,13 @@ func wantValues[E interface {
 	}
 }
 
+func TestErrorsDoNotEchoLongInput(t *testing.T) {
+	err := toStatus(t.Context(), invalid("%s", strings.Repeat("\x1b", 1<<20)))
+	if text := err.Error(); len(text) > 4*maxErrorText || strings.Contains(text, "\x1b") {
+		t.Errorf("the error has %d bytes and begins with %.40q, want a short and printable text", len(text), text)
+	}
+}
+
 func TestChangesSurviveTheirEncoding(t *testing.T) {
 	const member = `"members/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"`
 	r := roster{network: bitcoin.Regtest}

@@ -95,7 +95,10 @@ func (d *Daemon) explainVotes(id module.RequestID, err error) error {
 		}
 		stored, _ := d.archive.Get(id)
 		if !d.archive.IsOpen(id) {
-			return slices.DeleteFunc(all, func(w Wait) bool { return w.Reason != replica.WaitCommand }), nil
+			if wait, ok := findWait(all, replica.WaitCommand, replica.WaitBudget, replica.WaitEntries); ok {
+				return []Wait{wait}, nil
+			}
+			return all, nil
 		}
 		p := d.review(t, stored)
 		text := p.Wait.Until
