@@ -3,6 +3,7 @@
 //
 // A data folder holds:
 //
+//	config.toml      the settings of the daemon, if that runs the member; see package config
 //	keys/seed.age    the seed, encrypted with the passphrase; all secrets follow from it
 //	card.txt         the member's card
 //	charter.toml     the federation's charter, once the member has founded or joined one
