@@ -147,7 +147,8 @@ func (n NewCode) found(ctx context.Context, cfg node.Config) error {
 		return errors.New("NewCode needs Show and Confirm")
 	}
 	founding := node.Founding{Name: n.Name, Network: n.Network, Terms: (*node.Terms)(n.Bitcoin)}
-	return node.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}.Start(ctx, founding, n.Founders, n.Show)
+	founder := node.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}
+	return founder.Start(ctx, founding, n.Founders, n.Show)
 }
 
 func (b ByCode) found(ctx context.Context, cfg node.Config) error {

@@ -172,7 +172,7 @@ It holds no secret. Send it over a channel on which the others know that it is y
 If listen or announce has changed and the member belongs to no federation yet, the card
 is signed again. Only then is the passphrase needed.
 
-JSON: card, name, peerId, addresses.`,
+JSON: card, fingerprint, name, peerId, addresses.`,
 		Example: "  frostfed admin card > alice.card",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, file, err := a.loadConfig(runFlags{})
@@ -185,9 +185,12 @@ JSON: card, name, peerId, addresses.`,
 			}
 			result := map[string]any{
 				"card": card.String(), "name": card.Name, "peerId": peer.ID(card.NodeID()).String(),
-				"addresses": append([]string{}, card.Addrs...),
+				"addresses": append([]string{}, card.Addrs...), "fingerprint": cardFingerprint(card),
 			}
-			return a.show(result, func(w io.Writer) { fmt.Fprintln(w, card) })
+			return a.show(result, func(w io.Writer) {
+				fmt.Fprintln(w, card)
+				fmt.Fprintf(a.err, "The card of %s has the fingerprint %s.\n", card.Name, cardFingerprint(card))
+			})
 		},
 	}
 	phrase.add(cmd)

@@ -118,7 +118,7 @@ func (a *app) configDefaultCmd() *cobra.Command {
 }
 
 func (a *app) showConfig(file config.File) error {
-	file.Chain.URL = redact.URL(file.Chain.URL)
+	file.Chain.URL, file.Pool.URL = redact.URL(file.Chain.URL), redact.URL(file.Pool.URL)
 	var keys map[string]any
 	if err := toml.Unmarshal(file.Text(), &keys); err != nil {
 		return err

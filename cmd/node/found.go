@@ -44,7 +44,7 @@ type foundFlags struct {
 func (a *app) foundCmd() *cobra.Command {
 	var f foundFlags
 	cmd := &cobra.Command{
-		Use:   "found [CARD...]",
+		Use:   "found [CARD]...",
 		Short: "Found a federation together with other members",
 		Long: `Found a federation. Afterwards every founder starts 'frostfed run'.
 

@@ -33,7 +33,7 @@ that you trust, over a channel on which you know that it is theirs.
 Afterwards start 'frostfed run'. The member enters when enough members have run
 'frostfed member admit' with its card.
 
-JSON: charter, members, card.`,
+JSON: charter, members, card, fingerprint.`,
 		Example: "  frostfed join\n  frostfed join invitation.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, file, err := a.loadConfig(runFlags{})
@@ -64,9 +64,10 @@ JSON: charter, members, card.`,
 
 			members := protocols.Map(invitation.Members, func(c *membership.Card) string { return c.Name })
 			result := map[string]any{"charter": view, "members": members, "card": card.String()}
+			result["fingerprint"] = cardFingerprint(card)
 			return a.show(result, func(w io.Writer) {
 				fields(w, append(view.rows(), [2]string{"members now", strings.Join(members, ", ")}))
-				fmt.Fprintf(w, "\nYour card:\n%s\n\nNext:\n", card)
+				fmt.Fprintf(w, "\nYour card, with the fingerprint %s:\n%s\n\nNext:\n", cardFingerprint(card), card)
 				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.next("run"))
 				if view.Bonds != nil {
 					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.next("member deposit"))

@@ -125,8 +125,9 @@ func (a *app) runMember(ctx context.Context, env service.Env, flags runFlags) er
 	err = service.Run(ctx, env, service.Options{
 		Dir: dir, File: report.File, Override: a.override(flags), Passphrase: phrase, Restored: flags.restored,
 	})
-	for _, permanent := range []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules} {
-		if errors.Is(err, permanent) {
+	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules}
+	for _, cause := range permanent {
+		if errors.Is(err, cause) {
 			return cannotStart(err)
 		}
 	}

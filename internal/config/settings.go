@@ -24,7 +24,8 @@ func (s Setting) Value() any { return s.field.Interface() }
 
 func setting[T any](key string, field *T, standard T, doc ...string) Setting {
 	return Setting{
-		Key: key, Doc: strings.Join(doc, " "), field: reflect.ValueOf(field).Elem(), standard: reflect.ValueOf(standard),
+		Key: key, Doc: strings.Join(doc, " "),
+		field: reflect.ValueOf(field).Elem(), standard: reflect.ValueOf(standard),
 	}
 }
 

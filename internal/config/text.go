@@ -80,8 +80,8 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 		var problems []error
 		for _, e := range unknown.Errors {
 			line, _ := e.Position()
-			problems = append(problems, hint.Add(fmt.Errorf("line %d: unknown key %q", line, strings.Join(e.Key(), ".")),
-				"'frostfed admin config default' prints all keys"))
+			err := fmt.Errorf("line %d: unknown key %q", line, strings.Join(e.Key(), "."))
+			problems = append(problems, hint.Add(err, "'frostfed admin config default' prints all keys"))
 		}
 		return f, true, hint.Join(problems...)
 	case errors.As(err, &malformed):

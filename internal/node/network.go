@@ -88,8 +88,8 @@ func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
 	return cfg, err
 }
 
-// Neighbours returns the peer IDs that the names of founders, or peer IDs in text form, stand for. It returns nil for an
-// empty list, and joins all problems with hint.Join.
+// Neighbours returns the peer IDs that the names of founders, or peer IDs in text form, stand for. It returns nil for
+// an empty list, and joins all problems with hint.Join.
 func Neighbours(charter *membership.Charter, names []string) (ids []peer.ID, _ error) {
 	var problems []error
 	for _, name := range names {

@@ -68,6 +68,9 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	}
 	defer func() { err = hint.Join(err, closeChain()) }()
 	cfg.Chain = backend
+	if o.File.Chain.Light() {
+		d.Log.Warn("this member has no Bitcoin node of its own, so the peers of its light client can deceive it")
+	}
 	if p := o.File.Policy; len(p.External) > 0 {
 		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
 		program := external.New(external.Config{
@@ -135,7 +138,8 @@ func (d *daemon) reload(ctx context.Context) (applied, restart []string, err err
 		return nil, nil, err
 	}
 	if next.Network != d.file.Network {
-		err := fmt.Errorf("%w: network is %q, but this member runs on %q", config.ErrInvalid, next.Network, d.file.Network)
+		err := fmt.Errorf("%w: network is %q, but this member runs on %q",
+			config.ErrInvalid, next.Network, d.file.Network)
 		return nil, nil, hint.Add(err, "a member cannot change its network")
 	}
 	file := d.file
