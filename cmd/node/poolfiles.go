@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
 )
@@ -87,4 +89,20 @@ func mirrorFailure(err error) error {
 		return hinted(err, "check --federation; if it is right, do not rely on this mirror")
 	}
 	return notReady(err, "check --mirror, or try again later or at another mirror")
+}
+
+const fullNodeHint = "check that your Bitcoin node runs on the pool's network, and check the --chain flags"
+
+// fullNode returns the node of a miner or a keeper, and the function that closes it. It contacts nobody.
+func (a *app) fullNode(network bitcoin.Network, flags chainFlags) (chain.Backend, func(), error) {
+	file, err := a.chainConfig(network.String(), flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	if file.Chain.Light() {
+		return nil, nil, usage(errors.New("a light client cannot say whether an output is unspent"),
+			"name a full node with --chain-backend rpc and --chain-url")
+	}
+	backend, closeChain, err := service.OpenChain("", file, nil)
+	return backend, func() { _ = closeChain() }, err // The command has its result by then.
 }

@@ -21,7 +21,7 @@ import (
 type keepFlags struct {
 	federation, network, listen string
 	mirrors                     []string
-	node                        ownNode
+	node                        chainFlags
 	minFeeRate                  float64 // sat/vB
 	interval                    time.Duration
 	once                        bool
@@ -51,7 +51,7 @@ Name several mirrors, so that no single member can withhold a will. With
 	flags.Float64Var(&f.minFeeRate, "min-fee-rate", 1, "`sat/vB` to use if the node's estimate is lower or missing")
 	flags.DurationVar(&f.interval, "interval", keeper.DefaultInterval, "pause between two polls")
 	flags.BoolVar(&f.once, "once", false, "copy the files, send the wills that are open, and exit")
-	f.node.register(cmd)
+	f.node.add(cmd)
 	cmd.MarkFlagsOneRequired("mirror")
 	cmd.MarkFlagsOneRequired("federation")
 	cmd.MarkFlagsMutuallyExclusive("once", "listen")
@@ -71,11 +71,11 @@ func (a *app) keep(ctx context.Context, folder string, f keepFlags) error {
 	if isPossible := rate >= 0 && rate <= float64(bitcoin.MaxFeeRate); !isPossible || f.interval <= 0 {
 		return usage(errors.New("--min-fee-rate must be from 0 to 10000, and --interval must be positive"), "")
 	}
-	backend, err := f.node.open(a, network)
+	backend, closeNode, err := a.fullNode(network, f.node)
 	if err != nil {
 		return err
 	}
-	defer backend.Close()
+	defer closeNode()
 	log := slog.New(slog.NewTextHandler(a.err, nil))
 	if a.json {
 		log = slog.New(slog.NewJSONHandler(a.err, nil))

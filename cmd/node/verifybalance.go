@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 
 func (a *app) verifyBalanceCmd() *cobra.Command {
 	var files poolFiles
-	var node ownNode
+	var node chainFlags
 	var useNode bool
 	cmd := &cobra.Command{
 		Use:   "balance MINER --mirror URL --federation ID",
@@ -41,21 +42,21 @@ be read. The output ends with the things that were not checked.`,
 				return err
 			}
 			query.Miner = args[0]
-			if !useNode && node == (ownNode{}) {
+			if !useNode && reflect.ValueOf(node).IsZero() {
 				report, err := pool.Check(mirror, query)
 				if err != nil {
 					return mirrorFailure(err)
 				}
 				return a.showBalance(report, nil)
 			}
-			backend, err := node.open(a, verified.Network)
+			backend, closeNode, err := a.fullNode(verified.Network, node)
 			if err != nil {
 				return err
 			}
-			defer backend.Close()
+			defer closeNode()
 			query.Node = keeper.Node(ctx, backend)
 			if err := backend.Ready(ctx); err != nil {
-				return notReady(err, ownNodeHint)
+				return notReady(err, fullNodeHint)
 			}
 			report, err := pool.Check(mirror, query)
 			if err != nil {
@@ -63,14 +64,14 @@ be read. The output ends with the things that were not checked.`,
 			}
 			position, err := keeper.Locate(ctx, backend, report.Statement)
 			if err != nil {
-				return notReady(err, ownNodeHint)
+				return notReady(err, fullNodeHint)
 			}
 			return a.showBalance(report, &position)
 		},
 	}
 	files.register(cmd)
 	cmd.Flags().BoolVar(&useNode, "node", false, "look up the UTXOs in your own Bitcoin node")
-	node.register(cmd)
+	node.add(cmd)
 	cmd.MarkFlagsOneRequired("mirror")
 	cmd.MarkFlagsOneRequired("federation")
 	return cmd
