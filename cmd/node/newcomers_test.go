@@ -98,7 +98,8 @@ func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
 		o := newOperator{t, filepath.Join(home, name)}
 		_, port, _ := net.SplitHostPort(kit.FreeAddress(t))
 		o.do("", "init", "--name", name, "--network", "regtest", "--port", port, "--work-factor", "10",
-			"--chain-url", "http://"+node.Addr, "--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile())
+			"--chain-url", "http://"+node.Addr,
+			"--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile())
 		all = append(all, o)
 	}
 	alice := all[0]
@@ -133,7 +134,8 @@ func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
 	path := filepath.Join(erin.dir, "config.toml")
 	text, err := os.ReadFile(path)
 	if err == nil {
-		err = os.WriteFile(path, bytes.Replace(text, []byte(`payee_limit = ""`), []byte(`payee_limit = "9999sat"`), 1), 0)
+		text = bytes.Replace(text, []byte(`payee_limit = ""`), []byte(`payee_limit = "9999sat"`), 1)
+		err = os.WriteFile(path, text, 0o600)
 	}
 	if err != nil || daemons[4].Cmd.Process.Signal(syscall.SIGHUP) != nil {
 		t.Fatalf("cannot change the limit: %v", err)
