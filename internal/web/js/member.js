@@ -21,8 +21,8 @@ const denied = () => alone('This page has no session.', html`
 function headline() {
   if (isStale()) {
     return html`<h1 aria-live="polite"><span class="bad">The member does not answer.</span>
-        <span class="soft">This is its state of ${dateTime(state.loaded)}.</span></h1>
-      <p class="lead">${silence()}</p>`;
+        <span class="soft">This page is out of date.</span></h1>
+      <p class="lead">The last answer came on ${dateTime(state.loaded)}. ${silence()}</p>`;
   }
   const { tone, text, why } = verdict(), count = inbox().length;
   const yours = count ? html`<span class="act">${plural(count, 'proposal waits', 'proposals wait')} for you.</span>`

@@ -2,7 +2,7 @@
 import { html } from '../../lib/lit-html.js';
 import { pips, short } from '../format.js';
 import { state } from './state.js';
-import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, who } from './parts.js';
+import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 
 const isSelf = m => m.name === state.status.self.name;
@@ -47,7 +47,7 @@ export const SUITES = {
   SUITE_P256: 'P-256', SUITE_SECP256K1: 'secp256k1 (RFC 9591)',
 };
 
-const showKey = key => show(html`Key ${foreign(idOf(key.name))}`, () => html`
+const showKey = key => show(html`Key ${quoted(idOf(key.name))}`, () => html`
   ${facts(
     ['Signs', key.kind === 'KIND_TREASURY' ? 'only what the log decides' : 'whatever enough validators approve'],
     ['Scheme', SUITES[key.suite]],

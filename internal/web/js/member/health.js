@@ -55,7 +55,7 @@ const note = (tone, title, body) => html`<li class="note ${tone}-box"><h2>${titl
 
 const unknownSpends = spends => note('bad', 'An unknown transaction has spent the federation’s bitcoin', html`
   <p>All members have paused, because the key may be compromised. Find the cause before you propose to go on with
-    <code>frostfed admin resume</code>.</p>
+    <code>frostfed admin resume --after TXID</code>.</p>
   <ul>${spends.map(s => html`<li>${mono(s.txid)} in block ${int(s.height)}</li>`)}</ul>`);
 
 const pause = ({ member, reason }) => note('warn',
