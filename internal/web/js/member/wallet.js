@@ -63,8 +63,8 @@ function newAddress() {
 }
 
 export function receive() {
-  if (!state.balance) return '';
   const a = state.address, mayReserve = may('RIGHT_PROPOSE') && isMember();
+  if (!state.balance || !a && !mayReserve) return '';
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2></div>
     ${a ? html`<p class="address">${mono(a.address)}</p>
