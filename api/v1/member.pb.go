@@ -10,6 +10,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -225,6 +226,63 @@ func (Member_Cause) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{0, 1}
 }
 
+// The way that a connection takes.
+type Connection_Path int32
+
+const (
+	// There is no connection.
+	Connection_PATH_UNSPECIFIED Connection_Path = 0
+	// One end has dialed the other.
+	Connection_PATH_DIRECT Connection_Path = 1
+	// It is direct, through NATs of which neither could be dialed.
+	Connection_PATH_HOLE_PUNCHED Connection_Path = 2
+	// A circuit relay carries it.
+	Connection_PATH_RELAYED Connection_Path = 3
+)
+
+// Enum value maps for Connection_Path.
+var (
+	Connection_Path_name = map[int32]string{
+		0: "PATH_UNSPECIFIED",
+		1: "PATH_DIRECT",
+		2: "PATH_HOLE_PUNCHED",
+		3: "PATH_RELAYED",
+	}
+	Connection_Path_value = map[string]int32{
+		"PATH_UNSPECIFIED":  0,
+		"PATH_DIRECT":       1,
+		"PATH_HOLE_PUNCHED": 2,
+		"PATH_RELAYED":      3,
+	}
+)
+
+func (x Connection_Path) Enum() *Connection_Path {
+	p := new(Connection_Path)
+	*p = x
+	return p
+}
+
+func (x Connection_Path) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Connection_Path) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_member_proto_enumTypes[3].Descriptor()
+}
+
+func (Connection_Path) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_member_proto_enumTypes[3]
+}
+
+func (x Connection_Path) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Connection_Path.Descriptor instead.
+func (Connection_Path) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{1, 0}
+}
+
 // A member, an applicant, or a node that has left recently.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -245,7 +303,9 @@ type Member struct {
 	// The members that forward messages to the node, in order.
 	Forwarders []*MemberRef `protobuf:"bytes,8,rep,name=forwarders,proto3" json:"forwarders,omitempty"`
 	// The mean round-trip time, if it is known.
-	RoundTrip     *durationpb.Duration `protobuf:"bytes,9,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`
+	RoundTrip *durationpb.Duration `protobuf:"bytes,9,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`
+	// The state of the libp2p connection. It is unset for this node, and for a node that is not dialed.
+	Connection    *Connection `protobuf:"bytes,10,opt,name=connection,proto3" json:"connection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,6 +403,86 @@ func (x *Member) GetRoundTrip() *durationpb.Duration {
 	return nil
 }
 
+func (x *Member) GetConnection() *Connection {
+	if x != nil {
+		return x.Connection
+	}
+	return nil
+}
+
+// A libp2p connection to another node.
+type Connection struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its way.
+	Path Connection_Path `protobuf:"varint,1,opt,name=path,proto3,enum=frostfed.v1.Connection_Path" json:"path,omitempty"`
+	// The multiaddr of the other end. With PATH_RELAYED it names the relay.
+	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// When the last frame or heartbeat arrived, if any has.
+	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
+	// Why the last dial, stream or heartbeat failed. It is empty after a success.
+	LastError     string `protobuf:"bytes,4,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Connection) Reset() {
+	*x = Connection{}
+	mi := &file_frostfed_v1_member_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Connection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Connection) ProtoMessage() {}
+
+func (x *Connection) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_member_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Connection.ProtoReflect.Descriptor instead.
+func (*Connection) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Connection) GetPath() Connection_Path {
+	if x != nil {
+		return x.Path
+	}
+	return Connection_PATH_UNSPECIFIED
+}
+
+func (x *Connection) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Connection) GetLastSeenTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastSeenTime
+	}
+	return nil
+}
+
+func (x *Connection) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
+}
+
 // A reference to a node.
 type MemberRef struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -356,7 +496,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[1]
+	mi := &file_frostfed_v1_member_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +508,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[1]
+	mi := &file_frostfed_v1_member_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +521,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MemberRef) GetName() string {
@@ -409,7 +549,7 @@ type GetMemberRequest struct {
 
 func (x *GetMemberRequest) Reset() {
 	*x = GetMemberRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[2]
+	mi := &file_frostfed_v1_member_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -421,7 +561,7 @@ func (x *GetMemberRequest) String() string {
 func (*GetMemberRequest) ProtoMessage() {}
 
 func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[2]
+	mi := &file_frostfed_v1_member_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -434,7 +574,7 @@ func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberRequest.ProtoReflect.Descriptor instead.
 func (*GetMemberRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GetMemberRequest) GetName() string {
@@ -459,7 +599,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[3]
+	mi := &file_frostfed_v1_member_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +611,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[3]
+	mi := &file_frostfed_v1_member_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +624,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListMembersRequest) GetPageSize() int32 {
@@ -521,7 +661,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[4]
+	mi := &file_frostfed_v1_member_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +673,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[4]
+	mi := &file_frostfed_v1_member_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +686,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -576,7 +716,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[5]
+	mi := &file_frostfed_v1_member_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +728,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[5]
+	mi := &file_frostfed_v1_member_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +741,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Invitation) GetText() string {
@@ -627,7 +767,7 @@ type GetInvitationRequest struct {
 
 func (x *GetInvitationRequest) Reset() {
 	*x = GetInvitationRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[6]
+	mi := &file_frostfed_v1_member_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +779,7 @@ func (x *GetInvitationRequest) String() string {
 func (*GetInvitationRequest) ProtoMessage() {}
 
 func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[6]
+	mi := &file_frostfed_v1_member_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +792,7 @@ func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
 func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{7}
 }
 
 // The request of Leave.
@@ -666,7 +806,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[7]
+	mi := &file_frostfed_v1_member_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +818,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[7]
+	mi := &file_frostfed_v1_member_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +831,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LeaveRequest) GetName() string {
@@ -710,7 +850,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[8]
+	mi := &file_frostfed_v1_member_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +862,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[8]
+	mi := &file_frostfed_v1_member_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +875,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{9}
 }
 
 // The request of Vouch.
@@ -749,7 +889,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[9]
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +901,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[9]
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +914,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -793,7 +933,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +945,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,14 +958,14 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
 var File_frostfed_v1_member_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\"\xf1\x05\n" +
+	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x06\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12%\n" +
@@ -838,7 +978,11 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"forwarders\x18\b \x03(\v2\x16.frostfed.v1.MemberRefR\n" +
 	"forwarders\x128\n" +
 	"\n" +
-	"round_trip\x18\t \x01(\v2\x19.google.protobuf.DurationR\troundTrip\"\xaf\x01\n" +
+	"round_trip\x18\t \x01(\v2\x19.google.protobuf.DurationR\troundTrip\x127\n" +
+	"\n" +
+	"connection\x18\n" +
+	" \x01(\v2\x17.frostfed.v1.ConnectionR\n" +
+	"connection\"\xaf\x01\n" +
 	"\fReachability\x12\x1c\n" +
 	"\x18REACHABILITY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REACHABILITY_SELF\x10\x01\x12\x17\n" +
@@ -855,7 +999,19 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\rCAUSE_STALLED\x10\x04\x12\x13\n" +
 	"\x0fCAUSE_VOTED_OUT\x10\x05\x12\x12\n" +
 	"\x0eCAUSE_REPLACED\x10\x06\x12\x12\n" +
-	"\x0eCAUSE_UNBONDED\x10\a\"B\n" +
+	"\x0eCAUSE_UNBONDED\x10\a\"\x91\x02\n" +
+	"\n" +
+	"Connection\x120\n" +
+	"\x04path\x18\x01 \x01(\x0e2\x1c.frostfed.v1.Connection.PathR\x04path\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12@\n" +
+	"\x0elast_seen_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\x04 \x01(\tR\tlastError\"V\n" +
+	"\x04Path\x12\x14\n" +
+	"\x10PATH_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vPATH_DIRECT\x10\x01\x12\x15\n" +
+	"\x11PATH_HOLE_PUNCHED\x10\x02\x12\x10\n" +
+	"\fPATH_RELAYED\x10\x03\"B\n" +
 	"\tMemberRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\"&\n" +
@@ -900,38 +1056,44 @@ func file_frostfed_v1_member_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_member_proto_rawDescData
 }
 
-var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_frostfed_v1_member_proto_goTypes = []any{
-	(Role)(0),                    // 0: frostfed.v1.Role
-	(Member_Reachability)(0),     // 1: frostfed.v1.Member.Reachability
-	(Member_Cause)(0),            // 2: frostfed.v1.Member.Cause
-	(*Member)(nil),               // 3: frostfed.v1.Member
-	(*MemberRef)(nil),            // 4: frostfed.v1.MemberRef
-	(*GetMemberRequest)(nil),     // 5: frostfed.v1.GetMemberRequest
-	(*ListMembersRequest)(nil),   // 6: frostfed.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),  // 7: frostfed.v1.ListMembersResponse
-	(*Invitation)(nil),           // 8: frostfed.v1.Invitation
-	(*GetInvitationRequest)(nil), // 9: frostfed.v1.GetInvitationRequest
-	(*LeaveRequest)(nil),         // 10: frostfed.v1.LeaveRequest
-	(*LeaveResponse)(nil),        // 11: frostfed.v1.LeaveResponse
-	(*VouchRequest)(nil),         // 12: frostfed.v1.VouchRequest
-	(*VouchResponse)(nil),        // 13: frostfed.v1.VouchResponse
-	(*durationpb.Duration)(nil),  // 14: google.protobuf.Duration
+	(Role)(0),                     // 0: frostfed.v1.Role
+	(Member_Reachability)(0),      // 1: frostfed.v1.Member.Reachability
+	(Member_Cause)(0),             // 2: frostfed.v1.Member.Cause
+	(Connection_Path)(0),          // 3: frostfed.v1.Connection.Path
+	(*Member)(nil),                // 4: frostfed.v1.Member
+	(*Connection)(nil),            // 5: frostfed.v1.Connection
+	(*MemberRef)(nil),             // 6: frostfed.v1.MemberRef
+	(*GetMemberRequest)(nil),      // 7: frostfed.v1.GetMemberRequest
+	(*ListMembersRequest)(nil),    // 8: frostfed.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),   // 9: frostfed.v1.ListMembersResponse
+	(*Invitation)(nil),            // 10: frostfed.v1.Invitation
+	(*GetInvitationRequest)(nil),  // 11: frostfed.v1.GetInvitationRequest
+	(*LeaveRequest)(nil),          // 12: frostfed.v1.LeaveRequest
+	(*LeaveResponse)(nil),         // 13: frostfed.v1.LeaveResponse
+	(*VouchRequest)(nil),          // 14: frostfed.v1.VouchRequest
+	(*VouchResponse)(nil),         // 15: frostfed.v1.VouchResponse
+	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
 }
 var file_frostfed_v1_member_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Member.role:type_name -> frostfed.v1.Role
-	4,  // 1: frostfed.v1.Member.replaces:type_name -> frostfed.v1.MemberRef
+	6,  // 1: frostfed.v1.Member.replaces:type_name -> frostfed.v1.MemberRef
 	2,  // 2: frostfed.v1.Member.causes:type_name -> frostfed.v1.Member.Cause
 	1,  // 3: frostfed.v1.Member.reachability:type_name -> frostfed.v1.Member.Reachability
-	4,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
-	14, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
-	3,  // 6: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	6,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
+	16, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	5,  // 6: frostfed.v1.Member.connection:type_name -> frostfed.v1.Connection
+	3,  // 7: frostfed.v1.Connection.path:type_name -> frostfed.v1.Connection.Path
+	17, // 8: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
+	4,  // 9: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_member_proto_init() }
@@ -944,8 +1106,8 @@ func file_frostfed_v1_member_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_member_proto_rawDesc), len(file_frostfed_v1_member_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   11,
+			NumEnums:      4,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -30,6 +31,7 @@ type service struct {
 	card    *membership.Card // of this member
 
 	federation federationSource
+	network    networkSource
 	events     eventSource
 	proofs     evidenceSource
 	proposals  proposalSource
@@ -45,7 +47,7 @@ type service struct {
 func newService(n *node.Node, dir node.Dir) *service {
 	return &service{
 		charter: n.Charter, card: n.Card,
-		federation: n, events: n, proofs: dir, proposals: n, signer: n,
+		federation: n, network: n.Host, events: n, proofs: dir, proposals: n, signer: n,
 		wallet: n.Wallet(), ledger: n.Ledger(), payouts: n.Payouts(), policy: n.Policy(),
 		bonds: n.Bonds(), pool: n.Pool(),
 	}
@@ -62,6 +64,10 @@ type federationSource interface {
 	Invite(context.Context) (*membership.Invitation, error)
 	Leave(context.Context) error
 	Vouch(context.Context) error
+}
+
+type networkSource interface {
+	Peers() []p2p.PeerInfo
 }
 
 type eventSource interface {

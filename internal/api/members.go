@@ -9,11 +9,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -73,15 +75,36 @@ func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersReques
 
 func (s *service) members(ctx context.Context) (members []*pb.Member, err error) {
 	all, err := s.federation.Nodes(ctx)
+	connections := s.connections()
 	add := func(role pb.Role, nodes []membership.Node) {
 		for _, n := range nodes {
-			members = append(members, s.member(newRoster(all.Directory), all.Links, role, n))
+			m := s.member(newRoster(all.Directory), all.Links, role, n)
+			m.Connection = connections[n.ID]
+			members = append(members, m)
 		}
 	}
 	add(pb.Role_ROLE_MEMBER, all.Members)
 	add(pb.Role_ROLE_APPLICANT, all.Applicants)
 	add(pb.Role_ROLE_DEPARTED, all.Former)
 	return members, err
+}
+
+var connectionPaths = map[p2p.Path]pb.Connection_Path{
+	p2p.PathDirect:  pb.Connection_PATH_DIRECT,
+	p2p.PathPunched: pb.Connection_PATH_HOLE_PUNCHED,
+	p2p.PathRelayed: pb.Connection_PATH_RELAYED,
+}
+
+func (s *service) connections() map[module.MemberID]*pb.Connection {
+	all := make(map[module.MemberID]*pb.Connection)
+	for _, info := range s.network.Peers() {
+		c := &pb.Connection{Path: connectionPaths[info.Path], Address: info.Addr, LastError: info.LastError}
+		if !info.LastSeen.IsZero() {
+			c.LastSeenTime = timestamppb.New(info.LastSeen)
+		}
+		all[info.ID] = c
+	}
+	return all
 }
 
 func (s *service) member(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
