@@ -1,8 +1,6 @@
-// Package e2e has no code but its tests: frostfed processes and a Bitcoin node on regtest,
-// over loopback, from empty folders to confirmed payouts, through kills and hostile
-// peers; and a member that is killed at chosen moments, put back to an older folder,
-// or copied, in a federation whose other members listen to each frame.
+// Package e2e has only tests. They run whole federations beside a real Bitcoin node on regtest, over loopback.
 //
-// The tests in package e2e_test run members of the library instead of processes. They show fee spikes, evictions and
-// pins on a real node, and follow a federation with bonds and a pool from its founding to its last wills.
+// The tests in package e2e run frostfed processes: operators follow the README, and daemons are killed, restored,
+// cloned and crowded by strangers. The tests in package e2e_test run members of the library. They show fee spikes,
+// evictions and pins, and follow a federation with bonds and a pool from its founding to its last wills.
 package e2e

@@ -1,0 +1,174 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+const exitHalted = 5
+
+// wantHalt checks that a daemon ends with the exit code that keeps a supervisor from restarting it, and says why.
+func wantHalt(t *testing.T, m *daemons.Member, reason string) {
+	t.Helper()
+	if code, log := m.Ended(); code != exitHalted || !strings.Contains(log, reason) {
+		t.Fatalf("%s ended with exit code %d, want %d and the word %q in its log:\n%s", m.Name, code, exitHalted,
+			reason, log)
+	}
+}
+
+// Exactly t members run, so each payout needs the member that is killed.
+func TestPayoutIsPaidOnceWheneverAMemberIsKilled(t *testing.T) {
+	long(t)
+	const payouts = 6
+	f := newFederation(t)
+	f.add("alice", "bob", "carol", "dave")
+	f.launch(payouts)
+	f.Members[3].Kill()
+
+	var references []string
+	for i := range payouts {
+		reference, victim := fmt.Sprint("week-", i), f.Members[i%3]
+		references = append(references, reference)
+		ctx, cancel := context.WithCancel(t.Context())
+		var callers sync.WaitGroup
+		for _, m := range f.Running() {
+			callers.Go(func() { _ = m.Approve(ctx, reference) }) // Pay repeats the calls
+		}
+		delay := rand.N(150 * time.Millisecond)
+		t.Logf("killing %s %v after the approvals of %s have begun", victim.Name, delay, reference)
+		<-time.After(delay)
+		victim.Kill()
+		cancel()
+		callers.Wait()
+		victim.Start()
+		f.AwaitHealth()
+		f.Pay(reference)
+	}
+	f.Mine(1)
+	f.WantPaidOnce(references...)
+}
+
+func TestMemberSignsAgainAfterItsFolderWasRestored(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	f.add("alice", "bob", "carol", "dave")
+	f.launch(3)
+	bob := f.Members[1]
+	if code := bob.Process.Terminate(t); code != 0 {
+		t.Fatalf("exit code after SIGTERM = %d, want 0", code)
+	}
+	backup := copyFolder(t, bob.Dir, bob.Dir+".backup")
+	bob.Start()
+	f.AwaitHealth()
+	f.Pay("forgotten")
+
+	bob.Kill()
+	if err := errors.Join(os.RemoveAll(bob.Dir), os.Rename(backup, bob.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	bob.Start("--restored")
+	f.AwaitHealth()
+	f.Members[3].Kill()
+	f.Pay("needs-bob")
+	if err := bob.Approve(t.Context(), "forgotten"); err != nil {
+		t.Errorf("approving the forgotten payout again: %v, want the payout that exists", err)
+	}
+	f.Mine(1)
+	f.WantPaidOnce("forgotten", "needs-bob")
+}
+
+func TestTwoCopiesOfAFolderHaltButRestartsDoNot(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	f.add("alice", "bob", "carol", "dave")
+	f.launch(1)
+	dave := f.Members[3]
+	for range 4 {
+		dave.Kill()
+		dave.Start()
+		f.AwaitHealth()
+	}
+
+	if err := dave.Process.Cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	clone := f.process("clone")
+	copyFolder(t, dave.Dir, clone.Dir)
+	clone.Start("--listen", freeMultiaddr(t))
+	f.Members[3] = clone
+	f.AwaitHealth()
+	if err := dave.Process.Cmd.Process.Signal(syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	wantHalt(t, dave, "identity")
+	wantHalt(t, clone, "identity")
+	f.AwaitHealth()
+	f.Pay("without-dave")
+}
+
+func TestMemberHaltsOnAFullDiskAndKeepsWhatItHasAcknowledged(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	f.add("alice", "bob")
+	f.FoundByFiles("--no-bitcoin")
+	f.Start()
+	f.AwaitHealth()
+	alice := f.Members[0]
+	alice.Kill()
+	info, err := os.Stat(filepath.Join(alice.Dir, "state", "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := alice.Command("run")
+	limited := exec.Command("/bin/sh", "-c", fmt.Sprintf(`ulimit -f %d && exec "$0" run`, info.Size()/512), run.Path)
+	limited.Env = run.Env
+	alice.Launch(limited)
+
+	// The proposals fill the database. The disk may also be full before the first of them.
+	var acknowledged []string
+	kit.Eventually(t, "alice halts", func(ctx context.Context) error {
+		for alice.Process.Running() {
+			key := &pb.Proposal_CreateKey{KeyId: fmt.Sprint("key-", len(acknowledged)), Suite: pb.Suite_SUITE_BITCOIN}
+			proposal, err := alice.API.CreateProposal(ctx, &pb.CreateProposalRequest{
+				Proposal: &pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: key}},
+			})
+			if err != nil {
+				return err
+			}
+			acknowledged = append(acknowledged, proposal.Name)
+			_, _ = alice.API.WithdrawProposal(ctx, &pb.WithdrawProposalRequest{Name: proposal.Name}) // frees the quota
+		}
+		return nil
+	})
+	wantHalt(t, alice, "disk")
+
+	alice.Start()
+	f.AwaitHealth()
+	for _, name := range acknowledged {
+		if _, err := alice.API.GetProposal(t.Context(), &pb.GetProposalRequest{Name: name}); err != nil {
+			t.Errorf("%s was acknowledged before the disk was full, but now: %v", name, err)
+		}
+	}
+}
+
+func copyFolder(t *testing.T, from, to string) string {
+	t.Helper()
+	if output, err := exec.Command("cp", "-Rp", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("copy %s: %v: %s", from, err, output)
+	}
+	return to
+}

@@ -1,0 +1,105 @@
+package e2e
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+var full = flag.Bool("full", false, "run the long tests too, and the other tests at full size")
+
+// scratch holds the data folders and logs of all tests. It is kept if a test fails.
+var scratch string
+
+func TestMain(m *testing.M) {
+	var err error
+	if scratch, err = os.MkdirTemp("", "e2e"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	code := m.Run()
+	if code == 0 {
+		os.RemoveAll(scratch)
+	} else {
+		fmt.Fprintln(os.Stderr, "data folders and logs are kept in", scratch)
+	}
+	os.Exit(code)
+}
+
+// program builds frostfed once.
+var program = sync.OnceValues(func() (string, error) {
+	path, sources, err := kit.Build(scratch)
+	return path, errors.Join(err, kit.DependOn(sources))
+})
+
+// long skips a test unless -full is given.
+func long(t *testing.T) {
+	t.Helper()
+	if !*full {
+		t.Skip("needs -full")
+	}
+}
+
+// A federation is daemons on loopback.
+type federation struct {
+	*daemons.Federation
+	dir string
+}
+
+// newFederation starts a Bitcoin node. From then on the test runs beside other tests.
+func newFederation(t *testing.T) *federation {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs daemons and a Bitcoin node; left out by -short")
+	}
+	t.Parallel()
+	dir, err := os.MkdirTemp(scratch, "") //nolint:usetesting // the folder is kept after a failure
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &federation{&daemons.Federation{T: t, Node: kit.NewBitcoin(t, filepath.Join(dir, "bitcoin"))}, dir}
+	f.Node.Peer = kit.FreeAddress(t)
+	f.StartNode()
+	return f
+}
+
+// process returns a member or a relay that has no data folder yet.
+func (f *federation) process(name string) *daemons.Member {
+	f.T.Helper()
+	path, err := program()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+	return daemons.NewMember(f.T, path, name, filepath.Join(f.dir, name))
+}
+
+// add makes the data folders of further members.
+func (f *federation) add(names ...string) {
+	f.T.Helper()
+	for _, name := range names {
+		m := f.process(name)
+		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(f.T))
+		f.Members = append(f.Members, m)
+	}
+}
+
+// launch founds the federation by files, starts it, and funds a number of payouts.
+func (f *federation) launch(payouts int) {
+	f.T.Helper()
+	f.FoundByFiles()
+	f.Start()
+	f.AwaitHealth()
+	f.Fund(payouts)
+}
+
+func freeMultiaddr(t *testing.T) string {
+	return "/ip4/" + strings.Replace(kit.FreeAddress(t), ":", "/tcp/", 1)
+}

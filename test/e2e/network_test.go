@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multiaddr"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/stranger"
+)
+
+// The members listen at addresses that are not on their cards, so they can only meet through the seed.
+func TestMembersMeetThroughASeedAndPayWithoutItAmongStrangers(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	relay := f.process("relay")
+	seed := relay.StartRelay("--listen", freeMultiaddr(t))
+	f.add("alice", "bob", "carol", "dave")
+	f.FoundByFiles()
+	var members []peer.AddrInfo
+	for _, m := range f.Members {
+		address := multiaddr.StringCast(freeMultiaddr(t))
+		members = append(members, peer.AddrInfo{ID: m.PeerID(), Addrs: []multiaddr.Multiaddr{address}})
+		m.Start("--listen", address.String(), "--seed", seed)
+	}
+	f.AwaitHealth()
+	f.Fund(len(members))
+	relay.Kill()
+
+	connected := sendStrangers(t, members)
+	for i, m := range f.Members {
+		m.Kill()
+		f.Pay("without-" + m.Name)
+		m.Start("--listen", members[i].Addrs[0].String(), "--seed", seed)
+		f.AwaitHealth()
+	}
+	if connected.Load() == 0 {
+		t.Error("no stranger has connected, so the test shows nothing")
+	}
+}
+
+// sendStrangers makes a thousand strangers a minute visit each member until the test ends. Each stranger has its own
+// identity and address. It returns the number of strangers that have connected so far.
+func sendStrangers(t *testing.T, members []peer.AddrInfo) *atomic.Int64 {
+	var connected atomic.Int64
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() {
+		next := time.NewTicker(time.Minute / 1000)
+		defer next.Stop()
+		for n := 0; t.Context().Err() == nil; n++ {
+			<-next.C
+			for i, member := range members {
+				from := netip.AddrFrom4([4]byte{127, byte(100 + i), byte(n >> 8), byte(n)})
+				wg.Go(func() { visit(t.Context(), member, from, n, &connected) })
+			}
+		}
+	})
+	return &connected
+}
+
+// visit asks the DHT, tries to speak as a member, and stays for a while.
+func visit(ctx context.Context, to peer.AddrInfo, from netip.Addr, n int, connected *atomic.Int64) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	s, err := stranger.Dial(ctx, to, stranger.Options{From: from, Answer: func(s network.MuxedStream) {
+		if n%2 == 0 { // the other strangers leave the member's streams unanswered
+			s.Reset()
+		}
+	}})
+	if err != nil {
+		return
+	}
+	defer s.Close()
+	connected.Add(1)
+	send := func(p protocol.ID, data []byte) {
+		if out, err := s.Open(ctx, p); err == nil {
+			out.Write(data)
+		}
+	}
+	findNode := append([]byte{38, 0x08, 0x04, 0x12, 34, 0x12, 32}, make([]byte, 32)...)
+	rand.Read(findNode[7:])
+	send(find.Protocol, findNode)
+	channels := protocols.Acknowledged()
+	frame := append(binary.BigEndian.AppendUint32(nil, uint32(len(findNode))), findNode...)
+	send(protocol.ID(p2p.Prefix+string(channels[n%len(channels)])), frame)
+	select {
+	case <-s.Gone():
+	case <-ctx.Done():
+	}
+}
+
+func TestMembersOnALinePayThroughEachOther(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	names := []string{"alice", "bob", "carol", "dave"}
+	f.add(names...)
+	for i, m := range f.Members {
+		neighbours := slices.Concat(names[max(i-1, 0):i], names[i+1:min(i+2, len(names))])
+		m.Configure("neighbours", "['"+strings.Join(neighbours, "', '")+"']")
+	}
+	f.launch(1)
+	f.Pay("over-three-hops")
+
+	alice := &daemons.Federation{T: t, Members: f.Members[:1]}
+	alice.Await("bob and carol forward to dave", func(ctx context.Context, m *daemons.Member) error {
+		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
+		for _, other := range list.GetMembers() {
+			via := protocols.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
+			if other.DisplayName == "dave" && !slices.Equal(via, names[1:3]) {
+				return fmt.Errorf("the forwarders are %v", via)
+			}
+		}
+		return err
+	})
+}
+
+// Two members are both needed for each block and each signature.
+func TestLightClientMemberPays(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	f.add("alice", "bob")
+	f.Members[1].Configure("backend", "'neutrino'")
+	f.Members[1].Configure("peers", "['"+f.Node.Peer+"']")
+	f.launch(1)
+	f.Pay("light")
+}

@@ -1,0 +1,197 @@
+package natlab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+const (
+	oneWay    = 20 * time.Millisecond
+	relaySite = "relay" // the site of a relay that is no member
+)
+
+// A federation is daemons at the sites of one laboratory. Their Bitcoin node is on the backbone.
+type federation struct {
+	*daemons.Federation
+	lab   *Lab
+	v6    bool
+	rpc   string          // where members reach the Bitcoin node
+	relay *daemons.Member // nil if there is no relaySite
+}
+
+func newFederation(t *testing.T, name string, v6 bool, access map[string]Access) *federation {
+	t.Helper()
+	if !*full {
+		t.Skip("needs -full")
+	}
+	var sites []Site
+	names := slices.Sorted(maps.Keys(access))
+	for _, name := range names {
+		if v6 {
+			sites = append(sites, Site{Name: name, V6: access[name]})
+		} else {
+			sites = append(sites, Site{Name: name, V4: access[name]})
+		}
+	}
+	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
+	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) //nolint:usetesting // it is kept after a failure
+	f.must(err)
+	backbone := f.lab.Backbone
+	f.Node = &kit.Bitcoin{
+		Binary: os.Getenv(btcdEnv), Dir: filepath.Join(scratch, "btcd"), Addr: "127.0.0.1:18443",
+		StartBy: backbone.Start, Dial: backbone.DialContext,
+	}
+	f.Node.Prepare(t)
+	f.StartNode()
+	f.rpc = netip.AddrPortFrom(backbone.addr(v6), 18443).String()
+	forward(t, backbone, f.rpc, f.Node.Addr)
+	for _, name := range names {
+		m := daemons.NewMember(t, frostfed(t), name, filepath.Join(scratch, name))
+		if m.StartBy = f.lab.Host(name).Start; name == relaySite {
+			f.relay = m
+		} else {
+			f.Members = append(f.Members, m)
+		}
+	}
+	return f
+}
+
+func (f *federation) must(err error) {
+	f.T.Helper()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+func (f *federation) member(name string) *daemons.Member {
+	return f.Members[slices.IndexFunc(f.Members, func(m *daemons.Member) bool { return m.Name == name })]
+}
+
+// addresses returns the multiaddrs of a site's host for TCP and for QUIC.
+func (f *federation) addresses(site string) (tcp, quic string) {
+	at := fmt.Sprintf("/ip4/%s", f.lab.Host(site).addr(false))
+	if f.v6 {
+		at = fmt.Sprintf("/ip6/%s", f.lab.Host(site).addr(true))
+	}
+	return fmt.Sprintf("%s/tcp/%d", at, Port), fmt.Sprintf("%s/udp/%d/quic-v1", at, Port)
+}
+
+// startRelay starts the relay, and returns its address.
+func (f *federation) startRelay(args ...string) string {
+	listen, _ := f.addresses(relaySite)
+	return f.relay.StartRelay(append(args, "--listen", listen)...)
+}
+
+// init makes the data folders. Each public member is a seed for the members after it.
+func (f *federation) init(seeds ...string) {
+	f.T.Helper()
+	for _, m := range f.Members {
+		listen := fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", Port)
+		if f.v6 {
+			listen = fmt.Sprintf("/ip6/::/tcp/%d", Port)
+		}
+		isPublic := f.lab.site(m.Name).access(f.v6) == Public
+		if isPublic {
+			listen, _ = f.addresses(m.Name)
+		}
+		args := []string{"--listen", listen}
+		for _, seed := range seeds {
+			args = append(args, "--seed", seed)
+		}
+		if m.Init(f.Node, f.rpc, args...); isPublic {
+			m.Configure("reachability", "'public'")
+			seeds = append(seeds, listen+"/p2p/"+m.PeerID().String())
+		}
+	}
+}
+
+// A link is the connection from one member to another, as the first member sees it.
+type link struct {
+	from, to string
+	*pb.Connection
+	answers bool
+}
+
+func (l link) isUp() bool      { return l.answers && l.GetPath() != pb.Connection_PATH_UNSPECIFIED }
+func (l link) isRelayed() bool { return l.GetPath() == pb.Connection_PATH_RELAYED }
+func (l link) isQUIC() bool    { return !l.isRelayed() && strings.Contains(l.GetAddress(), "/quic-v1") }
+
+func (l link) has(member string) bool { return l.from == member || l.to == member }
+
+func (l link) seenAfter(t time.Time) bool { return l.GetLastSeenTime().AsTime().After(t) }
+
+// await waits until every link of every running member meets a condition, and logs how long that took.
+func (f *federation) await(what string, wanted func(link) bool) {
+	f.T.Helper()
+	begin := time.Now()
+	f.Await(what, func(ctx context.Context, m *daemons.Member) error {
+		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
+		for _, other := range list.GetMembers() {
+			l := link{m.Name, other.DisplayName, other.Connection, other.Reachability == pb.Member_REACHABILITY_DIRECT}
+			if l.from != l.to && !wanted(l) {
+				err = errors.Join(err, fmt.Errorf("%s is %v: %v", l.to, other.Reachability, l.Connection))
+			}
+		}
+		return err
+	})
+	f.T.Logf("%5.1f s  %s", time.Since(begin).Seconds(), what)
+}
+
+// isBest reports whether a link is up, and is direct unless the two NATs make that impossible.
+func (f *federation) isBest(l link) bool {
+	behaviour := func(member string) Behaviour {
+		access := f.lab.site(member).access(f.v6)
+		return claims[slices.IndexFunc(claims, func(c claim) bool { return c.access == access })].is
+	}
+	return l.isUp() && (!l.isRelayed() || !punchable(behaviour(l.from), behaviour(l.to)))
+}
+
+// forward passes connections from one address of a node to another, because btcd serves RPC without TLS only on
+// loopback.
+func forward(t *testing.T, n *Node, from, to string) {
+	t.Helper()
+	var listener net.Listener
+	if err := n.Do(func() (err error) {
+		listener, err = net.Listen("tcp", from)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for {
+			in, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer in.Close()
+				out, err := n.DialContext(context.Background(), "tcp", to)
+				if err != nil {
+					return
+				}
+				defer out.Close()
+				go func() {
+					io.Copy(out, in)
+					out.(*net.TCPConn).CloseWrite()
+				}()
+				io.Copy(in, out)
+			}()
+		}
+	}()
+}

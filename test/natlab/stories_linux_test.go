@@ -1,0 +1,120 @@
+package natlab
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// Four of five members are behind NATs of four kinds. The fifth is public, but relays for nobody.
+func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
+	t.Parallel()
+	f := newFederation(t, "v4", false, map[string]Access{
+		"alice": Public, "bob": Preserving, "carol": Remapping, "dave": Symmetric, "erin": FullCone, relaySite: Public,
+	})
+	alice, dave := f.member("alice"), f.member("dave")
+	seed := f.startRelay()
+	f.relay.Kill()
+	f.init(seed)
+	alice.Configure("relay", "false")
+	f.startRelay("--charter", f.FoundByFiles())
+	f.Start()
+	f.await("all are connected", link.isUp)
+	f.await("each pair is direct that can be", f.isBest)
+	f.AwaitHealth()
+	f.Fund(5)
+	f.Pay("first")
+
+	f.must(f.lab.Cut("erin", "carol"))
+	f.await("erin's packets to carol are lost, and they meet through a relay", func(l link) bool {
+		return l.isUp() && (l.isRelayed() || !l.has("erin") || !l.has("carol"))
+	})
+	f.Pay("during-a-cut")
+	f.must(f.lab.Heal())
+
+	f.must(f.lab.Isolate("dave"))
+	dave.Kill()
+	f.must(f.lab.Heal())
+	restarted := time.Now()
+	dave.Start()
+	f.await("dave is back after a power failure that nobody has noticed", func(l link) bool {
+		return l.isUp() && (l.seenAfter(restarted) || !l.has("dave"))
+	})
+
+	f.must(f.lab.Renumber("bob"))
+	renumbered, address := time.Now(), "/"+f.lab.Outside("bob", f.v6).String()+"/"
+	f.await("bob is back at the new address of his NAT", func(l link) bool {
+		isNew := l.to != "bob" || l.isRelayed() || strings.Contains(l.GetAddress(), address)
+		return l.isUp() && (!l.has("bob") || l.seenAfter(renumbered.Add(oneWay)) && isNew)
+	})
+	f.await("each pair is direct again that can be", f.isBest)
+	f.Pay("after-renumbering")
+
+	lostRelay := seed[strings.LastIndex(seed, "/"):]
+	alice.Kill()
+	f.relay.Kill()
+	f.await("the members are connected without alice and the relay", func(l link) bool {
+		return l.to == "alice" || l.isUp() && !strings.Contains(l.GetAddress(), lostRelay)
+	})
+	f.Pay("four-of-five")
+	alice.Start()
+	f.await("alice is back, and each pair is direct that can be", f.isBest)
+	f.Pay("last")
+}
+
+// QUIC is allowed, but UDP is blocked at carol, and TCP is blocked between alice and bob.
+func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
+	t.Parallel()
+	f := newFederation(t, "v6", true, map[string]Access{
+		"alice": Public, "bob": Public, "carol": Preserving, "dave": Symmetric, "erin": Firewall,
+	})
+	f.init()
+	for _, m := range f.Members {
+		tcp, quic := f.addresses(m.Name)
+		m.Configure("quic", "true")
+		m.Configure("listen", fmt.Sprintf("['%s', '%s']", tcp, quic))
+	}
+	f.FoundByFiles()
+	f.must(f.lab.BlockUDP("carol"))
+	f.must(f.lab.CutTCP("alice", "bob"))
+	f.Start()
+	f.await("each pair is direct that can be, by the transport that works", func(l link) bool {
+		needsQUIC := l.has("alice") && l.has("bob")
+		return f.isBest(l) && (l.isQUIC() || !needsQUIC) && (!l.isQUIC() || !l.has("carol"))
+	})
+	f.AwaitHealth()
+	f.Fund(4)
+
+	f.must(f.lab.Narrow("carol"))
+	f.Pay("large-packets-of-carol-vanish")
+	f.must(f.lab.Lossy("erin", 5))
+	f.Pay("every-fifth-packet-of-erin-is-lost")
+	if n, err := f.lab.Lost(); err != nil || n == 0 {
+		t.Errorf("lost packets = %d, %v; want some", n, err)
+	}
+
+	bob := f.member("bob")
+	suspended := bob.Process
+	f.must(suspended.Cmd.Process.Signal(syscall.SIGSTOP))
+	bob.Process = nil
+	f.await("the members notice that bob's laptop is closed", func(l link) bool { return !l.isUp() || l.to != "bob" })
+	f.Pay("four-of-five")
+	f.must(suspended.Cmd.Process.Signal(syscall.SIGCONT))
+	bob.Process = suspended
+	resumed := time.Now()
+	f.await("bob is back", func(l link) bool { return l.isUp() && (l.to != "bob" || l.seenAfter(resumed)) })
+	f.Pay("last")
+}
+
+func TestFoundersThatNobodyCanDialMeetThroughARelay(t *testing.T) {
+	t.Parallel()
+	f := newFederation(t, "found", false, map[string]Access{
+		"alice": Remapping, "bob": Symmetric, "carol": Preserving, relaySite: Public,
+	})
+	f.init(f.startRelay())
+	if code := f.FoundByCode(); strings.Contains(code, "@") {
+		t.Errorf("the code is %s, want no address in it, because nobody can dial the first founder", code)
+	}
+}
