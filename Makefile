@@ -3,7 +3,7 @@ SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
 
-.PHONY: help check test race sim exhaust model lab timing fuzz e2e legacy demo bench cover gen release ci
+.PHONY: help check test race sim exhaust model lab timing fuzz e2e demo bench cover gen release ci
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
@@ -29,9 +29,9 @@ model: ## every state of broadcast over a Byzantine forwarder; wants Debian's sp
 	go test ./test/model -full -count=1 -timeout=60m -v
 
 lab: ## tables and figures of docs/multi-hop.md, 10 minutes
-	go run ./cmd/node lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
-	go run ./cmd/node lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/lies.csv
-	go run ./cmd/node lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
+	go run ./cmd/node dev lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
+	go run ./cmd/node dev lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/lies.csv
+	go run ./cmd/node dev lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
 	go test ./test/lab -update -count=1
 	cd test/lab/plot && go run . ../../../docs/multi-hop
 
@@ -41,12 +41,8 @@ timing: ## whether multiplications by secrets take a time that depends on them; 
 fuzz: ## every fuzz target for TIME
 	.ci/fuzz $(TIME)
 
-e2e: ## whole federations beside a real Bitcoin node: fees, bonds and a pool
-	go test ./test/e2e -run 'Fee|OnBtcd|EverySatoshi' -full -count=1 -v
-
-legacy: ## the long tests of the old core, which CI leaves out
-	go run ./test/report -timeout=30m ./cmd/node ./internal/legacy/api ./internal/legacy/demo \
-		./internal/legacy/epoch ./test/clients ./test/e2e -full
+e2e: ## whole federations beside a real Bitcoin node: daemons, crashes, fees, bonds and a pool
+	go test ./test/e2e -timeout=30m -full -count=1 -v
 
 demo: ## the main job in one process
 	go run ./cmd/node demo
@@ -55,7 +51,7 @@ bench: ## benchmarks of the cryptography and the machines
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
 cover: ## coverage of the core, by function
-	go test -coverprofile=coverage.out ./protocols/... ./modules/... ./internal/core ./internal/policy/... ./bitcoin ./crypto/... && go tool cover -func=coverage.out
+	go test -coverprofile=coverage.out ./protocols/... ./modules/... ./internal/core ./bitcoin ./crypto/... && go tool cover -func=coverage.out
 
 gen: ## generated code of the API
 	go generate ./api

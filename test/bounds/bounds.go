@@ -14,13 +14,9 @@ import (
 )
 
 const (
-	// MemberMemory is what one member can have another one hold in its core, in bytes, and
-	// MemberConnection what it can in p2p.
-	MemberMemory     = 144 << 20
+	// MemberConnection is the memory that one member can make another member hold in p2p, in bytes.
 	MemberConnection = 64 << 20
-	// MemberWork is how many checks a second a member can cost on each acknowledged channel, as long
-	// as it likes, and MemberFrames how many on the overlay.
-	MemberWork   = 500
+	// MemberFrames is how many checks a second one member can cost on the overlay, in the long run.
 	MemberFrames = 1_300
 
 	// StrangersMemory and StrangersWork are what all strangers together can cost a member of a
@@ -41,9 +37,7 @@ func Table() string {
 	row := func(who, what string, most int, unit, test string) {
 		fmt.Fprintf(&b, "| %s | %s | %d %s | %s |\n", who, what, most, unit, test)
 	}
-	row("one member", "memory for its messages", MemberMemory>>20, "MiB", "federation: TestMemoryOfOneMember")
 	row("one member", "memory for its connections, and for what it does not read", MemberConnection>>20, "MiB", "p2p: TestMemoryOfOneMember")
-	row("one member", "work, on each of six channels", MemberWork, "checks/s", "federation: TestWorkOfOneMember")
 	row("one member", "work, with frames for others", MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
 	row("all strangers", "memory", StrangersMemory>>20, "MiB", "p2p: TestMemoryOfStrangers")
 	row("all strangers", "work", StrangersWork, "checks/s", "p2p: BenchmarkWorkOfStrangers")
