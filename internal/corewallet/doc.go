@@ -10,7 +10,7 @@
 //  1. A proposal carries a deadline, from which the members vote against it. Its request ID follows from the txid, so
 //     the call can be repeated while the daemon restarts.
 //  2. [ErrNotPaid] is returned only if there is no proposal, or the log shows that the proposal has ended without
-//     approval. If the log shows neither in time, the error is [ErrUnknown].
+//     approval and that no other open proposal has the transaction. Otherwise the error is [ErrUnknown].
 //  3. A journal holds each transaction from before its proposal until the wallet has a definite answer. A wallet's
 //     retry is a new transaction, often with other inputs. So before a transaction is proposed, each transaction in
 //     the journal that pays one of the same addresses must have ended unpaid.

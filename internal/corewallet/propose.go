@@ -68,8 +68,9 @@ func (p *proposer) decide(ctx context.Context) error {
 	return lookUpErr
 }
 
-// checkNoneOpen returns an error if the member has an open proposal for the order. Each token has request IDs of its
-// own, so repeating a call does not find a proposal that was created with another token.
+// checkNoneOpen returns an error if any open proposal has the order's transaction. Each token has request IDs of its
+// own, so repeating a call does not find a proposal that was created with another token. And any member can copy the
+// transaction into a proposal without a deadline, under any reference.
 func (p *proposer) checkNoneOpen(ctx context.Context) error {
 	request := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
 	for {
@@ -80,7 +81,7 @@ func (p *proposer) checkNoneOpen(ctx context.Context) error {
 			return err
 		}
 		for _, open := range page.Proposals {
-			if strings.Contains(open.RequestId, p.order.TxID) {
+			if strings.Contains(open.RequestId, p.order.TxID) || open.Spend.GetTxid() == p.order.TxID {
 				return fmt.Errorf("%s is still open", open.Name)
 			}
 		}
