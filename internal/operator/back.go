@@ -47,14 +47,22 @@ func Open(ctx context.Context, c Client) ([]*pb.Proposal, error) {
 
 // oldestTwin returns the oldest open proposal with the same change that this member has not voted against, or nil. So
 // an operator can get rid of a faulty member's twin, which might be withdrawn again and again, by rejecting it.
+//
+// Another member's proposal of its own removal does not count. It could collect votes, withdraw, and begin again.
 func oldestTwin(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, error) {
 	open, err := Open(ctx, c)
 	for _, p := range open {
-		if p.OwnVote != pb.Vote_VOTE_NO && isTwin(p, change) {
+		if p.OwnVote != pb.Vote_VOTE_NO && isTwin(p, change) && !removesItsAuthor(p) {
 			return p, nil
 		}
 	}
 	return nil, err
+}
+
+func removesItsAuthor(p *pb.Proposal) bool {
+	removed := cmp.Or(p.GetRemoveMember().GetMember(), p.GetAdmitMember().GetReplaces())
+	isForeign := p.RequestId == "" // only the author knows the request ID
+	return isForeign && removed != "" && removed == p.Author.GetName()
 }
 
 func isTwin(p, q *pb.Proposal) bool {

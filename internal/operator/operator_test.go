@@ -68,3 +68,14 @@ func TestProposeKeepsTheOldestTwinThatThisMemberHasNotRejected(t *testing.T) {
 			p, isOwn, err, m.withdrawn)
 	}
 }
+
+func TestAMemberCannotCollectTheVotesForItsOwnRemoval(t *testing.T) {
+	remove := &pb.Proposal_RemoveMember_{RemoveMember: &pb.Proposal_RemoveMember{Member: "members/dave"}}
+	m := &racingMember{open: []*pb.Proposal{
+		{Name: "proposals/1", Change: remove, Author: &pb.MemberRef{Name: "members/dave"}},
+		{Name: "proposals/2", Change: remove, Author: &pb.MemberRef{Name: "members/bob"}},
+	}}
+	if p, _, err := operator.Propose(t.Context(), m, &pb.Proposal{Change: remove}); p.GetName() != "proposals/2" {
+		t.Errorf("Propose = %v, %v; want proposals/2, which dave cannot withdraw", p, err)
+	}
+}
