@@ -71,5 +71,6 @@ func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest
 	if response.Status, err = s.member.GetStatus(ctx, new(pb.GetStatusRequest)); err != nil {
 		return nil, explainEnd(ctx, forward(err))
 	}
+	response.Healthy = response.Healthy && response.Status.Healthy // the test may be older than a fault
 	return connect.NewResponse(response), nil
 }

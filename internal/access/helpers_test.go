@@ -30,12 +30,13 @@ var full = flag.Bool("full", false, "also run the slow tests, and the test with 
 // A fakeMember answers a few calls. All other calls fail with UNIMPLEMENTED, which shows that they were let through.
 type fakeMember struct {
 	rpc.UnimplementedMemberServiceHandler
-	logTests atomic.Int32
-	onVote   func()
+	logTests  atomic.Int32
+	isStalled atomic.Bool
+	onVote    func()
 }
 
-func (*fakeMember) GetStatus(context.Context, *pb.GetStatusRequest) (*pb.Status, error) {
-	return &pb.Status{Ready: true}, nil
+func (m *fakeMember) GetStatus(context.Context, *pb.GetStatusRequest) (*pb.Status, error) {
+	return &pb.Status{Ready: true, Healthy: !m.isStalled.Load()}, nil
 }
 
 func (m *fakeMember) CheckHealth(context.Context, *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {

@@ -199,6 +199,17 @@ func TestReadersShareATestOfTheLog(t *testing.T) {
 	}
 }
 
+func TestASharedTestOfTheLogDoesNotHideALaterFault(t *testing.T) {
+	f := start(t)
+	reader := f.remote(f.token("reader", read))
+	for _, want := range []bool{true, false} {
+		f.fake.isStalled.Store(!want)
+		if health, err := reader.CheckHealth(t.Context(), new(pb.CheckHealthRequest)); health.GetHealthy() != want {
+			t.Errorf("CheckHealth = %v, %v; want healthy to be %v", health, err, want)
+		}
+	}
+}
+
 func FuzzCountValues(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{0x0a, 0x00}, 9))
 	f.Fuzz(func(t *testing.T, body []byte) {
