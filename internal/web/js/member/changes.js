@@ -36,12 +36,28 @@ function lookUp(proposal, view) {
 
 const list = (label, items) => scrolling(label, html`<ul>${items.map(item => html`<li>${mono(item)}</li>`)}</ul>`);
 
+const fold = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/o/g, '0').replace(/[il]/g, '1');
+const proposed = p => sum((p.spend ?? p.createPayout.order)?.payees?.map(x => x.amountSat) ?? []);
+
+/** Warns of other references that look alike or have the same amount, because a faulty member can copy a list. */
+function lookAlikes(own, total) {
+  const approved = [...state.openPayouts, ...state.payouts.payouts ?? []]
+    .filter(p => !['STATE_CANCELLED', 'STATE_EXPIRED'].includes(p.state));
+  const others = [
+    ...state.proposals.filter(p => p.createPayout).map(p => [p.createPayout.payoutId, proposed(p)]),
+    ...approved.map(p => [idOf(p.name), Number(p.amountSat)]),
+  ].filter(([id, amount]) => id !== own && (fold(id) === fold(own) || total > 0 && amount === total));
+  const ids = [...new Set(others.map(([id]) => id))];
+  return ids.length > 0 && ['Looks like', html`<b class="warn">${ids.map(id => html`${quoted(id)} `)}</b><br>
+    The amount is the same, or the reference is similar. Both can be paid.`];
+}
+
 function payout({ payoutId, order = {} }, p) {
   const payees = (order.psbt ? p.spend?.payees : order.payees) ?? [], total = sum(payees.map(x => x.amountSat));
   const title = html`Pay ${quoted(payoutId)}`;
   if (order.psbt && !p.spend) {
-    return { title, isSpend: true, body: html`<p class="warn">This is a PSBT whose inputs the treasury no longer has, so
-      its effect cannot be shown.</p>` };
+    return { title, isSpend: true, isUnreadable: true, body: html`<p class="warn">This is a PSBT whose inputs the
+      treasury no longer has, so its effect cannot be shown.</p>` };
   }
   return {
     title, isSpend: true,
@@ -50,6 +66,7 @@ function payout({ payoutId, order = {} }, p) {
       ['Amount', html`<b>${btc(total)}</b> to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>
         to ${mono(order.restAddress)}`],
+      lookAlikes(payoutId, total),
       order.psbt && ['Fee', html`${btc(p.spend.feeSat)}, fixed by a PSBT`],
       order.psbt && ['Transaction', mono(p.spend.txid)],
       order.lastHeight && ['Must begin by', `block ${int(order.lastHeight)}`],
@@ -168,13 +185,13 @@ const CHANGES = {
   }),
 };
 
-/** Returns the title, body, rows, effect and isSpend of a proposal. Only the title is always set. */
+/** Returns the title, body, rows, effect, isSpend and isUnreadable of a proposal. Only the title is always set. */
 export function describe(proposal) {
   for (const name of lookups.keys()) if (!state.proposals.some(p => p.name === name)) lookups.delete(name);
   const kind = Object.keys(CHANGES).find(field => proposal[field]);
   if (kind) return CHANGES[kind](proposal[kind], proposal);
   return {
-    title: html`A request to the module ${quoted(proposal.module)}`,
+    title: html`A request to the module ${quoted(proposal.module)}`, isUnreadable: true,
     body: html`<p>${foreign(proposal.description ?? '')}</p>
       <p class="warn">The page cannot show this request. See
         <code>frostfed proposal show ${idOf(proposal.name)}</code>.</p>`,

@@ -71,7 +71,7 @@ function actions(p, d) {
   const override = Boolean(d.isSpend) && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
   const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
   return html`<div class="row">
-    ${p.ownVote === 'VOTE_YES' || override && !may('RIGHT_ADMIN') ? ''
+    ${p.ownVote === 'VOTE_YES' || d.isUnreadable || override && !may('RIGHT_ADMIN') ? ''
       : button(override ? 'Approve anyway' : 'Review and approve', () => approve(p, d, override),
         p.awaitsOperator ? 'main' : '')}
     ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p, d))}

@@ -69,7 +69,9 @@ function obstacle(checked) {
   }
   if (checked.refusal) {
     return html`<div class="note bad-box" role="alert"><h3>This member refuses the list</h3>
-      <p>${foreign(sentence(checked.refusal))}</p></div>`;
+      <p>${foreign(sentence(checked.refusal))}</p>
+      ${checked.proposal || checked.conflicts.some(c => c.other.startsWith('proposals/')) ? html`<p>The other members
+        can still pay this reference. Do not pay it in another way while a proposal has it.</p>` : ''}</div>`;
   }
   if (open?.ownVote === 'VOTE_YES') {
     return html`<div class="note" role="status"><h3>You have approved this list before</h3>

@@ -12,7 +12,7 @@ export const enumText = value => (value ?? '').replace(/^[A-Z]+_/, '').replaceAl
 export const hex = base64 => Array.from(atob(base64), c => c.charCodeAt(0).toString(16).padStart(2, '0')).join('');
 export const sum = amounts => amounts.reduce((total, amount) => total + Number(amount), 0);
 export const foreign = text => html`<bdi>${text}</bdi>`;
-export const quoted = text => html`“<bdi>${text}</bdi>”`;
+export const quoted = text => html`“<bdi class="exact">${text}</bdi>”`; // "a  b" must not look like "a b"
 export const mono = text => html`<span class="mono break">${text}</span>`;
 
 /** "erin, dave and bob", from references to members. */
