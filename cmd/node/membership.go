@@ -23,20 +23,31 @@ func listMembers(ctx context.Context, c memberClient) ([]*pb.Member, error) {
 	return members, err
 }
 
-// findMember returns the node with a peer ID or a name. Only nodes that have gone can share a name with another node.
+// findMember returns the node with a peer ID or a name.
 func findMember(ctx context.Context, c memberClient, name string) (*pb.Member, error) {
 	members, err := listMembers(ctx, c)
 	if err != nil {
 		return nil, err
 	}
+	return pickMember(members, name)
+}
+
+// pickMember refuses a name that a newcomer has taken over from a node that has gone. Otherwise an operator who repeats
+// a command about the old node would vote against the newcomer.
+func pickMember(members []*pb.Member, name string) (*pb.Member, error) {
 	var found *pb.Member
 	for _, m := range members {
 		if idOf(m.Name) == name {
 			return m, nil
 		}
-		if m.DisplayName == name && (found == nil || m.Role != pb.Role_ROLE_DEPARTED) {
-			found = m
+		if m.DisplayName != name {
+			continue
 		}
+		if found != nil {
+			return nil, hinted(fmt.Errorf("several nodes are called %q", name),
+				"give the peer ID that 'frostfed member list' shows")
+		}
+		found = m
 	}
 	if found == nil {
 		return nil, hinted(fmt.Errorf("no member is called %q", name), "see 'frostfed member list'")

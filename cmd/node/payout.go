@@ -193,13 +193,24 @@ func (a *app) payoutRefusal(check *pb.CheckPayoutResponse) error {
 	if check.Refusal == "" || check.Accepted != nil {
 		return nil
 	}
-	if id := idOf(check.Proposal); id != "" {
+	if id := openProposalOf(check); id != "" {
 		return &failure{exitUnknown,
-			fmt.Errorf("%s. But the other members can still approve the same payout in proposal %s", check.Refusal, id),
+			fmt.Errorf("%s. But the other members can still pay this reference in proposal %s", check.Refusal, id),
 			fmt.Sprintf("do not pay it in another way until 'frostfed proposal show %s' says that it has ended", id)}
 	}
 	code := cmp.Or(exitCodes[check.RefusalInfo.GetReason()], exitError)
 	return &failure{code, errors.New(check.Refusal), a.hintFor(check.RefusalInfo)}
+}
+
+// openProposalOf returns the number of an open proposal with the reference of a checked payout, or "". A proposal that
+// differs counts too, because it can pay the same people: the difference may be only its context, or one satoshi.
+func openProposalOf(check *pb.CheckPayoutResponse) string {
+	for _, conflict := range check.GetConflicts() {
+		if check.Proposal == "" && strings.HasPrefix(conflict.Other, "proposals/") {
+			return idOf(conflict.Other)
+		}
+	}
+	return idOf(check.GetProposal())
 }
 
 // pay backs a payout, unless the members have accepted it before, and prints how far it has come.
@@ -229,8 +240,8 @@ func (s *session) pay(payout *pb.Proposal_CreatePayout, until payoutWait) error 
 			return s.showPayout(payout.PayoutId, nil, until)
 		case code != exitUnknown && checkErr != nil:
 			return s.voteError(&operator.UncertainError{Err: err})
-		case code != exitUnknown && again.Proposal != "":
-			err = fmt.Errorf("%w, but proposal %s has the same payout", err, idOf(again.Proposal))
+		case code != exitUnknown && openProposalOf(again) != "":
+			err = fmt.Errorf("%w, but proposal %s can still pay this reference", err, openProposalOf(again))
 			return s.voteError(&operator.UncertainError{Err: err})
 		}
 		return err

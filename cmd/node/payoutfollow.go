@@ -126,16 +126,22 @@ JSON: reference; payout (Payout of the API, or null); proposals.`,
 		if err != nil {
 			return err
 		}
+		reviews := make([]*proposalReview, len(proposals))
+		for i, p := range proposals {
+			if reviews[i], err = reviewProposal(s.ctx, s.member, idOf(p.Name)); err != nil {
+				return err
+			}
+		}
 		return a.show(jsonParts{"reference": args[0], "payout": payout, "proposals": proposals}, func(w io.Writer) {
 			if payout != nil {
 				printPayout(w, payout)
 				printOrder(w, payout.Order)
 			}
-			for i, p := range proposals {
+			for i, r := range reviews {
 				if i > 0 {
 					fmt.Fprintln(w)
 				}
-				(&proposalReview{Proposal: p}).print(w)
+				r.print(w)
 			}
 		})
 	})

@@ -91,14 +91,17 @@ func (a *app) proposalShowCmd() *cobra.Command {
 reference differs, or a newcomer's card and fingerprint. This member's own Bitcoin node checks
 a newcomer's deposit.
 
-JSON: proposal (Proposal of the API); problem, which says why you should not approve it.`,
+JSON: proposal (Proposal of the API); problem, which says why you should not approve it; warnings,
+which name payouts and newcomers that look alike.`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
 			r, err := reviewProposal(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
-			return a.show(jsonParts{"proposal": r.Proposal, "problem": r.problem}, func(w io.Writer) {
+			result := jsonParts{"proposal": r.Proposal, "problem": r.problem}
+			result["warnings"] = append([]string{}, r.warnings...) // never null
+			return a.show(result, func(w io.Writer) {
 				r.print(w)
 				if r.AwaitsOperator {
 					fmt.Fprintf(w, "\nVote with 'frostfed proposal approve %s' or 'frostfed proposal reject %[1]s'.\n",

@@ -24,6 +24,9 @@ type proposalReview struct {
 
 	// problem says why the operator cannot judge the proposal, or should not approve it.
 	problem string
+
+	// warnings name the proposals and payouts that the operator could mistake for this proposal.
+	warnings []string
 }
 
 func reviewProposal(ctx context.Context, c memberClient, number string) (*proposalReview, error) {
@@ -39,6 +42,8 @@ func reviewProposal(ctx context.Context, c memberClient, number string) (*propos
 	err = r.examine(ctx, c)
 	if p.State != pb.Proposal_STATE_OPEN {
 		r.problem = ""
+	} else if err == nil {
+		r.warnings, err = findLookAlikes(ctx, c, p)
 	}
 	return r, err
 }
@@ -136,7 +141,7 @@ func (r *proposalReview) examineBump(ctx context.Context, c memberClient, bump *
 	newest := payment.Attempts[len(payment.Attempts)-1]
 	r.add("transaction", newest.Txid+" of the account "+payment.Account)
 	r.add("present fee", attemptFee(newest))
-	r.add("fee at that rate", amount(bump.FeeRateSatPerKvb*attemptSize(newest)/1000))
+	r.add("new fee", "about "+amount(bumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if the market asks for more")
 	paying, err := operator.All(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
 	for _, payout := range paying.GetPayouts() {
 		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {
@@ -144,6 +149,11 @@ func (r *proposalReview) examineBump(ctx context.Context, c memberClient, bump *
 		}
 	}
 	return err
+}
+
+// bumpedFee estimates the fee after a bump. A bump adds at least half, however little its rate adds.
+func bumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
+	return max(perKVB*attemptSize(newest)/1000, newest.FeeSat+newest.FeeSat/2)
 }
 
 // addMember adds a member by its name on the card, and by its peer ID.
@@ -185,6 +195,9 @@ func (r *proposalReview) print(w io.Writer) {
 	}
 	printOrder(w, order)
 	printConflicts(w, r.Conflicts) // last, so that a long list does not hide them
+	for _, warning := range r.warnings {
+		fmt.Fprintf(w, "\nWARNING: %s.\n", clean(warning))
+	}
 }
 
 func printOrder(w io.Writer, order *pb.Order) {
