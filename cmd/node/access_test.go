@@ -158,7 +158,7 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 	refused(other.CancelSigningRequest(ctx, &pb.CancelSigningRequestRequest{Name: signing.Name}))
 	signing, err = shop.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: signing.Name})
 	if signing.GetState() != pb.SigningRequest_STATE_REFUSED {
-		t.Errorf("the signing request is %v, %v; want that the own validator refuses it", signing, err)
+		t.Errorf("the signing request is %v, %v; want that its own validator refuses it", signing, err)
 	}
 }
 

@@ -34,7 +34,7 @@ network. deploy/compose.yaml does that.
 The federation holds bitcoin, so the command waits for the Bitcoin node that all
 members share. If the federation exists already, the command changes nothing.
 
-Each member's passphrase is in its own folder. Whoever can read FOLDER has all keys,
+Each member's passphrase is in its own folder. Any reader of FOLDER has all keys,
 so the command refuses mainnet.
 
 JSON: as for 'frostfed admin charter'.`,

@@ -253,7 +253,7 @@ JSON: effect.`,
 		}
 		self := status.Self.GetDisplayName()
 		if status.Role != pb.Role_ROLE_DEPARTED {
-			question := fmt.Sprintf("Shall %s leave %s for good?", self, status.FederationDisplayName)
+			question := fmt.Sprintf("Shall %s leave %s permanently?", self, status.FederationDisplayName)
 			if err := a.askConsent(yes, question); err != nil {
 				return err
 			}
