@@ -1580,7 +1580,7 @@ func (x *Proposal_ResumeSpending) GetTxid() string {
 	return ""
 }
 
-// Gives up a payment in STATE_ORPHANED, so that its debts are paid afresh. If the lost input ever returns, both
+// Gives up a payment in STATE_ORPHANED, so that its payouts are paid afresh. If the lost input ever returns, both
 // payments can confirm.
 type Proposal_AbandonPayment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`

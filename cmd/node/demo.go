@@ -102,7 +102,7 @@ frame shows the message. docs/multi-hop.md explains the design.`,
 	}
 }
 
-// tell runs a story and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
+// tell runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
 func (a *app) tell(ctx context.Context, story func(context.Context, demo.Options) error, keep bool) (err error) {
 	options := demo.Options{Keep: keep, Report: func(e demo.Event) {
 		_ = a.show(e, func(w io.Writer) { printStory(w, e) }) // a reader that has gone does not stop the members

@@ -53,6 +53,7 @@ func notReady(err error, hint string, args ...any) error {
 	return &failure{exitNotReady, err, fmt.Sprintf(hint, args...)}
 }
 
+// hinted returns an error with the general exit code, and with a hint that says what to do.
 func hinted(err error, hint string, args ...any) error {
 	return &failure{exitError, err, fmt.Sprintf(hint, args...)}
 }

@@ -186,6 +186,7 @@ it runs and has received its shares. All addresses and keys stay valid.`,
 	})
 }
 
+// admission builds the proposal to admit a card. The outpoint deposit and the member name replace may be empty.
 func (s *session) admission(card *membership.Card, deposit, replace string) (_ *pb.Proposal_AdmitMember, err error) {
 	admit := &pb.Proposal_AdmitMember{Card: card.String()}
 	if replace != "" {

@@ -213,7 +213,7 @@ func openProposalOf(check *pb.CheckPayoutResponse) string {
 	return idOf(check.GetProposal())
 }
 
-// pay backs a payout, unless the members have accepted it before, and prints how far it has come.
+// pay votes for a payout, unless the members have accepted it before, and prints how far it has come.
 func (s *session) pay(payout *pb.Proposal_CreatePayout, until payoutWait) error {
 	check, err := checkPayout(s.submit, s.member, payout)
 	if err != nil {

@@ -83,7 +83,7 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	return mirror, verified, query, nil
 }
 
-// mirrorFailure tells a file that is wrong from a file that could not be read.
+// mirrorFailure distinguishes an invalid file from a file that could not be read.
 func mirrorFailure(err error) error {
 	if errors.Is(err, pool.ErrInvalid) {
 		return hinted(err, "check --federation; if it is right, do not rely on this mirror")

@@ -22,7 +22,7 @@ type proposalReview struct {
 	*pb.Proposal
 	details [][2]string
 
-	// problem says why the operator cannot judge the proposal, or should not approve it.
+	// problem says why the operator cannot review the proposal, or should not approve it.
 	problem string
 
 	// warnings name the proposals and payouts that the operator could mistake for this proposal.

@@ -73,9 +73,9 @@ func (a *app) verifyEvidenceCmd() *cobra.Command {
 		Long: `Check a proof of cheating from scratch, without a daemon. The exit code is 0 only
 if the file convicts a founder in the charter, or the peer that --peer names.
 
-Anybody can make a new peer ID and convict it. So if the culprit is not known to be
-a member, the exit code is 3. Without --federation and --charter, the federation is
-that of the data folder.
+Anybody can make a new peer ID and sign false messages with it, so a proof matters
+only against a member. If the culprit is not known to be a member, the exit code is 3.
+Without --federation and --charter, the federation is that of the data folder.
 
 JSON: id, offence, peerId, name, summary, federationId.`,
 		Example: `  frostfed verify evidence bob.pem --charter charter.toml

@@ -82,7 +82,7 @@ func noVoteFlag(cmd *cobra.Command, s *session) {
 	cmd.Flags().BoolVar(&s.noVote, "no-vote", false, "only propose, and leave this member's vote to its inbox")
 }
 
-// decide backs a change, and with --wait waits for the decision. The result is open or approved.
+// decide votes for a change, and with --wait waits for the decision. The result is open or approved.
 func (s *session) decide(change *pb.Proposal) (p *pb.Proposal, err error) {
 	if s.noVote {
 		p, _, err = operator.Propose(s.submit, s.member, change)

@@ -81,7 +81,8 @@ func (s adminService) TradeSession(ctx context.Context, r *pb.TradeSessionReques
 	if err != nil {
 		return nil, err
 	}
-	// Only a successful trade is recorded, so that strangers cannot write to the disk.
+	// This call needs no token. The audit log records it only if the one-time secret was valid, so that
+	// unauthenticated callers cannot fill the log.
 	c := caller{&grant{Name: session.Name}, ctx.Value(callerKey{}).(caller).request}
 	s.audit.finish(newEntry(c, rpc.AdminServiceTradeSessionProcedure), nil, nil)
 	return &pb.TradeSessionResponse{Token: token, Session: session}, nil

@@ -122,6 +122,7 @@ func subjectsOf(m protoreflect.Message) (subjects []string) {
 	return subjects
 }
 
+// subject returns the text by which an audit entry shows one field of a request.
 func subject(field protoreflect.FieldDescriptor, value protoreflect.Value) string {
 	if field.IsList() || field.IsMap() || field.Message() != nil || field.Kind() == protoreflect.BytesKind {
 		return string(field.Name())

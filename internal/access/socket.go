@@ -19,7 +19,7 @@ const (
 	// maxSocketPath is the length of the longest path of a socket on all systems. macOS has the lowest limit.
 	maxSocketPath = 103
 
-	// socketCheckInterval is how often a server looks whether its socket still exists.
+	// socketCheckInterval is how often a server checks whether its socket still exists.
 	socketCheckInterval = time.Second
 )
 

@@ -211,7 +211,7 @@ func (t *tokens) revoke(name string) (*pb.Token, error) {
 	return t.describe(all[i]), nil
 }
 
-// openSession returns the name of a new session, and the secret for trade.
+// openSession returns the name of a new session, and the one-time secret that [tokens.trade] accepts.
 func (t *tokens) openSession(right pb.Right) (name, secret string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -220,7 +220,8 @@ func (t *tokens) openSession(right pb.Right) (name, secret string) {
 	return g.Name, secret
 }
 
-// trade turns a pending session into a session with a token.
+// trade exchanges the one-time secret of a pending session, which 'frostfed open' puts into the page's URL, for the
+// session's bearer token.
 func (t *tokens) trade(secret string) (session *pb.Token, token string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

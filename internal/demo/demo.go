@@ -1,4 +1,4 @@
-// Package demo tells the stories of the command 'frostfed demo'.
+// Package demo runs the scripted scenarios of the command 'frostfed demo', which it calls stories.
 //
 // A story runs real members in this process, through package frostfed. They talk over libp2p on the loopback interface,
 // and share a regtest chain that validates all scripts. A story reports a fact only after it has checked that fact, as

@@ -37,8 +37,8 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 // called from many goroutines.
 type tap func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool
 
-// hosts holds the libp2p hosts of the members that have a tap. Such a member is the unchanged product on a
-// [frostfed.Config.Host] of the story, so the product needs no hook for cheating or for listening in.
+// hosts holds the libp2p hosts of the members that have a tap. Such a member runs the unchanged library on a host
+// that the demo passes as [frostfed.Config.Host], so the library needs no hook for cheating or for eavesdropping.
 type hosts struct {
 	byName map[string]host.Host
 	err    error // of making a host

@@ -170,6 +170,7 @@ func (p *miningPool) paysMiner(out *wire.TxOut) bool {
 	return err == nil && p.weights[address] > 0
 }
 
+// vanish is the last part of the story: all members stop, and only a keeper with the public files is left.
 func (p *miningPool) vanish() error {
 	p.step("A keeper, which has no key, copies the public files. Then all members vanish")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

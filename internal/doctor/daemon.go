@@ -93,7 +93,7 @@ func (e *exam) checkLog(ctx context.Context) []Check {
 		round(health.Latency.AsDuration()), health.Status.GetLog().GetAppliedCount())}
 }
 
-// checkSpending reports the daemon's own view of its Bitcoin node, and the pauses.
+// checkSpending reports whether the daemon can use its Bitcoin node, and which members have paused spending.
 func (e *exam) checkSpending(ctx context.Context) (checks []Check) {
 	const name = "spending"
 	w, err := e.Member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})

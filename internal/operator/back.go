@@ -46,7 +46,7 @@ func Open(ctx context.Context, c Client) ([]*pb.Proposal, error) {
 }
 
 // oldestTwin returns the oldest open proposal with the same change that this member has not voted against, or nil. So
-// an operator can get rid of a faulty member's twin, which might be withdrawn again and again, by rejecting it.
+// an operator can reject a faulty member's duplicate (its "twin"), which that member might withdraw again and again.
 //
 // Another member's proposal of its own removal does not count. It could collect votes, withdraw, and begin again.
 func oldestTwin(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, error) {
@@ -98,7 +98,8 @@ func number(p *pb.Proposal) (n uint64) {
 	return n
 }
 
-// Back is [Propose] followed by [Approve]. The result may have ended in any state.
+// Back votes for a change, and proposes it first if no member has: it is [Propose] followed by [Approve]. The
+// returned proposal may still be open, or may have ended in any state.
 func Back(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, error) {
 	p, isOwn, err := Propose(ctx, c, change)
 	if err != nil {
@@ -108,7 +109,7 @@ func Back(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, err
 	if err == nil {
 		return voted, nil
 	}
-	// The other members could approve without this member, so an error is certain only once no twin is open.
+	// The other members could approve without this member, so failure is certain only once no duplicate is open.
 	if isOwn && !errors.As(err, new(*UncertainError)) {
 		_, _ = c.WithdrawProposal(ctx, &pb.WithdrawProposalRequest{Name: p.Name}) // the next calls show the result
 	}

@@ -161,6 +161,7 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	return []error{hint.Add(fmt.Errorf("%s: %w", key, err), "check the path; a cookie exists only while the node runs")}
 }
 
+// answers reports whether a process accepts connections on a Unix socket.
 func answers(socket string) bool {
 	conn, err := net.Dial("unix", socket)
 	return err == nil && conn.Close() == nil

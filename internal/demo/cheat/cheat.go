@@ -160,6 +160,7 @@ type broadcast struct {
 	payload   []byte
 }
 
+// form encodes or decodes the message, depending on the codec.
 func (b *broadcast) form(c *codec.Codec) {
 	codec.Int(c, 8, &b.ceremony)
 	codec.Int(c, 1, &b.kind)
