@@ -73,7 +73,7 @@ var layers = map[string]layer{
 	"internal/daemon":    {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
 	"internal/node": {imports: pureCore + shell +
 		"bitcoin/chain internal/chainnode internal/core internal/daemon p2p/... pool/..."},
-	"internal/api":     {imports: pureCore + shell + "internal/archive internal/daemon internal/node api/..."},
+	"internal/api":     {imports: pureCore + shell + "internal/archive internal/daemon internal/node api/... p2p"},
 	"internal/access":  {imports: shell + "api/..."},
 	"internal/metrics": {imports: shell + "api/..."},
 	".": {imports: pureCore + shell + "internal/access internal/metrics internal/web " +

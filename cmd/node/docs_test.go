@@ -49,9 +49,10 @@ Generated from the program by ` + "`go test ./cmd/node -run TestReference -updat
 | 1 | error |
 | 2 | wrong usage: the command line is not understood |
 | 3 | not ready: no daemon, no charter, no key, no chain, or not in time; try again later |
-| 4 | refused by this member's policy |
+| 4 | refused by this member's policy, or by the other members |
 | 5 | halted: the daemon stopped for safety; a person must act before it starts again |
 | 6 | the daemon cannot start until a person corrects its configuration or its files |
+| 7 | outcome unknown: the command may have taken effect, or still may; repeating it is safe |
 
 Results go to standard output, errors and hints to standard error. With ` + "`--json`" + ` a
 command prints one object, or one per event. Objects named "of the API" are those of

@@ -174,7 +174,7 @@ func TestExamplesParse(t *testing.T) {
 			if err == nil {
 				err = target.ParseFlags(rest)
 			}
-			if err == nil && target.HasSubCommands() {
+			if err == nil && target.HasSubCommands() && target.Name() != "demo" { // demo also runs without a verb
 				err = os.ErrNotExist
 			}
 			if err != nil {

@@ -28,7 +28,7 @@ type Federation struct {
 	Members []*Member
 	Node    *kit.Bitcoin
 
-	blocks []string // the hashes of the blocks that Mine has added
+	blocks []string // the hashes of the blocks that Mine has added since the funding
 }
 
 // Payee returns the address that the payout with a reference pays. Nobody has its key.
@@ -159,6 +159,7 @@ func (f *Federation) FundAt(address string, count int) {
 	f.T.Helper()
 	mineTo(f.T, f.Node, address, count)
 	f.Mine(100)
+	f.blocks = nil
 }
 
 // Mine adds blocks, and waits until every running member has them.
