@@ -170,9 +170,9 @@ func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
 		return code, err.Message(), next
 	}
 	if dir, bad := a.dir(); bad == nil && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
-		next = fmt.Sprintf("start it with 'frostfed run --dir %s'", dir)
+		next = fmt.Sprintf("start it with '%s'; it answers once it has opened its seed", a.next("run"))
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-			next = "that folder does not exist: name your member's data folder with --dir"
+			next = "that folder does not exist: name your member's folder with --dir, or run 'frostfed init'"
 		}
 		return exitNotReady, "no daemon runs on " + dir, next
 	}

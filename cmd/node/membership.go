@@ -105,7 +105,7 @@ func (a *app) memberInviteCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "invite",
 		Short: "Print an invitation code for a newcomer",
-		Long: `Print the code that a newcomer gives to 'frostfed join'. The code holds no secret and grants
+		Long: `Print the invitation that a newcomer gives to 'frostfed join'. It holds no secret and grants
 nothing, but the newcomer trusts it, so send it over an authenticated channel. The newcomer
 answers with its card, which the members admit with 'frostfed member admit'.
 
@@ -115,7 +115,7 @@ JSON: Invitation of the API.`,
 			req := &pb.GetInvitationRequest{}
 			return ask(cmd, a, memberClient.GetInvitation, req, func(w io.Writer, invitation *pb.Invitation) {
 				fmt.Fprintln(w, invitation.Text)
-				fmt.Fprintln(a.err, "The newcomer runs 'frostfed join CODE' with this code, and sends you its card. "+
+				fmt.Fprintln(a.err, "The newcomer gives this invitation to 'frostfed join', and sends you its card. "+
 					"Then run 'frostfed member admit CARD'.")
 			})
 		},

@@ -36,7 +36,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	_, card := alice.invite(c, "erin")
 	erin := terminal{t, c.Config("erin").Dir}
-	erin.run("status --timeout 200ms", exitNotReady, `erin \(outsider\)`)
+	erin.run("status --timeout 200ms", exitNotReady, `erin \(outsider\)`, "hint: send .*'frostfed admin card'")
 	erin.run(erin.hintOf(erin.run("key rotate", exitError))+" --timeout 200ms", exitNotReady, "outsider")
 	alice.run("member admit frostcard1:AAAA", exitError, "hint: ask the newcomer")
 	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, exitError)), exitOK, "member4")
@@ -60,6 +60,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	dave.run("member leave", exitError, "not confirmed")
 	dave.run("member leave --yes --wait", exitOK, "may be switched off")
+	dave.run("status --timeout 200ms", exitNotReady, "^health +NOT OK: it has left", "'frostfed admin stop'")
 	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, exitOK, `^2 .* 4 of 5 +erin +-`)
 
 	_, card = alice.invite(c, "frank")

@@ -219,7 +219,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 
 	// A pause delays the vote, and the command says so instead of hanging.
 	dave.run("admin pause --reason holiday", exitOK)
-	dave.run("status --timeout 1m", exitOK, `^paused +member4: "holiday"`)
+	dave.run("status --timeout 1m", exitOK, `^paused +member4: "holiday"`, "^health +ok.*spending is held")
 	dave.run("payout add -r a "+list, exitOK, "^own vote waits +spending held")
 	dave.run("admin resume", exitOK)
 	dave.run("payout show a --wait", exitOK, "has accepted it")

@@ -53,6 +53,8 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 			verdict := "ok: the log moves, and this member votes"
 			if !health.Healthy {
 				verdict = "NOT OK: " + unhealthyReason(health, timeout)
+			} else if o.wallet.GetHoldDescription() != "" {
+				verdict += ", but its spending is held"
 			}
 			result := jsonParts{
 				"healthy": health.Healthy, "status": o.status, "wallet": o.wallet, "balance": o.balance,
@@ -62,7 +64,7 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 				return err
 			}
 			return notReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
-				"'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes")
+				unhealthyHint(health.Status.Role))
 		}),
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long the log may take")
@@ -70,11 +72,24 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 }
 
 func unhealthyReason(health *pb.CheckHealthResponse, timeout time.Duration) string {
+	if health.Status.Role == pb.Role_ROLE_DEPARTED {
+		return "it has left the federation, or was removed"
+	}
 	if wait := health.Status.HealthWait; wait != nil {
 		return waitText(wait)
 	}
 	return fmt.Sprintf("the log has not moved within %v, so fewer than %d members vote",
 		timeout, health.Status.Committee.GetThreshold())
+}
+
+// unhealthyHint returns the next step. A node outside the federation has no fault to look for.
+func unhealthyHint(role pb.Role) string {
+	if role == pb.Role_ROLE_OUTSIDER {
+		return "send the output of 'frostfed admin card' to the members, who admit it with 'frostfed member admit'"
+	} else if role == pb.Role_ROLE_DEPARTED {
+		return "'frostfed member list' shows why it has departed, and 'frostfed admin stop' ends its daemon"
+	}
+	return "'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes"
 }
 
 func (o *overview) read(ctx context.Context, c memberClient) (err error) {

@@ -263,11 +263,7 @@ func waitText(w *pb.Wait) string {
 	if w.ModuleReason != "" {
 		reason = w.ModuleReason
 	}
-	event := "until " + w.EndingEvent
-	if subject, rest, ok := strings.Cut(w.EndingEvent, ": "); ok &&
-		(strings.HasPrefix(subject, "for ") || strings.HasPrefix(subject, "request ")) {
-		event = subject + ", until " + rest
-	}
+	event := operator.Until(w)
 	if len(w.Members) > 0 {
 		event += " (" + refNames(w.Members) + ")"
 	}

@@ -55,6 +55,13 @@ func TestEveryWaitAndLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {
 	wantVerdicts(t, "the wait of a newer daemon", rateWaits([]*pb.Wait{{Reason: 9999}}), Warning)
 }
 
+func TestAWaitNamesItsSubjectBeforeItsEnd(t *testing.T) {
+	wait := &pb.Wait{Reason: pb.Wait_REASON_VOTES, EndingEvent: "for request 8: 4 members vote yes"}
+	if got, want := rateWaits([]*pb.Wait{wait})[0].Seen, "for request 8, until 4 members vote yes"; got != want {
+		t.Errorf("the finding is %q, want %q", got, want)
+	}
+}
+
 func TestLimitIsReportedBeforeItIsReached(t *testing.T) {
 	for used, want := range map[int64]Verdict{79: OK, 80: Warning, 100: Problem} {
 		wantVerdicts(t, "usage", rateUsage([]*pb.Usage{{Bound: pb.Usage_BOUND_KEYS, Used: used, Limit: 100}}), want)
