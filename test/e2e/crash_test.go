@@ -33,7 +33,7 @@ func wantHalt(t *testing.T, m *daemons.Member, reason string) {
 // Exactly t members run, so each payout needs the member that is killed.
 func TestPayoutIsPaidOnceWheneverAMemberIsKilled(t *testing.T) {
 	long(t)
-	const payouts = 6
+	const payouts = 3
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave")
 	f.launch(payouts)

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
 )
 
 // TestOperatorsFoundPayAdmitAndRemove follows the README, and acts only through the commands.
@@ -41,9 +44,8 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	}
 	f.awaitGreen(5)
 
-	// The change of the first payout is at the founders' key, and the payout needs the newcomer's share of that key.
+	// With exactly four members left, the payout needs the newcomer's vote and its share.
 	f.Members[3].Kill()
-	f.Mine(6)
 	f.payByInbox("week-2", f.Running())
 	alice.Await(`(?s)week-1.*week-2`, "wallet", "history", "--csv")
 
@@ -68,15 +70,24 @@ func (f *federation) awaitGreen(n int) {
 // payByInbox has the first operator add a list. The other operators find it in their inboxes, and approve it.
 func (f *federation) payByInbox(reference string, operators []*daemons.Member) {
 	f.T.Helper()
-	list := f.write(reference+".csv", fmt.Sprintf("address,sats\n%s,%d\n", daemons.Payee(reference), daemons.PayeeAmount))
+	rows := fmt.Sprintf("address,sats\n%s,%d\n", daemons.Payee(reference), daemons.PayeeAmount)
+	list := f.write(reference+".csv", rows)
 	operators[0].Run("payout", "add", list, "--reference", reference)
 	for _, m := range operators[1:] {
 		number := m.Await(`^(\d+) .*`+reference, "proposal", "list")[1]
 		m.Await(daemons.Payee(reference), "proposal", "show", number)
 		m.Run("proposal", "approve", number, "--yes")
 	}
-	f.Confirm(reference)
-	operators[0].Await("confirmed", "payout", "show", reference)
+	// After a change of members, the payout can wait behind the sweep to the new key.
+	kit.Eventually(f.T, reference+" is confirmed", func(context.Context) error {
+		f.Mine(1)
+		shown := operators[0].Run("payout", "show", reference, "--json")
+		if !strings.Contains(shown, "STATE_CONFIRMED") {
+			return errors.New(shown)
+		}
+		return nil
+	})
+	f.WantPaidOnce(reference)
 }
 
 func (f *federation) write(name, text string) (path string) {
