@@ -31,7 +31,7 @@ func patient(t *testing.T) context.Context {
 func must(t *testing.T, action string, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: %v", action, err)
+		t.Fatalf("%s failed: %v", action, err)
 	}
 }
 

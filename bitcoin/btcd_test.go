@@ -154,7 +154,7 @@ func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 			scriptPaths++
 			block, err := txscript.ParseControlBlock(last)
 			if err != nil {
-				t.Fatalf("%s (%s): %v", file, c.Comment, err)
+				t.Fatalf("%s (%s): parsing the control block: %v", file, c.Comment, err)
 			}
 			got, _, err := taproot([32]byte(last[1:33]), block.RootHash(witness[len(witness)-2]))
 			if want := append([]byte{2 | last[0]&1}, script[2:]...); err != nil || !bytes.Equal(got[:], want) {

@@ -95,7 +95,7 @@ func TestDeriveRefuses(t *testing.T) {
 	key := testKey(t)
 	for _, p := range []Path{{branches, 0}, {Receive, hardened}, {1 << 31, 0}} {
 		if _, err := key.Derive(p); !errors.Is(err, ErrPath) {
-			t.Errorf("%v: %v", p, err)
+			t.Errorf("deriving path %v: error %v, want ErrPath", p, err)
 		}
 	}
 	if _, err := NewKey(Regtest, [33]byte{2}, [32]byte{}); err == nil {

@@ -55,7 +55,7 @@ func TestWithLeaf(t *testing.T) {
 func TestWithChecksum(t *testing.T) {
 	// BIP 380, test vectors.
 	if got, err := WithChecksum("raw(deadbeef)"); err != nil || got != "raw(deadbeef)#89f8spxm" {
-		t.Errorf("%s, %v", got, err)
+		t.Errorf("descriptor with checksum = %s, %v; want raw(deadbeef)#89f8spxm", got, err)
 	}
 	if _, err := WithChecksum("raw(Ü)"); !errors.Is(err, ErrFormat) {
 		t.Errorf("a letter that no descriptor has: %v", err)

@@ -171,7 +171,7 @@ func TestParseAddressNetworks(t *testing.T) {
 	}
 	for n := Mainnet; n.Valid(); n++ {
 		if got, err := ParseNetwork(n.String()); err != nil || got != n {
-			t.Errorf("%v: %v, %v", n, got, err)
+			t.Errorf("parsing the name of network %v = %v, %v; want the same network", n, got, err)
 		}
 	}
 	if n, err := ParseNetwork("main"); err == nil {
@@ -198,7 +198,7 @@ func TestPayoutListRoundTrip(t *testing.T) {
 	l.Reference = "week 47"
 	back, err := DecodePayoutList(l.Encode())
 	if err != nil || !reflect.DeepEqual(l, back) {
-		t.Fatalf("%v, %v", back, err)
+		t.Fatalf("decoded list = %v, %v; want %v", back, err, l)
 	}
 	if got := testList(t, 20, 1000).ID().String(); got != goldenListID {
 		t.Errorf("id %s, want %s", got, goldenListID)
@@ -223,7 +223,7 @@ func TestDecodePayoutListRefuses(t *testing.T) {
 	}
 	for name, data := range rows {
 		if l, err := DecodePayoutList(data); err == nil {
-			t.Errorf("%s: %v", name, l)
+			t.Errorf("%s: decoded as %v, want an error", name, l)
 		}
 	}
 }

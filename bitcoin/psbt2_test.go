@@ -98,7 +98,7 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 		p, err := DecodePSBT(data)
 		if want == "invalid" {
 			if invalid++; !errors.Is(err, ErrPSBT) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("decoding the invalid vector %s: error %v, want ErrPSBT", name, err)
 			}
 			continue
 		}
@@ -218,7 +218,7 @@ func TestPSBTVersion2Refuses(t *testing.T) {
 		v := asVersion2(t, old)
 		edit(v)
 		if _, err := DecodePSBT(v.bytes()); !errors.Is(err, ErrPSBT) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("decoding with %s: error %v, want ErrPSBT", name, err)
 		}
 	}
 }

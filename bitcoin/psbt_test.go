@@ -50,12 +50,12 @@ func TestPSBTRoundTrip(t *testing.T) {
 	} {
 		p, err := DecodePSBT(data)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("decoding the %s PSBT: %v", name, err)
 		}
 		coin, own := lookups(s)
 		back, err := p.Spend(s.Key(), coin, own)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("reading the spend from the %s PSBT: %v", name, err)
 		}
 		if !bytes.Equal(back.Bytes(), s.Bytes()) || back.Leaving() != s.Leaving() {
 			t.Errorf("%s: another transaction", name)
@@ -109,7 +109,8 @@ func TestPSBTExtract(t *testing.T) {
 		}
 		got, err := p.Extract()
 		if err != nil || got.WitnessHash() != want.WitnessHash() {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("extracting from the %s PSBT: error %v, want none and the transaction %v",
+				name, err, want.WitnessHash())
 		}
 	}
 
@@ -224,7 +225,7 @@ func TestDecodePSBTRefuses(t *testing.T) {
 	}
 	for name, data := range rows {
 		if _, err := DecodePSBT(data); !errors.Is(err, ErrPSBT) && !errors.Is(err, ErrTx) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("decoding %s: error %v, want ErrPSBT or ErrTx", name, err)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func TestCompose(t *testing.T) {
 		for _, v := range s.Volumes {
 			if from, _, _ := strings.Cut(v, ":"); strings.HasPrefix(from, "./") {
 				if _, err := os.Stat(from); err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("looking for a volume of service %s: %v", name, err)
 				}
 			}
 		}
@@ -87,7 +87,7 @@ func TestComposeRuns(t *testing.T) {
 		cmd.Stderr = &log
 		out, err := cmd.Output()
 		if err != nil {
-			t.Fatalf("%v: %v\n%s%s", args, err, out, log.String())
+			t.Fatalf("running %v: %v\n%s%s", args, err, out, log.String())
 		}
 		return strings.TrimSpace(string(out))
 	}

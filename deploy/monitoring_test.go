@@ -41,7 +41,7 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 		query = strings.NewReplacer("$__rate_interval", "5m", "$instance", "a").Replace(query)
 		expr, err := parser.NewParser(parser.Options{}).ParseExpr(query)
 		if err != nil {
-			t.Errorf("%s: %v", where, err)
+			t.Errorf("%s: parsing the query: %v", where, err)
 			return
 		}
 		parser.Inspect(expr, func(n parser.Node, _ []parser.Node) error {
@@ -127,6 +127,6 @@ func TestAlertsFireOnTheirSeries(t *testing.T) {
 		t.Skip("promtool is not installed; it comes with Prometheus")
 	}
 	if out, err := exec.Command(promtool, "test", "rules", "alerts_test.yml").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("testing the rules with promtool: %v\n%s", err, out)
 	}
 }

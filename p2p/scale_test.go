@@ -285,7 +285,7 @@ func testLookup(t *testing.T, honest, hostile int, told []lie) {
 // The roster comes up although every server of the DHT lies about it and the seed is
 // dead: from what was saved, from the charter's cards, or from one member who hands
 // out the signed cards of the others.
-func TestM18PoisonedDHT(t *testing.T) { virtually(t, testPoisoned) }
+func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { virtually(t, testPoisoned) }
 
 func testPoisoned(t *testing.T) {
 	names, ids := roster(t, 5)

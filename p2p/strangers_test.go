@@ -176,10 +176,10 @@ func TestStrangersAnswerBadly(t *testing.T) {
 		for _, question := range []string{"long", "empty", "cut", "silence"} {
 			got, err := frank.Ask(t.Context(), protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte(question))
 			if err == nil {
-				t.Errorf("%s: %q", question, got)
+				t.Errorf("answer to %s = %q, want an error", question, got)
 			}
 			if long := question == "long" || question == "empty"; long != errors.Is(err, ErrAnswer) {
-				t.Errorf("%s: %v", question, err)
+				t.Errorf("asking %s: error %v, want ErrAnswer = %v", question, err, long)
 			}
 		}
 	})
@@ -202,7 +202,7 @@ func TestAskerGivesUp(t *testing.T) {
 		}
 		begin := time.Now()
 		if got, err := frank.Ask(ctx, protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte("?")); err == nil {
-			t.Errorf("%q", got)
+			t.Errorf("answer after giving up = %q, want an error", got)
 		}
 		if took := time.Since(begin); took >= frank.timing.body {
 			t.Errorf("it gave up after %v", took)

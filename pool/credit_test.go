@@ -67,7 +67,7 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 				if mismatch, ok := errors.AsType[*MismatchError](err); ok {
 					table = mismatch.Table // The vectors are about the split, and some of their coinbases cheat.
 				} else if err != nil {
-					t.Fatalf("%s: %v", c.Case, err)
+					t.Fatalf("%s: crediting the shares: %v", c.Case, err)
 				}
 				got = Join(got, table)
 			}

@@ -62,7 +62,7 @@ func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	call := func(result any, method string, params ...any) {
 		t.Helper()
 		if err := node.Call(t.Context(), result, method, params...); err != nil {
-			t.Fatalf("%s: %v", method, err)
+			t.Fatalf("calling %s of bitcoind: %v", method, err)
 		}
 	}
 	outputs := live(t)

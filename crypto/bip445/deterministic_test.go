@@ -91,7 +91,7 @@ func TestDeterministicSignVectors(t *testing.T) {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			pub, psig, err := deterministicSign(v)
 			if err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: signing deterministically: %v", name, err)
 				return
 			}
 			if !bytes.Equal(pub[:], v.Expected[0]) || !bytes.Equal(psig[:], v.Expected[1]) {

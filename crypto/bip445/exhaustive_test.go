@@ -495,13 +495,14 @@ func TestEveryThresholdInfo(t *testing.T) {
 			}
 			_, err := NewSignerSet(threshold, n, ti.ThreshPK[:], ids, ti.PubShares)
 			if (err == nil) != (mod(sum-logs[0]) == 0) {
-				t.Fatalf("%v: %v", logs, err)
+				t.Fatalf("signer set with logarithms %v: error %v, want none exactly if the shares give the key",
+					logs, err)
 			}
 			right := interpolates(logs, threshold)
 			err = ti.Validate()
 			switch {
 			case right && err != nil:
-				t.Fatalf("%v: %v", logs, err)
+				t.Fatalf("validating the consistent logarithms %v: %v", logs, err)
 			case !right:
 				wrong++
 				if err == nil {

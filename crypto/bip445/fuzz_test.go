@@ -167,7 +167,7 @@ func FuzzPartialSig(f *testing.F) {
 		copy(psigs[0][:], b)
 		err := s.PartialSigVerify(0, pubs[0], psigs[0])
 		if (err == nil) != (psigs[0] == honest[0]) {
-			t.Fatalf("%x: %v", psigs[0], err)
+			t.Fatalf("verifying partial signature %x: error %v, want none for the honest one only", psigs[0], err)
 		}
 		var blame *ContributionError
 		sig, aggErr := s.PartialSigAgg(psigs)

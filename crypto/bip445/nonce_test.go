@@ -27,7 +27,8 @@ func TestNonceSignsOnce(t *testing.T) {
 	}
 	for name, n := range map[string]*SecNonce{"same": secs[0], "copy": &copied, "nil": nil, "empty": new(SecNonce)} {
 		if _, err := d.signers[0].Sign(second, n); !errors.Is(err, ErrNonceUsed) || !errors.Is(err, ErrPrecondition) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("signing with a used or missing nonce (%s): error %v, want ErrNonceUsed and ErrPrecondition",
+				name, err)
 		}
 	}
 	// A signer outside of the set, or with another share than the set lists,
@@ -39,7 +40,7 @@ func TestNonceSignsOnce(t *testing.T) {
 	for name, signer := range map[string]*Signer{"not in the set": d.signers[2], "other share": impostor} {
 		n, _ := d.nonces(t, []int{1}, 2)
 		if psig, err := signer.Sign(first, n[0]); !errors.Is(err, ErrPrecondition) || psig != [32]byte{} {
-			t.Errorf("%s: %x, %v", name, psig, err)
+			t.Errorf("%s: partial signature = %x, %v; want zeros and ErrPrecondition", name, psig, err)
 		}
 		if _, err := d.signers[1].Sign(first, n[0]); !errors.Is(err, ErrNonceUsed) {
 			t.Errorf("%s: nonce survived: %v", name, err)
@@ -74,7 +75,7 @@ func TestNonceGenErrors(t *testing.T) {
 		"negative id": {SignerID: &negative},
 	} {
 		if _, _, err := NonceGen(rand, in); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("generating a nonce with bad input (%s): error %v, want ErrPrecondition", name, err)
 		}
 	}
 	if _, _, err := NonceGen(brokenReader{}, NonceInput{}); !errors.Is(err, errBroken) {

@@ -111,7 +111,7 @@ func TestNewSignerRefusesBadShares(t *testing.T) {
 		"nil": {0, nil}, "negative id": {-1, one}, "id 128": {128, one},
 	} {
 		if _, err := NewSigner(c.id, c.share); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("NewSigner (%s): error %v, want ErrPrecondition", name, err)
 		}
 	}
 	if _, err := NewSigner(127, one); err != nil {
@@ -223,7 +223,7 @@ func TestSignReleasesNothingInvalid(t *testing.T) {
 	s := mustSession(t, set, d.group.TweakCtx(), NonceAgg(pubs), nil)
 	secs[0].secret.k[1] = secs[0].secret.k[1].Add(secp.ScalarFromUint(1))
 	if psig, err := d.signers[0].Sign(s, secs[0]); !errors.Is(err, ErrFault) || psig != [32]byte{} {
-		t.Fatalf("%x, %v", psig, err)
+		t.Fatalf("partial signature with a damaged nonce = %x, %v; want zeros and ErrFault", psig, err)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestMisuseIsAnError(t *testing.T) {
 	agg := NonceAgg(pubs)
 	for name, key := range map[string]TweakCtx{"other key": other.group.TweakCtx(), "zero context": {}} {
 		if _, err := NewSession(set, key, agg, nil); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("NewSession with %s: error %v, want ErrPrecondition", name, err)
 		}
 	}
 	s := mustSession(t, set, d.group.TweakCtx(), agg, nil)

@@ -41,7 +41,7 @@ func TestSignerSetRules(t *testing.T) {
 	} {
 		_, err := c.group.SignerSet(c.ids)
 		if (err == nil) != c.ok || (err != nil && !errors.Is(err, ErrPrecondition)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("signer set (%s): error %v, want accepted = %v, and ErrPrecondition if refused", name, err, c.ok)
 		}
 		_, err = NewSignerSet(2, 4, d.info.ThreshPK[:], c.ids, nil)
 		if want := c.ok || c.group == sparse; (err == nil) != want {

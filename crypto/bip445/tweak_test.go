@@ -84,7 +84,7 @@ func TestTweakErrors(t *testing.T) {
 	cancel := minusSecret.Neg().Bytes()
 	for name, tweak := range map[string][]byte{"too large": order, "33 bytes": make([]byte, 33), "31 bytes": make([]byte, 31), "nil": nil, "to infinity": cancel[:]} {
 		if _, err := key.Apply(tweak, false); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("applying a tweak (%s): error %v, want ErrPrecondition", name, err)
 		}
 	}
 	if same, err := key.Apply(make([]byte, 32), false); err != nil || same.PlainPK() != key.PlainPK() {

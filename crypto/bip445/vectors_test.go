@@ -129,7 +129,7 @@ func (g group) each(t *testing.T, cases []vector, f func(t *testing.T, name stri
 		v.T, v.N = orDefault(v.OwnT, g.T), orDefault(v.OwnN, g.N)
 		name := fmt.Sprintf("%s #%d (%s)", g.ID, v.ID, v.Comment)
 		if err := g.resolve(&v); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: resolving the vector: %v", name, err)
 		}
 		f(t, name, v)
 	}
@@ -224,7 +224,7 @@ func TestNonceGenVectors(t *testing.T) {
 			XonlyPK: v.ThreshPKXonly, Msg: v.Msg, Extra: v.ExtraIn,
 		})
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: generating the nonce: %v", name, err)
 			return
 		}
 		k1, k2 := n.secret.k[0].Bytes(), n.secret.k[1].Bytes()
@@ -246,7 +246,7 @@ func TestNonceAggVectors(t *testing.T) {
 	ran := g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 		nonces, err := ParsePubNonces(raw(v.PubNonces))
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: parsing the public nonces: %v", name, err)
 			return
 		}
 		agg := NonceAgg(nonces)
@@ -295,7 +295,7 @@ func TestSignVerifyVectors(t *testing.T) {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			psig, err := v.sign()
 			if err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: signing: %v", name, err)
 				return
 			}
 			if !bytes.Equal(psig, v.Expected[0]) {
@@ -342,7 +342,7 @@ func TestTweakVectors(t *testing.T) {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			psig, err := v.sign()
 			if err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: signing: %v", name, err)
 				return
 			}
 			if !bytes.Equal(psig, v.Expected[0]) {
@@ -350,7 +350,7 @@ func TestTweakVectors(t *testing.T) {
 			}
 			key, err := v.tweakedKey()
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: tweaking the key: %v", name, err)
 			}
 			// The field tweaked_pk is optional.
 			if plain := key.PlainPK(); v.TweakedPK != nil && !bytes.Equal(plain[:], v.TweakedPK) {
@@ -391,7 +391,7 @@ func TestSigAggVectors(t *testing.T) {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			sig, err := aggregate(v)
 			if err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: aggregating: %v", name, err)
 				return
 			}
 			if !bytes.Equal(sig, v.Expected[0]) {
@@ -399,7 +399,7 @@ func TestSigAggVectors(t *testing.T) {
 			}
 			key, err := v.tweakedKey()
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: tweaking the key: %v", name, err)
 			}
 			xonly := key.XonlyPK()
 			if v.XonlyPK != nil && !bytes.Equal(xonly[:], v.XonlyPK) { // the field xonly_pk is optional
@@ -433,7 +433,7 @@ func TestThresholdInfoVectors(t *testing.T) {
 	for _, g := range f.Groups {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			if err := validate(v); err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: validating: %v", name, err)
 			}
 		})
 		ran += g.each(t, g.Error, func(t *testing.T, name string, v vector) {

@@ -99,7 +99,7 @@ func patient(t *testing.T) context.Context {
 func must(t *testing.T, action string, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: %v", action, err)
+		t.Fatalf("%s failed: %v", action, err)
 	}
 }
 
@@ -108,7 +108,7 @@ func call[Q, R any](t *testing.T, method func(context.Context, Q) (R, error), re
 	t.Helper()
 	response, err := method(patient(t), request)
 	if err != nil {
-		t.Fatalf("%T{%v}: %v", request, request, err)
+		t.Fatalf("calling with %T{%v}: %v", request, request, err)
 	}
 	return response
 }

@@ -110,7 +110,8 @@ func TestAfterMistake(t *testing.T) {
 			codec.Bytes(c, 1, &text)
 			c.Rest(&rest)
 		}) || number != 0 || size != 0 || flag || fixed != [2]byte{} || text != "" || len(rest) > 0 {
-			t.Errorf("%s: %d %d %v %v %q %v", name, number, size, flag, fixed, text, rest)
+			t.Errorf("%s: read %d %d %v %v %q %v after the mistake, want a refusal and zero values",
+				name, number, size, flag, fixed, text, rest)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func do(e protocols.Effects[string], disk error) (done []string, err error) {
 
 func TestCommitThenSpeak(t *testing.T) {
 	if done, err := do(batch, nil); err != nil || !slices.Equal(done, []string{"1", "alice", "bob", "fault", "job", "decision"}) {
-		t.Errorf("%v %v", done, err)
+		t.Errorf("order of effects = %v, %v; want the commit, alice, bob, fault, job, decision", done, err)
 	}
 	broken := errors.New("disk full")
 	if done, err := do(batch, broken); !errors.Is(err, broken) || len(done) != 1 {
@@ -59,6 +59,6 @@ func TestQueue(t *testing.T) {
 		}
 	}
 	if want := []string{"1-1", "1-4", "late", "3-3", "5-0", "5-2"}; !slices.Equal(got, want) {
-		t.Errorf("%q", got)
+		t.Errorf("order of events = %q, want %q", got, want)
 	}
 }

@@ -20,7 +20,7 @@ func TestOf(t *testing.T) {
 		{errors.New("x; y"), "x; y", ""},
 	} {
 		if r.err.Error() != r.text || Of(r.err) != r.hint {
-			t.Errorf("%q, %q", r.err, Of(r.err))
+			t.Errorf("text and hint = %q, %q; want %q, %q", r.err, Of(r.err), r.text, r.hint)
 		}
 	}
 	if !errors.Is(outer, missing) || Of(nil) != "" {

@@ -83,7 +83,7 @@ func (f *faulty) swapDescriptor(path string, flag int) (restore func()) {
 }
 
 // Writes to /dev/null succeed, and fdatasync fails.
-func TestM19FailedSync(t *testing.T) {
+func TestFailedSyncStopsTheStore(t *testing.T) {
 	f := newFaulty(t, t.TempDir())
 	restore := f.swapDescriptor(os.DevNull, os.O_RDWR)
 	err := f.Write([]protocols.Record{{Key: "absent"}}) // needs no new page, so bbolt does not look at the size
@@ -94,7 +94,7 @@ func TestM19FailedSync(t *testing.T) {
 }
 
 // The descriptor cannot be written to, as after a remount read-only.
-func TestM19FailedWrite(t *testing.T) {
+func TestFailedWriteStopsTheStore(t *testing.T) {
 	f := newFaulty(t, t.TempDir())
 	restore := f.swapDescriptor(filepath.Join(f.dir, File), os.O_RDONLY)
 	err := f.write(100)
@@ -105,7 +105,7 @@ func TestM19FailedWrite(t *testing.T) {
 }
 
 // A limit on the size of files lets a write end in the middle.
-func TestM19ShortWrite(t *testing.T) {
+func TestShortWriteStopsTheStore(t *testing.T) {
 	// The limit applies to the whole process, including the log that go test writes, so a child process runs the test.
 	const child = "FROSTFED_TEST_SHORT_WRITE"
 	if os.Getenv(child) == "" {
@@ -144,7 +144,7 @@ func TestM19ShortWrite(t *testing.T) {
 	f.over(err, restore)
 }
 
-func TestM19DiskFull(t *testing.T) {
+func TestFullDiskStopsTheStore(t *testing.T) {
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1400k"); err != nil {
 		t.Skipf("needs the right to mount a small tmpfs (root, or a user namespace): %v", err)

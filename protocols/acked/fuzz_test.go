@@ -78,12 +78,12 @@ func TestDecodeErrors(t *testing.T) {
 	}
 	for _, r := range rows {
 		if _, err := decode(r.b); !errors.Is(err, errFrame) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("decoding %s: error %v, want errFrame", r.name, err)
 		}
 	}
 	for _, b := range [][]byte{hello, ack, data} {
 		if _, err := decode(b); err != nil {
-			t.Errorf("%x: %v", b, err)
+			t.Errorf("decoding the valid frame %x: %v", b, err)
 		}
 	}
 }

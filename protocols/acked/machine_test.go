@@ -29,7 +29,7 @@ func TestConfig(t *testing.T) {
 		c := good
 		r.bend(&c)
 		if _, err := New(c); !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("New (%s): error %v, want ErrConfig", r.name, err)
 		}
 	}
 }
@@ -206,14 +206,14 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 		t.Fatalf("events %v", events)
 	}
 	if s := p.alice.peers["carol"]; !s.stalled || s.attempts == 0 || s.messages != 10 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("state for carol = %+v, want stalled, with attempts and 10 messages", s)
 	}
 	e := p.alice.Step(carolDown, "carol", protocols.Echo, frame{kind: kindAck, boots: bootsOf(9, 3), ack: 10}.encode())
 	if !reflect.DeepEqual(e.Out, []Event{Recovered{"carol"}}) {
 		t.Fatalf("after carol's acknowledgement: %v", e.Out)
 	}
 	if s := p.alice.peers["carol"]; s.stalled || s.messages != 0 || s.bytes != 0 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("state for carol after her acknowledgement = %+v, want not stalled and nothing queued", s)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestOverflow(t *testing.T) {
 		}
 		s := p.alice.peers["bob"]
 		if over := r.sent > r.wantArrived; s.lost != over || s.messages != r.wantArrived {
-			t.Errorf("%s: %+v", r.name, s)
+			t.Errorf("%s: state for bob = %+v, want lost = %v and %d messages", r.name, s, over, r.wantArrived)
 		}
 		p.alice.PeerUp(0, "bob")
 		p.Run(0)
@@ -378,7 +378,7 @@ func TestFaults(t *testing.T) {
 			}
 		}
 		if len(faults) != 1 || faults[0].Kind != r.want || faults[0].Culprit != r.from {
-			t.Errorf("%s: %+v", r.name, faults)
+			t.Errorf("%s: faults = %+v, want one %v of %s", r.name, faults, r.want, r.from)
 		}
 	}
 }
@@ -598,7 +598,7 @@ func TestOverflowWithoutEnd(t *testing.T) {
 func TestMessages(t *testing.T) {
 	f := frame{kind: kindData, boots: 1, seq: 300, segments: []segment{{data: []byte("one")}, {more: true, data: []byte("begins")}}}
 	if got := Messages(f.encode()); len(got) != 1 || string(got[0]) != "one" {
-		t.Errorf("%q", got)
+		t.Errorf("messages of the frame = %q, want only the complete one", got)
 	}
 	if got := Messages([]byte{kindData}); got != nil {
 		t.Errorf("a malformed frame has %q", got)

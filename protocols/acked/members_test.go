@@ -14,7 +14,7 @@ func TestAddErrors(t *testing.T) {
 		"boot 0": m.Add("carol", 0), "self": m.Add("alice", 3), "known": m.Add("bob", 3),
 	} {
 		if !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Add (%s): error %v, want ErrConfig", name, err)
 		}
 	}
 	m.Remove("mallory")
@@ -42,7 +42,7 @@ func TestRemoveAndAdd(t *testing.T) {
 		t.Fatal("sent to a peer that is gone")
 	}
 	if e := p.alice.Step(p.Now, "bob", protocols.Echo, []byte{1}); len(e.Faults) != 1 || e.Faults[0].Kind != FaultNotPeer {
-		t.Fatalf("%+v", e)
+		t.Fatalf("effects of a removed peer's frame = %+v, want one FaultNotPeer", e)
 	}
 	if len(p.alice.Tick(p.Now).Send) != 0 || p.alice.Deadline() != protocols.Never {
 		t.Fatal("still speaking to a peer that is gone")

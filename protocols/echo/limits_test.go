@@ -88,7 +88,7 @@ func TestPull(t *testing.T) {
 	pulled("bob")
 	c.step(3, "alice", lie) // not looked at
 	if got := c.kinds(); !slices.Equal(got, []string{FaultBadPayload}) || c.faults[0].Culprit != "alice" {
-		t.Fatalf("%+v", c.faults)
+		t.Fatalf("faults after a false payload = %+v, want one FaultBadPayload of alice", c.faults)
 	}
 	c.Now = dave.Deadline()
 	c.Do(3, dave.Tick(c.Now))
@@ -114,7 +114,7 @@ func TestPullsAreOrdered(t *testing.T) {
 	c.Do(3, c.machines[3].Tick(c.Now))
 	for i, q := range c.Queue {
 		if m, err := decode(q.Event.Body); err != nil || m.kind != kindPull || m.topic != fmt.Sprint(i) || names[q.Event.To] != "bob" {
-			t.Fatalf("%d: %+v %v", i, m, err)
+			t.Fatalf("message %d = %+v, %v; want a pull from bob with that number as its topic", i, m, err)
 		}
 	}
 	if len(c.Queue) != 9 {
@@ -139,7 +139,7 @@ func TestDecodeErrors(t *testing.T) {
 	}
 	for name, b := range rows {
 		if _, err := decode(b); !errors.Is(err, errMessage) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("decoding %s: error %v, want errMessage", name, err)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestResyncIsPaced(t *testing.T) {
 	for _, q := range c.Queue {
 		m, err := decode(q.Event.Body)
 		if err != nil || names[q.Event.To] != "dave" || m.kind != kindEcho || seen[m.topic] {
-			t.Fatalf("%+v %v", m, err)
+			t.Fatalf("resent message = %+v, %v; want an echo to dave on a topic not yet seen", m, err)
 		}
 		seen[m.topic] = true
 	}

@@ -30,7 +30,7 @@ func TestConfig(t *testing.T) {
 		c := config(4, "alice")
 		r.bend(&c)
 		if _, err := New(c); !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("New (%s): error %v, want ErrConfig", r.name, err)
 		}
 	}
 }
@@ -162,14 +162,14 @@ func TestConflictingVotes(t *testing.T) {
 			c.step(1, "carol", voteOf(kind, "alice", "t", p))
 		}
 		if got := c.kinds(); !slices.Equal(got, []string{FaultConflict, FaultEquivocation}) {
-			t.Fatalf("%v", got)
+			t.Fatalf("kinds of faults = %v, want FaultConflict and FaultEquivocation", got)
 		}
 		if c.faults[0].Culprit != "carol" || c.faults[0].Proof != nil || c.faults[1].Culprit != "alice" {
-			t.Fatalf("%+v", c.faults)
+			t.Fatalf("faults = %+v, want carol's without a proof, then alice's", c.faults)
 		}
 		in := c.machines[1].instances[key{"alice", "t"}]
 		if len(in.values) != 1 || in.values[0].echoes+in.values[0].readies != 1 {
-			t.Fatalf("%+v", in.values)
+			t.Fatalf("values of the instance = %+v, want one with one vote", in.values)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func TestVerifyEquivocation(t *testing.T) {
 	good := proofOf("alice", "t", "a", "b")
 	eq, err := VerifyEquivocation(federation, good, verify)
 	if err != nil || eq.Sender != "alice" || eq.Topic != "t" || eq.Hashes[0] == eq.Hashes[1] {
-		t.Fatalf("%+v %v", eq, err)
+		t.Fatalf("verified equivocation = %+v, %v; want two different hashes of alice on topic t", eq, err)
 	}
 	if !bytes.Equal(good, proofOf("alice", "t", "b", "a")) {
 		t.Error("the proof depends on the order of discovery")
@@ -195,7 +195,7 @@ func TestVerifyEquivocation(t *testing.T) {
 	}
 	for name, bad := range map[string][]byte{"empty": nil, "short": good[:len(good)-1], "long": append(bytes.Clone(good), 0), "unsorted": swapped, "one value": same} {
 		if _, err := VerifyEquivocation(federation, bad, verify); !errors.Is(err, ErrProof) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("verifying a bad proof (%s): error %v, want ErrProof", name, err)
 		}
 	}
 	if _, err := VerifyEquivocation([32]byte{9}, good, verify); !errors.Is(err, ErrProof) {

@@ -24,7 +24,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 			return VerifyBroadcast(federation, d.Sender, d.Topic, d.Hash, d.Signature[:], verify)
 		}
 		if d.Hash != HashPayload(d.Payload) || !holds() {
-			t.Fatalf("%+v", d)
+			t.Fatalf("delivered %+v, want the hash of its payload and a valid signature", d)
 		}
 		for name, bend := range map[string]func(){
 			"sender":       func() { d.Sender = "alice" },
@@ -39,7 +39,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 			kept := d
 			bend()
 			if holds() {
-				t.Errorf("%s", name)
+				t.Errorf("a changed delivery (%s) verifies, want it refused", name)
 			}
 			d = kept
 		}

@@ -158,7 +158,7 @@ func TestCrashAtEachStep(t *testing.T) {
 					}
 				}
 				if len(c.faults) > 0 {
-					t.Fatalf("%+v", c.faults)
+					t.Fatalf("faults after the crash = %+v, want none", c.faults)
 				}
 				if !crashed {
 					break

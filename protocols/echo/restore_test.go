@@ -27,10 +27,10 @@ func TestRestore(t *testing.T) {
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) || len(e.Persist) != 0 || len(e.Faults) != 0 {
-		t.Fatalf("%v %+v", got, e)
+		t.Fatalf("restoring delivers %v with effects %+v, want %v and no records or faults", got, e, want)
 	}
 	if !reflect.DeepEqual(durable(m), durable(c.machines[0])) || len(durable(m)) != 3 {
-		t.Fatalf("%v", durable(m))
+		t.Fatalf("restored state = %v, want the 3 entries of %v", durable(m), durable(c.machines[0]))
 	}
 	// Everything said before is repeated, the SEND only for alice's own.
 	sent := map[byte]int{}
@@ -41,7 +41,7 @@ func TestRestore(t *testing.T) {
 		t.Fatalf("%v, next at %d", sent, m.Deadline())
 	}
 	if e, err := m.Broadcast(0, "mine", []byte("one")); err != nil || len(e.Send) != 0 {
-		t.Fatalf("%+v %v", e, err)
+		t.Fatalf("repeating a broadcast after the restore = %+v, %v; want nothing sent and no error", e, err)
 	}
 	if _, err := m.Broadcast(0, "mine", []byte("changed")); !errors.Is(err, ErrConflict) {
 		t.Fatalf("after a restart alice signs something else: %v", err)
@@ -94,7 +94,7 @@ func TestRestoreErrors(t *testing.T) {
 		slices.SortFunc(records, func(a, b protocols.Record) int { return int(b.Key[0]) - int(a.Key[0]) })
 		r.bend(&records[0], &records[1])
 		if _, _, err := Restore(c.machines[0].cfg, records); !errors.Is(err, ErrRecord) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("Restore (%s): error %v, want ErrRecord", r.name, err)
 		}
 	}
 	c := newCluster(t, 5)

@@ -97,7 +97,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"too long", make([]byte, MaxFrame+1)},
 	} {
 		if _, err := decode(r.b); !errors.Is(err, errFrame) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("decoding a frame (%s): error %v, want errFrame", r.name, err)
 		}
 	}
 	for _, b := range [][]byte{good, flood} {
@@ -123,7 +123,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"cost", with(links, 35, maxCost+1)},
 	} {
 		if _, _, err := decodeLinks(r.b, 0, 4); !errors.Is(err, errLinks) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("decoding links (%s): error %v, want errLinks", r.name, err)
 		}
 	}
 	if key, got, err := decodeLinks(links, 0, 4); err != nil || key != [32]byte{5} || !slices.Equal(got, []link{{1, 1}, {3, 16}}) {
@@ -153,7 +153,7 @@ func FuzzStep(f *testing.F) {
 				t.Fatalf("sends %+v", e.Send)
 			}
 			if len(e.Persist)+len(e.Work) != 0 || len(e.Out) > 1 || len(e.Faults) > 1 {
-				t.Fatalf("%+v", e)
+				t.Fatalf("effects of a frame = %+v, want no records or work, and at most one event and one fault", e)
 			}
 			for _, s := range n.sources {
 				if s.queue.bytes > maxQueued || len(s.links) >= len(w.members) {

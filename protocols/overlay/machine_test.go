@@ -36,13 +36,13 @@ func TestLine(t *testing.T) {
 	}
 	r, _ := w.nodes[0].Route(id(4))
 	if r.Disjoint != 1 || !slices.Equal(r.Hops, []protocols.NodeID{id(1), id(2), id(3)}) || !slices.Equal(r.Tried, r.Hops) {
-		t.Errorf("%+v", r)
+		t.Errorf("route to member 4 = %+v, want one path, through 1, 2 and 3, which was tried", r)
 	}
 	if g := w.nodes[2].known; len(slices.Concat(g...)) != 2*4 || len(g[0]) != 1 || g[0][0].to != 1 {
 		t.Errorf("links %v", g)
 	}
 	if s := w.nodes[2].Stats(); s.Forwarded != 2 {
-		t.Errorf("%+v", s)
+		t.Errorf("counters of member 2 = %+v, want 2 forwarded", s)
 	}
 	w.noFaults()
 }
@@ -136,7 +136,7 @@ func TestAnswerAlongTheRouteHeard(t *testing.T) {
 	w.nodes[2].version += 2
 	w.send(2, 0, "answer", 0)
 	if s := w.nodes[2].Stats(); s.Floods != 0 || s.Routed != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("counters after the answer = %+v, want 1 routed and no flood", s)
 	}
 	// As the first boot again, so that nobody takes it; that is another test.
 }
@@ -321,7 +321,7 @@ func TestForgersSpendNothing(t *testing.T) {
 		t.Errorf("%d signatures were verified for a forger, want %d", s.BadSignatures, strikes)
 	}
 	if len(w.faults) != strikes || w.faults[0] != "2 blames member 1: "+FaultSignature {
-		t.Errorf("%v", w.faults)
+		t.Errorf("faults = %v, want %d, the first by 2 against member 1 for a signature", w.faults, strikes)
 	}
 	w.step(0, 2, w.frame(0, frame{dst: 4, route: []uint16{0, 2, 3, 4}}))
 	w.Run(1000)
@@ -454,7 +454,7 @@ func TestLinkStates(t *testing.T) {
 		w.nodes[1].mangle = func(int, []byte) [][]byte { return nil }
 		w.Run(linkStateExpiry + linkStateRefresh)
 		if r, _ := w.nodes[0].Route(id(2)); r.Disjoint > 0 {
-			t.Errorf("%+v", r)
+			t.Errorf("route after the link states expired = %+v, want no path", r)
 		}
 		w.nodes[1].deaf, w.nodes[1].mangle = false, nil
 		w.Run(linkStateRefresh + 1000)
@@ -483,7 +483,7 @@ func TestLinkStates(t *testing.T) {
 		w.cut(2, 3)
 		w.Run(linkStateMin + 100)
 		if r, _ := w.nodes[0].Route(id(2)); r.Disjoint != 1 || !slices.Equal(r.Hops, []protocols.NodeID{id(1)}) {
-			t.Errorf("%+v", r)
+			t.Errorf("route after the cut = %+v, want one path, through member 1", r)
 		}
 		before := w.frames
 		for range 50 { // a link that comes and goes is not told each time
@@ -545,7 +545,7 @@ func TestLinkStates(t *testing.T) {
 		w := newWorld(t, 16, 3).line(3)
 		w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, body: append(make([]byte, 32), 1, 0, 1, 1)}))
 		if len(w.faults) != 1 || w.faults[0] != "2 blames member 1: "+FaultLinkState {
-			t.Errorf("%v", w.faults)
+			t.Errorf("faults = %v, want one by 2 against member 1 for its link state", w.faults)
 		}
 	})
 	t.Run("with a key", func(t *testing.T) {
@@ -707,7 +707,7 @@ func TestConfig(t *testing.T) {
 		cfg := w.config(0)
 		change(&cfg)
 		if _, _, err := New(cfg); !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("New (%s): error %v, want ErrConfig", name, err)
 		}
 	}
 	for name, records := range map[string][]protocols.Record{
@@ -718,7 +718,7 @@ func TestConfig(t *testing.T) {
 		"beyond":          {bootRecord(maxSeq)},
 	} {
 		if _, _, err := Restore(w.config(0), records); !errors.Is(err, ErrRecord) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Restore (%s): error %v, want ErrRecord", name, err)
 		}
 	}
 	for _, r := range []struct {

@@ -66,7 +66,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"data too long", make([]byte, dataHeader+12<<10+tagSize+1)},
 	} {
 		if _, err := decodePacket(r.b); !errors.Is(err, errPacket) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("decoding a packet (%s): error %v, want errPacket", r.name, err)
 		}
 	}
 	with := func(p piece, f func(b []byte) []byte) []byte { return f(p.encode()) }
@@ -88,7 +88,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"a confirmation at position 1", with(piece{position: 1}, func(b []byte) []byte { return b })},
 	} {
 		if _, err := decodePiece(r.b); !errors.Is(err, errPacket) {
-			t.Errorf("%s: %v", r.name, err)
+			t.Errorf("decoding a piece (%s): error %v, want errPacket", r.name, err)
 		}
 	}
 }
@@ -150,7 +150,8 @@ func FuzzStep(f *testing.F) {
 				t.Fatalf("%d packets for one", len(e.Out))
 			}
 			if s := n.stats(from); s.Unconfirmed > maxUnconfirmed || s.Sessions > maxEstablished+1 {
-				t.Fatalf("%+v", s)
+				t.Fatalf("counters = %+v, want at most %d unconfirmed and %d sessions",
+					s, maxUnconfirmed, maxEstablished+1)
 			}
 		}
 		w.nodes[alice].send(bob, "one")

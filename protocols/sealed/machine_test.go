@@ -23,7 +23,7 @@ func TestRoundTrip(t *testing.T) {
 	w.settle()
 	w.nodes[alice].expect(bob, "back")
 	if s := w.nodes[bob].stats(alice); s.Handshakes != 1 || s.Sessions != 1 || s.Unconfirmed != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("bob's counters = %+v, want 1 handshake, 1 session and none unconfirmed", s)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestIntendedMember(t *testing.T) {
 			t.Fatalf("answered: %+v", out)
 		}
 		if s := w.nodes[mallory].stats(alice); s.Refused != 1 || s.Unconfirmed != 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("mallory's counters = %+v, want 1 refused and none unconfirmed", s)
 		}
 	})
 	t.Run("answer of another member", func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestIntendedMember(t *testing.T) {
 			t.Fatalf("sealed for whoever answered: %+v", out)
 		}
 		if s := w.nodes[alice].stats(bob); s.Refused != 1 || s.Established || s.Waiting != 1 {
-			t.Errorf("%+v", s)
+			t.Errorf("alice's counters = %+v, want 1 refused, 1 waiting and no session established", s)
 		}
 	})
 	t.Run("keys of the one between", func(t *testing.T) {
@@ -231,7 +231,7 @@ func TestRepeatedFirstMessage(t *testing.T) {
 	w.nodes[bob].hand(alice, old)
 	w.nodes[bob].one(kindAnswer)
 	if s := w.nodes[bob].stats(alice); s.Established || s.Unconfirmed != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("bob's counters after his restart = %+v, want 1 session unconfirmed and none established", s)
 	}
 	w.nodes[bob].send(alice, "secret")
 	if p := w.nodes[bob].one(kindFirst); len(p) != firstSize {
@@ -276,7 +276,7 @@ func TestBadFirstMessages(t *testing.T) {
 	}
 	w.nodes[bob].hand(alice, append([]byte{kindFirst}, make([]byte, firstSize-1)...))
 	if s := w.nodes[bob].stats(alice); s.Refused != 8 || s.Unconfirmed != 0 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("counters after bad first messages = %+v, want 8 refused and none unconfirmed", s)
 	}
 	w.Now += 1000
 	w.nodes[bob].hand(alice, genuine)
@@ -299,7 +299,7 @@ func TestForgedData(t *testing.T) {
 		w.nodes[bob].hand(alice, b)
 	}
 	if s := w.nodes[bob].stats(alice); s.Established || s.Refused != 4 || s.Repeated != 2 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("counters after forged data = %+v, want 4 refused, 2 repeated and no session established", s)
 	}
 	if n := w.nodes[bob].peers["alice"].sessions[0].window.Next(); n != 0 {
 		t.Fatalf("the window moved to %d", n)
@@ -343,7 +343,7 @@ func TestHandshakeIsRepeated(t *testing.T) {
 	w.nodes[bob].hand(alice, first)
 	w.settle()
 	if s := w.nodes[bob].stats(alice); s.Sessions != 1 || s.Handshakes != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("counters after the repeated handshake = %+v, want 1 session and 1 handshake", s)
 	}
 	if got := len(w.nodes[bob].got); got != 8 {
 		t.Errorf("%d messages had waited, want 8", got)
@@ -361,7 +361,7 @@ func TestAnswerEndsWithItsSession(t *testing.T) {
 	w.Run(RetireAfter)
 	w.nodes[bob].hand(alice, first)
 	if out := w.nodes[bob].take(); len(out) != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("answer to the first message of a retired session = %+v, want none", out)
 	}
 	w.nodes[alice].take()
 	w.nodes[alice].send(bob, "two")
@@ -424,7 +424,7 @@ func TestRestart(t *testing.T) {
 	w.settle() // bob answers the packet of a session he does not know with a handshake
 	w.nodes[bob].expect(alice)
 	if s := w.nodes[alice].stats(bob); s.Handshakes != 2 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("alice's counters after bob's restart = %+v, want 2 handshakes", s)
 	}
 	w.nodes[alice].send(bob, "arrives")
 	w.settle()
@@ -486,7 +486,7 @@ func TestRekeying(t *testing.T) {
 	w.nodes[alice].send(bob, "under the old keys")
 	packets := w.nodes[alice].take()
 	if len(packets) != 2 || packets[0].Body[0] != kindFirst || packets[1].Body[0] != kindData {
-		t.Fatalf("%+v", packets)
+		t.Fatalf("packets when new keys are due = %+v, want a first message, then data", packets)
 	}
 	for _, p := range packets {
 		w.nodes[bob].hand(alice, p.Body)
@@ -569,7 +569,7 @@ func TestIdleSessionsEnd(t *testing.T) {
 	w.Run(1)
 	for _, i := range []int{alice, bob} {
 		if s := w.nodes[i].stats(1 - i); s.Established || s.Sessions != 0 || w.nodes[i].Deadline() != protocols.Never {
-			t.Errorf("%s: %+v", names[i], s)
+			t.Errorf("counters of %s when idle = %+v, want no session and no deadline", names[i], s)
 		}
 	}
 }
@@ -614,7 +614,7 @@ func TestBounds(t *testing.T) {
 			w.Now += 200
 		}
 		if s := w.nodes[bob].stats(alice); s.Unconfirmed != maxUnconfirmed {
-			t.Errorf("%+v", s)
+			t.Errorf("counters after unfinished handshakes = %+v, want %d unconfirmed", s, maxUnconfirmed)
 		}
 	})
 	t.Run("established", func(t *testing.T) {
@@ -626,7 +626,7 @@ func TestBounds(t *testing.T) {
 			w.Now += 200
 		}
 		if s := w.nodes[bob].stats(alice); s.Sessions != maxEstablished+1 || s.Unconfirmed != 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("counters after 20 restarts = %+v, want %d sessions and none unconfirmed", s, maxEstablished+1)
 		}
 		w.nodes[bob].got = nil
 		w.nodes[bob].send(alice, "to the last one")
@@ -707,7 +707,7 @@ func TestNew(t *testing.T) {
 		cfg := w.config(alice)
 		change(&cfg)
 		if _, _, err := New(cfg); !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("New (%s): error %v, want ErrConfig", name, err)
 		}
 	}
 	m, _, _ := New(w.config(alice))
@@ -774,10 +774,11 @@ func TestUnusableKeys(t *testing.T) {
 		m, e, err := New(cfg)
 		if known := name != "zero"; err != nil || known != (len(e.Faults) == 1) ||
 			known && (e.Faults[0].Culprit != "mallory" || e.Faults[0].Kind != FaultOverlayKey) {
-			t.Fatalf("%s: %v %+v", name, err, e.Faults)
+			t.Fatalf("New with key %s: error %v, faults %+v; want no error, and mallory's FaultOverlayKey = %v",
+				name, err, e.Faults, known)
 		}
 		if e := m.Send(0, "mallory", []byte("x"), 0); len(e.Out) != 0 {
-			t.Errorf("%s: %+v", name, e)
+			t.Errorf("sending to a member with key %s = %+v, want no packet", name, e)
 		}
 		if e := m.Step(0, "mallory", append([]byte{kindFirst}, make([]byte, firstSize-1)...)); len(e.Out) != 0 {
 			t.Errorf("%s: answered", name)

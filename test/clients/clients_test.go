@@ -141,7 +141,7 @@ func (r *reader) run(t *testing.T, script string) string {
 			must(t, err)
 		case err := <-ended:
 			if err != nil {
-				t.Fatalf("%s\n%v\n%s", script, err, &output)
+				t.Fatalf("running the script\n%s\nfailed: %v\n%s", script, err, &output)
 			}
 			return output.String()
 		}

@@ -145,6 +145,6 @@ func TestCarry(t *testing.T) {
 	}
 	w.Run(50)
 	if got := w.Nodes[1].M.words; !slices.Equal(got, want) {
-		t.Errorf("%v", got)
+		t.Errorf("words that arrived = %v, want %v", got, want)
 	}
 }

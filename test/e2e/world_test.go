@@ -95,7 +95,7 @@ func (w *world) wallet() frostfed.Wallet { return w.Members()[0].Wallet() }
 func (w *world) check(action string, err error) {
 	w.t.Helper()
 	if err != nil {
-		w.t.Fatalf("%s: %v%s", action, err, w.waits())
+		w.t.Fatalf("%s failed: %v%s", action, err, w.waits())
 	}
 }
 

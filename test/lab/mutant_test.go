@@ -131,7 +131,7 @@ func TestMutants(t *testing.T) {
 			// A test that is not found proves nothing.
 			_, reason, noticed := strings.Cut(string(out), "--- FAIL")
 			if !noticed {
-				t.Fatalf("%v\n%s", err, out)
+				t.Fatalf("the mutant's run ended with %v, want a failed test:\n%s", err, out)
 			}
 			lines := strings.SplitN(reason, "\n", 4)
 			t.Logf("noticed by %s: %s", m.by, strings.TrimSpace(lines[min(2, len(lines)-1)]))

@@ -56,7 +56,7 @@ func TestReach(t *testing.T) {
 	r := Reach(o, nil)
 	row := r.Rows[0]
 	if row.Flood < row.Paths || row.Paths < row.Path || row.Flood < row.Dolev || row.Forged < 0.5 {
-		t.Errorf("%+v", row)
+		t.Errorf("reach = %+v, want Flood >= Paths >= Path, Flood >= Dolev and Forged >= 0.5", row)
 	}
 	if again := Reach(o, nil); again.Rows[0] != row {
 		t.Error("the same seed gives another row")
@@ -116,6 +116,6 @@ func TestCost(t *testing.T) {
 		t.Errorf("direct: %d ms", by["direct"].Latency)
 	}
 	if !(by["direct"].Bytes < by["mesh"].Bytes && by["mesh"].Latency < by["line"].Latency) {
-		t.Errorf("%+v", by)
+		t.Errorf("costs = %+v, want fewer bytes direct than in a mesh, and a mesh faster than a line", by)
 	}
 }

@@ -73,7 +73,7 @@ func (p page) logIn(member string, right pb.Right) string {
 func (p page) check(action string, err error) {
 	p.t.Helper()
 	if err != nil {
-		p.t.Fatalf("%s: %v", action, err)
+		p.t.Fatalf("%s failed: %v", action, err)
 	}
 }
 

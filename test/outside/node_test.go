@@ -25,7 +25,7 @@ type node struct {
 func check(t *testing.T, action string, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: %v", action, err)
+		t.Fatalf("%s failed: %v", action, err)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	// testName also matches the beginning of several, as in "-run TestM4" or "TestLife…".
+	// testName also matches the beginning of several, as in "-run TestNonce" or "TestLife…".
 	testName   = regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z]\w*`)
 	definition = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)`)
 	neighbour  = regexp.MustCompile(`(?:^|[ \t(])(\w+\.go)\b`)

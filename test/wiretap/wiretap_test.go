@@ -75,7 +75,7 @@ func TestTap(t *testing.T) {
 		}
 		err := tap.Err()
 		if (err == nil) != (r.want == "") || err != nil && !strings.Contains(err.Error(), r.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: error of the tap = %v, want %q (none if empty)", name, err, r.want)
 		}
 		if answered := strings.Contains(name, "nonce"); !answered && told == 0 {
 			t.Errorf("%s: nobody was told of a signature", name)

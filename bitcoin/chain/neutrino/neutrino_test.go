@@ -88,7 +88,7 @@ func TestNobodyThere(t *testing.T) {
 	}
 	for name, ask := range asks(c) {
 		if err := ask(t.Context()); !errors.Is(err, chain.ErrUnavailable) || errors.Is(err, chain.ErrUnsupported) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s without peers: error %v, want ErrUnavailable and not ErrUnsupported", name, err)
 		}
 	}
 	if err := c.Close(); err != nil {
@@ -158,7 +158,7 @@ func TestSilentPeer(t *testing.T) {
 	}
 	for name, ask := range asks(c) {
 		if err := ask(ctx); !errors.Is(err, chain.ErrUnavailable) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s with a silent peer: error %v, want ErrUnavailable", name, err)
 		}
 	}
 }

@@ -258,7 +258,7 @@ func TestFullMempool(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Submit(t.Context(), pay(1, float64(least)/250)); err != nil {
-		t.Errorf("%v: %v", least, err)
+		t.Errorf("submitting at the estimated fee rate %v: %v", least, err)
 	}
 }
 

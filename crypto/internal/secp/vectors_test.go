@@ -58,7 +58,7 @@ func TestBIP340Vectors(t *testing.T) {
 		if v["secret key"] != "" {
 			d, err := ParseScalarNonZero(unhex(t, v["secret key"]))
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: parsing the secret key: %v", name, err)
 			}
 			got, err := BIP340.Sign(d, msg, [32]byte(unhex(t, v["aux_rand"])))
 			if err != nil || !bytes.Equal(got[:], sig) {
@@ -89,7 +89,7 @@ func vectorPoint(t *testing.T, row map[string]string, column string) Point {
 	}
 	p, err := ParsePointOrInfinity(unhex(t, row[column]))
 	if err != nil {
-		t.Fatalf("#%s: %s: %v", row["index"], column, err)
+		t.Fatalf("vector #%s: parsing the point in column %s: %v", row["index"], column, err)
 	}
 	return p
 }

@@ -61,7 +61,7 @@ func TestWireRefuses(t *testing.T) {
 		"no such kind":       with(func(m *message) { m.kind = kindDone + 1 }),
 	} {
 		if _, err := decode(m.encode()); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("decoding %s: error %v, want ErrMalformed", what, err)
 		}
 	}
 }

@@ -280,7 +280,7 @@ func TestProvenLiarIsAskedLast(t *testing.T) {
 
 // The first n-t coordinators lead nobody, and others lie in other ways: everybody else has a thousand signatures. Without
 // -full, twenty, by 10 members.
-func TestM2ThousandSignatures(t *testing.T) {
+func TestThousandSignaturesDespiteLiars(t *testing.T) {
 	n, faulty, items := 10, 3, 20
 	if *full {
 		n, faulty, items = 50, 16, 1000

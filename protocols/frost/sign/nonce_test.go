@@ -217,7 +217,7 @@ func TestInfiniteSum(t *testing.T) {
 
 // A coordinator that asks without end gets as many signatures as a run can need, and costs others nothing: member 2 has
 // what it wants all the same.
-func TestM7SessionsWithoutEnd(t *testing.T) {
+func TestSessionsOfACoordinatorAreBounded(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
 	signed := 0
 	for ready := []message{d.offer(0)}; len(ready) > 0 && signed < 100; signed++ {
@@ -238,7 +238,7 @@ func TestM7SessionsWithoutEnd(t *testing.T) {
 }
 
 // What a member says of requests that this one has not approved takes a bounded share of memory, its own.
-func TestM7EarlyMessages(t *testing.T) {
+func TestEarlyMessagesAreBounded(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
 	said := message{kind: kindReady, lot: lotName{request: d.id}, digest: digestItems([32]byte{1}, d.id, d.signer.keys[d.keys[1].ID].group, d.items), list: d.nonces(2)}
 	d.signer.Step(d.Now, name(2), said.encode())

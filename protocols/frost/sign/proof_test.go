@@ -172,8 +172,8 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 	}
 }
 
-// TestM9 is about signing; key generation has its own.
-func TestM9LyingCoordinatorConvictsNobody(t *testing.T) {
+// A lying coordinator gets no honest signer convicted. Key generation has its own test of this.
+func TestLyingCoordinatorConvictsNobody(t *testing.T) {
 	keys := duelKeys(t)
 	for seed := range uint64(8) {
 		lyingCoordinator(t, keys["bip445"], seed)

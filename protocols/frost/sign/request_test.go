@@ -175,7 +175,7 @@ func TestConfig(t *testing.T) {
 		cfg := w.config(0)
 		change(&cfg)
 		if _, err := New(cfg); !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("New (%s): error %v, want ErrConfig", what, err)
 		}
 	}
 }
