@@ -70,7 +70,8 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 		_, err := m.Wallet().Pay(ctx, frostfed.Order{Reference: "unfunded", Payees: payees})
 		return err
 	})
-	await(exitOK, "15s", "^warning +wait funds: until", "-> pay into an address from 'frostfed wallet address'")
+	await(exitOK, "15s", `^warning +wait funds: for payout "unfunded", until`,
+		"-> pay into an address from 'frostfed wallet address'")
 
 	t.Log("without a quorum the log does not move")
 	c.Stop("member2")
