@@ -23,8 +23,8 @@ const (
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/repeat internal/store internal/textfile "
-	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... protocols/... " +
-		"verify"
+	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... " +
+		"protocols/... verify"
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
