@@ -32,7 +32,7 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 // TestDemoPassesItsChecksAndKeepsItsMembers runs the README's first command, and then the commands that it suggests.
 func TestDemoPassesItsChecksAndKeepsItsMembers(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "demo") //nolint:usetesting // the path of a socket has at most 103 bytes
+	dir, err := os.MkdirTemp("", "demo") // the path of a socket has at most 103 bytes
 	if err != nil {
 		t.Fatal(err)
 	}

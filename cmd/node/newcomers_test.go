@@ -68,7 +68,7 @@ func (o newOperator) await(pattern string, args ...string) {
 	kit.Eventually(o.t, strings.Join(args, " ")+" shows "+pattern, func(context.Context) error {
 		out, err := o.command("", args...).CombinedOutput()
 		if err != nil || !regexp.MustCompile(pattern).Match(out) {
-			return fmt.Errorf("%v:\n%s", err, out) //nolint:errorlint // err may be nil
+			return fmt.Errorf("%v:\n%s", err, out)
 		}
 		return nil
 	})
@@ -84,7 +84,7 @@ func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
 	node.Prepare(t)
 	bitcoind := node.Start(t, payee)
 	node.Mine(t, 110)
-	home, err := os.MkdirTemp("", "ff") //nolint:usetesting // the path of a socket must be short
+	home, err := os.MkdirTemp("", "ff") // the path of a socket must be short
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/operator"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -175,7 +174,7 @@ func cardFields(card *membership.Card) [][2]string {
 
 // cardFingerprint identifies the owner of a card, in a form that can be read aloud.
 func cardFingerprint(card *membership.Card) string {
-	f := protocols.NodeID(card.NodeID()).Fingerprint()
+	f := card.NodeID().Fingerprint()
 	return fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])
 }
 

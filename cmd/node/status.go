@@ -64,7 +64,7 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 				return err
 			}
 			return notReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
-				unhealthyHint(health.Status.Role))
+				"%s", unhealthyHint(health.Status.Role))
 		}),
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long the log may take")

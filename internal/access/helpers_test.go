@@ -99,7 +99,7 @@ type fixture struct {
 
 // shortDir returns a temporary folder whose path leaves room for a socket.
 func shortDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("", "access") //nolint:usetesting // t.TempDir includes the test's long name
+	dir, err := os.MkdirTemp("", "access") // t.TempDir includes the test's long name
 	if err != nil {
 		t.Fatal(err)
 	}

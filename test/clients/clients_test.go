@@ -63,7 +63,7 @@ func TestThePageWorksAsWritten(t *testing.T) {
 }
 
 func newReader(t *testing.T) *reader {
-	root, err := os.MkdirTemp("", "clients") //nolint:usetesting // the path of a socket has at most 103 bytes
+	root, err := os.MkdirTemp("", "clients") // the path of a socket has at most 103 bytes
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(root)) })
 	_, sources, err := kit.Build(root)

@@ -61,7 +61,7 @@ func newFederation(t *testing.T) *federation {
 		t.Skip("runs daemons and a Bitcoin node; left out by -short")
 	}
 	t.Parallel()
-	dir, err := os.MkdirTemp(scratch, "") //nolint:usetesting // the folder is kept after a failure
+	dir, err := os.MkdirTemp(scratch, "") // the folder is kept after a failure
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func newFederation(t *testing.T, name string, v6 bool, access map[string]Access)
 		}
 	}
 	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
-	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) //nolint:usetesting // it is kept after a failure
+	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) // it is kept after a failure
 	f.must(err)
 	backbone := f.lab.Backbone
 	f.Node = &kit.Bitcoin{
