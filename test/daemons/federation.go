@@ -24,7 +24,7 @@ const PayeeAmount = 1_000_000
 
 // A Federation is members that share one Bitcoin node.
 type Federation struct {
-	T       *testing.T
+	T       testing.TB
 	Members []*Member
 	Node    *kit.Bitcoin
 

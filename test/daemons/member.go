@@ -34,12 +34,12 @@ type Member struct {
 	// StartBy starts the member's long-running commands, for example in a network namespace. It may be nil.
 	StartBy func(*exec.Cmd) error
 
-	t       *testing.T
+	t       testing.TB
 	program string
 }
 
 // NewMember returns a member whose data folder dir does not exist yet. program is the frostfed binary.
-func NewMember(t *testing.T, program, name, dir string) *Member {
+func NewMember(t testing.TB, program, name, dir string) *Member {
 	t.Helper()
 	if err := os.WriteFile(dir+".pass", []byte("correct horse battery\n"), 0o600); err != nil {
 		t.Fatal(err)

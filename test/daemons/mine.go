@@ -19,7 +19,7 @@ const reward = 100_000_000
 
 // mineTo adds n blocks that hold only a coinbase to an address. The blocks are built here, because btcd's own miner
 // has a fixed address.
-func mineTo(t *testing.T, b *kit.Bitcoin, address string, n int) {
+func mineTo(t testing.TB, b *kit.Bitcoin, address string, n int) {
 	t.Helper()
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 	if err != nil {

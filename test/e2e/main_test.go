@@ -100,6 +100,6 @@ func (f *federation) launch(payouts int) {
 	f.Fund(payouts)
 }
 
-func freeMultiaddr(t *testing.T) string {
+func freeMultiaddr(t testing.TB) string {
 	return "/ip4/" + strings.Replace(kit.FreeAddress(t), ":", "/tcp/", 1)
 }

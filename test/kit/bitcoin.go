@@ -74,7 +74,7 @@ var FindBtcd = sync.OnceValues(func() (string, error) {
 
 // NewBitcoin prepares a node: a bitcoind if there is one, else a btcd. Without either
 // the test is skipped. Its addresses are known before it runs.
-func NewBitcoin(t *testing.T, dir string) *Bitcoin {
+func NewBitcoin(t testing.TB, dir string) *Bitcoin {
 	t.Helper()
 	return newBitcoin(t, dir, func() (string, error) {
 		if path, err := FindBitcoind(); err == nil {
@@ -89,7 +89,7 @@ func NewBitcoin(t *testing.T, dir string) *Bitcoin {
 }
 
 // NewBitcoind prepares a bitcoind, or skips the test where there is none.
-func NewBitcoind(t *testing.T, args ...string) *Bitcoin {
+func NewBitcoind(t testing.TB, args ...string) *Bitcoin {
 	t.Helper()
 	b := newBitcoin(t, t.TempDir(), FindBitcoind)
 	b.Args = args
@@ -98,7 +98,7 @@ func NewBitcoind(t *testing.T, args ...string) *Bitcoin {
 
 // NewSplitBitcoind prepares a bitcoind that leaves the others at a height, as Bitcoin Knots left Bitcoin: from there on its blocks
 // have BLAKE2b as proof of work. The test is skipped where there is none that can.
-func NewSplitBitcoind(t *testing.T, height int, args ...string) *Bitcoin {
+func NewSplitBitcoind(t testing.TB, height int, args ...string) *Bitcoin {
 	t.Helper()
 	b := NewBitcoind(t, append(args, fmt.Sprintf("-testactivationheight=blake2b@%d", height))...)
 	if help, err := exec.Command(b.Binary, "-help-debug").Output(); err != nil || !bytes.Contains(help, []byte("blake2b@")) {
@@ -108,12 +108,12 @@ func NewSplitBitcoind(t *testing.T, height int, args ...string) *Bitcoin {
 }
 
 // NewBtcd prepares a btcd, or skips the test where there is none.
-func NewBtcd(t *testing.T) *Bitcoin {
+func NewBtcd(t testing.TB) *Bitcoin {
 	t.Helper()
 	return newBitcoin(t, t.TempDir(), FindBtcd)
 }
 
-func newBitcoin(t *testing.T, dir string, find func() (string, error)) *Bitcoin {
+func newBitcoin(t testing.TB, dir string, find func() (string, error)) *Bitcoin {
 	t.Helper()
 	binary, err := find()
 	if err != nil {
@@ -128,7 +128,7 @@ func newBitcoin(t *testing.T, dir string, find func() (string, error)) *Bitcoin 
 func (b *Bitcoin) PasswordFile() string { return filepath.Join(b.Dir, "password") }
 
 // Prepare makes what members need to be configured, before the node runs.
-func (b *Bitcoin) Prepare(t *testing.T) {
+func (b *Bitcoin) Prepare(t testing.TB) {
 	t.Helper()
 	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ func (b *Bitcoin) isBtcd() bool { return filepath.Base(b.Binary) == "btcd" }
 
 // Start runs the node; its blocks pay to address. btcd begins a new regtest chain
 // with each start, bitcoind goes on with the old one.
-func (b *Bitcoin) Start(t *testing.T, address string) *Process {
+func (b *Bitcoin) Start(t testing.TB, address string) *Process {
 	t.Helper()
 	b.address = address
 	args := b.bitcoind(t)
@@ -171,7 +171,7 @@ func (b *Bitcoin) btcd() []string {
 		"--miningaddr=" + b.address, "--configfile=" + path("none.conf"), "--datadir=" + path("data"), "--logdir=" + path("logs")}
 }
 
-func (b *Bitcoin) bitcoind(t *testing.T) []string {
+func (b *Bitcoin) bitcoind(t testing.TB) []string {
 	t.Helper()
 	host, port, err := net.SplitHostPort(b.Addr)
 	if err != nil {
@@ -193,7 +193,7 @@ func (b *Bitcoin) bitcoind(t *testing.T) []string {
 }
 
 // Mine adds n blocks and returns their hashes.
-func (b *Bitcoin) Mine(t *testing.T, n int) []string {
+func (b *Bitcoin) Mine(t testing.TB, n int) []string {
 	t.Helper()
 	var hashes []string
 	method, args := "generatetoaddress", []any{n, b.address}
@@ -207,7 +207,7 @@ func (b *Bitcoin) Mine(t *testing.T, n int) []string {
 }
 
 // InStep waits until the node has the last block of another, its peer.
-func (b *Bitcoin) InStep(t *testing.T, with *Bitcoin) {
+func (b *Bitcoin) InStep(t testing.TB, with *Bitcoin) {
 	t.Helper()
 	Eventually(t, "both nodes have the same blocks", func(ctx context.Context) error {
 		var here, there string
@@ -230,7 +230,7 @@ func (b *Bitcoin) Invalidate(ctx context.Context, hash string) error {
 }
 
 // Block returns a block of the best chain.
-func (b *Bitcoin) Block(t *testing.T, hash string) *wire.MsgBlock {
+func (b *Bitcoin) Block(t testing.TB, hash string) *wire.MsgBlock {
 	t.Helper()
 	var text string
 	if err := b.Call(t.Context(), &text, "getblock", hash, 0); err != nil {

@@ -52,7 +52,7 @@ const look = 100 * time.Millisecond
 
 // Eventually looks at a condition until it holds, and ends the test when
 // Patience is over.
-func Eventually(t *testing.T, what string, holds func(context.Context) error) {
+func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	defer cancel()
@@ -95,7 +95,7 @@ var ports struct {
 }
 
 // FreeAddress is a loopback address that nobody listens on.
-func FreeAddress(t *testing.T) string {
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	ports.Lock()
 	defer ports.Unlock()
@@ -111,7 +111,7 @@ func FreeAddress(t *testing.T) string {
 	}
 }
 
-func claimPorts(t *testing.T) {
+func claimPorts(t testing.TB) {
 	t.Helper()
 	for first := firstPort; first < lastPort; first += portBlock {
 		if claim, err := listen(first); err == nil {

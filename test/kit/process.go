@@ -20,7 +20,7 @@ type Process struct {
 
 // Start runs a command, by start if that is not nil, and appends what it prints to
 // the file log.
-func Start(t *testing.T, log string, cmd *exec.Cmd, start func(*exec.Cmd) error) *Process {
+func Start(t testing.TB, log string, cmd *exec.Cmd, start func(*exec.Cmd) error) *Process {
 	t.Helper()
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -49,7 +49,7 @@ func Start(t *testing.T, log string, cmd *exec.Cmd, start func(*exec.Cmd) error)
 }
 
 // Kill ends the process as a power cut would (SIGKILL), if it still runs.
-func (p *Process) Kill(t *testing.T) {
+func (p *Process) Kill(t testing.TB) {
 	t.Helper()
 	if err := p.Cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		t.Errorf("kill: %v", err)
@@ -58,7 +58,7 @@ func (p *Process) Kill(t *testing.T) {
 }
 
 // Terminate asks the process to end (SIGTERM) and returns its exit code.
-func (p *Process) Terminate(t *testing.T) int {
+func (p *Process) Terminate(t testing.TB) int {
 	t.Helper()
 	// It may have been told to end before.
 	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
