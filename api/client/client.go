@@ -16,8 +16,8 @@ import (
 // SocketName is the name of the socket in a member's data folder. It exists while a member runs with Config.ServeAPI.
 const SocketName = "api.sock"
 
-// New returns a client of the member with a data folder. It connects for each call, so there is nothing to close, and a
-// member that does not run shows as an error with the code UNAVAILABLE.
+// New returns a client of the member whose data folder is dir. It connects for each call, so there is nothing to close.
+// If the member is not running, calls fail with the code UNAVAILABLE.
 func New(dir string, options ...connect.ClientOption) frostfedv1connect.MemberServiceClient {
 	transport := socketTransport(filepath.Join(dir, SocketName))
 	return frostfedv1connect.NewMemberServiceClient(&http.Client{Transport: transport}, socketURL, options...)

@@ -56,7 +56,7 @@ JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 	return cmd
 }
 
-// payoutProposals returns the open proposals of payouts: all of them, or those with a reference.
+// payoutProposals returns the open proposals of payouts: all of them, or only the proposals with the given reference.
 func payoutProposals(ctx context.Context, c memberClient, reference string) ([]*pb.Proposal, error) {
 	open, err := operator.Open(ctx, c)
 	return slices.DeleteFunc(open, func(p *pb.Proposal) bool {
@@ -147,7 +147,7 @@ JSON: reference; payout (Payout of the API, or null); proposals.`,
 	})
 }
 
-// findPayout returns the approved payout with a reference, or else the open proposals that have the reference.
+// findPayout returns the approved payout with the given reference, or else the open proposals with that reference.
 func findPayout(ctx context.Context, c memberClient, reference string) (*pb.Payout, []*pb.Proposal, error) {
 	proposals, err := payoutProposals(ctx, c, reference) // first, so that an approval in between is not missed
 	if err != nil {

@@ -64,7 +64,8 @@ func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
 	}
 }
 
-// TestHintsNameCommandsThatExist covers the hints that no test of a story follows.
+// TestHintsNameCommandsThatExist checks only that a hint names an existing command. It covers the hints that no
+// other test follows by running that command.
 func TestHintsNameCommandsThatExist(t *testing.T) {
 	term := terminal{t, t.TempDir()}
 	var lines []string

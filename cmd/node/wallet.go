@@ -324,7 +324,7 @@ func (a *app) walletAbandonCmd() *cobra.Command {
 	return a.withVote(&cobra.Command{
 		Use:   "abandon PAYMENT",
 		Short: "Give up a payment whose input a reorganisation has removed",
-		Long: `Vote to give up a payment whose input has left the chain, so that its payouts are paid from other
+		Long: `Vote to give up a payment whose input a reorganisation has removed. Its payouts are then paid from other
 UTXOs. 'frostfed status' names the number of such a payment. If the input ever returns, both
 payments can confirm, and the payees are paid twice.`,
 		Example: "  frostfed wallet abandon 12",

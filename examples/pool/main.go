@@ -119,7 +119,8 @@ type output struct {
 	Sat     uint64 `json:"sat"`
 }
 
-// coinbase pays the largest miners their exact part, and the rest to the federation.
+// coinbase returns the outputs of a coinbase transaction. The miners with the most work get their share of the reward
+// directly, and the rest of the reward goes to the federation.
 func coinbase(network bitcoin.Network, weights map[string]uint64, value uint64, room int, federation string) []output {
 	var total uint64
 	byAccount := make(map[pool.AccountID]uint64) // adds up the workers of each miner

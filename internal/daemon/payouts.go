@@ -144,7 +144,8 @@ type Forecast struct {
 	IsDuplicate bool
 }
 
-// Forecast checks a request as [Payouts.PayRequest] does, and changes nothing. It does not ask the validator.
+// Forecast is a dry run of [Payouts.PayRequest]: it makes the same checks on an encoded payout request, and changes
+// nothing. It does not ask the validator.
 func (ps Payouts) Forecast(ctx context.Context, request []byte) (Forecast, error) {
 	decoded, err := treasury.ParseRequest(request)
 	if err != nil {

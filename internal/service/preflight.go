@@ -61,7 +61,7 @@ func Preflight(dir string, override func(*config.File), isRestored bool) (Report
 	return r, hint.Join(problems...)
 }
 
-// CheckNetwork returns an error unless the file is for the Bitcoin network of a federation.
+// CheckNetwork returns an error if the Bitcoin network in f differs from network, which is the federation's network.
 func CheckNetwork(f config.File, network string) error {
 	if f.Network == network {
 		return nil

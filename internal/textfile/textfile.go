@@ -20,7 +20,7 @@ func Decode(file []byte) ([]byte, error) {
 	return out, nil
 }
 
-// Read returns the decoded text of a file of at most limit bytes.
+// Read reads the file at path and converts it with [Decode]. It fails if the file has more than limit bytes.
 func Read(path string, limit int64) ([]byte, error) {
 	file, err := durable.Read(path, limit)
 	if err != nil {

@@ -31,7 +31,7 @@ type Federation struct {
 	blocks []string // the hashes of the blocks that Mine has added since the funding
 }
 
-// Payee returns the address that the payout with a reference pays. Nobody has its key.
+// Payee returns the address that the payout with the given reference pays. Nobody has its key.
 func Payee(reference string) string {
 	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, payeeScript(reference))
 	if err != nil {
@@ -176,7 +176,7 @@ func (f *Federation) Mine(blocks int) {
 	})
 }
 
-// Approve makes one member approve the payout with a reference. It returns when t members have approved.
+// Approve makes one member approve the payout with the given reference. It returns when t members have approved.
 func (m *Member) Approve(ctx context.Context, reference string) error {
 	order := &pb.Order{Payees: []*pb.Payee{{Address: Payee(reference), AmountSat: PayeeAmount}}}
 	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}})
