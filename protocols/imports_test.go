@@ -20,11 +20,11 @@ const anywhere = "internal/codec internal/hint internal/redact"
 const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
-	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool "
+	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool recovery "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/repeat internal/store internal/textfile "
 	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... " +
-		"protocols/... verify"
+		"protocols/... recovery verify"
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -35,6 +35,10 @@ var layers = map[string]layer{
 	"bitcoin/chain":            {imports: "bitcoin/..."},
 	"pool":                     {pure: true, imports: "crypto/... bitcoin"},
 	"pool/keeper":              {imports: "bitcoin bitcoin/chain pool internal/durable internal/repeat"},
+
+	// A rescue must survive the bugs of the log and the modules, so these packages import neither.
+	"recovery":        {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
+	"internal/backup": {imports: shell + "crypto/... protocols/membership recovery"},
 
 	// The basic protocols meet only as bytes. The protocols that compose them name their parts.
 	"protocols":            {pure: true, imports: machine},

@@ -13,15 +13,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/process"
-
-	"filippo.io/age"
-	"filippo.io/age/armor"
 )
 
 const (
@@ -101,23 +96,15 @@ func ChangePassphrase(dir string, old, passphrase []byte, workFactor int) error 
 	return removeUnfinished(dir)
 }
 
-// removeUnfinished removes seed files that a crash left without their name. Host keys have such files
-// too, and a running member may be writing one.
+// removeUnfinished removes seed files that a crash left without their name.
 func removeUnfinished(dir string) error {
 	left, err := filepath.Glob(filepath.Join(dir, durable.Unfinished))
 	if err != nil {
 		return err
 	}
 	for _, path := range left {
-		if f, err := os.Open(path); err == nil {
-			start := make([]byte, len(armor.Header))
-			_, err = io.ReadFull(f, start)
-			f.Close()
-			if err == nil && string(start) == armor.Header {
-				if err := os.Remove(path); err != nil {
-					return fmt.Errorf("remove unfinished key file: %w", err)
-				}
-			}
+		if err := os.Remove(path); err != nil {
+			return fmt.Errorf("remove unfinished key file: %w", err)
 		}
 	}
 	return nil
@@ -125,34 +112,26 @@ func removeUnfinished(dir string) error {
 
 // seal encrypts the seed into the text of its file.
 func seal(seed, passphrase []byte, workFactor int) ([]byte, error) {
-	if len(passphrase) < minPhrase {
-		return nil, hint.Add(fmt.Errorf("create seed file: the passphrase has %d characters", len(passphrase)), "use at least %d", minPhrase)
-	}
-	recipient, err := age.NewScryptRecipient(string(passphrase))
-	if err != nil {
-		return nil, fmt.Errorf("create seed file: %w", err)
-	}
-	recipient.SetWorkFactor(workFactor)
-	if err := process.CheckMemory("encrypting the seed", scryptMemory(uint8(workFactor))); err != nil {
-		return nil, err
-	}
-	defer debug.FreeOSMemory() // a decryption may follow, with a buffer of its own
-
-	var out bytes.Buffer
-	text := armor.NewWriter(&out)
-	w, err := age.Encrypt(text, recipient)
-	if err != nil {
-		return nil, fmt.Errorf("encrypt seed: %w", err)
-	}
-	plain := []byte(header + hex.EncodeToString(seed) + "\n")
+	plain := SeedText(seed)
 	defer clear(plain)
-	if _, err := w.Write(plain); err != nil {
-		return nil, fmt.Errorf("encrypt seed: %w", err)
+	return Encrypt(plain, passphrase, workFactor)
+}
+
+// SeedText returns the plain text of a seed file: a header line, and the seed in hexadecimal. The caller wipes it.
+func SeedText(seed []byte) []byte {
+	text := append(make([]byte, 0, len(header)+2*len(seed)+1), header...)
+	return append(hex.AppendEncode(text, seed), '\n')
+}
+
+// ParseSeed is the inverse of [SeedText].
+func ParseSeed(text []byte) ([]byte, bool) {
+	rest, ok := bytes.CutPrefix(text, []byte(header))
+	if !ok || len(rest) != 2*seedSize+1 || rest[2*seedSize] != '\n' {
+		return nil, false
 	}
-	if err := errors.Join(w.Close(), text.Close()); err != nil {
-		return nil, fmt.Errorf("encrypt seed: %w", err)
-	}
-	return out.Bytes(), nil
+	seed := make([]byte, seedSize)
+	_, err := hex.Decode(seed, rest[:2*seedSize])
+	return seed, err == nil
 }
 
 // Check returns the errors of Open that do not depend on the passphrase: the seed file must exist, be private and
@@ -163,31 +142,15 @@ func Check(dir string) error {
 		return err
 	}
 	defer f.Close()
-	_, err = readSealed(f, f.Name())
-	return err
-}
-
-// readSealed reads the text of the seed file at path and returns the age file in it, if there is enough memory to
-// decrypt that.
-func readSealed(f io.Reader, path string) ([]byte, error) {
-	body, err := io.ReadAll(armor.NewReader(io.LimitReader(f, maxFile)))
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
-	}
-	head, err := age.ExtractHeader(bytes.NewReader(body))
-	var salt string
-	var workFactor uint8
+	text, err := io.ReadAll(io.LimitReader(f, maxFile))
 	if err == nil {
-		_, err = fmt.Sscanf(string(head), "age-encryption.org/v1\n-> scrypt %s %d\n", &salt, &workFactor)
+		_, err = dearmor(text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
+		return fmt.Errorf("%w: %s", err, f.Name())
 	}
-	return body, process.CheckMemory("decrypting "+path, scryptMemory(workFactor))
+	return nil
 }
-
-// scryptMemory returns the bytes that scrypt allocates with the parameters of age: 256 MiB for WorkDefault.
-func scryptMemory(workFactor uint8) uint64 { return 1024 << workFactor }
 
 // openFile opens the seed file if nobody else can read it.
 func openFile(dir string) (*os.File, error) {
@@ -218,33 +181,17 @@ func Open(dir string, passphrase []byte) ([]byte, error) {
 
 // unseal decrypts the text of the file at path.
 func unseal(f io.Reader, path string, passphrase []byte) ([]byte, error) {
-	body, err := readSealed(f, path)
+	text, err := io.ReadAll(io.LimitReader(f, maxFile))
 	if err != nil {
+		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
+	}
+	plain, err := Decrypt(text, passphrase)
+	defer clear(plain)
+	if err != nil && !errors.Is(err, ErrDamaged) {
 		return nil, err
 	}
-	defer debug.FreeOSMemory() // or the buffer of scrypt sets the size of the heap for minutes
-	identity, err := age.NewScryptIdentity(string(passphrase))
-	if err != nil {
-		return nil, ErrPassphrase
-	}
-	r, err := age.Decrypt(bytes.NewReader(body), identity)
-	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
-		return nil, ErrPassphrase
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
-	}
-	plain, err := io.ReadAll(io.LimitReader(r, maxFile))
-	defer clear(plain)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
-	}
-	rest, ok := bytes.CutPrefix(plain, []byte(header))
-	if !ok || len(rest) != 2*seedSize+1 || rest[2*seedSize] != '\n' {
-		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
-	}
-	seed := make([]byte, seedSize)
-	if _, err := hex.Decode(seed, rest[:2*seedSize]); err != nil {
+	seed, ok := ParseSeed(plain)
+	if !ok {
 		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
 	}
 	return seed, nil

@@ -1,0 +1,148 @@
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/reshare"
+)
+
+// A File is the content of a recovery file. Do not modify a File that [Parse] has returned.
+type File struct {
+	// Federation is the hash of the charter, and Name is the federation's label.
+	Federation [32]byte
+	Name       string
+	Network    bitcoin.Network
+
+	// Committee is the number of the current committee, and Members lists that committee in the order of its shares.
+	Committee uint32
+	Members   []Member
+
+	// Serial increases with every change of the file. See [File.Compare].
+	Serial uint64
+
+	// Keys holds the live keys, oldest first, and then the retired keys. Each committee has made one treasury key.
+	Keys []Key
+
+	// Records holds the newest record of each key. A record of resharing covers several keys.
+	Records []Record
+
+	// Bonds is nil if the federation has no bonds.
+	Bonds *Bonds
+}
+
+// A Member is a member as its card describes it.
+type Member struct {
+	Name string
+
+	// HostKey is the compressed key to which the member's shares are encrypted.
+	HostKey [33]byte
+}
+
+// A Key is a threshold key.
+type Key struct {
+	// Name is unique among the live keys. A retired signer key may have the name of another key.
+	Name string
+
+	// Treasury is true for a key that holds the federation's coins, and false for a signer key.
+	Treasury bool
+
+	// Retired is true if the key is no longer handed on. Its holders are those of the time of its retirement.
+	Retired bool
+
+	// Suite is reshare.Bitcoin or a ciphersuite of RFC 9591. Public has the encoding of the suite, which for Bitcoin is
+	// a compressed point of 33 bytes.
+	Suite  reshare.Suite
+	Public []byte
+
+	// Record is the index of the key's record in File.Records.
+	Record int
+
+	// Branches lists the key's addresses without a script path. It is empty unless the suite is Bitcoin.
+	Branches []Branch
+
+	// Sharing tells who holds the key. Parse computes it from the record, and Encode ignores it.
+	Sharing Sharing
+}
+
+// A Branch is the addresses with the indexes 0 to Count-1 on one branch of a key's derivation.
+type Branch struct {
+	Number bitcoin.Branch
+	Count  uint32
+}
+
+// A Sharing is the distribution of a key among its holders. Holder i is signer i of BIP 445, and has the identifier
+// i+1 in RFC 9591.
+type Sharing struct {
+	Threshold    int
+	HostKeys     [][33]byte
+	PublicShares [][]byte
+}
+
+// Bonds holds what the scripts of the bonds depend on.
+type Bonds struct {
+	Terms bond.Terms
+
+	// Holders lists the members, the applicants, and former members whose refunds are not final.
+	Holders []bond.Holder
+
+	// States holds the transitions whose outputs are or can become unspent, oldest first: the last final transition,
+	// and every version of each later transition that the members may have signed. Only the chain can tell which of
+	// them is the current state.
+	States []bond.State
+}
+
+// Compare orders two files of one federation by age. The result is negative if f is older than other, positive if f
+// is newer, and 0 if they have the same age. A newer file covers all coins that an older file covers.
+func (f *File) Compare(other *File) int {
+	return cmp.Or(cmp.Compare(f.Committee, other.Committee), cmp.Compare(f.Serial, other.Serial))
+}
+
+// ChainCode returns the BIP 32 chain code of a Bitcoin key, and zeros for any other key.
+func (f *File) ChainCode(key Key) [32]byte {
+	if key.Suite != reshare.Bitcoin || len(key.Public) != 33 {
+		return [32]byte{}
+	}
+	return bitcoin.ChainCode(f.Federation, [33]byte(key.Public))
+}
+
+// Root returns a Bitcoin key as the root of its addresses. It returns an error for a key of another suite.
+func (f *File) Root(key Key) (bitcoin.Key, error) {
+	if key.Suite != reshare.Bitcoin || len(key.Public) != 33 {
+		return bitcoin.Key{}, fmt.Errorf("key %q is not a Bitcoin key", key.Name)
+	}
+	return bitcoin.NewKey(f.Network, [33]byte(key.Public), f.ChainCode(key))
+}
+
+// Key returns the key with a public key.
+func (f *File) Key(public []byte) (Key, bool) {
+	i := slices.IndexFunc(f.Keys, func(key Key) bool { return bytes.Equal(key.Public, public) })
+	if i < 0 {
+		return Key{}, false
+	}
+	return f.Keys[i], true
+}
+
+// MemberName returns the name of the current member with a host key. For a former member it returns the beginning of
+// the host key in hexadecimal.
+func (f *File) MemberName(hostKey [33]byte) string {
+	for _, member := range f.Members {
+		if member.HostKey == hostKey {
+			return member.Name
+		}
+	}
+	return fmt.Sprintf("%x", hostKey[:8])
+}
+
+// BondFederation returns the facts from which package bond derives all locks, or nil if the federation has no bonds.
+// The result names no founders, so it cannot verify a history.
+func (f *File) BondFederation() *bond.Federation {
+	if f.Bonds == nil {
+		return nil
+	}
+	return &bond.Federation{ID: f.Federation, Network: f.Network, Terms: f.Bonds.Terms}
+}

@@ -1,0 +1,227 @@
+package recovery
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/reshare"
+)
+
+const (
+	formatName    = "frostfed recovery file"
+	formatVersion = 1
+
+	about = "With this file and the seeds of a threshold of members, all coins of the federation can be spent. " +
+		"It holds no secret. See docs/spec/recovery.md in the source of frostfed."
+)
+
+// The types of this file are the JSON form. Fields that are marked as derived follow from the others. They are written
+// for people and for other software, and Parse checks them.
+
+type fileJSON struct {
+	Format     string       `json:"format"`
+	Version    int          `json:"version"`
+	About      string       `json:"about"`
+	Checksum   string       `json:"checksum"` // derived
+	Federation hexBytes     `json:"federation"`
+	Name       string       `json:"name"`
+	Network    string       `json:"network"`
+	Committee  uint32       `json:"committee"`
+	Serial     uint64       `json:"serial"`
+	Members    []memberJSON `json:"members"`
+	Keys       []keyJSON    `json:"keys"`
+	Bonds      *bondsJSON   `json:"bonds,omitempty"`
+	Records    []recordJSON `json:"records"`
+}
+
+type memberJSON struct {
+	Name    string   `json:"name"`
+	HostKey hexBytes `json:"host_key"`
+}
+
+type keyJSON struct {
+	Name      string       `json:"name"`
+	Treasury  bool         `json:"treasury"`
+	Retired   bool         `json:"retired"`
+	Suite     string       `json:"suite"`
+	Public    hexBytes     `json:"public_key"`
+	Record    int          `json:"record"`
+	ChainCode hexBytes     `json:"chain_code,omitempty"` // derived
+	Branches  []branchJSON `json:"branches,omitempty"`
+}
+
+type branchJSON struct {
+	Number     bitcoin.Branch `json:"branch"`
+	Count      uint32         `json:"count"`
+	Descriptor string         `json:"descriptor"` // derived
+}
+
+type recordJSON struct {
+	Kind RecordKind `json:"kind"`
+	Data hexBytes   `json:"data"`
+}
+
+type bondsJSON struct {
+	Amount           bitcoin.Sat  `json:"amount_sat"`
+	EntryFee         bitcoin.Sat  `json:"entry_fee_sat"`
+	Delay            uint16       `json:"delay"`
+	DepositDelay     uint16       `json:"deposit_delay"`
+	SilenceFine      uint16       `json:"silence_fine"`
+	FaultFine        uint16       `json:"fault_fine"`
+	EquivocationFine uint16       `json:"equivocation_fine"`
+	Holders          []holderJSON `json:"holders"`
+	States           []stateJSON  `json:"states"`
+}
+
+type holderJSON struct {
+	Name     string   `json:"name"`
+	Identity hexBytes `json:"identity"`
+	BondKey  hexBytes `json:"bond_key"`
+}
+
+type stateJSON struct {
+	Transition hexBytes     `json:"transition"` // the binary form of a bond.Descriptor
+	TxID       string       `json:"txid"`
+	Reserve    bitcoin.Sat  `json:"reserve_sat"`
+	Outputs    []outputJSON `json:"outputs"` // derived
+}
+
+type outputJSON struct {
+	Kind       string      `json:"kind"`
+	Index      uint32      `json:"vout"`
+	Value      bitcoin.Sat `json:"value_sat"`
+	Descriptor string      `json:"descriptor"`
+	Script     hexBytes    `json:"script"`
+	Leaf       hexBytes    `json:"leaf,omitempty"`
+	Control    hexBytes    `json:"control_block,omitempty"`
+}
+
+// hexBytes is a string of hexadecimal digits in JSON.
+type hexBytes []byte
+
+func (b hexBytes) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, b), nil }
+
+func (b *hexBytes) UnmarshalText(text []byte) (err error) {
+	*b, err = hex.AppendDecode(nil, text)
+	return err
+}
+
+// Encode returns the text of the file. Equal files give equal bytes. It does not verify the records, and returns an
+// error if a descriptor cannot be derived.
+func (f *File) Encode() ([]byte, error) {
+	j, err := f.toJSON()
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.MarshalIndent(j, "", "  ")
+	return append(text, '\n'), err
+}
+
+// Checksum returns the checksum that the file's text contains, in hexadecimal. Two operators can compare it to see that
+// they have the same file. It is empty if [File.Encode] fails.
+func (f *File) Checksum() string {
+	j, _ := f.toJSON()
+	return j.Checksum
+}
+
+// checksum returns the SHA-256 hash of the compact JSON form, taken with an empty checksum.
+func (j fileJSON) checksum() (string, error) {
+	j.Checksum = ""
+	text, err := json.Marshal(j)
+	return fmt.Sprintf("%x", sha256.Sum256(text)), err
+}
+
+func (f *File) toJSON() (j fileJSON, err error) {
+	j = fileJSON{
+		Format: formatName, Version: formatVersion, About: about,
+		Federation: f.Federation[:], Name: f.Name, Network: f.Network.String(),
+		Committee: f.Committee, Serial: f.Serial,
+	}
+	for _, member := range f.Members {
+		j.Members = append(j.Members, memberJSON{member.Name, member.HostKey[:]})
+	}
+	for _, key := range f.Keys {
+		k, err := f.keyToJSON(key)
+		if err != nil {
+			return fileJSON{}, err
+		}
+		j.Keys = append(j.Keys, k)
+	}
+	for _, record := range f.Records {
+		j.Records = append(j.Records, recordJSON{record.Kind, record.Data})
+	}
+	if f.Bonds != nil {
+		if j.Bonds, err = f.bondsToJSON(); err != nil {
+			return fileJSON{}, err
+		}
+	}
+	j.Checksum, err = j.checksum()
+	return j, err
+}
+
+func (f *File) keyToJSON(key Key) (keyJSON, error) {
+	j := keyJSON{
+		Name: key.Name, Treasury: key.Treasury, Retired: key.Retired,
+		Suite: suiteName(key.Suite), Public: key.Public, Record: key.Record,
+	}
+	if key.Suite != reshare.Bitcoin {
+		return j, nil
+	}
+	root, err := f.Root(key)
+	if err != nil {
+		return keyJSON{}, err
+	}
+	chainCode := f.ChainCode(key)
+	j.ChainCode = chainCode[:]
+	for _, b := range key.Branches {
+		j.Branches = append(j.Branches, branchJSON{b.Number, b.Count, root.BranchDescriptor(b.Number)})
+	}
+	return j, nil
+}
+
+func suiteName(suite reshare.Suite) string {
+	if suite == reshare.Bitcoin {
+		return "bitcoin"
+	}
+	return suite.String()
+}
+
+func (f *File) bondsToJSON() (*bondsJSON, error) {
+	t := f.Bonds.Terms
+	j := &bondsJSON{
+		Amount: t.Amount, EntryFee: t.EntryFee, Delay: t.Delay, DepositDelay: t.DepositDelay,
+		SilenceFine: t.Fines.Silence, FaultFine: t.Fines.Fault, EquivocationFine: t.Fines.Equivocation,
+		Holders: []holderJSON{}, States: []stateJSON{},
+	}
+	for _, h := range f.Bonds.Holders {
+		j.Holders = append(j.Holders, holderJSON{h.Name, h.Identity[:], h.BondKey[:]})
+	}
+	for _, state := range f.Bonds.States {
+		s := stateJSON{Transition: state.Descriptor.Bytes(), TxID: state.TxID.String(), Reserve: state.Reserve}
+		for _, utxo := range f.BondFederation().Outputs(&state) {
+			o, err := utxo.Lock.Output()
+			if err != nil {
+				return nil, fmt.Errorf("transition %d of the bonds: %w", state.Descriptor.Number, err)
+			}
+			s.Outputs = append(s.Outputs, outputJSON{
+				outputKind(utxo.Lock), utxo.OutPoint.Index, utxo.Value, o.Descriptor(), o.Script, o.Leaf, o.Control,
+			})
+		}
+		j.States = append(j.States, s)
+	}
+	return j, nil
+}
+
+func outputKind(lock bond.Lock) string {
+	switch lock.Path {
+	case bond.StatePath:
+		return "state"
+	case bond.BondPath:
+		return "bond"
+	}
+	return "refund"
+}

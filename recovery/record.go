@@ -1,0 +1,172 @@
+package recovery
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+)
+
+// ErrNoShares is returned by [File.Shares] for a seed that holds no key of the file.
+var ErrNoShares = errors.New("the recovery file has no share for this member")
+
+// A RecordKind tells which protocol made a record.
+type RecordKind string
+
+// The kinds of records.
+const (
+	ChillDKG  RecordKind = "chilldkg"  // the recovery data of ChillDKG, which generates a Bitcoin key
+	RFC9591   RecordKind = "rfc9591"   // the recovery data of package rfc9591
+	Resharing RecordKind = "resharing" // the record of package reshare
+)
+
+// A Record is the public result of a key generation or a resharing. It contains the encrypted shares of all holders,
+// and a signature by each holder.
+type Record struct {
+	Kind RecordKind
+	Data []byte
+}
+
+// A Share is one member's part of a key.
+type Share struct {
+	Key Key
+
+	// Index is the member's position in Key.Sharing.
+	Index int
+
+	// Secret is a scalar of 32 bytes in the encoding of the key's suite. It matches Key.Sharing.PublicShares[Index].
+	Secret []byte
+}
+
+// Format keeps the secret out of logs and errors, whatever the verb.
+func (s Share) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "(share %d of %s)", s.Index, s.Key.Name) }
+
+// Wipe overwrites the secrets of shares.
+func Wipe(shares []Share) {
+	for _, share := range shares {
+		clear(share.Secret)
+	}
+}
+
+// Shares returns the shares of the member with a seed, in the order of f.Keys. It leaves out the keys that the member
+// does not hold, and returns [ErrNoShares] if that leaves none. The file must come from [Parse]. The caller passes the
+// result to [Wipe].
+func (f *File) Shares(seed []byte) ([]Share, error) {
+	member, err := memberkey.Derive(seed, 0)
+	if err != nil {
+		return nil, err
+	}
+	hostKey, hostSecret := member.Host.Public(), member.Host.Secret()
+	defer clear(hostSecret[:])
+	defer clear(member.Identity)
+	defer member.Host.Wipe()
+	defer member.Bond.Wipe()
+
+	records := make(map[int]opened)
+	defer func() {
+		for _, record := range records {
+			record.wipe()
+		}
+	}()
+	var shares []Share
+	for _, key := range f.Keys {
+		index := slices.Index(key.Sharing.HostKeys, hostKey)
+		if index < 0 {
+			continue
+		}
+		record, ok := records[key.Record]
+		if !ok {
+			if record, err = f.Records[key.Record].open(f.Federation, hostSecret[:]); err != nil {
+				Wipe(shares)
+				return nil, fmt.Errorf("open the share of key %q: %w", key.Name, err)
+			}
+			records[key.Record] = record
+		}
+		secret := bytes.Clone(record.secrets[record.position(key.Public)])
+		shares = append(shares, Share{Key: key, Index: index, Secret: secret})
+	}
+	if len(shares) == 0 {
+		return nil, ErrNoShares
+	}
+	return shares, nil
+}
+
+// opened is the verified content of a record.
+type opened struct {
+	suite     reshare.Suite
+	threshold int
+	hostKeys  [][33]byte
+	keys      []reshare.Key
+
+	// secrets has one share for each key if the record was opened with a host secret.
+	secrets [][]byte
+}
+
+// position returns the index of a key in the record, or -1.
+func (o opened) position(public []byte) int {
+	return slices.IndexFunc(o.keys, func(key reshare.Key) bool { return bytes.Equal(key.Public, public) })
+}
+
+func (o opened) wipe() {
+	for _, secret := range o.secrets {
+		clear(secret)
+	}
+}
+
+// open verifies the signatures of all holders. Unless hostSecret is nil, it also decrypts that holder's shares, which
+// each protocol checks against the public shares.
+func (r Record) open(federation [32]byte, hostSecret []byte) (opened, error) {
+	switch r.Kind {
+	case ChillDKG:
+		out, params, err := chilldkg.Recover(hostSecret, r.Data)
+		if err != nil {
+			return opened{}, err
+		}
+		key, secret := reshare.FromChillDKG(out)
+		if out.SecShare != nil {
+			out.SecShare.Wipe()
+		}
+		return generated(reshare.Bitcoin, params, key, secret), nil
+	case RFC9591:
+		out, params, err := rfc9591.Recover(hostSecret, r.Data)
+		if err != nil {
+			return opened{}, err
+		}
+		key, secret := reshare.FromRFC9591(out)
+		if out.Share != nil {
+			out.Share.Wipe()
+		}
+		return generated(params.Suite(), params.Hosts(), key, secret), nil
+	case Resharing:
+		return openResharing(r.Data, federation, hostSecret)
+	}
+	return opened{}, fmt.Errorf("unknown kind %.20q", r.Kind)
+}
+
+func generated(suite reshare.Suite, hosts *chilldkg.SessionParams, key reshare.Key, secret []byte) opened {
+	o := opened{suite: suite, threshold: hosts.T(), keys: []reshare.Key{key}, secrets: [][]byte{secret}}
+	for i := range hosts.N() {
+		o.hostKeys = append(o.hostKeys, hosts.HostPubkey(i))
+	}
+	return o
+}
+
+func openResharing(data []byte, federation [32]byte, hostSecret []byte) (opened, error) {
+	t, err := reshare.OpenRecord(data)
+	if err != nil {
+		return opened{}, err
+	}
+	if t.Federation() != federation {
+		return opened{}, fmt.Errorf("it belongs to federation %x", t.Federation())
+	}
+	o := opened{suite: t.Suite(), threshold: t.NewThreshold(), hostKeys: t.Receivers(), keys: t.Keys()}
+	if hostSecret != nil {
+		_, o.secrets, err = t.Shares(hostSecret)
+	}
+	return o, err
+}
