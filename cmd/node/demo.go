@@ -44,7 +44,7 @@ seconds, and for kept the members' dirs.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Tour, keep) }
 	cmd.Flags().BoolVar(&keep, "keep", false, keepUsage)
-	cmd.AddCommand(a.demoPoolCmd(), a.demoByzantineCmd(), a.demoMultihopCmd())
+	cmd.AddCommand(a.demoPoolCmd(), a.demoByzantineCmd(), a.demoMultihopCmd(), demoNetworkCmd(a))
 	return cmd
 }
 
@@ -99,6 +99,22 @@ and sign. The demo counts the frames on every link, and checks that no forwarded
 frame shows the message. docs/multi-hop.md explains the design.`,
 		Example: `  frostfed demo multihop`,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Multihop, false) },
+	}
+}
+
+func demoNetworkCmd(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "network",
+		Short: "See each layer of the network at work: DHT, relay, acknowledgements, forwarding, broadcast",
+		Long: `Five members meet through a seed node and the DHT. Two members listen on no address,
+and reach each other through a circuit relay. Then every link loses frames, which
+are sent again. Then firewalls leave only a line of members that forward for each
+other. Finally one member sends two different messages in one broadcast, and is
+caught by the echoes and expelled.
+
+All numbers are counted during the run. The demo needs no root and no internet.`,
+		Example: `  frostfed demo network`,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Network, false) },
 	}
 }
 

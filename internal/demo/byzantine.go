@@ -69,26 +69,31 @@ func (b *byzantine) dealBadShare() error {
 
 func (b *byzantine) equivocate() error {
 	b.step("In a key generation, trudy shows alice another broadcast than everybody else")
+	return b.catchEquivocation("trudy", b.cheats["trudy"])
+}
+
+// catchEquivocation makes a member send alice another dealing than everybody else, and waits for its expulsion.
+func (s *stage) catchEquivocation(name string, member *cheat.Member) error {
 	arm := func(secrets *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) error {
-		b.cheats["trudy"].Equivocate(secrets, ceremony, victim)
+		member.Equivocate(secrets, ceremony, victim)
 		return nil
 	}
-	return b.cheatInKeyGeneration("trudy", echo.FaultEquivocation, arm)
+	return s.cheatInKeyGeneration(name, echo.FaultEquivocation, arm)
 }
 
 // cheatInKeyGeneration arms a cheat against alice, and has the honest members make a Bitcoin key and sign with it.
-func (b *byzantine) cheatInKeyGeneration(
+func (s *stage) cheatInKeyGeneration(
 	name, offence string, arm func(*memberkey.Keys, evidence.Ceremony, protocols.NodeID) error,
 ) error {
-	ceremony, err := b.nextCeremony()
+	ceremony, err := s.nextCeremony()
 	if err != nil {
 		return err
 	}
-	secrets, err := b.secretsOf(name)
+	secrets, err := s.secretsOf(name)
 	if err != nil {
 		return err
 	}
-	victim, err := b.cardOf("alice")
+	victim, err := s.cardOf("alice")
 	if err != nil {
 		return err
 	}
@@ -97,42 +102,42 @@ func (b *byzantine) cheatInKeyGeneration(
 	}
 
 	// The calls return only when the key exists, which may be after the expulsion.
-	ctx, cancel := context.WithCancel(b.ctx)
+	ctx, cancel := context.WithCancel(s.ctx)
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer cancel()
 	keyName := "despite-" + name
-	for _, m := range b.Members() {
+	for _, m := range s.Members() {
 		calls.Go(func() { _, _ = m.Key(ctx, keyName) }) // the call below reports a failure
 	}
 	var c conviction
-	if err := b.await(func() (err error) {
-		c, err = b.convictionOf(name, offence)
+	if err := s.await(func() (err error) {
+		c, err = s.convictionOf(name, offence)
 		return err
 	}); err != nil {
 		return err
 	}
-	b.fact("%s is caught by the signatures on the messages", name)
-	b.reportEvidence(c)
-	if err := b.awaitExpulsion(name); err != nil {
+	s.fact("%s is caught by the signatures on the messages", name)
+	s.reportEvidence(c)
+	if err := s.awaitExpulsion(name); err != nil {
 		return err
 	}
-	key := b.Key(keyName)
-	if err := b.signBIP340(key); err != nil {
+	key := s.Key(keyName)
+	if err := s.signBIP340(key); err != nil {
 		return err
 	}
-	b.fact("the key is made all the same, and btcec accepts its signature: %x...", key.PublicKey()[:8])
+	s.fact("the key is made all the same, and btcec accepts its signature: %x...", key.PublicKey()[:8])
 	return nil
 }
 
 // nextCeremony returns the scope of the next key generation, without its number.
-func (b *byzantine) nextCeremony() (ceremony evidence.Ceremony, _ error) {
-	status, err := b.status()
+func (s *stage) nextCeremony() (ceremony evidence.Ceremony, _ error) {
+	status, err := s.status()
 	if err != nil {
 		return ceremony, err
 	}
 	for _, member := range status.Members {
-		card, err := b.cardOf(member.Name)
+		card, err := s.cardOf(member.Name)
 		if err != nil {
 			return ceremony, err
 		}
@@ -143,16 +148,16 @@ func (b *byzantine) nextCeremony() (ceremony evidence.Ceremony, _ error) {
 	return ceremony, err
 }
 
-func (b *byzantine) awaitExpulsion(name string) error {
-	b.AwaitDeparture(name)
-	status, err := b.status()
+func (s *stage) awaitExpulsion(name string) error {
+	s.AwaitDeparture(name)
+	status, err := s.status()
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(status.Members, func(p frostfed.Peer) bool { return p.Name == name }) {
 		return fmt.Errorf("%s is still a member", name)
 	}
-	b.fact("%s is expelled without any operator, and all keys are reshared to %s", name, committee(status))
+	s.fact("%s is expelled without any operator, and all keys are reshared to %s", name, committee(status))
 	return nil
 }
 

@@ -52,6 +52,13 @@ func TestALineOfMembersSigns(t *testing.T) {
 	tell(t, demo.Multihop)
 }
 
+func TestEachLayerOfTheNetworkDoesItsJob(t *testing.T) {
+	if !*full {
+		t.Skip("needs -full")
+	}
+	tell(t, demo.Network)
+}
+
 func TestAnInterruptedStoryReportsOnlyTheInterruption(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

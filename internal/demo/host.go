@@ -33,6 +33,14 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 	return p2p.New(ctx, p2p.Config{Identity: identity, Listen: []string{loopback}, AllowLoopback: true, Seed: true})
 }
 
+// newHost returns a libp2p host on the loopback interface that speaks TCP and Noise, as the members' own hosts do.
+func newHost(identity crypto.PrivKey, options ...libp2p.Option) (host.Host, error) {
+	return libp2p.New(append(options,
+		libp2p.Identity(identity), libp2p.ListenAddrStrings(loopback), libp2p.Transport(tcp.NewTCPTransport),
+		libp2p.Security(noise.ID, noise.New), libp2p.DisableRelay(), libp2p.DisableMetrics(),
+	)...)
+}
+
 // A tap sees each frame that a member sends. It may change the frame in place, and returns false to drop it. It is
 // called from many goroutines.
 type tap func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool
@@ -53,10 +61,7 @@ func (h *hosts) attach(name string, cfg *frostfed.Config, t tap, options ...libp
 		}
 		var plain host.Host
 		if err == nil {
-			plain, err = libp2p.New(append(options,
-				libp2p.Identity(identity), libp2p.ListenAddrStrings(loopback), libp2p.Transport(tcp.NewTCPTransport),
-				libp2p.Security(noise.ID, noise.New), libp2p.DisableRelay(), libp2p.DisableMetrics(),
-			)...)
+			plain, err = newHost(identity, options...)
 		}
 		if err != nil {
 			h.err = errors.Join(h.err, err)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/control"
@@ -30,6 +31,8 @@ type line struct {
 	names  []string
 	places sync.Map // the index in names, by peer ID
 
+	firewalled atomic.Bool // while it is false, the firewalls allow all connections
+
 	mu      sync.Mutex
 	traffic map[string]*traffic // what each member has sent since the last call of takeTraffic
 }
@@ -45,11 +48,17 @@ type frames struct {
 // Multihop tells how five members in a line make a key and sign, although most of them have no connection to each
 // other.
 func Multihop(ctx context.Context, options Options) error {
-	l := &line{stage: newStage(ctx, options), names: []string{"alice", "bob", "carol", "dave", "erin"}}
-	l.takeTraffic()
+	l := newLine(ctx, options)
+	l.firewalled.Store(true)
 	l.step("Five members start behind firewalls that allow only a line: %s", strings.Join(l.names, " - "))
 	return l.play(len(l.names), l.findRoutes, []func() error{l.sign},
 		frostfedtest.WithNames(l.names...), frostfedtest.WithConfig(l.configure))
+}
+
+func newLine(ctx context.Context, options Options) *line {
+	l := &line{stage: newStage(ctx, options), names: []string{"alice", "bob", "carol", "dave", "erin"}}
+	l.takeTraffic()
+	return l
 }
 
 func (l *line) configure(name string, cfg *frostfed.Config) {
@@ -93,11 +102,16 @@ func (l *line) findRoutes() error {
 	if err := l.await(l.checkRoutes); err != nil {
 		return err
 	}
+	l.reportRoutes()
+	l.step("They generate keys, which needs reliable broadcast among all five")
+	return nil
+}
+
+// reportRoutes reports what checkRoutes has checked.
+func (l *line) reportRoutes() {
 	n := len(l.names)
 	l.fact("%d of the %d pairs have a libp2p connection", n-1, n*(n-1)/2)
 	l.fact("alice reaches erin through %s", list(l.names[1:n-1]))
-	l.step("They generate keys, which needs reliable broadcast among all five")
-	return nil
 }
 
 // checkRoutes returns nil if the connections form the line, and each member reaches all others along it.
@@ -150,6 +164,12 @@ func (l *line) sign() error {
 	}
 
 	l.step("alice asks for a signature, and the story listens on every link")
+	return l.signUnread(key)
+}
+
+// signUnread has the line sign a message, and checks that no frame since the last call of takeTraffic has shown the
+// message to a forwarder.
+func (l *line) signUnread(key *frostfed.Key) error {
 	signature, err := l.signEd25519(key, lineMessage)
 	if err != nil {
 		return err
@@ -180,7 +200,7 @@ type firewall struct {
 
 func (f firewall) allows(id peer.ID) bool {
 	place, _ := f.line.places.Load(id)
-	return place == f.place-1 || place == f.place+1
+	return !f.line.firewalled.Load() || place == f.place-1 || place == f.place+1
 }
 
 func (f firewall) InterceptPeerDial(id peer.ID) bool                 { return f.allows(id) }

@@ -54,23 +54,9 @@ func (t *tour) configure(name string, cfg *frostfed.Config) {
 }
 
 func (t *tour) found() error {
-	// The seed is no member, and the cards must hold no addresses. Then members can meet only through the DHT.
-	for _, name := range t.Names() {
-		card, err := t.cardOf(name)
-		if err != nil {
-			return err
-		}
-		if len(card.Addrs) > 0 {
-			return fmt.Errorf("the card of %s gives away the addresses %v", name, card.Addrs)
-		}
-	}
-	t.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Await(ctx, func(s frostfed.Status) bool {
-			isMissing := func(p frostfed.Peer) bool { return !p.Connected && p.Name != s.Name }
-			return len(s.Members) > 0 && !slices.ContainsFunc(s.Members, isMissing)
-		})
+	if err := t.meetWithoutAddresses(); err != nil {
 		return err
-	})
+	}
 	t.fact("%s find each other through the libp2p DHT", list(t.Names()))
 
 	t.step("They generate keys, without a dealer or a coordinator")
@@ -87,6 +73,28 @@ func (t *tour) found() error {
 	t.fact("Ed25519, %s: %x", committee(status), t.key.PublicKey())
 
 	t.step("Each member locks a bond on a regtest chain, and a customer pays the address")
+	return nil
+}
+
+// meetWithoutAddresses waits until all members are connected. It checks that their cards hold no addresses, so that
+// members whose only seed is a non-member can have met only through the DHT.
+func (s *stage) meetWithoutAddresses() error {
+	for _, name := range s.Names() {
+		card, err := s.cardOf(name)
+		if err != nil {
+			return err
+		}
+		if len(card.Addrs) > 0 {
+			return fmt.Errorf("the card of %s gives away the addresses %v", name, card.Addrs)
+		}
+	}
+	s.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Await(ctx, func(status frostfed.Status) bool {
+			isMissing := func(p frostfed.Peer) bool { return !p.Connected && p.Name != status.Name }
+			return len(status.Members) > 0 && !slices.ContainsFunc(status.Members, isMissing)
+		})
+		return err
+	})
 	return nil
 }
 

@@ -1,0 +1,75 @@
+package demo
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/metrics"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
+	"github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/p2p"
+)
+
+// A meteredSeed serves the DHT and runs libp2p's circuit relay with the default limits. It counts the bytes that it
+// receives on each protocol.
+type meteredSeed struct {
+	metrics.Reporter // gets the reports that the demo does not need
+
+	host  host.Host
+	relay *relay.Relay
+	node  *p2p.Host // serves the DHT on host
+
+	mu    sync.Mutex
+	bytes map[protocol.ID]int64
+}
+
+func startMeteredSeed(ctx context.Context) (*meteredSeed, error) {
+	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	s := &meteredSeed{Reporter: metrics.NewBandwidthCounter(), bytes: make(map[protocol.ID]int64)}
+	if s.host, err = newHost(identity, libp2p.BandwidthReporter(s)); err != nil {
+		return nil, err
+	}
+	allowLoopback := relay.WithReservationAddressFilter(func(multiaddr.Multiaddr) bool { return true })
+	if s.relay, err = relay.New(s.host, allowLoopback); err != nil {
+		return nil, errors.Join(err, s.host.Close())
+	}
+	if s.node, err = p2p.New(ctx, p2p.Config{Identity: identity, Host: s.host, AllowLoopback: true}); err != nil {
+		return nil, errors.Join(err, s.relay.Close(), s.host.Close())
+	}
+	return s, nil
+}
+
+func (s *meteredSeed) close() error {
+	return errors.Join(s.node.Close(), s.relay.Close(), s.host.Close())
+}
+
+// LogRecvMessageStream implements metrics.Reporter.
+func (s *meteredSeed) LogRecvMessageStream(size int64, id protocol.ID, _ peer.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes[id] += size
+}
+
+// received returns the bytes that the seed has received on a protocol.
+func (s *meteredSeed) received(id protocol.ID) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bytes[id]
+}
+
+// relayed returns the bytes that the seed has received from both ends of its circuits.
+func (s *meteredSeed) relayed() int64 {
+	return s.received(proto.ProtoIDv2Hop) + s.received(proto.ProtoIDv2Stop)
+}
