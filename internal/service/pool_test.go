@@ -77,10 +77,11 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 
 func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
 	for want, change := range map[string]func(*config.Pool){
-		`pool.source: "p2poolv2" is unknown`: func(p *config.Pool) { p.Source = "p2poolv2" },
-		`pool.url and pool.source = "http"`:  func(p *config.Pool) { p.URL = "http://127.0.0.1/{block}" },
-		"there is no folder":                 func(p *config.Pool) { p.Source, p.Folder = config.SourceFile, "none" },
-		"with {block} in it":                 func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
+		`pool.source: "p2poolv2" is unknown`:  func(p *config.Pool) { p.Source = "p2poolv2" },
+		`pool.source: "hydrapool" is unknown`: func(p *config.Pool) { p.Source = "hydrapool" },
+		`pool.url and pool.source = "http"`:   func(p *config.Pool) { p.URL = "http://127.0.0.1/{block}" },
+		"there is no folder":                  func(p *config.Pool) { p.Source, p.Folder = config.SourceFile, "none" },
+		"with {block} in it":                  func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
 	} {
 		f := config.Default("regtest")
 		change(&f.Pool)
