@@ -83,6 +83,16 @@ type Config struct {
 	// NoRelay keeps a public member from relaying connections for members behind NAT.
 	NoRelay bool
 
+	// Proxy is a SOCKS5 proxy, such as Tor, that carries all connections with other nodes and hides this member's
+	// address from them. The member then listens nowhere, makes no DNS look-up, and puts no address on its card, so
+	// set Proxy before [Init]. Listen, Announce, QUIC, PortMapping, Host, a Reachability of "public" and /dnsaddr
+	// seeds are refused together with it. Chain does not use the proxy.
+	Proxy Proxy
+
+	// Certificate is needed if Listen has a /tls/ws address, such as "/ip4/0.0.0.0/tcp/443/tls/ws". Dialing WebSocket
+	// addresses needs no setting.
+	Certificate Certificate
+
 	// Neighbours is for tests of sparse networks. If it is not empty, the member connects to no other nodes than these,
 	// and reaches the other members through them. Each item is a founder's name or a peer ID.
 	Neighbours []string
@@ -117,10 +127,17 @@ type Config struct {
 // Reachability is "auto", "public" or "private". A private member is reached through relays and by hole punching.
 type Reachability = p2p.Reachability
 
+// Proxy names a SOCKS5 proxy by its IP address and port, with an optional user and password file.
+type Proxy = p2p.Proxy
+
+// Certificate names the PEM files of a TLS certificate and its key. They are read again when they have been renewed.
+type Certificate = p2p.Certificate
+
 func (c Config) node() node.Config {
 	network := node.Network{
 		Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host, Neighbours: c.Neighbours,
 		Reachability: c.Reachability, QUIC: c.QUIC, PortMapping: c.PortMapping, NoRelay: c.NoRelay,
+		Proxy: c.Proxy, Certificate: c.Certificate,
 	}
 	return node.Config{
 		Dir:        node.Dir(c.Dir),

@@ -39,14 +39,25 @@ import (
 )
 
 // The host is put together here from libp2p's parts. libp2p.New does that for every kind
-// of host, and would link WebRTC, WebTransport and WebSocket, with all that they need,
-// into a program that uses none of them.
+// of host, and would link WebRTC and WebTransport, with all that they need,
+// into a program that uses neither.
 
 // A newTransport makes a transport whose connections become secure by the upgrader.
 type newTransport func(transport.Upgrader, network.ResourceManager) (transport.Transport, error)
 
 func newTCP(up transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
 	return tcp.NewTCPTransport(up, limits, nil)
+}
+
+// transports returns the transports of a host, other than QUIC and relays.
+func (cfg Config) transports() []newTransport {
+	switch {
+	case cfg.Proxy.IsSet():
+		return []newTransport{cfg.Proxy.newTransport}
+	case cfg.transport != nil:
+		return []newTransport{cfg.transport}
+	}
+	return []newTransport{newTCP, cfg.newWebSocket}
 }
 
 // assembled is a libp2p host that closes with all its parts. Some are closed by the host
@@ -144,9 +155,6 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		natOpts = append(natOpts, autonatv2.WithMetricsTracer(autonatv2.NewMetricsTracer(reg)))
 	}
 	opts.EventBus = eventbus.NewBus(busOpts...)
-	if cfg.resolver != nil {
-		swarmOpts = append(swarmOpts, swarm.WithMultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: cfg.resolver}))
-	}
 	sw, up, err := a.newSwarm(cfg, cfg.Identity, opts.EventBus, h.gate, limits, swarmOpts...)
 	if err != nil {
 		return nil, err
@@ -193,7 +201,7 @@ func (a *assembled) newAutoNAT(cfg Config, gate gater, limits network.ResourceMa
 	return nat, nil
 }
 
-// newSwarm makes connections of one identity: TCP, Noise and yamux, and QUIC if asked for.
+// newSwarm makes connections of one identity: Noise and yamux over its transports, and QUIC if asked for.
 func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus, gate gater, limits network.ResourceManager, opts ...swarm.Option) (*swarm.Swarm, transport.Upgrader, error) {
 	id, err := peer.IDFromPrivateKey(identity)
 	if err != nil {
@@ -207,6 +215,10 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 	if err := errors.Join(peers.AddPrivKey(id, identity), peers.AddPubKey(id, identity.GetPublic())); err != nil {
 		return nil, nil, fmt.Errorf("add identity: %w", err)
 	}
+	opts = append([]swarm.Option{
+		swarm.WithDialRanker(rankDials),
+		swarm.WithMultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: cfg.nameResolver()}),
+	}, opts...)
 	sw, err := swarm.NewSwarm(id, peers, bus, append(opts, swarm.WithConnectionGater(gate), swarm.WithResourceManager(limits))...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("start libp2p: %w", err)
@@ -230,19 +242,19 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 	if q, ok := limits.(*quotas); ok && q.lobby != nil {
 		up = lobbyUpgrader{up, q.lobby}
 	}
-	add := newTCP
-	if cfg.transport != nil {
-		add = cfg.transport
+	for _, add := range cfg.transports() {
+		t, err := add(up, limits)
+		if err != nil {
+			return nil, nil, err
+		}
+		if err := sw.AddTransport(t); err != nil {
+			return nil, nil, fmt.Errorf("add transport: %w", err)
+		}
 	}
-	t, err := add(up, limits)
-	if err == nil {
-		err = sw.AddTransport(t)
-	}
-	if err == nil && cfg.QUIC {
-		err = a.addQUIC(cfg, sw, identity, gate, limits)
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("add transport: %w", err)
+	if cfg.QUIC {
+		if err := a.addQUIC(cfg, sw, identity, gate, limits); err != nil {
+			return nil, nil, fmt.Errorf("add QUIC: %w", err)
+		}
 	}
 	return sw, up, nil
 }

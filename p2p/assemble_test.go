@@ -13,7 +13,7 @@ func TestUnusedTransportsDoNotShip(t *testing.T) {
 		t.Fatalf("list packages: %v\n%s", err, out)
 	}
 	for _, p := range strings.Fields(string(out)) {
-		for _, off := range []string{"pion/", "webrtc", "webtransport", "websocket"} {
+		for _, off := range []string{"pion/", "webrtc", "webtransport"} {
 			if strings.Contains(p, off) {
 				t.Errorf("%s ships", p)
 			}

@@ -31,7 +31,7 @@ func borrow(cfg Config, self peer.ID) (*borrowed, error) {
 		return nil, fmt.Errorf("%w: its identity is %s, and the member's is %s", ErrHost, cfg.Host.ID(), self)
 	case slices.Contains(cfg.Host.Mux().Protocols(), heartbeatID):
 		return nil, fmt.Errorf("%w: a member already runs on it", ErrHost)
-	case len(cfg.Listen)+len(cfg.Announce) > 0 || cfg.QUIC || cfg.PortMapping:
+	case len(cfg.Listen)+len(cfg.Announce) > 0 || cfg.QUIC || cfg.PortMapping || cfg.Certificate != (Certificate{}):
 		return nil, fmt.Errorf("%w: addresses and transports must be configured on that host", ErrHost)
 	case cfg.Lobby || cfg.Seed || cfg.Neighbours != nil:
 		return nil, fmt.Errorf("%w: lobbies and lists of neighbours need control of its connections", ErrHost)

@@ -19,7 +19,7 @@ import (
 // knownProtocols are the protocols that a Host can use in an address.
 var knownProtocols = []int{
 	ma.P_IP4, ma.P_IP6, ma.P_IP6ZONE, ma.P_DNS, ma.P_DNS4, ma.P_DNS6, ma.P_DNSADDR,
-	ma.P_TCP, ma.P_UDP, ma.P_QUIC_V1, ma.P_P2P, ma.P_CIRCUIT,
+	ma.P_TCP, ma.P_UDP, ma.P_QUIC_V1, ma.P_WS, ma.P_WSS, ma.P_TLS, ma.P_SNI, ma.P_P2P, ma.P_CIRCUIT,
 }
 
 const addressForms = "write /ip4/192.0.2.1/tcp/9470, or the same with /ip6/ADDRESS or /dns4/NAME"
@@ -64,7 +64,7 @@ func checkAddress(text string, quic bool, check func(ma.Multiaddr) error) error 
 	for _, c := range a {
 		if !slices.Contains(knownProtocols, c.Code()) {
 			err := fmt.Errorf("%q uses /%s, for which this program has no transport", text, c.Protocol().Name)
-			return hint.Add(err, "only TCP and QUIC work: "+addressForms)
+			return hint.Add(err, "only TCP, WebSocket and QUIC work: "+addressForms)
 		}
 		if c.Code() == ma.P_QUIC_V1 && !quic {
 			return hint.Add(fmt.Errorf("%q needs quic = true", text), "turn QUIC on, or use a TCP address")
@@ -102,8 +102,34 @@ func checkDial(a ma.Multiaddr) error {
 
 func isDNSAddr(a ma.Multiaddr) bool { return len(a) == 1 && a[0].Code() == ma.P_DNSADDR }
 
-// isEndpoint reports whether a is exactly a host followed by /tcp/PORT or by /udp/PORT/quic-v1.
-func isEndpoint(a ma.Multiaddr) bool {
+// An endpointKind is the transport of an address that names a host and a port.
+type endpointKind int
+
+const (
+	kindNone endpointKind = iota // not such an address
+	kindTCP
+	kindQUIC
+	kindWS
+	kindWSS
+)
+
+// endpointForms lists the protocols that may follow the host.
+var endpointForms = []struct {
+	codes []int
+	kind  endpointKind
+}{
+	{[]int{ma.P_TCP}, kindTCP},
+	{[]int{ma.P_UDP, ma.P_QUIC_V1}, kindQUIC},
+	{[]int{ma.P_TCP, ma.P_WS}, kindWS},
+	{[]int{ma.P_TCP, ma.P_WSS}, kindWSS},
+	{[]int{ma.P_TCP, ma.P_TLS, ma.P_WS}, kindWSS},
+	{[]int{ma.P_TCP, ma.P_TLS, ma.P_SNI, ma.P_WS}, kindWSS},
+}
+
+// isEndpoint reports whether a is exactly a host followed by one of endpointForms.
+func isEndpoint(a ma.Multiaddr) bool { return kindOf(a) != kindNone }
+
+func kindOf(a ma.Multiaddr) endpointKind {
 	var codes []int
 	for _, c := range a {
 		codes = append(codes, c.Code())
@@ -112,6 +138,10 @@ func isEndpoint(a ma.Multiaddr) bool {
 		codes = codes[1:]
 	}
 	hosts := []int{ma.P_IP4, ma.P_IP6, ma.P_DNS, ma.P_DNS4, ma.P_DNS6}
-	return len(codes) > 1 && slices.Contains(hosts, codes[0]) &&
-		(slices.Equal(codes[1:], []int{ma.P_TCP}) || slices.Equal(codes[1:], []int{ma.P_UDP, ma.P_QUIC_V1}))
+	for _, form := range endpointForms {
+		if len(codes) > 1 && slices.Contains(hosts, codes[0]) && slices.Equal(codes[1:], form.codes) {
+			return form.kind
+		}
+	}
+	return kindNone
 }

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -82,8 +83,15 @@ type Config struct {
 	NoRelay      bool      // relay for nobody, even when public
 	RelayFor     []peer.ID // peers to relay for under the limits of members, in addition to Members
 
+	// Proxy carries all connections if it is set. The node is then private: it listens nowhere, makes no DNS look-up,
+	// punches no holes, and publishes only addresses of its relays. New refuses settings that contradict this.
+	Proxy Proxy
+	// Certificate is needed to listen on /tls/ws addresses.
+	Certificate Certificate
+
+	roots     *x509.CertPool  // for dialing /tls/ws; nil: the system's
 	resolver  *madns.Resolver // nil: the system's
-	transport newTransport    // nil: TCP; another one for tests in virtual time
+	transport newTransport    // nil: TCP and WebSocket; another one for tests in virtual time
 
 	timing timing           // zero means defaultTiming; tests shorten it
 	clock  func() time.Time // nil means time.Now; tests set it wrong
@@ -123,6 +131,9 @@ const (
 func (cfg Config) reachability() (Reachability, error) {
 	switch cfg.Reachability {
 	case "", ReachAuto:
+		if cfg.Proxy.IsSet() {
+			return ReachPrivate, nil
+		}
 		if cfg.AllowLoopback {
 			return ReachPublic, nil
 		}

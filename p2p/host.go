@@ -18,7 +18,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
-	madns "github.com/multiformats/go-multiaddr-dns"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/frostfed/frostfed/p2p/find"
@@ -74,6 +73,9 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if err := checkIdentity(cfg); err != nil {
 		return nil, err
 	}
+	if err := checkProxy(cfg); err != nil {
+		return nil, err
+	}
 	addrs, err := parseAddrs(cfg)
 	if err != nil {
 		return nil, err
@@ -93,7 +95,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		clock:     cfg.clock,
 		strangers: newStrangers(),
 	}
-	h.probeConfig = Config{Agent: cfg.Agent, transport: cfg.transport}
+	h.probeConfig = Config{Agent: cfg.Agent, Proxy: cfg.Proxy, roots: cfg.roots, transport: cfg.transport}
 	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.AllowPrivate}
 	if cfg.Neighbours != nil {
 		h.gate.only = make(map[peer.ID]struct{}, len(cfg.Neighbours))
@@ -146,7 +148,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 	return find.New(find.Config{
 		Self: h.self, Log: h.log, Go: h.wg.Go, Timing: h.timing.find,
 		Members: h.memberIDs, IsMember: func(id peer.ID) bool { return h.link(id) != nil }, Guests: cfg.RelayFor,
-		Known: addrs.known, Seeds: cfg.Seeds, Resolver: cmp.Or(cfg.resolver, madns.DefaultResolver), Store: cfg.AddrBook,
+		Known: addrs.known, Seeds: cfg.Seeds, Resolver: cfg.nameResolver(), Store: cfg.AddrBook,
 		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.AllowPrivate,
 		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, Tell: h.tell,
 		Found: func(id peer.ID) {
@@ -167,7 +169,7 @@ func (h *Host) newWays(cfg Config) *reach.Ways {
 		slots = seedPlaces // a slot ends with its connection, so the lobby shares out the slots too
 	}
 	ways := reach.Config{
-		StrangerSlots: slots,
+		StrangerSlots: slots, NoPunch: cfg.Proxy.IsSet(),
 
 		Host: h.host, Log: h.log, Go: h.wg.Go, Timing: h.timing.reach,
 		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Witness: h.find.Witness(),

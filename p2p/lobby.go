@@ -193,9 +193,9 @@ type lobbyUpgrader struct {
 	lobby *lobby
 }
 
-// UpgradeGatedMaListener implements transport.Upgrader.
-func (u lobbyUpgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
-	return u.Upgrader.UpgradeGatedMaListener(t, lobbyListener{l, u.lobby})
+// GateMaListener implements transport.Upgrader. A WebSocket connection passes here before its TLS and HTTP handshakes.
+func (u lobbyUpgrader) GateMaListener(l manet.Listener) transport.GatedMaListener {
+	return lobbyListener{u.Upgrader.GateMaListener(l), u.lobby}
 }
 
 type lobbyListener struct {

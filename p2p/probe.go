@@ -29,12 +29,16 @@ import (
 // methods may be called from several goroutines.
 type Prober struct{ host host.Host }
 
-// NewProber makes one that dials over TCP and relays, and with quic over QUIC.
-func NewProber(agent string, withQUIC bool) (*Prober, error) {
-	return newProber(Config{Agent: agent, QUIC: withQUIC})
+// NewProber makes one that dials over TCP, WebSocket and relays, and over QUIC if withQUIC is true. If proxy is set,
+// the prober dials only through the proxy.
+func NewProber(agent string, withQUIC bool, proxy Proxy) (*Prober, error) {
+	return newProber(Config{Agent: agent, QUIC: withQUIC, Proxy: proxy})
 }
 
 func newProber(cfg Config) (_ *Prober, err error) {
+	if err := checkProxy(cfg); err != nil {
+		return nil, err
+	}
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("make an identity: %w", err)

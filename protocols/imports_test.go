@@ -61,7 +61,7 @@ var layers = map[string]layer{
 		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
 
-	"p2p": {imports: "p2p/... protocols internal/repeat"},
+	"p2p": {imports: "p2p/... protocols internal/repeat internal/textfile"},
 	"api": {imports: "api/... internal/repeat"},
 
 	"internal":           {imports: shell + "protocols crypto/..."},

@@ -29,6 +29,7 @@ type initFlags struct {
 	port                    uint16
 	listen, announce, seeds []string
 	lan                     bool
+	proxy                   string
 	chain                   config.Chain
 	workFactor              int
 	phrase                  phraseFlags
@@ -62,6 +63,8 @@ JSON: dir, config, name, network, card.`,
 		"multiaddr at which others reach this member, if that is no address of this machine (repeatable)")
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
 	flags.BoolVar(&f.lan, "lan", false, "all members are in one private network")
+	flags.StringVar(&f.proxy, "proxy", "",
+		"IP address and port of a SOCKS5 proxy, such as Tor's 127.0.0.1:9050, that hides this member's address")
 	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for metrics and health, such as 127.0.0.1:9471")
 	flags.StringVar(&f.chain.Backend, "chain-backend", config.BackendRPC, "rpc, or neutrino for a light client")
 	flags.StringVar(&f.chain.URL, "chain-url", "", "JSON-RPC of the Bitcoin node (default Core's port on this machine)")
@@ -74,7 +77,7 @@ JSON: dir, config, name, network, card.`,
 		"for neutrino: HOST:PORT of a node that serves compact filters (repeatable)")
 	addWorkFactorFlag(cmd, &f.workFactor)
 	f.phrase.add(cmd)
-	cmd.MarkFlagsMutuallyExclusive("port", "listen")
+	cmd.MarkFlagsMutuallyExclusive("port", "listen", "proxy")
 	return cmd
 }
 
@@ -136,6 +139,9 @@ func (f initFlags) file(home string) config.File {
 	file.LAN, file.Metrics = f.lan, f.metrics
 	if len(f.listen) > 0 {
 		file.Listen = f.listen
+	}
+	if f.proxy != "" {
+		file.Proxy.Address, file.Listen = f.proxy, []string{}
 	}
 	c := f.chain
 	if !c.Light() && c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // a cookie is a password: no other node gets it

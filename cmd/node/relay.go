@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/process"
 	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -26,6 +28,7 @@ type relayFlags struct {
 	announce, charters, cards []string
 	quic, noRelay             bool
 	logFormat                 string
+	certificate               config.WebSocket
 }
 
 func (a *app) relayCmd() *cobra.Command {
@@ -59,6 +62,8 @@ JSON: seeds.`,
 	flags.StringArrayVar(&f.charters, "charter", nil, "charter `file` of a federation to relay for (repeatable)")
 	flags.StringArrayVar(&f.cards, "card", nil, "card `file` of a later member to relay for (repeatable)")
 	flags.BoolVar(&f.quic, "quic", false, "allow /udp/PORT/quic-v1 in --listen")
+	flags.StringVar(&f.certificate.CertFile, "cert-file", "", "TLS certificate for a /tls/ws address in --listen")
+	flags.StringVar(&f.certificate.KeyFile, "key-file", "", "private key of --cert-file")
 	flags.BoolVar(&f.noRelay, "no-relay", false, "be only a seed, and relay for nobody")
 	addLogFormatFlag(cmd, &f.logFormat)
 	return cmd
@@ -70,6 +75,7 @@ func (a *app) runRelay(ctx context.Context, env service.Env, f relayFlags) error
 	file := config.Default("regtest")
 	a.override(f.runFlags)(&file)
 	file.Announce, file.QUIC, file.Relay = f.announce, f.quic, !f.noRelay
+	file.WebSocket = f.certificate
 	file.API, file.Chain = config.API{}, config.Default("regtest").Chain
 	o := service.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
@@ -120,6 +126,7 @@ func (a *app) devFindCmd() *cobra.Command {
 		Short: "Find the members of a federation through the DHT",
 		Long: `Ask the DHT for the peers that announce a federation, and dial them. It needs no data
 folder. The seeds come from --seed, else from FROSTFED_SEEDS, else from config.toml.
+If config.toml names a proxy, the search goes through it.
 
 Any peer can claim to be a member. An answer proves only that it has the key of its
 peer ID. The exit code is 3 if nobody is found, or no seed can be reached.
@@ -134,10 +141,12 @@ JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 			}
 			file := config.Default("regtest")
 			a.override(flags)(&file)
-			if _, own, err := a.loadConfig(flags); err == nil {
-				file.Seeds = own.Seeds
+			if dir, own, err := a.loadConfig(flags); err == nil {
+				file = own
+			} else if _, missing := os.Stat(config.Path(dir)); missing == nil {
+				return err // the file may name a proxy, which the search must not bypass
 			}
-			file.QUIC = quic
+			file.QUIC = file.QUIC || quic
 			if err := file.Validate(); err != nil {
 				return withCode{err, exitUsage}
 			}
@@ -149,7 +158,8 @@ JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			found, err := node.Find(ctx, [32]byte(id), file.Seeds, quic)
+			network := node.Network{Seeds: file.Seeds, QUIC: file.QUIC, Proxy: p2p.Proxy(file.Proxy)}
+			found, err := node.Find(ctx, [32]byte(id), network)
 			switch {
 			case errors.Is(err, node.ErrNoSeed):
 				return notReady(err, "try other seeds; every running member is one")

@@ -33,6 +33,9 @@ type File struct {
 	Metrics  string `toml:"metrics"`
 	LogLevel string `toml:"log_level"`
 
+	Proxy     Proxy     `toml:"proxy"`
+	WebSocket WebSocket `toml:"websocket"`
+
 	API    API    `toml:"api"`
 	Chain  Chain  `toml:"chain"`
 	Policy Policy `toml:"policy"`

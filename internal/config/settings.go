@@ -34,10 +34,12 @@ func (s Setting) reloadable() Setting     { s.Reloadable = true; return s }
 
 // Sections describes the sections of the file.
 var Sections = map[string]string{
-	"api":    "Ways to this member beside the socket api.sock in the data folder, which has all rights.",
-	"chain":  "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
-	"policy": `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
-	"pool":   "For a federation that pays miners. Folders and pool.address_file are relative to the data folder.",
+	"proxy":     "A SOCKS5 proxy, such as Tor, that hides this member's address. See docs/run/firewalls.md.",
+	"websocket": "For listening on a /tls/ws address, such as /ip4/0.0.0.0/tcp/443/tls/ws.",
+	"api":       "Ways to this member beside the socket api.sock in the data folder, which has all rights.",
+	"chain":     "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
+	"policy":    `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
+	"pool":      "For a federation that pays miners. Folders and pool.address_file are relative to the data folder.",
 }
 
 // Settings lists all keys in the order of the file. Some defaults depend on f.Network.
@@ -74,6 +76,17 @@ func (f *File) Settings() []Setting {
 			"IP address and port for /metrics, /livez and /readyz, such as 127.0.0.1:9471. Anyone who reaches the",
 			"port can read them. Empty: off.").env("FROSTFED_METRICS"),
 		setting("log_level", &f.LogLevel, "info", "debug, info, warn or error.").env("FROSTFED_LOG_LEVEL").reloadable(),
+
+		setting("proxy.address", &f.Proxy.Address, "",
+			"IP address and port of the proxy for all connections with other nodes, such as 127.0.0.1:9050. It needs",
+			"listen = []. The Bitcoin node is not reached through it. Empty: no proxy."),
+		setting("proxy.user", &f.Proxy.User, "", "User, if the proxy asks for a login."),
+		setting("proxy.password_file", &f.Proxy.PasswordFile, "", "File whose first line is that user's password."),
+
+		setting("websocket.cert_file", &f.WebSocket.CertFile, "",
+			"TLS certificate chain in PEM, from an authority that the other members' machines trust. A renewed file",
+			"is used within a minute."),
+		setting("websocket.key_file", &f.WebSocket.KeyFile, "", "Private key of websocket.cert_file, in PEM."),
 
 		setting("api.read_socket", &f.API.ReadSocket, "read.sock",
 			"Unix socket with mode 0660 that can only read. The path is relative to the data folder. Empty: none."),

@@ -23,6 +23,8 @@ func (f File) Validate() error {
 	problems := []error{
 		oneOf("network", f.Network, isNetwork, "mainnet, testnet4, signet or regtest"),
 		f.checkPeering(),
+		f.checkProxy(),
+		f.checkWebSocket(),
 		f.checkListeners(),
 		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
 		f.API.check(),
@@ -56,7 +58,7 @@ func about(key string, err error) error {
 
 func (f File) checkPeering() error {
 	var problems []error
-	if len(f.Listen) == 0 {
+	if len(f.Listen) == 0 && f.Proxy.Address == "" {
 		problems = append(problems, errors.New("listen: a multiaddr is needed, such as /ip4/0.0.0.0/tcp/9470"))
 	}
 	for _, addr := range f.Listen {

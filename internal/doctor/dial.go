@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -43,7 +44,7 @@ func (e *exam) dialMembers(ctx context.Context) []Check {
 	if len(targets) == 0 {
 		return append(checks, skipped("members", "no seed and no other member is known"))
 	}
-	if err := dialAll(ctx, e.config.QUIC, targets); err != nil {
+	if err := dialAll(ctx, e.config, targets); err != nil {
 		return failed("members", err, "check the limits on open files and sockets")
 	}
 	return append(checks, rateDials(targets, e.peers != nil)...)
@@ -90,8 +91,8 @@ func storedAddrs(record []byte) []string {
 	return slices.DeleteFunc(strings.Fields(string(record)), func(s string) bool { return !strings.HasPrefix(s, "/") })
 }
 
-func dialAll(ctx context.Context, withQUIC bool, targets []*target) error {
-	prober, err := p2p.NewProber("frostfed-doctor", withQUIC)
+func dialAll(ctx context.Context, file *config.File, targets []*target) error {
+	prober, err := p2p.NewProber("frostfed-doctor", file.QUIC, p2p.Proxy(file.Proxy))
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,9 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 // checkNamedFiles checks the secrets and the program that the configuration names.
 func checkNamedFiles(f config.File) (checks []Check) {
 	const name = "files"
-	for _, path := range []string{f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile} {
+	for _, path := range []string{
+		f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile, f.Proxy.PasswordFile, f.WebSocket.KeyFile,
+	} {
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
 			seen := fmt.Sprintf("all users can read this secret (mode %04o)", info.Mode().Perm())
 			checks = append(checks, warning(name, seen, "chmod o= "+path).about(path))
@@ -167,6 +169,9 @@ func (e *exam) checkPorts(context.Context) []Check {
 	const name = "listen"
 	if e.config == nil {
 		return []Check{skipped(name, noConfig)}
+	}
+	if e.config.Proxy.Address != "" {
+		return []Check{skipped(name, "a member with a proxy listens nowhere")}
 	}
 	if err := e.config.CheckPorts(false); err != nil {
 		return failed(name, err, "set an address of this machine in "+config.Name)

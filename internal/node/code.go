@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 )
 
@@ -19,14 +20,18 @@ import (
 type meetingCode struct {
 	founding.Code
 	address string // host and port of the meeting; empty if it is found through seeds
+	scheme  string // "ws://" or "wss://" for WebSocket, and empty for TCP
 }
 
-// String returns CODE, CODE@HOST, or CODE@HOST:PORT if the port is not the default.
+// String returns CODE, CODE@HOST, or CODE@HOST:PORT if the port is not the default. A WebSocket address is
+// written as CODE@wss://HOST:PORT.
 func (c meetingCode) String() string {
 	host, port, err := net.SplitHostPort(c.address)
 	switch {
 	case err != nil:
 		return c.Code.String()
+	case c.scheme != "":
+		return c.Code.String() + "@" + c.scheme + c.address
 	case port == strconv.Itoa(DefaultPort):
 		return c.Code.String() + "@" + host
 	}
@@ -41,10 +46,16 @@ func parseMeetingCode(text string) (meetingCode, error) {
 		return meetingCode{Code: code}, err
 	}
 	address = strings.TrimSpace(address)
-	if _, _, err := net.SplitHostPort(address); err != nil {
-		address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(DefaultPort))
+	c, port := meetingCode{Code: code}, strconv.Itoa(DefaultPort)
+	if rest, ok := strings.CutPrefix(address, "wss://"); ok {
+		c.scheme, address, port = "wss://", rest, "443"
+	} else if rest, ok := strings.CutPrefix(address, "ws://"); ok {
+		c.scheme, address, port = "ws://", rest, "80"
 	}
-	c := meetingCode{Code: code, address: address}
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		address = net.JoinHostPort(strings.Trim(address, "[]"), port)
+	}
+	c.address = address
 	if _, err := c.multiaddr(); err != nil {
 		return meetingCode{}, fmt.Errorf("%w: a host, or a host and a port, must follow the @", founding.ErrCode)
 	}
@@ -65,17 +76,29 @@ func (c meetingCode) multiaddr() (ma.Multiaddr, error) {
 	} else if strings.Contains(host, ":") {
 		protocol = "ip6"
 	}
-	return ma.NewMultiaddr("/" + protocol + "/" + host + "/tcp/" + port)
+	return ma.NewMultiaddr("/" + protocol + "/" + host + "/tcp/" + port + schemeSuffixes[c.scheme])
 }
 
-// meetingAddress returns the host and port to put into a code, given the addresses of the meeting in order of
-// preference. It returns "" if seeds are more likely to lead there.
-func meetingAddress(addrs []ma.Multiaddr, hasSeeds bool) string {
+// schemeSuffixes holds what follows the port in the multiaddr of each scheme.
+var schemeSuffixes = map[string]string{"ws://": "/ws", "wss://": "/tls/ws"}
+
+// meetingAddress returns the scheme, and the host and port, to put into a code, given the addresses of the meeting in
+// order of preference. The address is "" if seeds are more likely to lead there.
+func meetingAddress(addrs []ma.Multiaddr, hasSeeds bool) (scheme, address string) {
 	for _, a := range addrs {
 		network, address, err := manet.DialArgs(a)
-		if err == nil && strings.HasPrefix(network, "tcp") && (manet.IsPublicAddr(a) || !hasSeeds) {
-			return address
+		if err != nil || !strings.HasPrefix(network, "tcp") || hasSeeds && !manet.IsPublicAddr(a) {
+			continue
+		}
+		switch _, noCircuit := a.ValueForProtocol(ma.P_CIRCUIT); {
+		case noCircuit == nil: // the host and the port are those of a relay
+		case p2p.NeedsCertificate(a.String()):
+			return "wss://", address
+		case p2p.IsWebSocket(a):
+			return "ws://", address
+		default:
+			return "", address
 		}
 	}
-	return ""
+	return "", ""
 }

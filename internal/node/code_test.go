@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 )
 
@@ -24,6 +27,17 @@ func TestMeetingCodeNamesItsAddress(t *testing.T) {
 	for _, suffix := range []string{"@", "@host:port", "@host:70000", "x"} {
 		if _, err := parseMeetingCode(code + suffix); !errors.Is(err, founding.ErrCode) {
 			t.Errorf("parse CODE%s: error = %v, want ErrCode", suffix, err)
+		}
+	}
+}
+
+func TestMeetingCodeKeepsTheTransportOfItsAddress(t *testing.T) {
+	for _, want := range []string{"/dns/a.org/tcp/443/tls/ws", "/ip6/2001:db8::1/tcp/80/ws", "/ip4/8.8.8.8/tcp/443"} {
+		var code meetingCode
+		code.scheme, code.address = meetingAddress([]ma.Multiaddr{ma.StringCast(want)}, false)
+		entered, err := parseMeetingCode(code.String())
+		if got, _ := entered.multiaddr(); err != nil || got.String() != want {
+			t.Errorf("the code %s leads to %v, %v; want %s", code, got, err, want)
 		}
 	}
 }
@@ -50,6 +64,7 @@ func TestCardHoldsOnlyAddressesThatOthersCanDial(t *testing.T) {
 		want    []string
 	}{
 		{Network{Listen: []string{loopback, private, public}}, []string{public, private}},
+		{Network{Proxy: p2p.Proxy{Address: "127.0.0.1:9050"}}, nil},
 		{Network{Listen: []string{loopback}}, []string{loopback}},
 		{Network{Listen: []string{"/ip4/127.0.0.1/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}}, nil},
 		{Network{Listen: []string{private}, Announce: []string{public}}, []string{public}},

@@ -36,16 +36,17 @@ type FoundPeer struct {
 
 // Find looks up a federation in the DHT under a fresh identity, until it finds peers or ctx ends. It then dials the
 // peers. After the first answer it waits only briefly for the rest, because anybody can announce dead addresses.
-func Find(ctx context.Context, federation [32]byte, seeds []string, quic bool) ([]FoundPeer, error) {
+// It uses the seeds, the proxy and the setting QUIC of network.
+func Find(ctx context.Context, federation [32]byte, network Network) ([]FoundPeer, error) {
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
 	cfg := p2p.Config{
-		Identity: identity, Agent: agent, Seeds: seeds, QUIC: quic,
+		Identity: identity, Agent: agent, Seeds: network.Seeds, QUIC: network.QUIC, Proxy: network.Proxy,
 		Capacity: protocols.MaxMembers, Reachability: p2p.ReachPrivate,
 	}
-	for _, seed := range seeds { // a seed with a local address shows that such addresses work here
+	for _, seed := range network.Seeds { // a seed with a local address shows that such addresses work here
 		if addr, err := ma.NewMultiaddr(seed); err == nil {
 			ip, _ := manet.ToIP(addr)
 			cfg.AllowLoopback = cfg.AllowLoopback || ip.IsLoopback()
@@ -65,12 +66,12 @@ func Find(ctx context.Context, federation [32]byte, seeds []string, quic bool) (
 		return nil, checkSeeds(host)
 	}
 	slices.SortFunc(found, func(a, b FoundPeer) int { return cmp.Compare(a.ID, b.ID) })
-	return found, dialFound(ctx, found, quic)
+	return found, dialFound(ctx, found, network)
 }
 
 // dialFound fills in the fields Reached and Err.
-func dialFound(ctx context.Context, found []FoundPeer, quic bool) error {
-	prober, err := p2p.NewProber(agent, quic)
+func dialFound(ctx context.Context, found []FoundPeer, network Network) error {
+	prober, err := p2p.NewProber(agent, network.QUIC, network.Proxy)
 	if err != nil {
 		return err
 	}

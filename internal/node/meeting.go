@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -77,7 +78,7 @@ func (f Founder) Start(ctx context.Context, p Founding, founders int, show func(
 	}
 	defer func() { _ = host.Close() }() // the founding has its result by then
 	answer := serveMeeting(host, meeting)
-	if code.address, err = f.addressOf(host); err != nil {
+	if code.scheme, code.address, err = f.addressOf(host); err != nil {
 		return err
 	}
 	show(code.String())
@@ -117,19 +118,23 @@ func serveMeeting(host *p2p.Host, meeting *founding.Meeting) p2p.Answer {
 }
 
 // addressOf returns the address at which the other founders can reach a meeting.
-func (f Founder) addressOf(host *p2p.Host) (string, error) {
+func (f Founder) addressOf(host *p2p.Host) (scheme, address string, _ error) {
+	if f.Network.Proxy.IsSet() {
+		return "", "", nil
+	}
 	listening, err := parseAddrs(host.Addrs())
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	for i, a := range listening {
 		listening[i], _ = peer.SplitAddr(a)
 	}
 	if listening, err = machineAddrs(listening); err != nil {
-		return "", err
+		return "", "", err
 	}
 	announced, err := parseAddrs(f.meetingNetwork(true).Announce)
-	return meetingAddress(append(announced, listening...), len(f.Network.Seeds) > 0), err
+	scheme, address = meetingAddress(append(announced, listening...), len(f.Network.Seeds) > 0)
+	return scheme, address, err
 }
 
 // Enter finds the meeting of a code, and takes part until this founder has stored the charter.
@@ -324,6 +329,10 @@ func (f Founder) prepare() (*memberkey.Keys, *membership.Card, error) {
 	card, err := f.Dir.Card()
 	if err != nil {
 		return nil, nil, err
+	}
+	if f.Network.Proxy.IsSet() && len(card.Addrs) > 0 {
+		return nil, nil, hint.Add(fmt.Errorf("%w: this member's card has addresses", p2p.ErrProxy),
+			"make the member again, with the proxy set from the start")
 	}
 	keys, err := f.Dir.Keys(f.Passphrase)
 	return keys, card, err

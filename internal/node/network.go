@@ -40,10 +40,12 @@ type Network struct {
 	Reachability               p2p.Reachability
 	QUIC, PortMapping, NoRelay bool
 	Neighbours                 []string
+	Proxy                      p2p.Proxy
+	Certificate                p2p.Certificate
 }
 
 func (n Network) listenAddrs() []string {
-	if n.Listen != nil || n.Host != nil {
+	if n.Listen != nil || n.Host != nil || n.Proxy.IsSet() {
 		return n.Listen
 	}
 	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", DefaultPort), fmt.Sprintf("/ip6/::/tcp/%d", DefaultPort)}
@@ -76,7 +78,9 @@ func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
 		PortMapping:   n.PortMapping,
 		NoRelay:       n.NoRelay,
 		AllowPrivate:  n.LAN,
-		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback),
+		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback) && !n.hasReverseProxy(),
+		Proxy:         n.Proxy,
+		Certificate:   n.Certificate,
 	}
 	if n.Host != nil {
 		cfg.Host, cfg.Listen = n.Host, n.Listen // package p2p refuses the two together
@@ -86,6 +90,13 @@ func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
 	cfg.QUIC = n.QUIC || slices.ContainsFunc(own, isQUIC)
 	cfg.Listen, err = listenable(own)
 	return cfg, err
+}
+
+// hasReverseProxy reports whether the member announces a WebSocket address outside this machine. Listening only on
+// loopback then does not mean that the whole federation runs on this machine.
+func (n Network) hasReverseProxy() bool {
+	announced, _ := parseAddrs(n.Announce) // package p2p reports a malformed address
+	return slices.ContainsFunc(announced, func(a ma.Multiaddr) bool { return p2p.IsWebSocket(a) && isNotLoopback(a) })
 }
 
 // Neighbours returns the peer IDs that the names of founders, or peer IDs in text form, stand for. It returns nil for
@@ -148,8 +159,12 @@ func tryListen(a ma.Multiaddr) error {
 }
 
 // cardAddrs returns the addresses for the member's card: Announce if it is set, and otherwise the addresses of this
-// machine on which the member will listen. The list is empty if the system chooses the port.
+// machine on which the member will listen. The list is empty if the system chooses the port, or if the member
+// has a proxy.
 func (n Network) cardAddrs() ([]string, error) {
+	if n.Proxy.IsSet() {
+		return nil, nil
+	}
 	addrs, err := parseAddrs(n.Announce)
 	if err == nil && len(addrs) == 0 {
 		if addrs, err = n.ownAddrs(); err == nil {

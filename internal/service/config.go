@@ -27,6 +27,8 @@ func Config(dir string, f config.File) frostfed.Config {
 		PortMapping:  f.PortMapping,
 		NoRelay:      !f.Relay,
 		Neighbours:   f.Neighbours,
+		Proxy:        frostfed.Proxy(f.Proxy),
+		Certificate:  frostfed.Certificate(f.WebSocket),
 
 		ChainPoll:      time.Duration(f.Chain.PollSeconds) * time.Second,
 		FeeMax:         bitcoin.PerVByte(f.Policy.FeeMax),
@@ -58,5 +60,6 @@ func limits(p config.Policy) frostfed.Limits {
 // RenewCard returns the member's card. Until the member belongs to a federation, it first replaces a card whose
 // addresses differ from the file's. Only then does it call passphrase.
 func RenewCard(dir string, f config.File, passphrase func() ([]byte, error)) (*membership.Card, error) {
-	return node.Dir(dir).RenewCard(node.Network{Listen: f.Listen, Announce: f.Announce}, passphrase)
+	network := node.Network{Listen: f.Listen, Announce: f.Announce, Proxy: frostfed.Proxy(f.Proxy)}
+	return node.Dir(dir).RenewCard(network, passphrase)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/process"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -49,6 +50,7 @@ func Preflight(dir string, override func(*config.File), isRestored bool) (Report
 	_, poolErr := poolConfig(dir, f.Pool)
 	problems = append(problems, poolErr)
 	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), checkChainCert(f.Chain))
+	problems = append(problems, checkPeeringFiles(f))
 	for _, path := range Programs(f) {
 		problems = append(problems, filemode.CheckProgram(path))
 	}
@@ -83,6 +85,15 @@ func checkListeners(dir string, f config.File) error {
 		Dir: dir, Socket: true, ReadSocket: f.API.ReadSocket, Listen: f.API.Listen, Page: f.API.Page,
 		Hosts: f.API.Hosts, CertFile: f.API.CertFile, KeyFile: f.API.KeyFile,
 	}.Check()
+}
+
+// checkPeeringFiles reads the proxy's password and the certificate for WebSocket.
+func checkPeeringFiles(f config.File) error {
+	if f.Validate() != nil {
+		return nil // config.Load has reported it
+	}
+	invalid := func(err error) error { return fmt.Errorf("%w: %w", config.ErrInvalid, err) }
+	return hint.Wrap(hint.Join(p2p.Proxy(f.Proxy).Check(), p2p.Certificate(f.WebSocket).Check()), invalid)
 }
 
 func checkChainCert(c config.Chain) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -35,7 +36,10 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 	registry := prometheus.NewRegistry()
 	relay, err := node.OpenRelay(node.RelayConfig{
 		Dir: o.Dir, Members: o.Members, Log: env.Log, Metrics: registry,
-		Network: node.Network{Listen: f.Listen, Announce: f.Announce, Seeds: f.Seeds, QUIC: f.QUIC, NoRelay: !f.Relay},
+		Network: node.Network{
+			Listen: f.Listen, Announce: f.Announce, Seeds: f.Seeds, QUIC: f.QUIC, NoRelay: !f.Relay,
+			Certificate: p2p.Certificate(f.WebSocket),
+		},
 	})
 	if err != nil {
 		return err

@@ -17,6 +17,9 @@ import (
 // startPunching offers to punch holes. The service of libp2p's own host punches once for
 // each connection; this one can be told to.
 func (w *Ways) startPunching() (err error) {
+	if w.cfg.NoPunch {
+		return nil
+	}
 	trace := holepunch.WithTracer(tracer(w.traced))
 	if reg := w.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)), tracer(w.traced))

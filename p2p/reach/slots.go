@@ -151,7 +151,7 @@ func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
 // so most have a slot for a private member, and no look-up is needed. There are none as
 // long as a hole could soon be punched instead.
 func (w *Ways) Circuits(to peer.ID) (out []ma.Multiaddr) {
-	if !w.canPunch() && time.Since(w.started) <= w.cfg.Timing.PunchReady {
+	if !w.cfg.NoPunch && !w.canPunch() && time.Since(w.started) <= w.cfg.Timing.PunchReady {
 		return nil
 	}
 	for _, r := range w.candidates() {

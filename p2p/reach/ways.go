@@ -48,6 +48,7 @@ type Config struct {
 	Public  bool                  // others can dial this node
 	Learn   bool                  // what other nodes prove changes that
 	Seen    func() []ma.Multiaddr // public addresses of this node, at which holes can be punched
+	NoPunch bool                  // punch no holes, because that would show Seen to the other peer
 	Witness peer.ID               // the peer that tells them is dialed by TCP; may be empty
 
 	Members  int                // most there will ever be

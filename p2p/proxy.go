@@ -1,0 +1,208 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	ma "github.com/multiformats/go-multiaddr"
+	madns "github.com/multiformats/go-multiaddr-dns"
+	manet "github.com/multiformats/go-multiaddr/net"
+	"golang.org/x/net/proxy"
+
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/textfile"
+)
+
+// A host with a proxy hides its address by construction. The proxy is its only transport, so there is no socket with
+// which it could dial directly, listen, or learn an address of its own. Its resolver refuses every name.
+
+// ErrProxy means that Config.Proxy is malformed, or that another setting would bypass the proxy.
+var ErrProxy = errors.New("cannot use the proxy")
+
+// maxPasswordFile bounds Proxy.PasswordFile, in bytes.
+const maxPasswordFile = 4 << 10
+
+// A Proxy is a SOCKS5 server, such as Tor, through which a node makes all its connections. The zero value means no
+// proxy.
+type Proxy struct {
+	// Address is an IP address and a port, such as "127.0.0.1:9050". A name is refused, because it would need a DNS
+	// look-up.
+	Address string
+
+	// User and PasswordFile are the login, if the proxy asks for one. The password is the first line of the file.
+	User, PasswordFile string
+}
+
+// IsSet reports whether p differs from the zero value.
+func (p Proxy) IsSet() bool { return p != Proxy{} }
+
+// Check returns an error if p is malformed or its password cannot be read. The error never quotes Address, into which
+// somebody may have put a password.
+func (p Proxy) Check() error {
+	if !p.IsSet() {
+		return nil
+	}
+	_, err := p.dialer()
+	return err
+}
+
+func (p Proxy) dialer() (proxy.ContextDialer, error) {
+	if addr, err := netip.ParseAddrPort(p.Address); err != nil || addr.Port() == 0 {
+		return nil, hint.Add(fmt.Errorf("%w: its address is not an IP address and a port", ErrProxy),
+			"write 127.0.0.1:9050, without socks5://; a login belongs in the proxy's user and password file")
+	}
+	if (p.User == "") != (p.PasswordFile == "") {
+		return nil, hint.Add(fmt.Errorf("%w: its user and its password file belong together", ErrProxy),
+			"give both or neither")
+	}
+	var login *proxy.Auth
+	if p.User != "" {
+		text, err := textfile.Read(p.PasswordFile, maxPasswordFile)
+		if err != nil {
+			return nil, hint.Add(fmt.Errorf("%w: read its password: %w", ErrProxy, err),
+				"give the whole path of a file whose first line is the password")
+		}
+		line, _, _ := strings.Cut(string(text), "\n")
+		login = &proxy.Auth{User: p.User, Password: strings.TrimSuffix(line, "\r")}
+	}
+	dialer, err := proxy.SOCKS5("tcp", p.Address, login, proxy.Direct)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrProxy, err)
+	}
+	return dialer.(proxy.ContextDialer), nil
+}
+
+// checkProxy refuses the settings that would show the address which Config.Proxy is meant to hide.
+func checkProxy(cfg Config) error {
+	var conflict string
+	switch {
+	case !cfg.Proxy.IsSet():
+		return nil
+	case cfg.Host != nil:
+		conflict = "the application's own host"
+	case len(cfg.Listen)+len(cfg.Announce) > 0:
+		conflict = "addresses to listen on or to announce"
+	case cfg.QUIC:
+		conflict = "QUIC"
+	case cfg.PortMapping:
+		conflict = "port mapping"
+	case cfg.Reachability == ReachPublic:
+		conflict = "public reachability"
+	case slices.ContainsFunc(cfg.Seeds, NeedsDNS):
+		conflict = "a /dnsaddr seed, which needs a DNS look-up"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w together with %s", ErrProxy, conflict)
+}
+
+// NeedsDNS reports whether the multiaddr text is a /dnsaddr name. A proxy cannot resolve such a name, because SOCKS5
+// has no look-up of TXT records.
+func NeedsDNS(text string) bool { return strings.HasPrefix(text, "/dnsaddr/") }
+
+// nameResolver returns the resolver for names in multiaddrs.
+func (cfg Config) nameResolver() *madns.Resolver {
+	switch {
+	case cfg.Proxy.IsSet():
+		refusing, _ := madns.NewResolver(madns.WithDefaultResolver(noDNS{})) // this option cannot fail
+		return refusing
+	case cfg.resolver != nil:
+		return cfg.resolver
+	}
+	return madns.DefaultResolver
+}
+
+// noDNS is a resolver that asks nobody.
+type noDNS struct{}
+
+var errNoDNS = errors.New("a node with a proxy makes no DNS look-ups")
+
+func (noDNS) LookupIPAddr(context.Context, string) ([]net.IPAddr, error) { return nil, errNoDNS }
+func (noDNS) LookupTXT(context.Context, string) ([]string, error)        { return nil, errNoDNS }
+
+// proxyTransport dials TCP and WebSocket addresses through a SOCKS5 proxy, and leaves host names for the proxy to
+// resolve. libp2p's own transports do not fit: its TCP transport takes no names and reports the proxy's address as the
+// peer's, and its WebSocket transport takes no dialer.
+type proxyTransport struct {
+	socks    proxy.ContextDialer
+	upgrader transport.Upgrader
+	limits   network.ResourceManager
+}
+
+var _ transport.SkipResolver = (*proxyTransport)(nil)
+
+func (p Proxy) newTransport(up transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
+	socks, err := p.dialer()
+	if err != nil {
+		return nil, err
+	}
+	return &proxyTransport{socks, up, limits}, nil
+}
+
+// CanDial implements transport.Transport.
+func (*proxyTransport) CanDial(a ma.Multiaddr) bool {
+	kind := kindOf(a)
+	return kind == kindTCP || kind == kindWS || kind == kindWSS
+}
+
+// SkipResolve implements transport.SkipResolver.
+func (*proxyTransport) SkipResolve(context.Context, ma.Multiaddr) bool { return true }
+
+// Protocols implements transport.Transport.
+func (*proxyTransport) Protocols() []int { return []int{ma.P_TCP, ma.P_WS, ma.P_WSS} }
+
+// Proxy implements transport.Transport. libp2p means a relay by this word.
+func (*proxyTransport) Proxy() bool { return false }
+
+// Listen implements transport.Transport.
+func (*proxyTransport) Listen(ma.Multiaddr) (transport.Listener, error) {
+	return nil, fmt.Errorf("%w to listen", ErrProxy)
+}
+
+// Dial implements transport.Transport.
+func (t *proxyTransport) Dial(ctx context.Context, to ma.Multiaddr, id peer.ID) (transport.CapableConn, error) {
+	scope, err := t.limits.OpenConnection(network.DirOutbound, true, to)
+	if err != nil {
+		return nil, err
+	}
+	var conn net.Conn
+	if err = scope.SetPeer(id); err == nil {
+		conn, err = t.connect(ctx, to)
+	}
+	if err != nil {
+		scope.Done()
+		return nil, err
+	}
+	return t.upgrader.Upgrade(ctx, t, proxiedConn{conn, to}, network.DirOutbound, id, scope)
+}
+
+func (t *proxyTransport) connect(ctx context.Context, to ma.Multiaddr) (net.Conn, error) {
+	_, hostPort, err := manet.DialArgs(to)
+	if err != nil {
+		return nil, err
+	}
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return t.socks.DialContext(ctx, "tcp", hostPort)
+	}
+	if IsWebSocket(to) {
+		return dialWebSocket(ctx, to, hostPort, dial)
+	}
+	return dial(ctx, "", "")
+}
+
+// A proxiedConn shows libp2p the address of the peer in place of the proxy's address, and no local address.
+type proxiedConn struct {
+	net.Conn
+	remote ma.Multiaddr
+}
+
+func (proxiedConn) LocalMultiaddr() ma.Multiaddr    { return ma.StringCast("/ip4/0.0.0.0/tcp/0") }
+func (c proxiedConn) RemoteMultiaddr() ma.Multiaddr { return c.remote }
