@@ -24,7 +24,7 @@ const (
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/repeat internal/store internal/textfile "
 	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... " +
-		"protocols/... recovery verify"
+		"protocols/... recovery rescue verify"
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -38,6 +38,7 @@ var layers = map[string]layer{
 
 	// A rescue must survive the bugs of the log and the modules, so these packages import neither.
 	"recovery":        {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
+	"rescue":          {imports: "crypto/... bitcoin bitcoin/bond internal/durable recovery"},
 	"internal/backup": {imports: shell + "crypto/... protocols/membership recovery"},
 
 	// The basic protocols meet only as bytes. The protocols that compose them name their parts.
@@ -117,6 +118,41 @@ func (l layer) mayImport(target string) bool {
 		folder, recursive := strings.CutSuffix(pattern, "/...")
 		return target == folder || recursive && strings.HasPrefix(target, folder+"/")
 	})
+}
+
+// A rescue must survive the bugs of the core, so it uses none of the core's code, not even through another package.
+// The command also needs the reader of backups.
+func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
+	graph := make(map[string][]string)
+	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
+		for _, path := range imports(file) {
+			if target, ours := strings.CutPrefix(path, module); ours {
+				graph[dir] = append(graph[dir], target)
+			}
+		}
+	})
+	core := []string{"modules", "protocols/replica", "internal/core", "internal/daemon"}
+	reached := make(map[string]bool)
+	var visit func(chain ...string)
+	visit = func(chain ...string) {
+		last := chain[len(chain)-1]
+		if reached[last] {
+			return
+		}
+		reached[last] = true
+		if isBelow(last, core) {
+			t.Errorf("a rescue depends on the core: %s", strings.Join(chain, " imports "))
+			return
+		}
+		for _, target := range graph[last] {
+			visit(append(slices.Clip(chain), target)...)
+		}
+	}
+	visit("rescue")
+	if !reached["crypto/internal/secp"] {
+		t.Error("the walk from rescue has not reached the curve arithmetic, so it is broken")
+	}
+	visit("internal/backup")
 }
 
 func TestImportsFollowTheTableOfLayers(t *testing.T) {

@@ -1,0 +1,17 @@
+// Package rescue moves a federation's funds without its daemons. A threshold of operators needs only their backups,
+// the newest recovery file, and a way to pass files. Nobody learns a key.
+//
+//	planner       Descriptors for scantxoutset; ParseScan; Sweep; Folder.Create
+//	each signer   Folder.Jobs; a person reviews them; Folder.Sign
+//	anybody       Folder.Finish
+//
+// A [Plan] describes one transaction, and is not trusted. [Federation.Check] derives scripts, sighashes and the fee
+// from it again, and returns a [Job]. The signers of a job then run the two rounds of BIP 445 through a [Folder].
+// Secret nonces exist only inside one call of [Folder.Sign], so an interrupted signer cannot use a nonce twice.
+//
+// As the last resort, a [Collector] reconstructs the private keys on one machine from shares that the operators
+// encrypt to it with [Folder.Share].
+//
+// The package shares no code with the log, the modules or the daemon, so that it survives their bugs. The files are
+// specified in docs/spec/rescue.md.
+package rescue

@@ -1,0 +1,101 @@
+package rescue
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+const tagFile = "frostfed/v1/rescue file"
+
+// A kind is one of the files that members write.
+type kind struct {
+	magic string // with the version
+	word  string // in the file's name
+}
+
+var (
+	nonceFile     = kind{"FFRN\x01", "nonces"}
+	signatureFile = kind{"FFRP\x01", "signatures"}
+	shareFile     = kind{"FFRK\x01", "shares"}
+)
+
+// An envelope is the content of a member's file, signed by its host key.
+type envelope struct {
+	subject   [32]byte // the ID of the plan, or the hash of the recipient of shares
+	body      []byte
+	signature [64]byte
+}
+
+func (e *envelope) form(c *codec.Codec) {
+	c.Fixed(e.subject[:])
+	c.Large(4, &e.body)
+	c.Fixed(e.signature[:])
+}
+
+// A receipt proves that a member has signed a body, without that body.
+type receipt struct {
+	hash      [32]byte
+	signature [64]byte
+}
+
+func (e *envelope) receipt() receipt { return receipt{sha256.Sum256(e.body), e.signature} }
+
+func (k kind) message(subject [32]byte, author [33]byte, bodyHash [32]byte) []byte {
+	hash := memberkey.Hash(tagFile, []byte(k.magic), subject[:], author[:], bodyHash[:])
+	return hash[:]
+}
+
+func (k kind) verify(subject [32]byte, author [33]byte, r receipt) bool {
+	return memberkey.Verify(author[:], k.message(subject, author, r.hash), r.signature[:])
+}
+
+// seal returns a signed file.
+func (k kind) seal(subject [32]byte, author *memberkey.HostKey, body []byte) ([]byte, error) {
+	var aux [32]byte
+	rand.Read(aux[:])
+	signature, err := author.Sign(k.message(subject, author.Public(), sha256.Sum256(body)), aux)
+	if err != nil {
+		return nil, err
+	}
+	e := envelope{subject, body, signature}
+	return codec.Append([]byte(k.magic), e.form), nil
+}
+
+// open is the inverse of seal. The errors are ErrIncomplete, ErrDamaged, ErrForged and ErrStale.
+func (k kind) open(subject [32]byte, author [33]byte, file []byte) (*envelope, error) {
+	e := new(envelope)
+	if err := parseFile(file, k.magic, e.form); err != nil {
+		return nil, err
+	}
+	if !k.verify(e.subject, author, e.receipt()) {
+		return nil, ErrForged
+	}
+	if e.subject != subject {
+		return nil, ErrStale
+	}
+	return e, nil
+}
+
+// parseFile reads a form after a magic string. Any proper prefix of a valid file gives ErrIncomplete, and every other
+// mistake gives ErrDamaged.
+func parseFile(file []byte, magic string, form func(*codec.Codec)) error {
+	if bytes.HasPrefix([]byte(magic), file) {
+		return ErrIncomplete
+	}
+	content, ok := bytes.CutPrefix(file, []byte(magic))
+	if !ok {
+		return ErrDamaged
+	}
+	switch err := codec.Parse(content, form); {
+	case errors.Is(err, codec.ErrShort):
+		return ErrIncomplete
+	case err != nil:
+		return ErrDamaged
+	}
+	return nil
+}

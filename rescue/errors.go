@@ -1,0 +1,45 @@
+package rescue
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Reasons why a file is refused.
+var (
+	ErrMissing    = errors.New("the file has not arrived")
+	ErrIncomplete = errors.New("the file is incomplete")
+	ErrDamaged    = errors.New("the file is damaged, or of another kind or version")
+	ErrStale      = errors.New("the file belongs to another rescue")
+	ErrForged     = errors.New("this member has not signed the file: it is forged or damaged")
+	ErrShare      = errors.New("the file has no valid share")
+
+	// ErrCheated reports wrong content under a member's valid signature. A copy cannot cause that.
+	ErrCheated = errors.New("this member has signed a wrong file")
+
+	// ErrTwoNonces reports that a member has signed two different nonce files for one plan.
+	ErrTwoNonces = errors.New("this member has made nonces for the plan twice")
+
+	// ErrInterrupted reports that an operator's nonce file is there, but not its signature file.
+	ErrInterrupted = errors.New("an earlier attempt to sign was interrupted, and its secret nonces are gone")
+)
+
+// Reasons why a rescue cannot be planned or signed.
+var (
+	ErrScan      = errors.New("not a complete result of scantxoutset")
+	ErrPlan      = errors.New("invalid plan")
+	ErrRecovery  = errors.New("the plan was made with another recovery file")
+	ErrSigners   = errors.New("wrong signers")
+	ErrNotSigner = errors.New("this backup belongs to none of the signers")
+	ErrInUse     = errors.New("the folder holds another rescue")
+)
+
+// A FileError says why a file of a [Folder] cannot be used.
+type FileError struct {
+	File   string // its name in the folder
+	Member string // the member that should have written it
+	Err    error
+}
+
+func (e *FileError) Error() string { return fmt.Sprintf("%s (%s): %v", e.Member, e.File, e.Err) }
+func (e *FileError) Unwrap() error { return e.Err }

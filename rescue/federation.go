@@ -1,0 +1,185 @@
+package rescue
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// A Federation is a recovery file with its Bitcoin keys. Keys of other suites hold no coins, so a rescue ignores them.
+type Federation struct {
+	File *recovery.File
+
+	// Keys has the treasury keys and the signer keys, live and retired.
+	Keys []*Key
+}
+
+// A Key is a Bitcoin threshold key.
+type Key struct {
+	Name      string // a retired key has " (retired)" at its end
+	Public    [33]byte
+	ChainCode [32]byte // of the key's ordinary addresses
+
+	// Holders is the committee that holds the key, by participant id. For a retired key, that is the committee of the
+	// time of its retirement.
+	Holders   []Holder
+	Threshold int
+
+	root     bitcoin.Key
+	branches []recovery.Branch
+}
+
+// A Holder is a member with a share of a key.
+type Holder struct {
+	Name        string // for a former member, the beginning of the host key
+	HostKey     [33]byte
+	PublicShare [33]byte
+}
+
+// Open takes a file that [recovery.Parse] has returned.
+func Open(file *recovery.File) (*Federation, error) {
+	f := &Federation{File: file}
+	for _, k := range file.Keys {
+		if k.Suite != reshare.Bitcoin {
+			continue
+		}
+		root, err := file.Root(k)
+		if err != nil {
+			return nil, err
+		}
+		key := &Key{
+			Name: k.Name, Public: root.PublicKey(), ChainCode: file.ChainCode(k), Threshold: k.Sharing.Threshold,
+			root: root, branches: k.Branches,
+		}
+		if k.Retired {
+			key.Name += " (retired)"
+		}
+		for id, hostKey := range k.Sharing.HostKeys {
+			holder := Holder{file.MemberName(hostKey), hostKey, [33]byte(k.Sharing.PublicShares[id])}
+			key.Holders = append(key.Holders, holder)
+		}
+		f.Keys = append(f.Keys, key)
+	}
+	return f, nil
+}
+
+// Key returns the key with a public key, or nil.
+func (f *Federation) Key(public [33]byte) *Key {
+	for _, key := range f.Keys {
+		if key.Public == public {
+			return key
+		}
+	}
+	return nil
+}
+
+// checkNames refuses a name that belongs to no holder of any key, because it is probably mistyped.
+func (f *Federation) checkNames(operators []string) error {
+	var known []string
+	for _, key := range f.Keys {
+		known = append(known, Names(key.Holders)...)
+	}
+	slices.Sort(known)
+	for _, name := range operators {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("%w: %q is none of %s", ErrSigners, name, strings.Join(slices.Compact(known), ", "))
+		}
+	}
+	return nil
+}
+
+// Names returns the names of holders.
+func Names(holders []Holder) []string {
+	names := make([]string, len(holders))
+	for i, holder := range holders {
+		names[i] = holder.Name
+	}
+	return names
+}
+
+// signersAmong returns the ids of the first threshold of operators that hold the key, ascending. The error is
+// ErrSigners.
+func (k *Key) signersAmong(operators []string) ([]int, error) {
+	names := Names(k.Holders)
+	var ids []int
+	for _, name := range operators {
+		if id := slices.Index(names, name); id >= 0 && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) < k.Threshold {
+		return nil, fmt.Errorf("%w: key %s needs %d of %s", ErrSigners, k.Name, k.Threshold, strings.Join(names, ", "))
+	}
+	return slices.Sorted(slices.Values(ids[:k.Threshold])), nil
+}
+
+func (k *Key) sameCommittee(other *Key) bool {
+	return k.Threshold == other.Threshold &&
+		slices.EqualFunc(k.Holders, other.Holders, func(a, b Holder) bool { return a.HostKey == b.HostKey })
+}
+
+func (k *Key) group() (*bip445.Group, error) {
+	key := reshare.Key{Public: k.Public[:]}
+	for _, holder := range k.Holders {
+		key.PublicShares = append(key.PublicShares, holder.PublicShare[:])
+	}
+	return bip445.NewGroup(key.BIP445(k.Threshold))
+}
+
+// label returns the name as a part of a file name. A recovery file is not trusted to have harmless names.
+func (h Holder) label() string {
+	return strings.Map(func(r rune) rune {
+		if strings.ContainsRune(`/\:*?"<>|`, r) {
+			return '_'
+		}
+		return r
+	}, h.Name)
+}
+
+// An Operator holds one member's secrets.
+type Operator struct {
+	Name string // as in [Holder]
+
+	host   *memberkey.HostKey
+	shares map[[33]byte][]byte // by public key
+}
+
+// Operator opens the shares of the member with a seed. It returns [recovery.ErrNoShares] for the seed of anybody else.
+// The caller wipes the result.
+func (f *Federation) Operator(seed []byte) (*Operator, error) {
+	shares, err := f.File.Shares(seed)
+	if err != nil {
+		return nil, err
+	}
+	defer recovery.Wipe(shares)
+	keys, err := memberkey.Derive(seed, 0)
+	if err != nil {
+		return nil, err
+	}
+	clear(keys.Identity)
+	keys.Bond.Wipe()
+	o := &Operator{Name: f.File.MemberName(keys.Host.Public()), host: &keys.Host, shares: make(map[[33]byte][]byte)}
+	for _, share := range shares {
+		if share.Key.Suite == reshare.Bitcoin {
+			o.shares[[33]byte(share.Key.Public)] = slices.Clone(share.Secret)
+		}
+	}
+	return o, nil
+}
+
+// Format keeps the secrets out of logs and errors, whatever the verb.
+func (o Operator) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "(secrets of %s)", o.Name) }
+
+// Wipe overwrites the secrets.
+func (o *Operator) Wipe() {
+	o.host.Wipe()
+	for _, share := range o.shares {
+		clear(share)
+	}
+}

@@ -1,0 +1,216 @@
+package rescue
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/bip445"
+)
+
+// A Job is a plan that has passed [Federation.Check]. Its fields are derived from the transaction that will be signed,
+// so a signer can rely on them. Treat it as read-only.
+type Job struct {
+	Plan *Plan
+
+	// Name is the name of the plan's file, such as plan-1. Folder.Create and Folder.Jobs set it.
+	Name string
+
+	Keys      []*Key   // the distinct keys of the inputs
+	Signers   []Holder // in the order of Plan.Signers
+	Addresses []string // one for each of Plan.Outputs
+
+	// Total is the sum of the inputs. The sighashes commit to their amounts, so if the plan states a false amount, the
+	// transaction is invalid.
+	Total  bitcoin.Sat
+	Fee    bitcoin.Sat
+	Weight bitcoin.Weight
+
+	id       [32]byte
+	prevouts []*wire.TxOut
+	tasks    []task // one for each input
+}
+
+// A task is one signature to make.
+type task struct {
+	key     [33]byte
+	signers *bip445.SignerSet
+	tweaked bip445.TweakCtx
+	sighash []byte
+}
+
+// Check derives all that a plan would sign from the plan and the recovery file. The errors are ErrRecovery and ErrPlan.
+func (f *Federation) Check(p *Plan) (*Job, error) {
+	if own := f.File.Federation; p.Federation != own {
+		return nil, fmt.Errorf("%w: it is for the federation %x, and yours for %x", ErrRecovery, p.Federation, own)
+	}
+	keys, err := f.keysOf(p.Inputs)
+	if err != nil {
+		return nil, err
+	}
+	if hashShares(keys) != p.Shares {
+		return nil, fmt.Errorf("%w: one of the two is from before a change of members", ErrRecovery)
+	}
+	j := &Job{Plan: p, Keys: keys}
+	if err := j.derive(f.File.Network); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPlan, err)
+	}
+	j.id = p.ID()
+	return j, nil
+}
+
+// ID is the ID of the plan.
+func (j *Job) ID() [32]byte { return j.id }
+
+// FeeRate is rounded down.
+func (j *Job) FeeRate() bitcoin.SatPerKWU {
+	return bitcoin.SatPerKWU(int64(j.Fee) * 250 / j.Weight.VBytes())
+}
+
+func (j *Job) derive(network bitcoin.Network) error {
+	if err := j.checkSigners(); err != nil {
+		return err
+	}
+	if err := j.checkAmounts(network); err != nil {
+		return err
+	}
+	return j.deriveTasks()
+}
+
+func (j *Job) checkSigners() error {
+	first, ids := j.Keys[0], j.Plan.Signers
+	for _, key := range j.Keys[1:] {
+		if !key.sameCommittee(first) {
+			return fmt.Errorf("different committees hold the keys %s and %s", first.Name, key.Name)
+		}
+	}
+	if len(ids) != first.Threshold {
+		return fmt.Errorf("it names %d signers, and the key needs %d", len(ids), first.Threshold)
+	}
+	for i, id := range ids {
+		if id < 0 || id >= len(first.Holders) || i > 0 && id <= ids[i-1] {
+			return errors.New("its signers are not distinct members in ascending order")
+		}
+		j.Signers = append(j.Signers, first.Holders[id])
+	}
+	return nil
+}
+
+func (j *Job) checkAmounts(network bitcoin.Network) error {
+	p := j.Plan
+	spent := make(map[wire.OutPoint]bool)
+	for i, in := range p.Inputs {
+		if spent[in.OutPoint] {
+			return fmt.Errorf("it spends %v twice", in.OutPoint)
+		}
+		spent[in.OutPoint] = true
+		if j.Total += in.Amount; !in.Amount.Valid() || !j.Total.Valid() {
+			return fmt.Errorf("input %d has an impossible amount", i)
+		}
+	}
+	if len(p.Outputs) == 0 {
+		return errors.New("it has no output")
+	}
+	j.Fee = j.Total
+	for i, out := range p.Outputs {
+		kind, err := bitcoin.TypeOf(out.Script)
+		if err != nil {
+			return fmt.Errorf("output %d: %w", i, err)
+		}
+		if out.Amount < kind.Dust() || out.Amount > j.Fee {
+			return fmt.Errorf("output %d is dust, or more than the inputs hold", i)
+		}
+		address, err := bitcoin.EncodeAddress(network, out.Script)
+		if err != nil {
+			return fmt.Errorf("output %d: %w", i, err)
+		}
+		j.Fee, j.Addresses = j.Fee-out.Amount, append(j.Addresses, address)
+	}
+	j.Weight = Weight(p.Inputs, p.Outputs)
+	if j.Weight > bitcoin.MaxStandardWeight {
+		return fmt.Errorf("it weighs %d units, and nodes relay %d", j.Weight, bitcoin.MaxStandardWeight)
+	}
+	if j.Fee < bitcoin.LowestFeeRate.Fee(j.Weight) || j.Fee > bitcoin.MaxFeeRate.Fee(j.Weight) {
+		return fmt.Errorf("its fee rate of %v is not between %v and %v",
+			j.FeeRate(), bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+	}
+	return nil
+}
+
+func (j *Job) deriveTasks() error {
+	untweaked := make(map[[33]byte]task)
+	for _, key := range j.Keys {
+		group, err := key.group()
+		if err != nil {
+			return fmt.Errorf("key %s: %w", key.Name, err)
+		}
+		signers, err := group.SignerSet(j.Plan.Signers)
+		if err != nil {
+			return fmt.Errorf("key %s: %w", key.Name, err)
+		}
+		untweaked[key.Public] = task{key: key.Public, signers: signers, tweaked: group.TweakCtx()}
+	}
+
+	spent := txscript.NewMultiPrevOutFetcher(nil)
+	for i, in := range j.Plan.Inputs {
+		signing, script, err := in.derive()
+		t := untweaked[in.Key]
+		for step := 0; err == nil && step < len(signing.Tweaks); step++ {
+			t.tweaked, err = t.tweaked.Apply(signing.Tweaks[step][:], signing.XOnly[step])
+		}
+		if err != nil {
+			return fmt.Errorf("input %d: %w", i, err)
+		}
+		prevout := wire.NewTxOut(int64(in.Amount), script)
+		spent.AddPrevOut(in.OutPoint, prevout)
+		j.tasks, j.prevouts = append(j.tasks, t), append(j.prevouts, prevout)
+	}
+
+	const all = txscript.SigHashDefault // commits to every input, its amount, and every output
+	tx := transaction(j.Plan.Inputs, j.Plan.Outputs)
+	shared := txscript.NewTxSigHashes(tx, spent)
+	for i, in := range j.Plan.Inputs {
+		var err error
+		if in.isScriptPath() {
+			leaf := txscript.NewBaseTapLeaf(in.Leaf)
+			j.tasks[i].sighash, err = txscript.CalcTapscriptSignaturehash(shared, all, tx, i, spent, leaf)
+		} else {
+			j.tasks[i].sighash, err = txscript.CalcTaprootSignatureHash(shared, all, tx, i, spent)
+		}
+		if err != nil {
+			return fmt.Errorf("sighash of input %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// position returns the index in Signers of the member with a host key, or -1.
+func (j *Job) position(hostKey [33]byte) int {
+	return slices.IndexFunc(j.Signers, func(h Holder) bool { return h.HostKey == hostKey })
+}
+
+// Needs reports whether an operator is one of the job's signers.
+func (j *Job) Needs(o *Operator) bool { return j.position(o.host.Public()) >= 0 }
+
+// highFeeRate equals the default of the highest rate that a running member pays.
+var highFeeRate = bitcoin.PerVByte(500)
+
+// CheckFees returns an error if jobs pay more than 500 sat/vB, or together more than a tenth of their inputs. Such
+// fees are probably a mistake, but may be right in a race against a thief.
+func CheckFees(jobs []*Job) error {
+	var total, fee bitcoin.Sat
+	for _, j := range jobs {
+		if j.Fee > highFeeRate.Fee(j.Weight) {
+			return fmt.Errorf("the fee rate of %v is above %v", j.FeeRate(), highFeeRate)
+		}
+		total, fee = total+j.Total, fee+j.Fee
+	}
+	if fee > total/10 {
+		return fmt.Errorf("the fees take %d %% of the funds", fee*100/total)
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package rescue
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/btcsuite/btcd/address/v2/base58"
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// A PrivateKey is a threshold key that a [Collector] has reconstructed. Anybody who has it can spend alone.
+type PrivateKey struct {
+	Key    *Key
+	secret [32]byte
+}
+
+// Format keeps the secret out of logs and errors, whatever the verb.
+func (p PrivateKey) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "(private key %s)", p.Key.Name) }
+
+// Wipe overwrites the secret. It cannot reach the strings that were made from it.
+func (p *PrivateKey) Wipe() { clear(p.secret[:]) }
+
+// Xprv returns the BIP 32 serialization with a chain code. Depth, parent fingerprint and child number are 0.
+func (p *PrivateKey) Xprv(chainCode [32]byte) string {
+	version := p.Key.root.Network().Params().HDPrivateKeyID
+	b := slices.Concat(version[:], make([]byte, 1+4+4), chainCode[:], []byte{0}, p.secret[:], make([]byte, 4))
+	defer clear(b)
+	body := len(b) - 4
+	copy(b[body:], chainhash.DoubleHashB(b[:body]))
+	return base58.Encode(b)
+}
+
+// Descriptors returns the private descriptor of each branch, with the ranges of [Federation.Descriptors]. A wallet
+// holds one range for each descriptor, so a range ends after the most addresses that Bitcoin Core imports at once.
+func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
+	xprv := p.Xprv(p.Key.ChainCode)
+	var descriptors []Descriptor
+	for branch := range bitcoin.Branch(branchCount) {
+		// WithChecksum fails only for characters that this text cannot have.
+		text, _ := bitcoin.WithChecksum(fmt.Sprintf("tr(%s/%d/*)", xprv, branch))
+		descriptors = append(descriptors, Descriptor{text, [2]uint32{0, min(p.Key.rangeOf(branch, margin), maxRange) - 1}})
+	}
+	return descriptors
+}
+
+// ImportRequest returns the argument of importdescriptors, as one line of JSON. The wallet rescans the blocks from
+// since, which is a Unix time. The range of a descriptor without a wildcard is ignored.
+func ImportRequest(descriptors []Descriptor, since int64) ([]byte, error) {
+	type request struct {
+		Desc      string     `json:"desc"`
+		Range     *[2]uint32 `json:"range,omitempty"`
+		Timestamp int64      `json:"timestamp"`
+	}
+	requests := make([]request, len(descriptors))
+	for i, d := range descriptors {
+		requests[i] = request{Desc: d.Text, Timestamp: since}
+		if strings.Contains(d.Text, "*") {
+			requests[i].Range = &d.Range
+		}
+	}
+	line, err := json.Marshal(requests)
+	return append(line, '\n'), err
+}

@@ -1,0 +1,135 @@
+package rescue
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// coinbaseMaturity is the number of blocks from a coinbase to the first block that may spend it.
+const coinbaseMaturity = 100
+
+// Reasons why a sweep leaves out a UTXO. Another reason is ErrSigners.
+var (
+	ErrImmature     = errors.New("immature coinbase")
+	ErrDust         = errors.New("worth less than the fee to spend it")
+	ErrLeftToMiners = errors.New("left to the miners' last wills")
+	ErrForeign      = errors.New("not at an ordinary address of a key in the recovery file")
+)
+
+// An Order says how to sweep.
+type Order struct {
+	Address string
+	FeeRate bitcoin.SatPerKWU
+
+	// Operators has the names of the members who can sign, in order of preference.
+	Operators []string
+
+	// LeavePool leaves out the UTXOs of a mining pool, so that their last wills stay valid.
+	LeavePool bool
+}
+
+// A Sweep moves the UTXOs of a scan to one address.
+type Sweep struct {
+	// Jobs has one transaction for each committee that holds keys with funds, and more if one would have over MaxInputs
+	// inputs. The transactions are independent of each other.
+	Jobs []*Job
+
+	LeftOut []LeftOut
+
+	// Unlisted counts the UTXOs at addresses that the recovery file does not list. They are swept, but suggest that the
+	// file is stale, and that more UTXOs lie beyond the scanned range.
+	Unlisted int
+}
+
+// A LeftOut is a UTXO that a sweep does not spend.
+type LeftOut struct {
+	UTXO
+	Reason error
+}
+
+// Sweep plans to send all UTXOs of a scan to one address.
+// The errors are ErrSigners for an unknown name, ErrPlan, and those of [bitcoin.ParseDefinedAddress].
+func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
+	if err := f.checkNames(order.Operators); err != nil {
+		return nil, err
+	}
+	if order.FeeRate < bitcoin.LowestFeeRate || order.FeeRate > bitcoin.MaxFeeRate {
+		return nil, fmt.Errorf("%w: the fee rate is not between %v and %v",
+			ErrPlan, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+	}
+	destination, err := bitcoin.ParseDefinedAddress(f.File.Network, order.Address)
+	if err != nil {
+		return nil, err
+	}
+	kind, _ := bitcoin.FormOf(destination)
+
+	s := new(Sweep)
+	for _, found := range s.choose(f, scan, order) {
+		// The largest UTXOs go first, so that the first transaction saves the most.
+		slices.SortStableFunc(found, func(a, b candidate) int { return cmp.Compare(b.utxo.Amount, a.utxo.Amount) })
+		for batch := range slices.Chunk(found, MaxInputs) {
+			var inputs []Input
+			outputs := []Output{{Script: destination}}
+			for _, c := range batch {
+				inputs = append(inputs, c.input)
+				outputs[0].Amount += c.input.Amount
+			}
+			if outputs[0].Amount -= order.FeeRate.Fee(Weight(inputs, outputs)); outputs[0].Amount < kind.Dust() {
+				for _, c := range batch {
+					s.LeftOut = append(s.LeftOut, LeftOut{c.utxo, ErrDust})
+				}
+				continue
+			}
+			job, err := f.NewPlan(order.Operators, inputs, outputs)
+			if err != nil {
+				return nil, err
+			}
+			s.Jobs = append(s.Jobs, job)
+		}
+	}
+	return s, nil
+}
+
+// A candidate is a UTXO that can be spent.
+type candidate struct {
+	utxo  UTXO
+	input Input
+	key   *Key
+}
+
+// choose returns the UTXOs that can be spent, grouped by the committee that holds their keys. It records the others.
+func (s *Sweep) choose(f *Federation, scan *Scan, order Order) (groups [][]candidate) {
+	for _, utxo := range scan.UTXOs {
+		input, key := f.inputOf(utxo)
+		var reason error
+		switch mature := int64(utxo.Height) + coinbaseMaturity - 1; {
+		case key == nil:
+			reason = ErrForeign
+		case order.LeavePool && input.Path.Branch == bitcoin.Pool:
+			reason = ErrLeftToMiners
+		case utxo.Amount <= bitcoin.InputFee(order.FeeRate):
+			reason = ErrDust
+		case utxo.Coinbase && int64(scan.Height) < mature:
+			reason = fmt.Errorf("%w until the chain has block %d", ErrImmature, mature)
+		default:
+			_, reason = key.signersAmong(order.Operators)
+		}
+		if key != nil && input.Path.Index >= key.listed(input.Path.Branch) {
+			s.Unlisted++
+		}
+		if reason != nil {
+			s.LeftOut = append(s.LeftOut, LeftOut{utxo, reason})
+			continue
+		}
+		i := slices.IndexFunc(groups, func(group []candidate) bool { return group[0].key.sameCommittee(key) })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], candidate{utxo, input, key})
+	}
+	return groups
+}
