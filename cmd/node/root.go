@@ -34,6 +34,7 @@ func (a *app) sections() []section {
 		{"Without a running member:", []*cobra.Command{
 			a.demoCmd(),
 			a.verifyCmd(),
+			rescueCmd(a),
 			a.relayCmd(),
 			a.devCmd(),
 			a.versionCmd(),

@@ -1,0 +1,262 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/backup"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+// A rescuer runs one subcommand of 'frostfed rescue'. It reads no data folder and opens no connection.
+type rescuer struct {
+	*app
+	recoveryFile, backupFile string
+	phrase                   phraseFlags
+}
+
+func rescueCmd(a *app) *cobra.Command {
+	cmd := group("rescue", "Move all funds without any daemon, from backups",
+		rescueDescriptorsCmd(a),
+		rescuePlanCmd(a),
+		rescueSignCmd(a),
+		rescueFinishCmd(a),
+		rescueKeyCmd(a),
+		rescueShareCmd(a),
+	)
+	cmd.Long = `Move a federation's funds when its daemons no longer work. It takes the backups of t operators, the
+newest recovery file, and a Bitcoin node. The operators pass files, and nobody learns a key.
+
+The steps are descriptors, plan, sign and finish. Follow docs/run/rescue.md.
+The commands key and share are the last resort: they reveal the private keys to one machine.`
+	return cmd
+}
+
+// command completes a subcommand with the flag --recovery, and with the hints for its errors.
+func (r *rescuer) command(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
+	cmd.Flags().StringVar(&r.recoveryFile, "recovery", "", "the newest recovery `FILE`, from any member")
+	require(cmd, "recovery")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return explainRescue(run(cmd.Context(), args)) }
+	return cmd
+}
+
+// withBackup adds the flags of a subcommand that needs the operator's secrets.
+func (r *rescuer) withBackup(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&r.backupFile, "backup", "", "your own backup `FILE`")
+	require(cmd, "backup")
+	r.phrase.add(cmd)
+}
+
+func require(cmd *cobra.Command, flags ...string) {
+	for _, flag := range flags {
+		_ = cmd.MarkFlagRequired(flag) // fails only for a flag that does not exist
+	}
+}
+
+// federation reads the recovery file.
+func (r *rescuer) federation() (*rescue.Federation, error) {
+	text, err := durable.Read(r.recoveryFile, recovery.MaxSize)
+	if err != nil {
+		return nil, fmt.Errorf("read the recovery file: %w", err)
+	}
+	file, err := recovery.Parse(text)
+	if err != nil {
+		return nil, hinted(fmt.Errorf("%s: %w", r.recoveryFile, err), "take another operator's copy")
+	}
+	return rescue.Open(file)
+}
+
+// operator opens the backup, and the recovery file if it belongs to the backup. The caller wipes the operator.
+func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
+	phrase, err := r.passphrase(ctx, r.phrase, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer clear(phrase)
+	b, err := backup.Open(r.backupFile, phrase)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer b.Wipe()
+	if err := b.Update(r.recoveryFile); err != nil {
+		return nil, nil, hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
+			"use the newest recovery file of this federation; every member has one, and so has your backup")
+	}
+	federation, err := rescue.Open(b.Recovery)
+	if err != nil {
+		return nil, nil, err
+	}
+	operator, err := federation.Operator(b.Seed)
+	return federation, operator, err
+}
+
+// progress prints whose files a command waits for.
+func (r *rescuer) progress(waiting []*rescue.FileError) {
+	fmt.Fprintln(r.err)
+	for _, file := range waiting {
+		fmt.Fprintln(r.err, "waiting for", clean(file.Error()))
+	}
+}
+
+const (
+	planAgain = "all signers stop, and the planner runs 'frostfed rescue plan' again with a new folder"
+	copyAgain = "copy the file again from its author's folder"
+)
+
+var rescueHints = []struct {
+	err  error
+	code int
+	hint string
+}{
+	{rescue.ErrMissing, exitNotReady, "copy the file into the folder when its author has written it"},
+	{rescue.ErrIncomplete, exitNotReady, copyAgain},
+	{rescue.ErrDamaged, exitError, copyAgain},
+	{rescue.ErrForged, exitError, copyAgain},
+	{rescue.ErrStale, exitError, "check that its author has the same plans, and " + copyAgain},
+	{rescue.ErrCheated, exitError, planAgain + " and without this member in --signers"},
+	{rescue.ErrTwoNonces, exitError, planAgain + "; each signer runs 'frostfed rescue sign' only once"},
+	{rescue.ErrInterrupted, exitError, "nothing is lost: unless that command still runs, " + planAgain},
+	{rescue.ErrScan, exitError, "run scantxoutset again, and let it finish"},
+	{rescue.ErrRecovery, exitError, "find the newest recovery file, give it to everybody, and plan with it"},
+	{rescue.ErrSigners, exitError, "correct --signers"},
+	{rescue.ErrNotSigner, exitError, "check the backup, or have the planner put this name into --signers"},
+	{rescue.ErrInUse, exitError, "use a new folder for each attempt"},
+	{recovery.ErrNoShares, exitError, "check that the backup is of a member that holds a key in the recovery file"},
+}
+
+// explainRescue gives each problem in err its hint. The command is "not ready" only if that holds for all problems.
+func explainRescue(err error) error {
+	problems := hint.Split(err)
+	code := exitNotReady
+	for i, problem := range problems {
+		problems[i] = explainRescueProblem(problem)
+		if f := new(failure); !errors.As(problems[i], &f) || f.code != exitNotReady {
+			code = exitError
+		}
+	}
+	if len(problems) > 1 {
+		return withCode{hint.Join(problems...), code}
+	}
+	return hint.Join(problems...)
+}
+
+func explainRescueProblem(err error) error {
+	for _, known := range rescueHints {
+		if errors.Is(err, known.err) {
+			return &failure{known.code, err, known.hint}
+		}
+	}
+	return err
+}
+
+// checkRescueFees refuses unusually high fees unless they are allowed.
+func checkRescueFees(jobs []*rescue.Job, allowed bool) error {
+	if err := rescue.CheckFees(jobs); err != nil && !allowed {
+		return hinted(err, "plan with a lower --fee-rate, or give --allow-high-fee if that fee is intended")
+	}
+	return nil
+}
+
+// A rescuePlan is what people review of a plan.
+type rescuePlan struct {
+	Name     string         `json:"name"`
+	ID       string         `json:"id"`
+	Keys     []string       `json:"keys"`
+	Signers  []string       `json:"signers"`
+	Inputs   int            `json:"inputs"`
+	TotalSat bitcoin.Sat    `json:"totalSat"`
+	FeeSat   bitcoin.Sat    `json:"feeSat"`
+	Outputs  []rescueOutput `json:"outputs"`
+
+	feeRate bitcoin.SatPerKWU
+	scripts int // inputs with a script tree
+}
+
+type rescueOutput struct {
+	Address   string      `json:"address"`
+	AmountSat bitcoin.Sat `json:"amountSat"`
+}
+
+func describePlans(jobs []*rescue.Job) []rescuePlan {
+	plans := make([]rescuePlan, len(jobs))
+	for i, j := range jobs {
+		p := rescuePlan{
+			Name: j.Name, ID: fmt.Sprintf("%x", j.ID()), Signers: rescue.Names(j.Signers), Inputs: len(j.Plan.Inputs),
+			TotalSat: j.Total, FeeSat: j.Fee, feeRate: j.FeeRate(),
+		}
+		for _, key := range j.Keys {
+			p.Keys = append(p.Keys, key.Name)
+		}
+		for _, in := range j.Plan.Inputs {
+			if len(in.MerkleRoot)+len(in.Leaf) > 0 {
+				p.scripts++
+			}
+		}
+		for o, out := range j.Plan.Outputs {
+			p.Outputs = append(p.Outputs, rescueOutput{j.Addresses[o], out.Amount})
+		}
+		plans[i] = p
+	}
+	return plans
+}
+
+func printRecoveryFile(w io.Writer, file *recovery.File) {
+	fields(w, [][2]string{
+		{"federation", fmt.Sprintf("%s (%x) on %v", file.Name, file.Federation[:8], file.Network)},
+		{"recovery file", fmt.Sprintf("committee %d, serial number %d", file.Committee, file.Serial)},
+	})
+}
+
+func printPlans(w io.Writer, plans []rescuePlan) {
+	var total, fee bitcoin.Sat
+	for _, p := range plans {
+		rows := [][2]string{
+			{p.Name, p.ID[:32]},
+			{"signers", strings.Join(p.Signers, ", ")},
+			{"keys", strings.Join(p.Keys, ", ")},
+			{"spends", fmt.Sprintf("%s in %d UTXOs", amount(int64(p.TotalSat)), p.Inputs)},
+		}
+		if p.scripts > 0 {
+			rows = append(rows, [2]string{"note", fmt.Sprintf("%d of them have a script, as members' bonds do", p.scripts)})
+		}
+		for _, out := range p.Outputs {
+			rows = append(rows, [2]string{"pays", amount(int64(out.AmountSat)) + " to " + out.Address})
+		}
+		fmt.Fprintln(w)
+		fields(w, append(rows, [2]string{"fee", fmt.Sprintf("%s (%v)", amount(int64(p.FeeSat)), p.feeRate)}))
+		total, fee = total+p.TotalSat, fee+p.FeeSat
+	}
+	if len(plans) > 1 {
+		fmt.Fprintf(w, "\nThe %d plans spend %s, of which %s are fees.\n",
+			len(plans), amount(int64(total)), amount(int64(fee)))
+	}
+}
+
+// warnAboutMiners prints what a rescue means for the miners of a pool, if jobs spend any of their funds.
+func warnAboutMiners(w io.Writer, jobs []*rescue.Job) {
+	var owed bitcoin.Sat
+	for _, j := range jobs {
+		for _, in := range j.Plan.Inputs {
+			if in.Path.Branch == bitcoin.Pool {
+				owed += in.Amount
+			}
+		}
+	}
+	if owed > 0 {
+		fmt.Fprintf(w, `
+WARNING: %s of these funds belong to the pool's miners. Spending them voids the miners'
+last wills, and you then owe the miners their balances. Those are only in the pool's public files:
+copy these first, from a member or a keeper. To let the keepers pay the miners instead, plan
+with --leave-pool.
+`, amount(int64(owed)))
+	}
+}

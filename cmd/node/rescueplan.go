@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+// maxScanSize is in bytes, and holds about half a million UTXOs.
+const maxScanSize = 256 << 20
+
+func marginFlag(cmd *cobra.Command, margin *uint32) {
+	cmd.Flags().Uint32Var(margin, "margin", rescue.DefaultMargin,
+		"number of addresses to search beyond those in the recovery file")
+}
+
+func rescueDescriptorsCmd(a *app) *cobra.Command {
+	r := &rescuer{app: a}
+	var margin uint32
+	cmd := &cobra.Command{
+		Use:   "descriptors",
+		Short: "Print the descriptors with which a Bitcoin node finds all funds",
+		Long: `Print the argument of 'bitcoin-cli scantxoutset start' as one line of JSON. It covers every branch of
+every Bitcoin key, including retired keys, and holds no secret. It does not cover bonds.`,
+		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
+  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
+	}
+	marginFlag(cmd, &margin)
+	return r.command(cmd, func(context.Context, []string) error {
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		printRecoveryFile(r.err, federation.File)
+		printKeyHolders(r.err, federation.Keys)
+		return json.NewEncoder(r.out).Encode(federation.Descriptors(margin))
+	})
+}
+
+func printKeyHolders(w io.Writer, keys []*rescue.Key) {
+	var rows [][]string
+	for _, key := range keys {
+		holders := strings.Join(rescue.Names(key.Holders), ", ")
+		rows = append(rows, []string{key.Name, fmt.Sprintf("%d of %s", key.Threshold, holders)})
+	}
+	tableBelow(w, "KEY NEEDS", rows)
+}
+
+// rescueFeeRate converts the flag --fee-rate from sat/vB.
+func rescueFeeRate(satPerVByte float64) (bitcoin.SatPerKWU, error) {
+	rate := math.Ceil(math.Round(satPerVByte*1000) / 4)
+	if rate >= float64(bitcoin.LowestFeeRate) && rate <= float64(bitcoin.MaxFeeRate) {
+		return bitcoin.SatPerKWU(rate), nil
+	}
+	return 0, usage(fmt.Errorf("--fee-rate %g is out of range", satPerVByte),
+		"give a rate from %v to %v", bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+}
+
+func rescuePlanCmd(a *app) *cobra.Command {
+	r := &rescuer{app: a}
+	var order rescue.Order
+	var scanFile string
+	var feeRate float64
+	var highFee bool
+	cmd := &cobra.Command{
+		Use:   "plan FOLDER",
+		Short: "Plan the transactions that send all funds to one address",
+		Long: `Write the plans of a rescue into a new FOLDER, for the signers. It needs no secret, and sends nothing.
+
+A plan is one transaction with at most 1,000 inputs. Keys that different committees hold need
+different plans: a retired key stays with the committee of its time. Each plan takes its signers
+from --signers, in that order. The command lists the UTXOs that it leaves out, with the reason.
+
+JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs), leftOut (outpoint,
+amountSat, reason).`,
+		Example: `  frostfed rescue plan rescue-1 --recovery recovery.json --scan scan.json \
+      --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
+	}
+	f := cmd.Flags()
+	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives all funds")
+	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
+	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
+	f.BoolVar(&order.LeavePool, "leave-pool", false, "leave a pool's funds to the miners' last wills")
+	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
+	require(cmd, "scan", "to", "fee-rate", "signers")
+	return r.command(cmd, func(_ context.Context, args []string) (err error) {
+		if order.FeeRate, err = rescueFeeRate(feeRate); err != nil {
+			return err
+		}
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		text, err := r.readText(scanFile, maxScanSize)
+		if err != nil {
+			return err
+		}
+		scan, err := rescue.ParseScan(text)
+		if err != nil {
+			return fmt.Errorf("%s: %w", scanFile, err)
+		}
+		sweep, err := federation.Sweep(scan, order)
+		if err != nil {
+			return err
+		}
+		if len(sweep.Jobs) == 0 {
+			printLeftOut(r.err, sweep.LeftOut)
+			return hinted(errors.New("the scan has no UTXO that these signers can spend now"),
+				"if you expect funds, check the node's network and the recovery file, and scan again")
+		}
+		if err := checkRescueFees(sweep.Jobs, highFee); err != nil {
+			return err
+		}
+		if err := rescue.Folder(args[0]).Create(sweep.Jobs); err != nil {
+			return err
+		}
+		return r.showSweep(federation, sweep, args[0])
+	})
+}
+
+func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, folder string) error {
+	type leftOut struct {
+		OutPoint  string      `json:"outpoint"`
+		AmountSat bitcoin.Sat `json:"amountSat"`
+		Reason    string      `json:"reason"`
+	}
+	result := struct {
+		Plans   []rescuePlan `json:"plans"`
+		LeftOut []leftOut    `json:"leftOut"`
+	}{describePlans(sweep.Jobs), []leftOut{}}
+	for _, u := range sweep.LeftOut {
+		result.LeftOut = append(result.LeftOut, leftOut{u.OutPoint.String(), u.Amount, u.Reason.Error()})
+	}
+	err := r.show(result, func(w io.Writer) {
+		printRecoveryFile(w, federation.File)
+		printPlans(w, result.Plans)
+		printLeftOut(w, sweep.LeftOut)
+		fmt.Fprintf(w, "\nGive each signer a copy of the folder %s. Each runs 'frostfed rescue sign'.\n", clean(folder))
+	})
+	warnAboutMiners(r.err, sweep.Jobs)
+	if sweep.Unlisted > 0 {
+		fmt.Fprintf(r.err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more may lie "+
+			"further out.\nLook for a newer recovery file, or scan again with a larger --margin.\n", sweep.Unlisted)
+	}
+	if federation.File.Bonds != nil {
+		fmt.Fprintln(r.err, "\nThis federation has bonds. They are not part of these plans: see docs/run/rescue.md.")
+	}
+	return err
+}
+
+// printLeftOut prints one row for each reason, because there may be thousands of UTXOs.
+func printLeftOut(w io.Writer, utxos []rescue.LeftOut) {
+	var reasons []string
+	counts, sums := make(map[string]int), make(map[string]bitcoin.Sat)
+	for _, u := range utxos {
+		reason := u.Reason.Error()
+		if counts[reason] == 0 {
+			reasons = append(reasons, reason)
+		}
+		counts[reason]++
+		sums[reason] += u.Amount
+	}
+	var rows [][]string
+	for _, reason := range reasons {
+		rows = append(rows, []string{count(counts[reason]), btc(int64(sums[reason])), reason})
+	}
+	if len(rows) > 0 {
+		fmt.Fprintln(w, "\nLEFT OUT, and not rescued by these plans:")
+		table(w, "UTXOS BTC REASON", rows)
+	}
+}
