@@ -24,7 +24,8 @@
 //
 //	routed      to one member, along the members it names
 //	flood       to one member, over everybody
-//	link state  to everybody: with whom the source is connected
+//	link state  to everybody: with whom the source is connected. It is not forwarded to
+//	            the source's own neighbours
 //
 // The comment of frame in wire.go is their exact form. Nothing in a frame changes on
 // its way, and all of it is signed by its source. So a forwarder that changes one is

@@ -181,7 +181,15 @@ func (m *Machine) learn(now protocols.Time, src uint16, e *Effects) {
 		s.key = key
 		e.Out = append(e.Out, Announced{m.members[src].ID, key})
 	}
-	m.enqueue(src, n.raw, m.upBut(n.from)...)
+	// An honest source has sent its link state to its own neighbours. Sending it to them again would cost a full mesh
+	// n³ frames instead of n². A faulty source can give members different views of its links in any case.
+	isTold := func(at uint16) bool { return s.claims(at) && m.sources[at].claims(src) }
+	m.enqueue(src, n.raw, slices.DeleteFunc(m.upBut(n.from), isTold)...)
+}
+
+// claims reports whether the source's link state has a link to a member.
+func (s *source) claims(member uint16) bool {
+	return slices.ContainsFunc(s.links, func(l link) bool { return l.to == member })
 }
 
 // expire forgets the links of those not heard of.

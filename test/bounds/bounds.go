@@ -64,3 +64,10 @@ func HTTPTable() string {
 	row("other time for a connection", each, each, "internal/access: TestWorkOfOneConnection")
 	return b.String()
 }
+
+// An idle member of a federation of 16 sends at most this many bytes a day, with the headers of TCP and IP.
+const (
+	Idle           = 50_000_000
+	IdleWithAbsent = 60_000_000 // while five members are down
+	IdleCore       = 4_000_000  // the part of either bound that the frames of the core may take
+)
