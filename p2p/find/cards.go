@@ -37,8 +37,8 @@ const (
 	// a second.
 	cardBurst = 2 * protocols.MaxMembers
 
-	// New cards of one member that are passed on at once, and then one a minute: each
-	// has everybody tell everybody all cards. It tells its own to whom it meets.
+	// New cards of one member that are passed on at once, and then one a minute: everybody tells each of them to
+	// everybody. A member tells its own card to whom it meets.
 	newsBurst = 8
 )
 
@@ -85,8 +85,9 @@ type cards struct {
 
 	mu     sync.Mutex
 	own    card
-	after  uint64           // our newest card that anybody has
-	due    map[peer.ID]bool // members to tell at the next occasion
+	after  uint64             // our newest card that anybody has
+	due    map[peer.ID]bool   // members to tell everything at the next occasion
+	fresh  map[peer.ID]string // new cards, by owner, to tell all other members then
 	limits map[peer.ID]limits
 }
 
@@ -97,7 +98,10 @@ type limits struct {
 }
 
 func newCards() cards {
-	return cards{news: make(chan struct{}, 1), due: make(map[peer.ID]bool), limits: make(map[peer.ID]limits)}
+	return cards{
+		news: make(chan struct{}, 1), due: make(map[peer.ID]bool), fresh: make(map[peer.ID]string),
+		limits: make(map[peer.ID]limits),
+	}
 }
 
 func (c *cards) limitsOf(id peer.ID) limits {
@@ -138,20 +142,51 @@ func (f *Finder) startCards(ctx context.Context) error {
 			case <-soon:
 				soon = nil
 				f.sign()
-				f.cards.mu.Lock()
-				due := f.cards.due
-				f.cards.due = make(map[peer.ID]bool)
-				f.cards.mu.Unlock()
-				items := f.Items()
-				for id := range due {
-					f.cfg.Tell(id, items)
-				}
+				f.gossip()
 			case <-ctx.Done():
 				return
 			}
 		}
 	})
 	return nil
+}
+
+// gossip tells everything to the members that are due, and only the new cards to the other members.
+func (f *Finder) gossip() {
+	c := &f.cards
+	c.mu.Lock()
+	due, fresh := c.due, c.fresh
+	c.due, c.fresh = make(map[peer.ID]bool), make(map[peer.ID]string)
+	c.mu.Unlock()
+	all, news := f.Items(), protocols.Map(slices.Collect(maps.Values(fresh)), encodeCard)
+	for _, id := range f.cfg.Members() {
+		if due[id] {
+			f.cfg.Tell(id, all)
+		} else if len(news) > 0 {
+			f.cfg.Tell(id, news)
+		}
+	}
+}
+
+// passOn has all members be told a new card soon.
+func (c *cards) passOn(fresh card) {
+	c.mu.Lock()
+	c.fresh[fresh.of] = fresh.text
+	c.mu.Unlock()
+	c.wake()
+}
+
+// holds reports whether the book has this card. Every member repeats every card, and verifying the copies would cost
+// a federation of n members n³ signature checks at its start.
+func (b *book) holds(text string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.carded {
+		if c.text == text {
+			return true
+		}
+	}
+	return false
 }
 
 // Refresh has members be told all addresses soon.
@@ -260,6 +295,10 @@ func (f *Finder) Hear(from peer.ID, item []byte) bool {
 		}
 		return ok
 	case itemCard:
+		if f.book.holds(string(item)) {
+			count("known")
+			return true
+		}
 		if !f.cards.limitsOf(from).told.Allow() {
 			count("limited")
 			return true
@@ -278,9 +317,9 @@ func (f *Finder) Hear(from peer.ID, item []byte) bool {
 			return true
 		}
 		count("new")
-		f.cfg.Found(c.of)
 		if f.cards.limitsOf(c.of).renewed.Allow() {
-			f.Refresh(f.cfg.Members()...)
+			f.cfg.Found(c.of)
+			f.cards.passOn(c)
 		}
 	}
 	return true // also an item of a later version

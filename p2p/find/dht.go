@@ -26,6 +26,10 @@ const Protocol = protocol.ID("/frostfed/kad/1.0.0")
 
 const maxLookups = 8 // at once: a restart of a federation of 128 is no burst of 128 look-ups
 
+// refreshPeriod is the time between two refreshes of the routing table. libp2p's 10 minutes would double an idle
+// member's traffic. Servers also enter the table when they connect, and leave it when a request fails.
+const refreshPeriod = time.Hour
+
 // Requests that one IP address (IPv6: /56) may make of our DHT. A node that joins
 // makes some dozens, and members behind one NAT share an address.
 const (
@@ -56,6 +60,7 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 		dht.Mode(mode),
 		dht.DisableValues(), // would be storage that nobody needs
 		dht.ProviderStore(f.records),
+		dht.RoutingTableRefreshPeriod(refreshPeriod),
 		dht.AddressFilter(local.filter),
 		dht.BootstrapPeersFunc(f.entries),
 		dht.WithCustomMessageSender(ask),

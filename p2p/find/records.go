@@ -21,7 +21,7 @@ const (
 	keysPerProvider  = 16       // federations that one node is a member of
 	maxProviders     = 16 << 10 // in all; with maxFound usual addresses about 10 MB, with the longest some ten times that
 	providerValidity = time.Hour
-	advertisePeriod  = 10 * time.Minute // so a record outlives five failures
+	advertisePeriod  = 20 * time.Minute // so a record outlives two lost renewals
 )
 
 // records keeps in memory which nodes say that they belong to a federation.
