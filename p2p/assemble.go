@@ -225,11 +225,11 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 	}
 	a.last = slices.Insert(a.last, 0, sw.Close)
 
-	// A copy: the default transport is a global. A dead path is noticed after
-	// KeepAliveInterval + ConnectionWriteTimeout instead of 40 s.
+	// A copy: the default transport is a global. Keep-alives watch the connections to seeds and relays. They are sent
+	// only after a silence, as are TCP's after 30 s, so the heartbeats between members suppress both kinds.
 	mux := *yamux.DefaultTransport.Config()
-	mux.KeepAliveInterval = 10 * time.Second
-	mux.ConnectionWriteTimeout = 5 * time.Second
+	mux.KeepAliveInterval = defaultTiming.idle + 5*time.Second
+	mux.MeasureRTTInterval = 10 * time.Minute // these pings only tune the windows of streams
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: muxer{(*yamux.Transport)(&mux)}}}
 	security, err := noise.New(noise.ID, identity, muxers)
 	if err != nil {

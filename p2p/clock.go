@@ -24,8 +24,6 @@ import (
 const (
 	clockID   = Prefix + "clock/1"
 	clockSize = 8
-
-	clockTimeout = 5 * time.Second
 )
 
 // ErrStranger says that a peer is no member.
@@ -59,7 +57,8 @@ func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.
 
 // askClock makes one probe.
 func (h *Host) askClock(ctx context.Context, l *link) (rtt, ahead time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(network.WithNoDial(ctx, "probe"), "frostfed"), clockTimeout)
+	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "probe"), "frostfed")
+	ctx, cancel := context.WithTimeout(ctx, h.timeout(l, h.timing.write))
 	defer cancel()
 	begin := h.clock()
 	s, err := h.host.NewStream(ctx, l.id, clockID)
@@ -92,7 +91,7 @@ func encodeClock(now time.Time) []byte {
 
 // answerClock serves one question.
 func (h *Host) answerClock(ctx context.Context, l *link, s network.Stream) {
-	if l.inbound.WaitN(ctx, frameCost) != nil || s.SetDeadline(time.Now().Add(h.timing.write)) != nil {
+	if l.inbound.WaitN(ctx, frameCost) != nil || s.SetDeadline(time.Now().Add(h.timeout(l, h.timing.write))) != nil {
 		s.Reset()
 		return
 	}

@@ -171,28 +171,45 @@ func parseAddrs(cfg Config) (addresses, error) {
 
 // timing is every duration of the package that a member can notice.
 type timing struct {
-	heartbeat time.Duration // between heartbeats
-	answer    time.Duration // within which a heartbeat must be answered
-	write     time.Duration // of one write, or of opening a stream
-	body      time.Duration // from the header of a frame to its last byte
-	question  time.Duration // until the last byte of a stranger's question
-	yield     time.Duration // the member with the higher ID lets the other dial first
-	forget    time.Duration // between two looks at which strangers have left
+	heartbeat time.Duration // between heartbeats while frames are sent
+	idle      time.Duration // between heartbeats otherwise
+
+	// Host.timeout adds a member's round trips to these three.
+	answer time.Duration // within which a heartbeat must be answered; the second try gets twice as long
+	write  time.Duration // of one write, or of opening a stream
+	body   time.Duration // from the header of a frame to its last byte
+
+	roundTrip time.Duration // is assumed until a member has answered a heartbeat
+
+	// These are the longest pauses during the absence of a member; see absence.go.
+	redial       time.Duration // between dials, while there is a quorum
+	search       time.Duration // between look-ups by a searcher, and by every member while there is no quorum
+	backupSearch time.Duration // between look-ups by the other members
+
+	question time.Duration // until the last byte of a stranger's question
+	yield    time.Duration // the member with the higher ID lets the other dial first
+	forget   time.Duration // between two looks at which strangers have left
 
 	find  find.Timing
 	reach reach.Timing
 }
 
-// A lost path is given up after at most heartbeat + maxMisses*answer = 15 s; by
-// default libp2p takes 40 s.
+// With round trips of 100 ms, a lost path is given up 10 s after the next heartbeat. That is at most 15 s after the
+// first lost frame, and at most 25 s after the loss if the link is idle.
 var defaultTiming = timing{
 	heartbeat: 5 * time.Second,
-	answer:    5 * time.Second,
+	idle:      15 * time.Second,
+	answer:    3 * time.Second,
 	write:     5 * time.Second,
 	body:      10 * time.Second,
 	question:  3 * time.Second,
 	yield:     time.Second,
 	forget:    10 * time.Second,
+	roundTrip: time.Second, // as in RFC 6298
+
+	redial:       10 * time.Minute,
+	search:       15 * time.Minute,
+	backupSearch: 6 * time.Hour,
 
 	find:  find.DefaultTiming,
 	reach: reach.DefaultTiming,

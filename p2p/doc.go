@@ -8,7 +8,7 @@
 // # What runs
 //
 //   - For each member one keeper goroutine: it dials with back-off while there
-//     is no connection and sends heartbeats while there is one (keeper.go, heartbeat.go).
+//     is no connection and sends heartbeats while there is one (keeper.go, absence.go, heartbeat.go).
 //   - For each member and protocol one writer with a bounded queue and one
 //     long-lived outbound stream, and one reader on the stream that the member
 //     opened (writer.go, reader.go). Nobody writes on a stream opened by the

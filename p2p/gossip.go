@@ -36,7 +36,7 @@ func (h *Host) tell(id peer.ID, items [][]byte) {
 func (h *Host) hearGossip(ctx context.Context, l *link, s network.Stream) {
 	defer s.Reset()
 	for {
-		if s.SetReadDeadline(time.Now().Add(h.timing.body)) != nil {
+		if s.SetReadDeadline(time.Now().Add(h.timeout(l, h.timing.body))) != nil {
 			return
 		}
 		item, err := h.readFrame(ctx, l, s)

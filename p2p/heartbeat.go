@@ -39,12 +39,16 @@ var errHeartbeat = errors.New("malformed heartbeat")
 
 // heartbeat pings the member until it is disconnected or does not answer. It
 // returns whether it ever did.
+//
+// Heartbeats are most of an idle member's traffic, so they are frequent only while frames are sent. The first frame
+// after a quiet time causes a heartbeat at once.
 func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	out := outbound{h: h, l: l, id: heartbeatID}
 	defer out.reset()
 	misses, failures := 0, 0
 	for seq := uint64(1); ; seq++ {
-		err := h.beat(ctx, l, &out, seq)
+		l.busy.Store(false)
+		err := h.beat(ctx, l, &out, seq, h.timeout(l, h.timing.answer)<<misses)
 		wait := h.timing.heartbeat
 		if err == nil {
 			misses, failures, answered = 0, 0, true
@@ -82,11 +86,17 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 		if !h.rest(ctx, l, wait, lost) || lost() {
 			return answered
 		}
+		if err != nil || l.busy.Load() {
+			continue
+		}
+		if !h.rest(ctx, l, h.timing.idle-wait, func() bool { return lost() || l.busy.Load() }) || lost() {
+			return answered
+		}
 	}
 }
 
 // beat sends one ping, waits for its answer and notes what it says.
-func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) error {
+func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, timeout time.Duration) error {
 	out.move()
 	if out.s == nil {
 		if err := out.open(ctx); err != nil {
@@ -94,7 +104,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 		}
 	}
 	start := time.Now()
-	status, err := out.ping(seq, start.Add(h.timing.answer))
+	status, err := out.ping(seq, start.Add(timeout))
 	if errors.Is(err, errHeartbeat) {
 		h.fault(ctx, l, FaultHeartbeat, "answer")
 	}
@@ -149,7 +159,7 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 	for {
 		// Silence ends the stream after a few intervals, so that streams on dead
 		// connections do not add up.
-		if s.SetDeadline(time.Now().Add(4*h.timing.heartbeat)) != nil {
+		if s.SetDeadline(time.Now().Add(4*max(h.timing.heartbeat, h.timing.idle))) != nil {
 			return
 		}
 		var ping [pingSize]byte
@@ -212,7 +222,7 @@ type instances struct {
 
 const (
 	cloneReturns = 2  // one return may be a late packet
-	calmRun      = 12 // heartbeats, a minute: the other process is gone
+	calmRun      = 12 // heartbeats, one to three minutes: the other process is gone
 )
 
 func (in *instances) cloned() bool { return in.returns >= cloneReturns }

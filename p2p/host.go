@@ -153,6 +153,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, Tell: h.tell,
 		Found: func(id peer.ID) {
 			if l := h.link(id); l != nil {
+				l.moved.Store(true)
 				l.wakeKeeper() // it may be waiting to dial it
 			}
 		},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -26,18 +27,24 @@ var errLeft = errors.New("the peer closed the connection at once")
 
 // keep dials the member while it is not connected and pings it while it is. It waits before the first time.
 func (h *Host) keep(ctx context.Context, l *link, wait time.Duration) {
+	away := absence{since: time.Now()}
+	dial := func(ctx context.Context, l *link) error { return h.dialMember(ctx, l, &away) }
 	for failures := 0; ; {
-		if !h.rest(ctx, l, wait, func() bool { return h.ways.Connected(l.id) }) {
+		if !h.rest(ctx, l, wait, func() bool { return h.ways.Connected(l.id) || l.moved.Load() }) {
 			return
 		}
+		moved := l.moved.Swap(false)
 		if h.ways.Connected(l.id) {
 			if h.heartbeat(ctx, l) {
-				failures = 0
+				failures, away = 0, absence{since: time.Now()}
 			}
 			h.publish(ctx, l)
 		} else if !h.gate.admits(l.id) {
 			l.noteError(errNoNeighbour)
-		} else if err := h.unlessDialed(ctx, l, h.dialMember); err == nil && h.ways.Connected(l.id) {
+		} else if !moved && !away.dialIsDue(time.Now(), h.timing, h.hasQuorum()) {
+			wait = h.ways.Delay(failures)
+			continue
+		} else if err := h.unlessDialed(ctx, l, dial); err == nil && h.ways.Connected(l.id) {
 			wait = 0
 			continue
 		} else if ctx.Err() == nil {
@@ -109,14 +116,27 @@ func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Cont
 	}
 }
 
-// dialMember tries the addresses at hand and, if they fail, those the DHT has
-// that are new.
-func (h *Host) dialMember(ctx context.Context, l *link) error {
-	known := append(h.find.Addrs(l.id), h.ways.Circuits(l.id)...) // libp2p tries them last
+// guessedRelays is the number of relays that a dial tries without knowing that the member has a slot there. A dial that
+// may end in a look-up tries all relays.
+const guessedRelays = 3
+
+// dialMember tries the addresses at hand. If they fail and a look-up is due, it tries the new addresses that the DHT
+// has.
+func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
+	defer func() { away.dialed = time.Now() }()
+	known, guesses := h.find.Addrs(l.id), h.ways.Circuits(l.id)
+	isSearcher := len(known) == 0 || h.isSearcher(l.id)
+	mayLookUp := away.lookupIsDue(time.Now(), h.timing, h.hasQuorum(), isSearcher)
+	if !mayLookUp && len(guesses) > guessedRelays {
+		rand.Shuffle(len(guesses), func(i, j int) { guesses[i], guesses[j] = guesses[j], guesses[i] })
+		guesses = guesses[:guessedRelays]
+	}
+	known = append(known, guesses...) // libp2p tries circuits last
 	err := h.ways.Connect(ctx, l.id, known)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil || !mayLookUp {
 		return err
 	}
+	away.lookedUp = time.Now()
 	found, lookupErr := h.find.Lookup(ctx, l.id)
 	fresh := slices.DeleteFunc(found, func(a ma.Multiaddr) bool { return ma.Contains(known, a) })
 	switch {

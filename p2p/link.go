@@ -1,7 +1,9 @@
 package p2p
 
 import (
+	"cmp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,6 +26,9 @@ type link struct {
 
 	// inbound outlives connections: reconnecting must not refill the bucket.
 	inbound *rate.Limiter
+
+	busy  atomic.Bool // set by the writers after each write, and cleared by the keeper at each heartbeat
+	moved atomic.Bool // set when the member has a new card, and cleared by the keeper before it dials
 
 	mu        sync.Mutex
 	up        bool   // connected, and the peer has shown that it accepts us
@@ -122,6 +127,15 @@ func (l *link) isUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.up
+}
+
+// timeout returns how long to wait for the member: slack, which covers busy processors and lost packets, plus four of
+// its round trips. The member can inflate its round trip, so at most maxRoundTrip counts.
+func (h *Host) timeout(l *link, slack time.Duration) time.Duration {
+	const maxRoundTrip = 5 * time.Second
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slack + 4*min(cmp.Or(l.rtt, h.timing.roundTrip), maxRoundTrip)
 }
 
 func (l *link) noteError(err error) {

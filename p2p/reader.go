@@ -73,7 +73,7 @@ func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte
 		return nil, fmt.Errorf("reserve frame: %w", err)
 	}
 	defer s.Scope().ReleaseMemory(size)
-	if err := s.SetReadDeadline(time.Now().Add(h.timing.body)); err != nil {
+	if err := s.SetReadDeadline(time.Now().Add(h.timeout(l, h.timing.body))); err != nil {
 		return nil, err
 	}
 	body := make([]byte, size)

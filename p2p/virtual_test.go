@@ -31,6 +31,7 @@ import (
 type internet struct {
 	delay time.Duration // of each packet, one way
 	hole  func(netip.AddrPort) bool
+	sent  atomic.Int64 // bytes that all hosts would have sent over TCP and IPv4; see wireSize
 
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*virtualListener
@@ -183,6 +184,7 @@ func (n *internet) listen(at netip.AddrPort) (*virtualListener, error) {
 }
 
 func (n *internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn, error) {
+	n.sent.Add(5 * synSize) // a handshake, or the repeated SYN of a dial that nobody answers
 	if n.hole != nil && n.hole(to) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -202,6 +204,7 @@ func (n *internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn,
 		return nil, syscall.ECONNREFUSED
 	}
 	one, other := newPipe(n.delay), newPipe(n.delay)
+	one.sent, other.sent = &n.sent, &n.sent
 	n.pipes = append(n.pipes, one, other)
 	select {
 	case l.waiting <- &virtualConn{in: other, out: one, local: to, remote: from}:
@@ -299,6 +302,7 @@ func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil } // a writ
 type pipe struct {
 	delay     time.Duration
 	forgotten atomic.Bool
+	sent      *atomic.Int64 // the internet's
 
 	mu       sync.Mutex
 	changed  *sync.Cond
@@ -328,7 +332,14 @@ func (p *pipe) wakeAt(t time.Time) {
 	}
 }
 
+// Sizes of packets in bytes, with the TCP timestamps that Linux sends.
+const synSize, tcpHeaders, tcpSegment = 60, 52, 1448
+
+// wireSize is an upper bound of what a write costs: every segment travels alone, and has its own acknowledgement.
+func wireSize(payload int) int64 { return int64(payload + 2*tcpHeaders*(1+payload/tcpSegment)) }
+
 func (p *pipe) write(b []byte) (int, error) {
+	p.sent.Add(wireSize(len(b)))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {

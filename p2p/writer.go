@@ -105,6 +105,9 @@ func (h *Host) write(ctx context.Context, l *link, p protocols.Protocol) {
 		}
 		if err := out.send(ctx, batch); err == nil {
 			h.metrics.sent(p, frames, size)
+			if !l.busy.Swap(true) {
+				l.wakeKeeper() // a heartbeat may be due now
+			}
 		} else {
 			h.metrics.drops.WithLabelValues(dropStream).Add(float64(frames))
 			if ctx.Err() == nil && h.ways.Connected(l.id) {
@@ -149,7 +152,7 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 			return err
 		}
 	}
-	err := o.s.SetWriteDeadline(time.Now().Add(o.h.timing.write))
+	err := o.s.SetWriteDeadline(time.Now().Add(o.h.timeout(o.l, o.h.timing.write)))
 	if err == nil {
 		_, err = o.s.Write(b)
 	}
@@ -164,7 +167,7 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 // that refuses is found out by a later write, or by the heartbeat, which reads.
 func (o *outbound) open(ctx context.Context) error {
 	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "the keeper dials"), "frostfed")
-	ctx, cancel := context.WithTimeout(ctx, o.h.timing.write)
+	ctx, cancel := context.WithTimeout(ctx, o.h.timeout(o.l, o.h.timing.write))
 	defer cancel()
 	s, err := o.h.host.NewStream(ctx, o.l.id, o.id)
 	if err != nil {

@@ -1,0 +1,72 @@
+package p2p
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// searchers is the number of members that look up one absent member at the full rate.
+const searchers = 2
+
+// An absence paces the attempts to reach a member that is not connected. Only that member's keeper uses it.
+//
+// Attempts can be rare, because a member that returns dials all others itself. They only repair what nobody noticed,
+// such as the end of a network failure between two running members.
+type absence struct {
+	since    time.Time // when the connection was lost, or when the keeper started
+	dialed   time.Time // end of the last attempt; zero before the first
+	lookedUp time.Time // start of the last look-up in the DHT; zero before the first
+}
+
+// dialIsDue reports whether to dial now. The keeper asks after each delay of reach.Ways.Delay. While the federation has
+// a quorum without the member, the pause keeps doubling beyond that delay, up to timing.redial.
+func (a *absence) dialIsDue(now time.Time, t timing, hasQuorum bool) bool {
+	return !hasQuorum || a.dialed.IsZero() || now.Sub(a.dialed) >= min(a.dialed.Sub(a.since), t.redial)
+}
+
+// lookupIsDue reports whether to ask the DHT if a dial fails now. A searcher passes on the card of a member that it
+// finds. The other members look up rarely, and only so that faulty searchers cannot hide a member for ever.
+func (a *absence) lookupIsDue(now time.Time, t timing, hasQuorum, isSearcher bool) bool {
+	last := a.lookedUp
+	if last.IsZero() {
+		last = a.since
+	}
+	pause := t.search
+	switch {
+	case isSearcher:
+		pause = min(last.Sub(a.since)/2, t.search)
+	case hasQuorum:
+		pause = t.backupSearch
+	}
+	return now.Sub(last) >= pause
+}
+
+// hasQuorum reports whether more than two thirds of the members are up, this node included.
+func (h *Host) hasQuorum() bool {
+	members, up := h.members(), 1
+	for _, l := range members {
+		if l.isUp() {
+			up++
+		}
+	}
+	return 3*up > 2*(len(members)+1)
+}
+
+// isSearcher reports whether this node is among the searchers for an absent member. The members that are up choose
+// them by rendezvous hashing, which needs no messages and spreads the absent members evenly.
+func (h *Host) isSearcher(absent peer.ID) bool {
+	rank := func(id peer.ID) []byte {
+		sum := sha256.Sum256([]byte(absent + id))
+		return sum[:]
+	}
+	own, ahead := rank(h.self), 0
+	for _, l := range h.members() {
+		if l.isUp() && bytes.Compare(rank(l.id), own) < 0 {
+			ahead++
+		}
+	}
+	return ahead < searchers
+}

@@ -1,0 +1,199 @@
+package p2p
+
+import (
+	"flag"
+	"fmt"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/bounds"
+)
+
+var idleFor = flag.Duration("idle", 0, "measure the traffic of 16 idle members for this long, in virtual time")
+
+// A wideArea is a federation with the default timing, public addresses and round trips of 100 ms, in virtual time.
+type wideArea struct {
+	t        *testing.T
+	ids      []peer.ID
+	configs  []Config
+	nodes    []*node
+	switched []atomic.Bool // the member's machine is switched off, and does not even refuse connections
+}
+
+func newWideArea(t *testing.T, n int) *wideArea {
+	w := &wideArea{t: t, nodes: make([]*node, n), switched: make([]atomic.Bool, n)}
+	net := internetOf(t)
+	net.delay = 50 * time.Millisecond
+	net.hole = func(to netip.AddrPort) bool { return w.switched[to.Addr().As4()[1]].Load() }
+	addrs := make(map[peer.ID][]string)
+	for i := range n {
+		_, id := key(t, fmt.Sprint("member", i))
+		w.ids, addrs[id] = append(w.ids, id), []string{fmt.Sprintf("/ip4/51.%d.0.2/tcp/9470", i)}
+	}
+	for i, id := range w.ids {
+		cfg := config(t, fmt.Sprint("member", i), w.ids)
+		cfg.timing, cfg.AllowLoopback = defaultTiming, false
+		cfg.Listen, cfg.MemberAddrs, cfg.Cards, cfg.Federation = addrs[id], addrs, testCards{id}, [32]byte{1}
+		w.configs = append(w.configs, cfg)
+		w.switchOn(i)
+	}
+	for _, n := range w.nodes {
+		n.awaitUp(w.ids...)
+	}
+	return w
+}
+
+func (w *wideArea) switchOn(i int) {
+	w.switched[i].Store(false)
+	w.configs[i].Registerer = prometheus.NewRegistry()
+	w.nodes[i] = start(w.t, w.configs[i])
+}
+
+func (w *wideArea) switchOff(i int) {
+	w.switched[i].Store(true)
+	w.nodes[i].stop()
+}
+
+// idle lets time pass. It returns what each running member sends on average, in bytes a day, and how many look-ups
+// all of them make.
+func (w *wideArea) idle(span time.Duration) (bytesADay, lookups int) {
+	net, running := internetOf(w.t), 0
+	before, lookupsBefore := net.sent.Load(), w.lookups()
+	<-time.After(span)
+	for i := range w.nodes {
+		if !w.switched[i].Load() {
+			running++
+		}
+	}
+	each := float64(net.sent.Load()-before) / float64(running)
+	return int(each * float64(24*time.Hour) / float64(span)), w.lookups() - lookupsBefore
+}
+
+func (w *wideArea) lookups() (count int) {
+	for _, cfg := range w.configs {
+		families, err := cfg.Registerer.(*prometheus.Registry).Gather()
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		for _, family := range families {
+			if family.GetName() == "frostfed_p2p_dht_lookup_seconds" {
+				for _, m := range family.GetMetric() {
+					count += int(m.GetHistogram().GetSampleCount())
+				}
+			}
+		}
+	}
+	return count
+}
+
+// TestIdleTrafficOfSixteenMembers counts everything that libp2p and this package send. Package test/sim/speed counts
+// the frames of the core.
+func TestIdleTrafficOfSixteenMembers(t *testing.T) {
+	if *idleFor == 0 {
+		t.Skip("needs -idle=1h")
+	}
+	virtually(t, func(t *testing.T) {
+		w := newWideArea(t, 16)
+		check := func(what string, most int) {
+			w.idle(10 * time.Minute)
+			got, lookups := w.idle(*idleFor)
+			t.Logf("%s: a member sends %.1f MB a day; %d look-ups in %v", what, float64(got)/1e6, lookups, *idleFor)
+			if most -= bounds.IdleCore; got > most {
+				t.Errorf("%s: a member sends %d bytes a day, want at most %d", what, got, most)
+			}
+		}
+		check("all up", bounds.Idle)
+		for i := range 5 {
+			w.switchOff(i)
+		}
+		check("five down", bounds.IdleWithAbsent)
+	})
+}
+
+func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		w := newWideArea(t, 6)
+		w.switchOff(0)
+		if _, got := w.idle(10 * time.Minute); got < searchers || got > 12*searchers {
+			t.Errorf("%d look-ups in the first 10 minutes, want %d to %d", got, searchers, 12*searchers)
+		}
+		if _, got := w.idle(30 * time.Minute); got < searchers || got > 4*searchers {
+			t.Errorf("%d look-ups in the next 30 minutes, want %d to %d", got, searchers, 4*searchers)
+		}
+
+		begin := time.Now()
+		w.switchOn(0)
+		for _, n := range w.nodes {
+			n.awaitUp(w.ids...)
+		}
+		if took := time.Since(begin); took > time.Second {
+			t.Errorf("the member that returns is connected after %v, want at most 1s", took)
+		}
+	})
+}
+
+func TestAbsenceIsPaced(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	last := start.Add(24 * time.Hour)
+	away := absence{since: start, dialed: last, lookedUp: last}
+	for _, c := range []struct {
+		after                             time.Duration
+		quorum, searcher, dial, lookingUp bool
+	}{
+		{after: time.Minute, quorum: true, searcher: true},
+		{after: time.Minute, dial: true},
+		{after: 15 * time.Minute, quorum: true, dial: true},
+		{after: 15 * time.Minute, quorum: true, searcher: true, dial: true, lookingUp: true},
+		{after: 15 * time.Minute, dial: true, lookingUp: true},
+		{after: 6 * time.Hour, quorum: true, dial: true, lookingUp: true}, // the searchers may be faulty
+	} {
+		now := last.Add(c.after)
+		dial := away.dialIsDue(now, defaultTiming, c.quorum)
+		lookingUp := away.lookupIsDue(now, defaultTiming, c.quorum, c.searcher)
+		if dial != c.dial || lookingUp != c.lookingUp {
+			t.Errorf("a dial is due: %v, a look-up is due: %v; want %+v", dial, lookingUp, c)
+		}
+	}
+}
+
+func TestLostPathIsNoticedSoonerWithWork(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		sends bool
+		most  time.Duration
+	}{{"idle", false, 26 * time.Second}, {"with work", true, 16 * time.Second}} {
+		t.Run(c.name, func(t *testing.T) {
+			virtually(t, func(t *testing.T) {
+				w := newWideArea(t, 2)
+				alice, bob := w.nodes[0], w.nodes[1]
+				w.idle(time.Minute + 2*time.Second) // until just after a heartbeat
+				internetOf(t).forget()
+				w.switchOff(1)
+				if c.sends {
+					alice.Send(bob.ID(), protocols.Sign, []byte("work"))
+				}
+				within(t, c.most, "alice gives up the connection", func() bool { return !alice.Peers()[0].Up })
+			})
+		})
+	}
+}
+
+func TestTimeoutsFollowTheRoundTrip(t *testing.T) {
+	h := &Host{timing: defaultTiming}
+	for rtt, want := range map[time.Duration]time.Duration{
+		0:                      5 * time.Second, // not measured yet
+		100 * time.Millisecond: 1400 * time.Millisecond,
+		2 * time.Second:        9 * time.Second,
+		time.Hour:              21 * time.Second,
+	} {
+		if got := h.timeout(&link{rtt: rtt}, time.Second); got != want {
+			t.Errorf("time-out with a slack of 1s and a round trip of %v = %v, want %v", rtt, got, want)
+		}
+	}
+}
