@@ -113,6 +113,18 @@ func (o Output) Descriptor() string {
 	return text
 }
 
+// OwnerLeaf returns the script and_v(v:pk(owner),older(delay)). It returns an error if the delay is 0, or if the x-only
+// key is not on the curve.
+func OwnerLeaf(owner [32]byte, delay uint16) ([]byte, error) {
+	if delay == 0 || !isXOnly(owner) {
+		return nil, fmt.Errorf("%x cannot own an output with a delay of %d blocks", owner, delay)
+	}
+	return txscript.NewScriptBuilder().
+		AddData(owner[:]).AddOp(txscript.OP_CHECKSIGVERIFY).
+		AddInt64(int64(delay)).AddOp(txscript.OP_CHECKSEQUENCEVERIFY).
+		Script()
+}
+
 // A deriver derives outputs and remembers them. It also remembers their internal keys, as the outputs of locks without
 // an owner, because all bonds of a transition have the same internal key.
 type deriver map[Lock]Output
@@ -125,16 +137,9 @@ func (d deriver) output(l Lock) (Output, error) {
 	if err != nil || l.Delay == 0 && l.Key != [33]byte{} {
 		return o, err
 	}
-	if l.Delay == 0 || !isXOnly(l.Owner) {
-		return Output{}, fmt.Errorf("%x cannot own an output with a delay of %d blocks", l.Owner, l.Delay)
-	}
 	o.Lock = l
-	o.Leaf, err = txscript.NewScriptBuilder().
-		AddData(l.Owner[:]).AddOp(txscript.OP_CHECKSIGVERIFY).
-		AddInt64(int64(l.Delay)).AddOp(txscript.OP_CHECKSEQUENCEVERIFY).
-		Script()
-	if err != nil {
-		return Output{}, fmt.Errorf("script of the owner: %w", err)
+	if o.Leaf, err = OwnerLeaf(l.Owner, l.Delay); err != nil {
+		return Output{}, err
 	}
 	if o.Derived, o.Control, err = o.WithLeaf(l.Network, o.Leaf); err != nil {
 		return Output{}, err
