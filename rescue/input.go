@@ -1,15 +1,11 @@
 package rescue
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
-
-	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/codec"
 )
 
@@ -24,14 +20,9 @@ type Input struct {
 	ChainCode [32]byte
 	Path      bitcoin.Path
 
-	// MerkleRoot is for a key-path spend. It has 32 bytes, or is empty if the output has no script tree.
-	MerkleRoot []byte
-
-	// Leaf and ControlBlock are for a script-path spend, and otherwise empty. One signature by the child key must
-	// satisfy the leaf.
-	Leaf, ControlBlock []byte
-
-	// Delay is a relative lock time in blocks (BIP 68), or 0.
+	// Owner is the x-only bond key that can spend a bond or a deposit alone after Delay blocks. Together they determine
+	// the output's only leaf. Both are zero for an output without a script tree.
+	Owner [32]byte
 	Delay uint16
 }
 
@@ -42,53 +33,38 @@ func (in *Input) form(c *codec.Codec) {
 	c.Fixed(in.Key[:], in.ChainCode[:])
 	codec.Int(c, 4, &in.Path.Branch)
 	codec.Int(c, 4, &in.Path.Index)
-	codec.Bytes(c, 1, &in.MerkleRoot)
-	codec.Bytes(c, 2, &in.Leaf)
-	codec.Bytes(c, 2, &in.ControlBlock)
+	c.Fixed(in.Owner[:])
 	codec.Int(c, 2, &in.Delay)
 }
 
-func (in *Input) isScriptPath() bool { return len(in.Leaf) > 0 || len(in.ControlBlock) > 0 }
+func (in *Input) hasOwner() bool { return in.Owner != [32]byte{} || in.Delay != 0 }
 
-// derive returns the key that signs the input, and the scriptPubKey that it spends.
-func (in *Input) derive() (signing bitcoin.TweakedKey, script []byte, err error) {
+// derive returns the output key, with which the input is signed.
+func (in *Input) derive() (bitcoin.TweakedKey, error) {
 	root, err := bitcoin.NewRoot(in.Key, in.ChainCode)
 	if err != nil {
-		return signing, nil, err
+		return bitcoin.TweakedKey{}, err
 	}
 	child, err := root.Derive([]uint32{uint32(in.Path.Branch), in.Path.Index})
 	if err != nil {
-		return signing, nil, err
+		return bitcoin.TweakedKey{}, err
 	}
-	if !in.isScriptPath() {
-		if signing, err = child.Taproot(in.MerkleRoot); err != nil {
-			return signing, nil, err
-		}
-		return signing, signing.Script(), nil
+	if !in.hasOwner() {
+		return child.Taproot(nil)
 	}
-	if key := child.PublicKey(); len(in.MerkleRoot) > 0 || !bytes.Contains(in.Leaf, key[:]) {
-		return signing, nil, errors.New("a script-path spend needs a leaf with the key, and no Merkle root")
-	}
-	control, err := txscript.ParseControlBlock(in.ControlBlock)
+	leaf, err := bond.OwnerLeaf(in.Owner, in.Delay)
 	if err != nil {
-		return signing, nil, fmt.Errorf("control block: %w", err)
+		return bitcoin.TweakedKey{}, err
 	}
-	output := txscript.ComputeTaprootOutputKey(control.InternalKey, control.RootHash(in.Leaf))
-	return child, append([]byte{txscript.OP_1, txscript.OP_DATA_32}, schnorr.SerializePubKey(output)...), nil
+	merkleRoot := txscript.NewBaseTapLeaf(leaf).TapHash()
+	return child.Taproot(merkleRoot[:])
 }
 
-// txIn returns the input of the transaction. Its sequence always signals RBF (BIP 125).
+// txIn returns the input of the transaction. Its sequence signals RBF (BIP 125).
 func (in *Input) txIn(signature [64]byte) *wire.TxIn {
-	txIn := &wire.TxIn{
+	return &wire.TxIn{
 		PreviousOutPoint: in.OutPoint, Sequence: wire.MaxTxInSequenceNum - 2, Witness: wire.TxWitness{signature[:]},
 	}
-	if in.Delay > 0 {
-		txIn.Sequence = uint32(in.Delay)
-	}
-	if in.isScriptPath() {
-		txIn.Witness = append(txIn.Witness, in.Leaf, in.ControlBlock)
-	}
-	return txIn
 }
 
 // An Output is a payment of a plan.

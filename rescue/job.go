@@ -24,6 +24,10 @@ type Job struct {
 	Signers   []Holder // in the order of Plan.Signers
 	Addresses []string // one for each of Plan.Outputs
 
+	// Owner is empty unless the job refunds a bond or a deposit. It then names the owner, to whom the only output
+	// belongs.
+	Owner string
+
 	// Total is the sum of the inputs. The sighashes commit to their amounts, so if the plan states a false amount, the
 	// transaction is invalid.
 	Total  bitcoin.Sat
@@ -57,6 +61,9 @@ func (f *Federation) Check(p *Plan) (*Job, error) {
 	}
 	j := &Job{Plan: p, Keys: keys}
 	if err := j.derive(f.File.Network); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPlan, err)
+	}
+	if err := f.checkRefund(j); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPlan, err)
 	}
 	j.id = p.ID()
@@ -157,7 +164,7 @@ func (j *Job) deriveTasks() error {
 
 	spent := txscript.NewMultiPrevOutFetcher(nil)
 	for i, in := range j.Plan.Inputs {
-		signing, script, err := in.derive()
+		signing, err := in.derive()
 		t := untweaked[in.Key]
 		for step := 0; err == nil && step < len(signing.Tweaks); step++ {
 			t.tweaked, err = t.tweaked.Apply(signing.Tweaks[step][:], signing.XOnly[step])
@@ -165,7 +172,7 @@ func (j *Job) deriveTasks() error {
 		if err != nil {
 			return fmt.Errorf("input %d: %w", i, err)
 		}
-		prevout := wire.NewTxOut(int64(in.Amount), script)
+		prevout := wire.NewTxOut(int64(in.Amount), signing.Script())
 		spent.AddPrevOut(in.OutPoint, prevout)
 		j.tasks, j.prevouts = append(j.tasks, t), append(j.prevouts, prevout)
 	}
@@ -173,14 +180,9 @@ func (j *Job) deriveTasks() error {
 	const all = txscript.SigHashDefault // commits to every input, its amount, and every output
 	tx := transaction(j.Plan.Inputs, j.Plan.Outputs)
 	shared := txscript.NewTxSigHashes(tx, spent)
-	for i, in := range j.Plan.Inputs {
+	for i := range j.Plan.Inputs {
 		var err error
-		if in.isScriptPath() {
-			leaf := txscript.NewBaseTapLeaf(in.Leaf)
-			j.tasks[i].sighash, err = txscript.CalcTapscriptSignaturehash(shared, all, tx, i, spent, leaf)
-		} else {
-			j.tasks[i].sighash, err = txscript.CalcTaprootSignatureHash(shared, all, tx, i, spent)
-		}
+		j.tasks[i].sighash, err = txscript.CalcTaprootSignatureHash(shared, all, tx, i, spent)
 		if err != nil {
 			return fmt.Errorf("sighash of input %d: %w", i, err)
 		}

@@ -54,14 +54,7 @@ type LeftOut struct {
 // Sweep plans to send all UTXOs of a scan to one address.
 // The errors are ErrSigners for an unknown name, ErrPlan, and those of [bitcoin.ParseDefinedAddress].
 func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
-	if err := f.checkNames(order.Operators); err != nil {
-		return nil, err
-	}
-	if order.FeeRate < bitcoin.LowestFeeRate || order.FeeRate > bitcoin.MaxFeeRate {
-		return nil, fmt.Errorf("%w: the fee rate is not between %v and %v",
-			ErrPlan, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
-	}
-	destination, err := bitcoin.ParseDefinedAddress(f.File.Network, order.Address)
+	destination, err := f.checkOrder(order)
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +87,26 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 	return s, nil
 }
 
+// checkOrder returns the scriptPubKey of the address of a valid order.
+func (f *Federation) checkOrder(order Order) ([]byte, error) {
+	if err := f.checkNames(order.Operators); err != nil {
+		return nil, err
+	}
+	if order.FeeRate < bitcoin.LowestFeeRate || order.FeeRate > bitcoin.MaxFeeRate {
+		return nil, fmt.Errorf("%w: the fee rate is not between %v and %v",
+			ErrPlan, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+	}
+	return bitcoin.ParseDefinedAddress(f.File.Network, order.Address)
+}
+
+// checkMature returns ErrImmature for a coinbase that the next block cannot spend.
+func (s *Scan) checkMature(utxo UTXO) error {
+	if mature := int64(utxo.Height) + coinbaseMaturity - 1; utxo.Coinbase && int64(s.Height) < mature {
+		return fmt.Errorf("%w until the chain has block %d", ErrImmature, mature)
+	}
+	return nil
+}
+
 // A candidate is a UTXO that can be spent.
 type candidate struct {
 	utxo  UTXO
@@ -106,15 +119,15 @@ func (s *Sweep) choose(f *Federation, scan *Scan, order Order) (groups [][]candi
 	for _, utxo := range scan.UTXOs {
 		input, key := f.inputOf(utxo)
 		var reason error
-		switch mature := int64(utxo.Height) + coinbaseMaturity - 1; {
+		switch immature := scan.checkMature(utxo); {
 		case key == nil:
 			reason = ErrForeign
 		case order.LeavePool && input.Path.Branch == bitcoin.Pool:
 			reason = ErrLeftToMiners
 		case utxo.Amount <= bitcoin.InputFee(order.FeeRate):
 			reason = ErrDust
-		case utxo.Coinbase && int64(scan.Height) < mature:
-			reason = fmt.Errorf("%w until the chain has block %d", ErrImmature, mature)
+		case immature != nil:
+			reason = immature
 		default:
 			_, reason = key.signersAmong(order.Operators)
 		}

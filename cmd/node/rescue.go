@@ -30,6 +30,7 @@ func rescueCmd(a *app) *cobra.Command {
 		rescuePlanCmd(a),
 		rescueSignCmd(a),
 		rescueFinishCmd(a),
+		rescueBondCmd(a),
 		rescueKeyCmd(a),
 		rescueShareCmd(a),
 	)
@@ -75,22 +76,32 @@ func (r *rescuer) federation() (*rescue.Federation, error) {
 	return rescue.Open(file)
 }
 
-// operator opens the backup, and the recovery file if it belongs to the backup. The caller wipes the operator.
-func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
+// openBackup opens the backup, and gives it the recovery file if that belongs to it. The caller wipes the backup.
+func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 	phrase, err := r.passphrase(ctx, r.phrase, false)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer clear(phrase)
 	b, err := backup.Open(r.backupFile, phrase)
 	if err != nil {
+		return nil, err
+	}
+	if err := b.Update(r.recoveryFile); err != nil {
+		b.Wipe()
+		return nil, hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
+			"use the newest recovery file of this federation; every member has one, and so has your backup")
+	}
+	return b, nil
+}
+
+// operator opens the shares in the backup. The caller wipes the operator.
+func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
+	b, err := r.openBackup(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
 	defer b.Wipe()
-	if err := b.Update(r.recoveryFile); err != nil {
-		return nil, nil, hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
-			"use the newest recovery file of this federation; every member has one, and so has your backup")
-	}
 	federation, err := rescue.Open(b.Recovery)
 	if err != nil {
 		return nil, nil, err
@@ -130,6 +141,7 @@ var rescueHints = []struct {
 	{rescue.ErrSigners, exitError, "correct --signers"},
 	{rescue.ErrNotSigner, exitError, "check the backup, or have the planner put this name into --signers"},
 	{rescue.ErrInUse, exitError, "use a new folder for each attempt"},
+	{rescue.ErrNoBonds, exitError, "all funds are covered by 'frostfed rescue plan'"},
 	{recovery.ErrNoShares, exitError, "check that the backup is of a member that holds a key in the recovery file"},
 }
 
@@ -176,9 +188,9 @@ type rescuePlan struct {
 	TotalSat bitcoin.Sat    `json:"totalSat"`
 	FeeSat   bitcoin.Sat    `json:"feeSat"`
 	Outputs  []rescueOutput `json:"outputs"`
+	Owner    string         `json:"owner,omitempty"` // of the bond or the deposit that the plan refunds
 
 	feeRate bitcoin.SatPerKWU
-	scripts int // inputs with a script tree
 }
 
 type rescueOutput struct {
@@ -191,15 +203,10 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 	for i, j := range jobs {
 		p := rescuePlan{
 			Name: j.Name, ID: fmt.Sprintf("%x", j.ID()), Signers: rescue.Names(j.Signers), Inputs: len(j.Plan.Inputs),
-			TotalSat: j.Total, FeeSat: j.Fee, feeRate: j.FeeRate(),
+			TotalSat: j.Total, FeeSat: j.Fee, Owner: j.Owner, feeRate: j.FeeRate(),
 		}
 		for _, key := range j.Keys {
 			p.Keys = append(p.Keys, key.Name)
-		}
-		for _, in := range j.Plan.Inputs {
-			if len(in.MerkleRoot)+len(in.Leaf) > 0 {
-				p.scripts++
-			}
 		}
 		for o, out := range j.Plan.Outputs {
 			p.Outputs = append(p.Outputs, rescueOutput{j.Addresses[o], out.Amount})
@@ -225,8 +232,8 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 			{"keys", strings.Join(p.Keys, ", ")},
 			{"spends", fmt.Sprintf("%s in %d UTXOs", amount(int64(p.TotalSat)), p.Inputs)},
 		}
-		if p.scripts > 0 {
-			rows = append(rows, [2]string{"note", fmt.Sprintf("%d of them have a script, as members' bonds do", p.scripts)})
+		if p.Owner != "" {
+			rows = append(rows, [2]string{"refunds", p.Owner + "; only the key that owns this UTXO can spend the refund"})
 		}
 		for _, out := range p.Outputs {
 			rows = append(rows, [2]string{"pays", amount(int64(out.AmountSat)) + " to " + out.Address})

@@ -80,6 +80,11 @@ JSON: file, keys (their names).`,
 		for _, key := range keys {
 			descriptors, names = append(descriptors, key.Descriptors(margin)...), append(names, key.Key.Name)
 			defer key.Wipe()
+			bonds, err := federation.PrivateBondDescriptors(key)
+			if err != nil {
+				return err
+			}
+			descriptors = append(descriptors, bonds...)
 		}
 		request, err := rescue.ImportRequest(descriptors, max(0, since.Unix()))
 		if err != nil {
@@ -95,6 +100,9 @@ JSON: file, keys (their names).`,
 		return r.show(map[string]any{"file": out, "keys": names}, func(w io.Writer) {
 			fmt.Fprintf(w, "%s now holds %d private keys. Anybody who reads it can take all funds.\n", clean(out), len(keys))
 			fmt.Fprintln(w, "Import it with 'bitcoin-cli -stdin importdescriptors', and move all funds at once.")
+			if federation.File.Bonds != nil {
+				fmt.Fprintln(w, "The wallet will also hold the bonds and deposits, which you owe to their owners.")
+			}
 			fmt.Fprintln(w, "That voids the last wills of a pool's miners. Never use these keys or this federation again.")
 		})
 	})

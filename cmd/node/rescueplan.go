@@ -101,31 +101,51 @@ amountSat, reason).`,
 		if err != nil {
 			return err
 		}
-		text, err := r.readText(scanFile, maxScanSize)
+		scan, err := r.scan(scanFile)
 		if err != nil {
 			return err
-		}
-		scan, err := rescue.ParseScan(text)
-		if err != nil {
-			return fmt.Errorf("%s: %w", scanFile, err)
 		}
 		sweep, err := federation.Sweep(scan, order)
 		if err != nil {
 			return err
 		}
-		if len(sweep.Jobs) == 0 {
-			printLeftOut(r.err, sweep.LeftOut)
-			return hinted(errors.New("the scan has no UTXO that these signers can spend now"),
-				"if you expect funds, check the node's network and the recovery file, and scan again")
-		}
-		if err := checkRescueFees(sweep.Jobs, highFee); err != nil {
+		if err := r.createPlans(federation, sweep, highFee, args[0]); err != nil {
 			return err
 		}
-		if err := rescue.Folder(args[0]).Create(sweep.Jobs); err != nil {
-			return err
+		if federation.File.Bonds != nil {
+			fmt.Fprintln(r.err, "\nThe bonds and the state output are not in these plans: see 'frostfed rescue bond'.")
 		}
-		return r.showSweep(federation, sweep, args[0])
+		return nil
 	})
+}
+
+// scan reads the output of scantxoutset.
+func (r *rescuer) scan(name string) (*rescue.Scan, error) {
+	text, err := r.readText(name, maxScanSize)
+	if err != nil {
+		return nil, err
+	}
+	scan, err := rescue.ParseScan(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return scan, nil
+}
+
+// createPlans writes the plans of a sweep into a new folder, and shows them.
+func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep, highFee bool, folder string) error {
+	if len(sweep.Jobs) == 0 {
+		printLeftOut(r.err, sweep.LeftOut)
+		return hinted(errors.New("the scan has no UTXO that these signers can spend now"),
+			"if you expect funds, check the node's network and the recovery file, and scan again")
+	}
+	if err := checkRescueFees(sweep.Jobs, highFee); err != nil {
+		return err
+	}
+	if err := rescue.Folder(folder).Create(sweep.Jobs); err != nil {
+		return err
+	}
+	return r.showSweep(federation, sweep, folder)
 }
 
 func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, folder string) error {
@@ -151,9 +171,6 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	if sweep.Unlisted > 0 {
 		fmt.Fprintf(r.err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more may lie "+
 			"further out.\nLook for a newer recovery file, or scan again with a larger --margin.\n", sweep.Unlisted)
-	}
-	if federation.File.Bonds != nil {
-		fmt.Fprintln(r.err, "\nThis federation has bonds. They are not part of these plans: see docs/run/rescue.md.")
 	}
 	return err
 }

@@ -36,7 +36,7 @@ JSON: signed (the names of the plans).`,
 	}
 	r.withBackup(cmd)
 	f := cmd.Flags()
-	f.StringVar(&to, "to", "", "refuse plans that pay anything but this `ADDRESS`")
+	f.StringVar(&to, "to", "", "refuse plans that pay anything but this `ADDRESS`, or a bond to its owner")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return r.command(cmd, func(ctx context.Context, args []string) error {
@@ -80,7 +80,7 @@ JSON: signed (the names of the plans).`,
 	})
 }
 
-// checkDestination refuses jobs that pay anything but an address, unless the address is empty.
+// checkDestination refuses jobs that pay anything but an address or a refund, unless the address is empty.
 func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address string) error {
 	if address == "" {
 		return nil
@@ -91,7 +91,7 @@ func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address
 	}
 	for _, j := range jobs {
 		for i, out := range j.Plan.Outputs {
-			if !bytes.Equal(out.Script, script) {
+			if j.Owner == "" && !bytes.Equal(out.Script, script) {
 				return hinted(fmt.Errorf("%s pays %s, which is not the address of --to", j.Name, j.Addresses[i]),
 					"do not sign; call the planner, because somebody may have replaced the plan")
 			}

@@ -1,0 +1,87 @@
+package rescue
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+)
+
+// An Exit is a signed transaction in which an owner spends one bond, deposit or refund without any other member.
+type Exit struct {
+	UTXO UTXO
+	Tx   *wire.MsgTx
+
+	// ValidFrom is the first block that can hold Tx.
+	ValidFrom bitcoin.Height
+
+	// File is the path of the transaction in hexadecimal. Folder.WriteExits sets it.
+	File string
+}
+
+// Exits signs one transaction for each UTXO of a scan that belongs to the owner of a bond key, even if its delay has
+// not ended. It also returns the owner's UTXOs that cannot pay their fees. The errors are ErrNoBonds and those of
+// [bitcoin.ParseDefinedAddress] and [bond.NewExit].
+func (f *Federation) Exits(scan *Scan, bondKey *memberkey.HostKey, address string,
+	rate bitcoin.SatPerKWU) (exits []*Exit, dust []LeftOut, err error) {
+	to, err := bitcoin.ParseDefinedAddress(f.File.Network, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	public := bondKey.Public()
+	owner := [32]byte(public[1:])
+	locks, err := f.locksByScript([]bond.Holder{{BondKey: owner}})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, utxo := range scan.UTXOs {
+		lock := locks[string(utxo.Script)]
+		if lock.Owner != owner {
+			continue
+		}
+		exit, err := bond.NewExit(bond.UTXO{OutPoint: utxo.OutPoint, Value: utxo.Amount, Lock: lock}, to, rate)
+		if errors.Is(err, bond.ErrExit) { // dust that a stranger has sent must not stop the other exits
+			dust = append(dust, LeftOut{utxo, ErrDust})
+			continue
+		} else if err != nil {
+			return nil, nil, err
+		}
+		var aux [32]byte
+		rand.Read(aux[:])
+		tx, err := exit.Sign(bondKey, aux)
+		if err != nil {
+			return nil, nil, err
+		}
+		exits = append(exits, &Exit{UTXO: utxo, Tx: tx, ValidFrom: utxo.Height + bitcoin.Height(lock.Delay)})
+	}
+	return exits, dust, nil
+}
+
+// WriteExits makes the folder if necessary, and writes the transactions. A file is named after the UTXO that it spends,
+// so an exit with a higher fee replaces the earlier file.
+func (f Folder) WriteExits(exits []*Exit) error {
+	if err := os.MkdirAll(string(f), 0o755); err != nil {
+		return err
+	}
+	for _, exit := range exits {
+		var text bytes.Buffer
+		if err := exit.Tx.Serialize(hex.NewEncoder(&text)); err != nil {
+			return err
+		}
+		name := fmt.Sprintf("exit-%.16v-%d.tx", exit.UTXO.OutPoint.Hash, exit.UTXO.OutPoint.Index)
+		if err := f.write(name, append(text.Bytes(), '\n')); err != nil {
+			return err
+		}
+		exit.File = filepath.Join(string(f), name)
+	}
+	return nil
+}
