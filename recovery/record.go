@@ -57,15 +57,13 @@ func Wipe(shares []Share) {
 // does not hold, and returns [ErrNoShares] if that leaves none. The file must come from [Parse]. The caller passes the
 // result to [Wipe].
 func (f *File) Shares(seed []byte) ([]Share, error) {
-	member, err := memberkey.Derive(seed, 0)
+	host, err := memberkey.DeriveHost(seed)
 	if err != nil {
 		return nil, err
 	}
-	hostKey, hostSecret := member.Host.Public(), member.Host.Secret()
+	hostKey, hostSecret := host.Public(), host.Secret()
 	defer clear(hostSecret[:])
-	defer clear(member.Identity)
-	defer member.Host.Wipe()
-	defer member.Bond.Wipe()
+	host.Wipe()
 
 	records := make(map[int]opened)
 	defer func() {

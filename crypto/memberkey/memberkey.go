@@ -41,7 +41,7 @@ type Keys struct {
 }
 
 // Derive computes the keys of a member from its seed of 32 bytes. Epoch numbers
-// the host key: a new epoch's key can be used and the old one destroyed.
+// the host key. Members use only epoch 0, so a backup of the seed never goes stale.
 func Derive(seed []byte, epoch uint32) (*Keys, error) {
 	if len(seed) != SeedSize || allZero(seed) {
 		return nil, ErrSeed
@@ -71,6 +71,14 @@ func Derive(seed []byte, epoch uint32) (*Keys, error) {
 	}
 	copy(k.overlayPub[:], pub)
 	return k, nil
+}
+
+// DeriveHost computes only the host key of epoch 0, which is all that opening a member's shares needs.
+func DeriveHost(seed []byte) (HostKey, error) {
+	if len(seed) != SeedSize || allZero(seed) {
+		return HostKey{}, ErrSeed
+	}
+	return deriveScalar(seed, "host/0")
 }
 
 // Format keeps the keys out of logs and errors, whatever the verb.

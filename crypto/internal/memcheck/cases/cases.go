@@ -78,9 +78,7 @@ func secretScalar() secp.Scalar { return secp.ReduceScalar([32]byte(secret())) }
 func publicPoint() secp.Point { return secp.BaseMulVartime(secp.ScalarFromUint(7)) }
 
 func newHostKey() *memberkey.HostKey {
-	ratchet, err := memberkey.NewRatchet(0, [32]byte(secret()))
-	check(err)
-	key, err := ratchet.Key(1)
+	key, err := memberkey.DeriveHost(secret())
 	check(err)
 	return &key
 }
