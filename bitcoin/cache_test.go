@@ -27,7 +27,7 @@ func TestCache(t *testing.T) {
 			got.Tweaks[0][0] ^= 1
 			got.XOnly[2] = false
 		}
-		if _, err := cached.Derive(Path{branches, 0}); err == nil {
+		if _, err := cached.Derive(Path{Branches, 0}); err == nil {
 			t.Fatal("a path of no branch was accepted")
 		}
 	}

@@ -30,8 +30,10 @@ const (
 // Application is the first of the eight branches, /8 to /15, for the modules of applications.
 const Application Branch = 8
 
+// Branches is the number of branches of a key.
+const Branches = 16
+
 const (
-	branches = 16
 	named    = Pool + 1 // the number of branches that this project uses
 	hardened = 1 << 31  // first hardened index of BIP 32
 )
@@ -52,7 +54,7 @@ var ErrIndex = errors.New("derivation index has no key")
 func (p Path) String() string { return fmt.Sprintf("/%d/%d", p.Branch, p.Index) }
 
 func (p Path) check() error {
-	if p.Branch >= branches || p.Index >= hardened {
+	if p.Branch >= Branches || p.Index >= hardened {
 		return fmt.Errorf("%w %v", ErrPath, p)
 	}
 	return nil

@@ -28,7 +28,7 @@ func TestDeriveAgreesWithAnotherImplementation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := Path{Branch(rapid.Uint32Range(0, branches-1).Draw(t, "branch")), rapid.Uint32Range(0, hardened-1).Draw(t, "index")}
+		path := Path{Branch(rapid.Uint32Range(0, Branches-1).Draw(t, "branch")), rapid.Uint32Range(0, hardened-1).Draw(t, "index")}
 		d, err := key.Derive(path)
 		if err != nil {
 			t.Fatal(err)
@@ -93,7 +93,7 @@ func TestDescriptorChecksum(t *testing.T) {
 
 func TestDeriveRefuses(t *testing.T) {
 	key := testKey(t)
-	for _, p := range []Path{{branches, 0}, {Receive, hardened}, {1 << 31, 0}} {
+	for _, p := range []Path{{Branches, 0}, {Receive, hardened}, {1 << 31, 0}} {
 		if _, err := key.Derive(p); !errors.Is(err, ErrPath) {
 			t.Errorf("deriving path %v: error %v, want ErrPath", p, err)
 		}

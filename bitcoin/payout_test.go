@@ -228,7 +228,7 @@ func TestBuildPayoutRefuses(t *testing.T) {
 		{"coin twice", func(p *Payout) { p.Coins = append(p.Coins, p.Coins[0]) }, ErrDuplicateCoin},
 		{"coin of nothing", func(p *Payout) { p.Coins[0].Amount = 0 }, ErrAmount},
 		{"coins beyond 21 million", func(p *Payout) { p.Coins[0].Amount, p.Coins[1].Amount = MaxMoney, MaxMoney }, ErrAmount},
-		{"coin on no path", func(p *Payout) { p.Coins[0].Path.Branch = branches }, ErrPath},
+		{"coin on no path", func(p *Payout) { p.Coins[0].Path.Branch = Branches }, ErrPath},
 		{"hardened change", func(p *Payout) { p.Change = hardened }, ErrPath},
 		{"other network", func(p *Payout) { p.List.Network = Signet }, ErrNetwork},
 		{"dust", func(p *Payout) { p.List.Payees[0].Amount = 1 }, ErrDust},

@@ -19,11 +19,8 @@ import (
 // MaxSize is the size in bytes of the largest file that [Parse] reads.
 const MaxSize = 64 << 20
 
-// Limits of a branch. The addresses of a key end where hardened derivation begins.
-const (
-	maxBranch = 15
-	maxCount  = 1 << 31
-)
+// maxCount is the size of a whole branch, which ends where hardened derivation begins.
+const maxCount = 1 << 31
 
 // ErrInvalid is wrapped by all errors of [Parse].
 var ErrInvalid = errors.New("invalid recovery file")
@@ -113,7 +110,7 @@ func (j fileJSON) toFile() (*File, error) {
 	for _, k := range j.Keys {
 		key := Key{Name: k.Name, Treasury: k.Treasury, Retired: k.Retired, Public: k.Public, Record: k.Record}
 		for _, b := range k.Branches {
-			if b.Number > maxBranch || b.Count == 0 || b.Count > maxCount {
+			if b.Number >= bitcoin.Branches || b.Count == 0 || b.Count > maxCount {
 				return nil, fmt.Errorf("key %.64q has no branch %d of %d addresses", k.Name, b.Number, b.Count)
 			}
 			key.Branches = append(key.Branches, Branch{b.Number, b.Count})

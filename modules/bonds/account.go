@@ -78,7 +78,9 @@ func (s *state) ownerOf(b bond.Bond) *account {
 // closeAccounts forgets the former nodes that no reorganisation can give a bond again.
 func (m *Module) closeAccounts() {
 	if len(m.payments) == 0 {
+		before := len(m.accounts)
 		m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool { return a.isFormer && !m.hasBond(a) })
+		m.revision += uint64(before - len(m.accounts))
 	}
 }
 
@@ -118,6 +120,7 @@ func (m escrow) CheckDeposit(raw []byte) error {
 func (m escrow) Admitted(applicant membership.Node, raw []byte) {
 	a := &account{holder: holderOf(applicant.Card), admission: applicant.Admission, replaces: applicant.Replaces}
 	m.accounts, m.scanned = append(m.accounts, a), 0
+	m.revision++
 	if deposit, err := DecodeDeposit(raw); err == nil {
 		if watch, ok := m.watchDeposits(a, deposit.Key); ok {
 			m.chain.RequestImport(watch, deposit.OutPoint)

@@ -84,6 +84,9 @@ type state struct {
 
 	// scanned is the chain's revision at the last scan of its outputs. It is 0 if an account has changed since.
 	scanned uint64
+
+	// revision increases when an account is opened or closed, and when a transition gets an attempt or ends.
+	revision uint64
 }
 
 // New returns the module of a federation without transitions, and registers it with the modules below. The params must
@@ -217,7 +220,7 @@ func (s *snapshot) form(c *codec.Codec) {
 	codec.List(c, 4, &s.payments, func(id *wallet.PaymentID) { codec.Int(c, 8, id) })
 	codec.List(c, 1, &s.donations, func(d *bond.Donation) { d.Form(c) })
 	c.Fixed(s.key[:])
-	codec.Int(c, 8, &s.scanned)
+	codec.Int(c, 8, &s.scanned, &s.revision)
 	for _, hashes := range []*[]module.Hash{&s.firsts, &s.history, &s.exits, &s.endorsements} {
 		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	}

@@ -109,6 +109,7 @@ func (m owner) Attempted(env module.Env, p wallet.Payment) {
 	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firsts, hash) {
 		m.firsts = append(m.firsts, hash)
 	}
+	m.revision++
 	env.Emit(TransitionBuilt{State: state, Payment: p.ID})
 }
 
@@ -130,6 +131,7 @@ func (m owner) Unconfirmed(env module.Env, p wallet.Payment) {
 // descriptor, and its scripts must stay watched.
 func (m owner) Ended(_ module.Env, p wallet.Payment) {
 	m.payments = slices.DeleteFunc(m.payments, func(id wallet.PaymentID) bool { return id == p.ID })
+	m.revision++
 	open := m.openAttempts()
 	for _, a := range p.Attempts {
 		// Attempts with the same state output have the same descriptor, and so the same scripts.

@@ -82,6 +82,10 @@ type state struct {
 	// branches holds what the current key and future keys watch, in the order of the calls to WatchBranch.
 	branches []branch
 
+	// outliers holds, for each branch, 1 more than the highest index of an address that WatchScript has added. It
+	// never decreases.
+	outliers [bitcoin.Branches]uint32
+
 	// treasury holds the usable treasury keys, oldest first.
 	treasury []*watchedKey
 
@@ -119,6 +123,9 @@ func (s *state) form(c *codec.Codec) {
 	codec.Int(c, 4, &s.maxHeight)
 	codec.Int(c, 8, &s.revision, &s.filter, &s.lastImport)
 	codec.List(c, 1, &s.branches, func(b *branch) { b.form(c) })
+	for i := range s.outliers {
+		codec.Number(c, &s.outliers[i])
+	}
 	codec.List(c, 4, &s.treasury, func(k **watchedKey) { codec.New(c, k).form(c) })
 	s.partial.form(c)
 	codec.List(c, 4, &s.imports, func(p *pendingImport) { p.form(c) })

@@ -89,6 +89,16 @@ func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) 
 // Watched returns the number of addresses that are watched on a branch of the current key and of future keys.
 func (m *Module) Watched(number bitcoin.Branch) uint32 { return findBranch(m.branches, number).count }
 
+// Extents returns a count for each branch. Every key-path-only address of a treasury key that the state has ever
+// watched has an index below the count of its branch. No count ever decreases.
+func (m *Module) Extents() [bitcoin.Branches]uint32 {
+	extents := m.outliers
+	for number := range extents {
+		extents[number] = max(extents[number], m.Watched(bitcoin.Branch(number)))
+	}
+	return extents
+}
+
 // WatchScript tracks the outputs that pay a script, from the next block on. It does nothing if the script is watched
 // already, or is longer than MaxScriptSize. If the script is also an address on a watched branch, its outputs belong
 // to the owner of that branch (C3).
@@ -98,6 +108,9 @@ func (m *Module) WatchScript(w Watch) {
 	}
 	if _, isWatched := m.scripts.Get(string(w.Script)); isWatched || m.isOnBranch(w) {
 		return
+	}
+	if script := m.scriptAt(w.Key, w.Path); script != nil && bytes.Equal(script, w.Script) {
+		m.outliers[w.Path.Branch] = max(m.outliers[w.Path.Branch], w.Path.Index+1)
 	}
 	w.Script = bytes.Clone(w.Script)
 	m.scripts.Set(string(w.Script), w)

@@ -151,5 +151,6 @@ func (m *Module) finish(env module.Env) {
 	}
 	m.keys = append(m.keys, key)
 	m.running = nil
+	m.revision++
 	env.Emit(KeyCreated{Key: key.clone()})
 }

@@ -54,6 +54,12 @@ type state struct {
 	// keys holds the live keys, oldest first. Every record among them belongs to the current committee.
 	keys []Key
 
+	// retired holds the retired keys that the recovery file lists. Only retire changes it.
+	retired []Key
+
+	// revision increases with each change of keys or retired, other than of Key.Usable.
+	revision uint64
+
 	// queue holds the signer keys that were decided and do not exist yet. Only the first can be in the making.
 	queue []Order
 
@@ -69,8 +75,9 @@ type state struct {
 
 func (s *state) form(c *codec.Codec) {
 	codec.List(c, 4, &s.keys, func(key *Key) { key.form(c) })
+	codec.List(c, 4, &s.retired, func(key *Key) { key.form(c) })
 	codec.List(c, 1, &s.queue, func(order *Order) { order.form(c) })
-	codec.Int(c, 8, &s.ceremonies)
+	codec.Int(c, 8, &s.ceremonies, &s.revision)
 	formIDs(c, &s.convicted)
 	if c.More(s.running != nil) {
 		codec.New(c, &s.running).form(c)
@@ -173,7 +180,7 @@ func (m *Module) Upgrade(module.Env) {
 	}
 }
 
-// Blobs returns the records of the live keys, and all that the running ceremony has collected.
+// Blobs returns the records of the live and retired keys, and all that the running ceremony has collected.
 func (m *Module) Blobs() []module.Hash {
 	var hashes []module.Hash
 	add := func(hash module.Hash) {
@@ -181,7 +188,7 @@ func (m *Module) Blobs() []module.Hash {
 			hashes = append(hashes, hash)
 		}
 	}
-	for _, key := range m.keys {
+	for _, key := range slices.Concat(m.keys, m.retired) {
 		add(key.Record)
 	}
 	if m.running != nil {

@@ -178,7 +178,7 @@ func (m *Module) decideRequest(env module.Env, p module.Proposal) error {
 	case Retire:
 		i := m.indexOfName(r.Name)
 		env.Emit(KeyRetired{Key: m.keys[i]})
-		m.keys = slices.Delete(m.keys, i, i+1)
+		m.retire(i)
 	}
 	return nil
 }

@@ -1,0 +1,111 @@
+package core
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// unwatchedBranches is what the recovery file lists for a Bitcoin key whose addresses the federation does not follow,
+// such as a signer key. Only the application knows which addresses it has used.
+var unwatchedBranches = []recovery.Branch{{Number: bitcoin.Receive, Count: 1024}, {Number: bitcoin.Change, Count: 1024}}
+
+// RecoverySerial returns the serial number of the recovery file that follows from the state, or 0 if the state has no
+// key or is not trusted. It is cheap, and it increases with every change of that file.
+func (c *Core) RecoverySerial() uint64 {
+	serial := c.Keys.Revision()
+	if serial == 0 || !c.trusted {
+		return 0
+	}
+	if b := c.Bitcoin; b != nil {
+		for _, branch := range c.treasuryBranches() {
+			serial += uint64(bits.Len32(branch.Count))
+		}
+		if b.Bonds != nil {
+			serial += b.Bonds.Revision()
+		}
+	}
+	return serial
+}
+
+// Recovery returns the recovery file that follows from the state. All members get the same file after the same entry.
+// Call it only if [Core.RecoverySerial] is not 0.
+//
+// A key is in the file before it is usable. So a driver that stores each new file before it sends messages or answers
+// calls never gives out an address, and never signs a payment to a script, that its stored file does not cover.
+func (c *Core) Recovery(now protocols.Time) (*recovery.File, error) {
+	network, err := bitcoin.ParseNetwork(c.cfg.Charter.Network)
+	if err != nil {
+		return nil, err
+	}
+	committee := c.Replica.Committee()
+	f := &recovery.File{
+		Federation: committee.Federation, Name: c.cfg.Charter.Name, Network: network,
+		Committee: committee.Number, Serial: c.RecoverySerial(),
+	}
+	for _, id := range committee.Members {
+		card := c.Membership.Card(id)
+		f.Members = append(f.Members, recovery.Member{Name: card.Name, HostKey: card.Host})
+	}
+
+	var records []module.Hash
+	live := c.Keys.Keys()
+	for i, key := range slices.Concat(live, c.Keys.Retired()) {
+		if !slices.Contains(records, key.Record) {
+			record, err := recoveryRecord(c.Replica.Local(now, keys.Name), key)
+			if err != nil {
+				return nil, err
+			}
+			records, f.Records = append(records, key.Record), append(f.Records, record)
+		}
+		f.Keys = append(f.Keys, recovery.Key{
+			Name: key.Name, Treasury: key.Kind == keys.Treasury, Retired: i >= len(live), Suite: key.Suite,
+			Public: key.Public, Record: slices.Index(records, key.Record), Branches: c.branchesOf(key),
+		})
+	}
+
+	if c.Bitcoin != nil && c.Bitcoin.Bonds != nil {
+		bonds := c.Bitcoin.Bonds
+		f.Bonds = &recovery.Bonds{Terms: bonds.Params().Terms, Holders: bonds.Holders(), States: bonds.States()}
+	}
+	return f, nil
+}
+
+func recoveryRecord(view module.View, key keys.Key) (recovery.Record, error) {
+	data, isReshared, err := keys.RecoveryData(view, key)
+	kind := recovery.RFC9591
+	switch {
+	case isReshared:
+		kind = recovery.Resharing
+	case key.Suite == keys.Bitcoin:
+		kind = recovery.ChillDKG
+	}
+	return recovery.Record{Kind: kind, Data: data}, err
+}
+
+func (c *Core) branchesOf(key keys.Key) []recovery.Branch {
+	switch {
+	case key.Suite != keys.Bitcoin:
+		return nil
+	case key.Kind == keys.Treasury && c.Bitcoin != nil:
+		return c.treasuryBranches()
+	}
+	return unwatchedBranches
+}
+
+// treasuryBranches returns ranges that contain every address that was ever watched. Their sizes are powers of two, so
+// that new addresses seldom make the recovery file stale.
+func (c *Core) treasuryBranches() (branches []recovery.Branch) {
+	for number, count := range c.Bitcoin.Chain.Extents() {
+		if count > 0 {
+			rounded := uint32(1) << bits.Len32(count-1)
+			branches = append(branches, recovery.Branch{Number: bitcoin.Branch(number), Count: rounded})
+		}
+	}
+	return branches
+}

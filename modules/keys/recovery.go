@@ -1,0 +1,47 @@
+package keys
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds what the recovery file needs from this module.
+
+// Revision increases whenever a key is made or retired, and with each switch.
+func (m *Module) Revision() uint64 { return m.revision }
+
+// Retired returns the retired keys whose records the state keeps, in the order of their retirement: all treasury keys,
+// and the last MaxKeys signer keys. The record of each key belongs to the committee that retired it (K8).
+func (m *Module) Retired() []Key { return protocols.Map(m.retired, Key.clone) }
+
+// retire moves the live key with an index to the retired keys.
+func (m *Module) retire(i int) {
+	m.retired = append(m.retired, m.keys[i])
+	m.keys = slices.Delete(m.keys, i, i+1)
+	if isSigner := func(key Key) bool { return key.Kind == Signer }; protocols.Count(m.retired, isSigner) > MaxKeys {
+		oldest := slices.IndexFunc(m.retired, isSigner)
+		m.retired = slices.Delete(m.retired, oldest, oldest+1)
+	}
+	m.revision++
+}
+
+// RecoveryData returns the data from which the holders of a live or retired key compute their shares. That is a record
+// of package reshare if isReshared is true, and otherwise the recovery data of package chilldkg or rfc9591. The caller
+// must not modify the data.
+func RecoveryData(view module.View, key Key) (data []byte, isReshared bool, err error) {
+	r, err := loadRecord(view, key.Record)
+	if err != nil || r.generation == nil || key.Suite != Bitcoin {
+		return r.data, r.generation == nil, err
+	}
+	// Other implementations of ChillDKG do not know the binding that follows the recovery data.
+	hostKeys := protocols.Map(r.generation.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
+	params, err := chilldkg.NewSessionParams(hostKeys, r.generation.Threshold)
+	if err != nil || len(r.data) < params.RecoverySize() {
+		return nil, false, errRecord
+	}
+	return r.data[:params.RecoverySize()], false, nil
+}
