@@ -119,8 +119,14 @@ type Config struct {
 	// API adds further listeners: for callers with fewer rights, for the member's page, and for metrics.
 	API APIConfig
 
-	// Restored must be true at the first Open after Dir was restored from a backup, or its database was lost.
-	// Otherwise the member could contradict votes that it has forgotten, and be expelled for cheating.
+	// RecoveryCopy is the path of a file outside Dir, best on another disk or machine. The member keeps a copy of its
+	// recovery file there. Without a current recovery file, the seeds alone cannot spend anything; see package
+	// recovery. A copy that fails does not stop the member: it is logged, and shows in the status of [Member.Client].
+	RecoveryCopy string
+
+	// Restored must be true at the first Open after Dir was put back from a copy, or its database was lost.
+	// Otherwise the member could contradict votes that it has forgotten, and be expelled for cheating. A folder that
+	// 'frostfed backup restore' has made does not need it.
 	Restored bool
 }
 
@@ -148,5 +154,7 @@ func (c Config) node() node.Config {
 		Modules:    c.Modules,
 		Bitcoin:    c.bitcoin(),
 		Restored:   c.Restored,
+
+		RecoveryCopy: c.RecoveryCopy,
 	}
 }

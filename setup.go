@@ -26,7 +26,7 @@ type Invitation string
 // Init makes the data folder of a new member with a fresh seed, and returns the member's card. The name has 1 to 32
 // printable ASCII characters without spaces, and must be unique within the federation.
 //
-// Init never overwrites a seed: it returns [ErrInitialized] instead. Back up the folder and the passphrase.
+// Init never overwrites a seed: it returns [ErrInitialized] instead. Back up the member after Found or Join.
 func Init(cfg Config, name string) (Card, error) {
 	n := cfg.node()
 	card, err := n.Dir.Init(name, n.Network, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))

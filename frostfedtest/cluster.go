@@ -101,6 +101,8 @@ func (c *Cluster) Config(name string) frostfed.Config {
 		WorkFactor: keystore.WorkFast,
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+
+		RecoveryCopy: filepath.Join(c.dir, name+"-recovery.json"),
 	}
 	for _, m := range c.Members() {
 		cfg.Seeds = append(cfg.Seeds, m.Addrs()...)

@@ -22,7 +22,7 @@ const (
 	application = machine + "protocols/module "
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool recovery "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
-		"internal/process internal/repeat internal/store internal/textfile "
+		"internal/process internal/recoveryfile internal/repeat internal/store internal/textfile "
 	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... " +
 		"protocols/... recovery rescue verify"
 )
@@ -65,19 +65,20 @@ var layers = map[string]layer{
 	"p2p": {imports: "p2p/... protocols internal/repeat internal/textfile"},
 	"api": {imports: "api/... internal/repeat"},
 
-	"internal":           {imports: shell + "protocols crypto/..."},
-	"internal/chainnode": {imports: "bitcoin bitcoin/chain modules/chain"},
-	"internal/ledgercsv": {imports: "api/..."},
-	"internal/operator":  {imports: "api/..."},
-	"internal/poolnode":  {imports: shell + "bitcoin pool"},
-	"internal/poolsite":  {imports: shell + "internal/web pool pool/keeper"},
-	"internal/codec":     {pure: true},
-	"internal/config":    {imports: shell + "bitcoin bitcoin/chain/rpc p2p"},
-	"internal/core":      {pure: true, imports: pureCore},
-	"internal/archive":   {pure: true, imports: pureCore},
-	"internal/daemon":    {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
+	"internal":              {imports: shell + "protocols crypto/..."},
+	"internal/recoveryfile": {imports: "internal/durable recovery"},
+	"internal/chainnode":    {imports: "bitcoin bitcoin/chain modules/chain"},
+	"internal/ledgercsv":    {imports: "api/..."},
+	"internal/operator":     {imports: "api/..."},
+	"internal/poolnode":     {imports: shell + "bitcoin pool"},
+	"internal/poolsite":     {imports: shell + "internal/web pool pool/keeper"},
+	"internal/codec":        {pure: true},
+	"internal/config":       {imports: shell + "bitcoin bitcoin/chain/rpc p2p"},
+	"internal/core":         {pure: true, imports: pureCore},
+	"internal/archive":      {pure: true, imports: pureCore},
+	"internal/daemon":       {imports: pureCore + shell + "internal/archive internal/core internal/drive p2p"},
 	"internal/node": {imports: pureCore + shell +
-		"bitcoin/chain internal/chainnode internal/core internal/daemon p2p/... pool/..."},
+		"bitcoin/chain internal/backup internal/chainnode internal/core internal/daemon p2p/... pool/..."},
 	"internal/api":     {imports: pureCore + shell + "internal/archive internal/daemon internal/node api/... p2p"},
 	"internal/access":  {imports: shell + "api/..."},
 	"internal/metrics": {imports: shell + "api/..."},

@@ -117,7 +117,7 @@ func (x Usage_Bound) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Usage_Bound.Descriptor instead.
 func (Usage_Bound) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4, 0}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5, 0}
 }
 
 // The state of a member and of its federation.
@@ -151,7 +151,9 @@ type Status struct {
 	// within the last 30 seconds. That needs the votes of t members, so connections alone never make a member healthy.
 	Healthy bool `protobuf:"varint,13,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	// Why this member is not healthy. It is unset if the member is healthy.
-	HealthWait    *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`
+	HealthWait *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`
+	// This member's recovery file.
+	Recovery      *Recovery `protobuf:"bytes,20,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,6 +282,13 @@ func (x *Status) GetHealthy() bool {
 func (x *Status) GetHealthWait() *Wait {
 	if x != nil {
 		return x.HealthWait
+	}
+	return nil
+}
+
+func (x *Status) GetRecovery() *Recovery {
+	if x != nil {
+		return x.Recovery
 	}
 	return nil
 }
@@ -475,6 +484,80 @@ func (x *Log) GetLastCommandTime() *timestamppb.Timestamp {
 	return nil
 }
 
+// The recovery file, which a rescue needs beside the members' seeds.
+type Recovery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The file's checksum in hexadecimal, or empty until the federation has a key. Members that have applied the same
+	// entries have the same checksum.
+	Checksum string `protobuf:"bytes,1,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// It rises with every change of the file.
+	Serial int64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
+	// Where this member keeps a copy of the file, or empty if its operator has named no place.
+	CopyPath string `protobuf:"bytes,3,opt,name=copy_path,json=copyPath,proto3" json:"copy_path,omitempty"`
+	// Why there is no current copy, or empty if there is one.
+	CopyFailure   string `protobuf:"bytes,4,opt,name=copy_failure,json=copyFailure,proto3" json:"copy_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recovery) Reset() {
+	*x = Recovery{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recovery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recovery) ProtoMessage() {}
+
+func (x *Recovery) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
+func (*Recovery) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Recovery) GetChecksum() string {
+	if x != nil {
+		return x.Checksum
+	}
+	return ""
+}
+
+func (x *Recovery) GetSerial() int64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *Recovery) GetCopyPath() string {
+	if x != nil {
+		return x.CopyPath
+	}
+	return ""
+}
+
+func (x *Recovery) GetCopyFailure() string {
+	if x != nil {
+		return x.CopyFailure
+	}
+	return ""
+}
+
 // The versions of one module.
 type ModuleVersion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -492,7 +575,7 @@ type ModuleVersion struct {
 
 func (x *ModuleVersion) Reset() {
 	*x = ModuleVersion{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +587,7 @@ func (x *ModuleVersion) String() string {
 func (*ModuleVersion) ProtoMessage() {}
 
 func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +600,7 @@ func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModuleVersion.ProtoReflect.Descriptor instead.
 func (*ModuleVersion) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ModuleVersion) GetModule() string {
@@ -563,7 +646,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +658,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +671,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Usage) GetBound() Usage_Bound {
@@ -621,7 +704,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +716,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +729,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
 }
 
 // The request of CheckHealth.
@@ -660,7 +743,7 @@ type CheckHealthRequest struct {
 
 func (x *CheckHealthRequest) Reset() {
 	*x = CheckHealthRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +755,7 @@ func (x *CheckHealthRequest) String() string {
 func (*CheckHealthRequest) ProtoMessage() {}
 
 func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +768,7 @@ func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthRequest.ProtoReflect.Descriptor instead.
 func (*CheckHealthRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckHealthRequest) GetTimeout() *durationpb.Duration {
@@ -710,7 +793,7 @@ type CheckHealthResponse struct {
 
 func (x *CheckHealthResponse) Reset() {
 	*x = CheckHealthResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +805,7 @@ func (x *CheckHealthResponse) String() string {
 func (*CheckHealthResponse) ProtoMessage() {}
 
 func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +818,7 @@ func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthResponse.ProtoReflect.Descriptor instead.
 func (*CheckHealthResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckHealthResponse) GetHealthy() bool {
@@ -774,7 +857,7 @@ type ListCommitteesRequest struct {
 
 func (x *ListCommitteesRequest) Reset() {
 	*x = ListCommitteesRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +869,7 @@ func (x *ListCommitteesRequest) String() string {
 func (*ListCommitteesRequest) ProtoMessage() {}
 
 func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +882,7 @@ func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesRequest.ProtoReflect.Descriptor instead.
 func (*ListCommitteesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListCommitteesRequest) GetPageSize() int32 {
@@ -836,7 +919,7 @@ type ListCommitteesResponse struct {
 
 func (x *ListCommitteesResponse) Reset() {
 	*x = ListCommitteesResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +931,7 @@ func (x *ListCommitteesResponse) String() string {
 func (*ListCommitteesResponse) ProtoMessage() {}
 
 func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +944,7 @@ func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesResponse.ProtoReflect.Descriptor instead.
 func (*ListCommitteesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListCommitteesResponse) GetCommittees() []*Committee {
@@ -882,7 +965,7 @@ var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc2\x04\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf5\x04\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -899,7 +982,8 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x05usage\x18\f \x03(\v2\x12.frostfed.v1.UsageR\x05usage\x12\x18\n" +
 	"\ahealthy\x18\r \x01(\bR\ahealthy\x122\n" +
 	"\vhealth_wait\x18\x0e \x01(\v2\x11.frostfed.v1.WaitR\n" +
-	"healthWait\"\x94\x03\n" +
+	"healthWait\x121\n" +
+	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\"\x94\x03\n" +
 	"\tCommittee\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x1c\n" +
 	"\tthreshold\x18\x02 \x01(\x05R\tthreshold\x120\n" +
@@ -916,7 +1000,12 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
 	"state_hash\x18\x03 \x01(\tR\tstateHash\x12\x16\n" +
 	"\x06voting\x18\x04 \x01(\bR\x06voting\x12F\n" +
-	"\x11last_command_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastCommandTime\"q\n" +
+	"\x11last_command_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastCommandTime\"~\n" +
+	"\bRecovery\x12\x1a\n" +
+	"\bchecksum\x18\x01 \x01(\tR\bchecksum\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x03R\x06serial\x12\x1b\n" +
+	"\tcopy_path\x18\x03 \x01(\tR\bcopyPath\x12!\n" +
+	"\fcopy_failure\x18\x04 \x01(\tR\vcopyFailure\"q\n" +
 	"\rModuleVersion\x12\x16\n" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x03R\acurrent\x12\x16\n" +
@@ -974,50 +1063,52 @@ func file_frostfed_v1_status_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_frostfed_v1_status_proto_goTypes = []any{
 	(Usage_Bound)(0),               // 0: frostfed.v1.Usage.Bound
 	(*Status)(nil),                 // 1: frostfed.v1.Status
 	(*Committee)(nil),              // 2: frostfed.v1.Committee
 	(*Log)(nil),                    // 3: frostfed.v1.Log
-	(*ModuleVersion)(nil),          // 4: frostfed.v1.ModuleVersion
-	(*Usage)(nil),                  // 5: frostfed.v1.Usage
-	(*GetStatusRequest)(nil),       // 6: frostfed.v1.GetStatusRequest
-	(*CheckHealthRequest)(nil),     // 7: frostfed.v1.CheckHealthRequest
-	(*CheckHealthResponse)(nil),    // 8: frostfed.v1.CheckHealthResponse
-	(*ListCommitteesRequest)(nil),  // 9: frostfed.v1.ListCommitteesRequest
-	(*ListCommitteesResponse)(nil), // 10: frostfed.v1.ListCommitteesResponse
-	(*MemberRef)(nil),              // 11: frostfed.v1.MemberRef
-	(Role)(0),                      // 12: frostfed.v1.Role
-	(*Wait)(nil),                   // 13: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),  // 14: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 15: google.protobuf.Duration
+	(*Recovery)(nil),               // 4: frostfed.v1.Recovery
+	(*ModuleVersion)(nil),          // 5: frostfed.v1.ModuleVersion
+	(*Usage)(nil),                  // 6: frostfed.v1.Usage
+	(*GetStatusRequest)(nil),       // 7: frostfed.v1.GetStatusRequest
+	(*CheckHealthRequest)(nil),     // 8: frostfed.v1.CheckHealthRequest
+	(*CheckHealthResponse)(nil),    // 9: frostfed.v1.CheckHealthResponse
+	(*ListCommitteesRequest)(nil),  // 10: frostfed.v1.ListCommitteesRequest
+	(*ListCommitteesResponse)(nil), // 11: frostfed.v1.ListCommitteesResponse
+	(*MemberRef)(nil),              // 12: frostfed.v1.MemberRef
+	(Role)(0),                      // 13: frostfed.v1.Role
+	(*Wait)(nil),                   // 14: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),  // 15: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 16: google.protobuf.Duration
 }
 var file_frostfed_v1_status_proto_depIdxs = []int32{
-	11, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
-	12, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
+	12, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
+	13, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
 	2,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
 	3,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
-	13, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
-	4,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
-	5,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
-	13, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
-	11, // 8: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
-	11, // 9: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
-	11, // 10: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
-	11, // 11: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
-	14, // 12: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
-	14, // 13: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
-	0,  // 14: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
-	15, // 15: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
-	15, // 16: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
-	1,  // 17: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
-	2,  // 18: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	14, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
+	5,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
+	6,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
+	14, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
+	4,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
+	12, // 9: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
+	12, // 10: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
+	12, // 11: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
+	12, // 12: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
+	15, // 13: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
+	15, // 14: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
+	0,  // 15: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
+	16, // 16: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
+	16, // 17: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
+	1,  // 18: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
+	2,  // 19: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_status_proto_init() }
@@ -1033,7 +1124,7 @@ func file_frostfed_v1_status_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_status_proto_rawDesc), len(file_frostfed_v1_status_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

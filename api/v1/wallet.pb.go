@@ -1612,9 +1612,12 @@ type WalletStatus_TreasuryKey struct {
 	// The descriptor of its receiving and change addresses, for a watch-only wallet.
 	OutputDescriptor string `protobuf:"bytes,2,opt,name=output_descriptor,json=outputDescriptor,proto3" json:"output_descriptor,omitempty"`
 	// Whether new addresses and change use this key.
-	Current       bool `protobuf:"varint,3,opt,name=current,proto3" json:"current,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Current bool `protobuf:"varint,3,opt,name=current,proto3" json:"current,omitempty"`
+	// One descriptor for each further branch that the members watch, such as that of a pool's rewards. A wallet needs
+	// them too to see all funds. Only the recovery file describes bonds.
+	OtherOutputDescriptors []string `protobuf:"bytes,4,rep,name=other_output_descriptors,json=otherOutputDescriptors,proto3" json:"other_output_descriptors,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *WalletStatus_TreasuryKey) Reset() {
@@ -1668,6 +1671,13 @@ func (x *WalletStatus_TreasuryKey) GetCurrent() bool {
 	return false
 }
 
+func (x *WalletStatus_TreasuryKey) GetOtherOutputDescriptors() []string {
+	if x != nil {
+		return x.OtherOutputDescriptors
+	}
+	return nil
+}
+
 var File_frostfed_v1_wallet_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wallet_proto_rawDesc = "" +
@@ -1685,7 +1695,8 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xf2\t\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xad\n" +
+	"\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
@@ -1717,12 +1728,13 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x1a:\n" +
 	"\fUnknownSpend\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x16\n" +
-	"\x06height\x18\x02 \x01(\x05R\x06height\x1as\n" +
+	"\x06height\x18\x02 \x01(\x05R\x06height\x1a\xad\x01\n" +
 	"\vTreasuryKey\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12+\n" +
 	"\x11output_descriptor\x18\x02 \x01(\tR\x10outputDescriptor\x12\x18\n" +
-	"\acurrent\x18\x03 \x01(\bR\acurrent\"k\n" +
+	"\acurrent\x18\x03 \x01(\bR\acurrent\x128\n" +
+	"\x18other_output_descriptors\x18\x04 \x03(\tR\x16otherOutputDescriptors\"k\n" +
 	"\x04Hold\x12\x14\n" +
 	"\x10HOLD_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tHOLD_NONE\x10\x01\x12\x0f\n" +

@@ -135,7 +135,7 @@ func (a *app) adminPassphraseCmd() *cobra.Command {
 		Long: `Encrypt this member's seed with a new passphrase. Its keys stay the same. The daemon may
 keep running, and needs the new passphrase at its next start.
 
-Old backups of keys/seed.age still open with the old passphrase, so replace them.
+Old backups still open with the old passphrase, so replace them.
 
 JSON: an empty object.`,
 		Example: `  frostfed admin passphrase
@@ -168,7 +168,7 @@ JSON: an empty object.`,
 			}
 			return a.show(struct{}{}, func(w io.Writer) {
 				fmt.Fprintln(w, "The passphrase is changed. If the daemon reads it from a file, update that file.")
-				fmt.Fprintln(w, "Old backups of keys/seed.age still open with the old passphrase, so replace them.")
+				fmt.Fprintln(w, "Old backups still open with the old passphrase, so replace them.")
 			})
 		},
 	}

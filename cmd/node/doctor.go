@@ -25,9 +25,9 @@ func (a *app) doctorCmd() *cobra.Command {
 		Use:   "doctor",
 		Short: "Find this member's problems, and the next step for each",
 		Long: `Check this member: its configuration, seed, charter and database, file modes, disk,
-Bitcoin node and clock. If the daemon runs, also check the other members, whether
-the log moves, the limits, and all that the member waits for. Otherwise check the
-ports, and dial the seeds and the members.
+recovery file and its copy, Bitcoin node and clock. If the daemon runs, also check
+the other members, whether the log moves, the limits, and all that the member waits
+for. Otherwise check the ports, and dial the seeds and the members.
 
 Run it on the member's machine, as the daemon's user. It needs no passphrase. The
 exit code is 1 if there is a problem; warnings do not change it.

@@ -33,6 +33,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	dir := c.Config("member1").Dir
 	file := config.Default("regtest")
 	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
+	file.RecoveryCopy = c.Config("member1").RecoveryCopy
 	check(file.Write(dir))
 	doctor := func(args ...string) outcome {
 		t.Helper()

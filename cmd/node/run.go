@@ -39,7 +39,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.chainURL, "chain-url", "", "JSON-RPC of the Bitcoin node")
 	flags.StringVar(&f.apiListen, "api-listen", "", "IP address and port of the API for callers with a token")
-	flags.BoolVar(&f.restored, "restored", false, "the folder was restored from a backup, or its database was lost")
+	flags.BoolVar(&f.restored, "restored", false, "the folder was put back from a copy, or its database was lost")
 	f.phrase.add(cmd)
 }
 
@@ -79,8 +79,9 @@ SIGHUP reloads the log level and the limits, like 'frostfed admin reload'. SIGTE
 the daemon within 20 seconds. If it cannot start as configured, it lists all problems
 and exits with code 6.
 
-After a restore from a backup, start it once with --restored. Otherwise the member may
-contradict votes that it has forgotten, and be expelled for cheating.
+If the folder was put back from a copy or a snapshot, start it once with --restored.
+Otherwise the member may contradict votes that it has forgotten, and be expelled for
+cheating. After 'frostfed backup restore' that happens by itself.
 
 A flag overrides its environment variable, which overrides config.toml. The variables
 are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,

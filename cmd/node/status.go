@@ -121,6 +121,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 		{"members", o.memberLine()},
 		{"next members", refNames(committee.GetNextMembers())},
 		{"log", fmt.Sprintf("%d entries, state %s", s.Log.GetAppliedCount(), short(s.Log.GetStateHash()))},
+		{"recovery file", recoveryLine(s.Recovery)},
 	}
 	if o.balance != nil {
 		rows = append(append(rows, o.walletFields()...), balanceFields(o.balance)...)
@@ -206,4 +207,18 @@ func (o *overview) walletFields() [][2]string {
 		rows = append(rows, [2]string{"unknown spend", fmt.Sprintf("%s in block %d", spend.Txid, spend.Height)})
 	}
 	return rows
+}
+
+// recoveryLine describes the recovery file and its copy. It is empty until the member has a recovery file.
+func recoveryLine(r *pb.Recovery) string {
+	line := fmt.Sprintf("serial %d, checksum %s, ", r.GetSerial(), short(r.GetChecksum()))
+	switch {
+	case r.GetChecksum() == "":
+		return ""
+	case r.CopyPath == "":
+		return line + "no copy (see 'frostfed doctor')"
+	case r.CopyFailure != "":
+		return line + "the copy is STALE: " + r.CopyFailure
+	}
+	return line + "the copy is current"
 }

@@ -244,9 +244,12 @@ func (a *app) walletDescriptorCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "descriptor",
 		Short: "Print the descriptors for a watch-only wallet",
-		Long: `Print the output descriptor of each treasury key, one on each line and the current key last. Each
-change of members adds a key. Import all descriptors, and never the xpub alone: a wallet would
-derive other addresses from it, from which nobody can spend.
+		Long: `Print the output descriptors of each treasury key, one on each line and the current key last.
+They cover receiving and change addresses, a pool's rewards, and donations. Bonds are described
+only in the recovery file. Each change of members adds a key.
+
+Import all descriptors, and never the xpub alone: a wallet would derive other addresses from it,
+from which nobody can spend.
 
 JSON: WalletStatus of the API.`,
 		Example: "  frostfed wallet descriptor",
@@ -254,6 +257,9 @@ JSON: WalletStatus of the API.`,
 			req := &pb.GetWalletStatusRequest{}
 			return ask(cmd, a, memberClient.GetWalletStatus, req, func(w io.Writer, s *pb.WalletStatus) {
 				for _, key := range s.TreasuryKeys {
+					for _, descriptor := range key.OtherOutputDescriptors {
+						fmt.Fprintln(w, descriptor)
+					}
 					fmt.Fprintln(w, key.OutputDescriptor)
 				}
 				fmt.Fprintf(a.err, "frostfed: note: the members watch the indexes 0 to %d\n", s.WatchedAddressCount-1)

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/recoveryfile"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -42,6 +43,7 @@ type service struct {
 	policy     policySource
 	bonds      bondSource
 	pool       poolSource
+	recovery   func() recoveryfile.Status
 }
 
 func newService(n *node.Node, dir node.Dir) *service {
@@ -49,7 +51,7 @@ func newService(n *node.Node, dir node.Dir) *service {
 		charter: n.Charter, card: n.Card,
 		federation: n, network: n.Host, events: n, proofs: dir, proposals: n, signer: n,
 		wallet: n.Wallet(), ledger: n.Ledger(), payouts: n.Payouts(), policy: n.Policy(),
-		bonds: n.Bonds(), pool: n.Pool(),
+		bonds: n.Bonds(), pool: n.Pool(), recovery: n.Recovery.Status,
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/recoveryfile"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -36,6 +37,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Usage:                 protocols.Map(report.Usage, newUsage),
 		Healthy:               report.HealthWait.Reason == "",
 		HealthWait:            r.wait(report.HealthWait),
+		Recovery:              newRecovery(s.recovery()),
 	}, nil
 }
 
@@ -77,6 +79,12 @@ func newLog(report daemon.Report) *pb.Log {
 		StateHash:       report.Log.State.String(),
 		Voting:          report.Log.NotVoting == nil,
 		LastCommandTime: timestamp(report.LastCommand),
+	}
+}
+
+func newRecovery(s recoveryfile.Status) *pb.Recovery {
+	return &pb.Recovery{
+		Checksum: s.Checksum, Serial: int64(s.Serial), CopyPath: s.Copy, CopyFailure: errorText(s.CopyErr),
 	}
 }
 

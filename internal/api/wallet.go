@@ -84,9 +84,20 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 			public := key.PublicKey()
 			return &pb.WalletStatus_TreasuryKey{
 				PublicKey: public[:], OutputDescriptor: key.Descriptor(), Current: public == c.CurrentKey,
+				OtherOutputDescriptors: otherDescriptors(key, c.Extents),
 			}
 		}),
 	}, nil
+}
+
+// otherDescriptors returns the descriptors of the branches in use that key.Descriptor leaves out.
+func otherDescriptors(key bitcoin.Key, extents [bitcoin.Branches]uint32) (descriptors []string) {
+	for branch := bitcoin.Change + 1; branch < bitcoin.Branches; branch++ {
+		if extents[branch] > 0 {
+			descriptors = append(descriptors, key.BranchDescriptor(branch))
+		}
+	}
+	return descriptors
 }
 
 // holdOf converts an error of wallet.Reactor.MaySpend.

@@ -44,6 +44,7 @@ var (
 	ErrInvalid    = errors.New("invalid backup")
 	ErrPassphrase = errors.New("the passphrase does not open the backup")
 	ErrNoRecovery = errors.New("the backup was made before the member had keys, so it holds no recovery file")
+	ErrNotMember  = errors.New("the member of this backup is not in the committee of the recovery file")
 	ErrMixed      = errors.New("the recovery file belongs to another federation than the backup")
 	ErrStale      = errors.New("the recovery file is older than the recovery file in the backup")
 )
@@ -201,6 +202,24 @@ func (b *Backup) Shares() ([]recovery.Share, error) {
 		return nil, ErrNoRecovery
 	}
 	return b.Recovery.Shares(b.Seed)
+}
+
+// Check opens and verifies the member's shares, and returns the keys to which they belong. It returns [ErrNoRecovery],
+// or [ErrNotMember] unless the member holds the live keys.
+func (b *Backup) Check() ([]recovery.Key, error) {
+	shares, err := b.Shares()
+	if err != nil && !errors.Is(err, recovery.ErrNoShares) {
+		return nil, err
+	}
+	recovery.Wipe(shares)
+	var keys []recovery.Key
+	for _, share := range shares {
+		keys = append(keys, share.Key)
+	}
+	if !slices.ContainsFunc(keys, func(key recovery.Key) bool { return !key.Retired }) {
+		return keys, fmt.Errorf("%w: committee %d has no share for %s", ErrNotMember, b.Recovery.Committee, b.Card.Name)
+	}
+	return keys, nil
 }
 
 // encrypt returns the content of the backup's file.

@@ -30,6 +30,8 @@ type File struct {
 	Relay        bool     `toml:"relay"`
 	Neighbours   []string `toml:"neighbours"`
 
+	RecoveryCopy string `toml:"recovery_copy"`
+
 	Metrics  string `toml:"metrics"`
 	LogLevel string `toml:"log_level"`
 

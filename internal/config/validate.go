@@ -78,6 +78,10 @@ func (f File) checkPeering() error {
 // checkPaths refuses paths that begin with a tilde. No other kind of value begins with that character.
 func (f File) checkPaths() error {
 	var problems []error
+	if path := f.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
+		problems = append(problems, hint.Add(fmt.Errorf("recovery_copy: %q is not an absolute path", path),
+			"name a file outside the data folder, such as /mnt/nas/recovery.json"))
+	}
 	for _, s := range f.Settings() {
 		if path, ok := s.Value().(string); ok && strings.HasPrefix(path, "~") {
 			err := fmt.Errorf("%s: only a shell expands the ~ in %q", s.Key, path)

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/recovery"
 )
 
 const (
@@ -66,7 +67,7 @@ type Network interface {
 	SetMembers([]p2p.Member) error
 }
 
-// Config holds the parts of a daemon. Only the validators, NewTips and SaveClaims may be nil.
+// Config holds the parts of a daemon. Only the validators, NewTips, SaveClaims and Recovery may be nil.
 type Config struct {
 	Core    core.Config
 	Records []protocols.Record // all that Store holds
@@ -91,6 +92,12 @@ type Config struct {
 
 	// SaveClaims durably stores the outputs that this member can spend alone, as of a height. Only bonds need it.
 	SaveClaims func(bitcoin.Height, []bond.UTXO) error
+
+	// Recovery stores the recovery file.
+	Recovery interface {
+		// Save returns once the file is on disk. An error stops the daemon.
+		Save(*recovery.File) error
+	}
 }
 
 // A Daemon is a running member.
@@ -129,6 +136,9 @@ type Daemon struct {
 
 	// claimsAreStale is true if this member's claims may have changed since SaveClaims was last called.
 	claimsAreStale bool
+
+	// recoverySerial is the serial number of the recovery file that this process has last saved, or 0.
+	recoverySerial uint64
 }
 
 // New restores a member from its records. The member does nothing until Run is called.
@@ -284,7 +294,7 @@ func (d *Daemon) settle() ([]module.Event, error) {
 	batch := d.batch
 	d.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, d.archive.Observe(time.Now().UnixMilli(), batch.Out)...)
-	if err := d.saveClaims(batch.Out); err != nil {
+	if err := errors.Join(d.saveClaims(batch.Out), d.saveRecovery()); err != nil {
 		return nil, err
 	}
 	err := drive.Driver[module.Event]{

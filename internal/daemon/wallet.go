@@ -168,6 +168,9 @@ type ChainStatus struct {
 	Quota   treasury.Quota
 	Watched uint32
 
+	// Extents is the result of chain.Module.Extents.
+	Extents [bitcoin.Branches]uint32
+
 	// Keys holds the live treasury keys, oldest first. CurrentKey is zero until the founding is complete.
 	Keys       []bitcoin.Key
 	CurrentKey [33]byte
@@ -181,7 +184,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
 			Held:   b.WalletReactor.MaySpend(t.local(wallet.Name)),
 			Pauses: b.Wallet.Pauses(), UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
-			Watched: b.Chain.Watched(bitcoin.Receive),
+			Watched: b.Chain.Watched(bitcoin.Receive), Extents: b.Chain.Extents(),
 		}
 		for _, public := range b.Chain.TreasuryKeys() {
 			key, _ := b.Chain.Key(public)

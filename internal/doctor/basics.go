@@ -47,7 +47,7 @@ func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
 	}
 	e.card = card
 	return slices.Concat(
-		e.readStatus(ctx), failed("card", err, "restore card.txt from the backup"),
+		e.readStatus(ctx), failed("card", err, restoreBackup),
 		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.readDatabase(),
 	), true
 }
@@ -88,7 +88,7 @@ func (e *exam) readConfig() []Check {
 
 func (e *exam) checkSeed() []Check {
 	if err := keystore.Check(e.keysDir()); err != nil {
-		return failed("seed", err, "restore keys/seed.age from the backup; without the seed this member is lost")
+		return failed("seed", err, restoreBackup+"; without the seed this member is lost")
 	}
 	return []Check{ok("seed", "keys/seed.age exists, is private and parses; it was not decrypted")}
 }

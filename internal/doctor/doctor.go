@@ -77,6 +77,7 @@ func Examine(ctx context.Context, o Options) Report {
 	}
 	probes := []probe{
 		{"files", e.checkFiles}, {"disk", e.checkSpace}, {"disk speed", e.checkSpeed}, {"bitcoin", e.checkBitcoin},
+		{"recovery file", e.checkRecovery},
 	}
 	if e.status == nil {
 		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})
@@ -158,8 +159,9 @@ func failed(name string, err error, action string) (checks []Check) {
 
 // Actions that several checks share.
 const (
-	asOwner = "run this as the user who runs the daemon"
-	readLog = "read the daemon's log"
+	asOwner       = "run this as the user who runs the daemon"
+	restoreBackup = "make a new data folder with 'frostfed backup restore'"
+	readLog       = "read the daemon's log"
 )
 
 func oneLine(err error) string {

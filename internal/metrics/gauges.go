@@ -39,6 +39,9 @@ var (
 	lastCommand = gauge("log_last_command_timestamp_seconds", "Unix time of this member's last command in the log.")
 	proposals   = gauge("open_proposals", "Proposals on which the members are voting, up to 500.")
 
+	recoverySerial = gauge("recovery_serial", "The serial number of the recovery file, or 0 if there is none.")
+	recoveryStale  = gauge("recovery_copy_stale", "1 if the copy of the recovery file is stale, or has no place.")
+
 	height     = gauge("chain_height", "The newest block that the federation has read.")
 	nodeHeight = gauge("chain_node_height", "The tip of this member's Bitcoin node.")
 	lag        = gauge("chain_lag_blocks", "The node's tip minus the federation's; negative if the node is behind.")
@@ -119,6 +122,8 @@ func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 		set(ch, used, u.Used, label(u.Bound, "BOUND_"))
 		set(ch, limit, u.Limit, label(u.Bound, "BOUND_"))
 	}
+	set(ch, recoverySerial, status.Recovery.GetSerial())
+	setFlag(ch, recoveryStale, status.Recovery.GetCopyFailure() != "")
 	set(ch, applied, status.Log.GetAppliedCount())
 	set(ch, committed, status.Log.GetCommittedCount())
 	set(ch, lastCommand, status.Log.GetLastCommandTime().GetSeconds())

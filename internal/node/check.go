@@ -24,10 +24,10 @@ func (d Dir) Check(isRestored bool) (*membership.Charter, error) {
 	_, invitationErr := d.Invitation()
 	seedErr := keystore.Check(d.path(keysDir))
 	if errors.Is(seedErr, keystore.ErrMissing) {
-		seedErr = hint.Add(seedErr, "put back keys/%s from the backup: see docs/run/recover.md", keystore.FileName)
+		seedErr = hint.Add(seedErr, "restore the backup into an empty folder: see docs/run/recover.md")
 	}
 	problems := []error{d.checkWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable()}
-	if !isRestored {
+	if !isRestored && !d.isRestored() {
 		problems = append(problems, d.checkDatabase())
 	}
 	return charter, hint.Join(problems...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
@@ -290,6 +291,24 @@ func (d Dir) markStarted() error {
 		return fmt.Errorf("record the first start: %w", err)
 	}
 	return nil
+}
+
+// isRestored reports whether the folder was made from a backup, and the database does not know that yet.
+func (d Dir) isRestored() bool {
+	_, err := os.Lstat(d.path(backup.RestoredFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// clearRestored removes the mark of a restored folder. Call it after the first batch, in which the log has recorded the
+// restore in the database.
+func (d Dir) clearRestored(db *store.Store) error {
+	if !d.isRestored() {
+		return nil
+	}
+	if err := db.Sync(); err != nil {
+		return err
+	}
+	return os.Remove(d.path(backup.RestoredFile))
 }
 
 // checkWriters returns an error if untrusted users can change the folder. They could choose the members that this

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/logging"
+	"github.com/frostfed/frostfed/internal/recoveryfile"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -32,23 +33,25 @@ import (
 
 // Config describes a member. Package frostfed documents the fields.
 type Config struct {
-	Dir        Dir
-	Passphrase []byte
-	Network    Network
-	Log        *slog.Logger // nil: no log
-	Validator  daemon.Validator
-	Modules    []module.Instance
-	Bitcoin    Bitcoin
-	Restored   bool
-	Metrics    prometheus.Registerer // for the metrics of package p2p; nil: none
+	Dir          Dir
+	Passphrase   []byte
+	Network      Network
+	Log          *slog.Logger // nil: no log
+	Validator    daemon.Validator
+	Modules      []module.Instance
+	Bitcoin      Bitcoin
+	Restored     bool
+	RecoveryCopy string
+	Metrics      prometheus.Registerer // for the metrics of package p2p; nil: none
 }
 
 // A Node is a running member. Its operations are those of its daemon.
 type Node struct {
 	*daemon.Daemon
-	Host    *p2p.Host
-	Charter *membership.Charter
-	Card    *membership.Card
+	Host     *p2p.Host
+	Charter  *membership.Charter
+	Card     *membership.Card
+	Recovery *recoveryfile.Writer
 
 	db      *store.Store
 	names   nameBook
@@ -87,6 +90,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Restored = cfg.Restored || cfg.Dir.isRestored()
 	if !cfg.Restored {
 		if err := cfg.Dir.checkDatabase(); err != nil {
 			return nil, err
@@ -109,6 +113,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.Dir.markStarted(); err != nil {
 		return nil, err
 	}
+	n.Recovery = recoveryfile.NewWriter(string(cfg.Dir), cfg.RecoveryCopy, cfg.Log)
 	if n.Daemon, err = n.newDaemon(cfg, keys, invitation); err != nil {
 		return nil, err
 	}
@@ -116,6 +121,9 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	if err := n.Run(n.Host); err != nil {
+		return nil, err
+	}
+	if err := cfg.Dir.clearRestored(n.db); err != nil {
 		return nil, err
 	}
 	n.Host.AnswerStrangers(p2p.HistoryProtocol, n.answerHistory)
@@ -145,6 +153,7 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 		Name:         n.Card.Name,
 		Validator:    cfg.Validator,
 		SaveEvidence: cfg.Dir.saveEvidence,
+		Recovery:     n.Recovery,
 		NewRoster:    n.names.set,
 	}
 	var lifetime context.Context
@@ -202,6 +211,9 @@ func (n *Node) Close() error {
 		if n.Daemon != nil {
 			n.Daemon.Close()
 			n.history.Wait()
+		}
+		if n.Recovery != nil {
+			n.Recovery.Close()
 		}
 		if n.Host != nil {
 			n.closeErr = n.Host.Close()

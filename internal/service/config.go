@@ -16,7 +16,8 @@ import (
 // and the result of [OpenChain] if it needs them. [Run] also adds the validator and the pool node.
 func Config(dir string, f config.File) frostfed.Config {
 	return frostfed.Config{
-		Dir: dir,
+		Dir:          dir,
+		RecoveryCopy: f.RecoveryCopy,
 
 		Listen:       f.Listen,
 		Announce:     f.Announce,
