@@ -16,10 +16,12 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
+	"github.com/frostfed/frostfed/recovery"
 )
 
 // The exit codes. Scripts and service managers rely on them.
@@ -151,6 +153,15 @@ var knownErrors = []struct {
 	{frostfed.ErrLocked, exitError, "if it is this member's daemon, 'frostfed admin stop' ends it"},
 	{frostfed.ErrBirthday, exitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},
 	{frostfed.ErrModules, exitConfig, "run the same program and version as the other members"},
+	{backup.ErrPassphrase, exitError, "give the passphrase that the member had when the backup was made"},
+	{backup.ErrInvalid, exitError, "use another copy of the backup"},
+	{backup.ErrExists, exitError, "choose another name, and delete the old backup only after 'frostfed backup check'"},
+	{backup.ErrNotEmpty, exitError, "move the old folder away and keep it, or choose another folder with --dir"},
+	{backup.ErrNoRecovery, exitError, "give any member's recovery.json with --recovery"},
+	{backup.ErrNotMember, exitError, "give a recovery file from the time of its membership with --recovery"},
+	{backup.ErrMixed, exitError, "give the recovery file of this member's federation"},
+	{backup.ErrStale, exitError, "give the newest recovery file, or leave out --recovery"},
+	{recovery.ErrInvalid, exitError, "get the recovery file from another member; all members have the same file"},
 	{config.ErrInvalid, exitConfig, "correct it, and run 'frostfed admin config check'"},
 	{node.ErrNotFounder, exitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
 	{node.ErrNoMeeting, exitNotReady, "check that 'frostfed found' still runs there, and the address after the @"},

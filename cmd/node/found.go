@@ -347,6 +347,8 @@ func (f foundRun) showFounded() error {
 		if view.Bonds != nil {
 			fmt.Fprintf(w, "Then pay your deposit: %s\n", f.next("member deposit"))
 		}
+		fmt.Fprintf(w, "Before it holds funds, set recovery_copy in config.toml and make a backup: %s\n",
+			f.next("backup create FILE"))
 	})
 }
 

@@ -46,7 +46,7 @@ member's card, and config.toml. Nothing that exists is changed.
 Without --chain flags, the member asks the Bitcoin Core of this user on this machine.
 Members on the same machine each need their own --dir and --port.
 
-Back up the folder and the passphrase. See docs/run/recover.md.
+After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup create'.
 
 JSON: dir, config, name, network, card.`,
 		Example: `  frostfed init --name alice --network signet --announce /dns4/alice.example.org/tcp/9470

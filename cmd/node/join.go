@@ -68,6 +68,8 @@ JSON: charter, members, card, fingerprint.`,
 			return a.show(result, func(w io.Writer) {
 				fields(w, append(view.rows(), [2]string{"members now", strings.Join(members, ", ")}))
 				fmt.Fprintf(w, "\nYour card, with the fingerprint %s:\n%s\n\nNext:\n", cardFingerprint(card), card)
+				fmt.Fprintf(w, "  - Set recovery_copy in config.toml, and make a backup: %s\n",
+					a.next("backup create FILE"))
 				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.next("run"))
 				if view.Bonds != nil {
 					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.next("member deposit"))

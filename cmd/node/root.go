@@ -20,6 +20,7 @@ func (a *app) sections() []section {
 			a.statusCmd(),
 			a.openCmd(),
 			a.doctorCmd(),
+			backupCmd(a),
 			a.adminCmd(),
 		}},
 		{"Use it:", []*cobra.Command{
