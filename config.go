@@ -68,6 +68,12 @@ type Config struct {
 	// addresses on the cards lead nowhere. One running member is enough to find all others.
 	Seeds []string
 
+	// PublicNetwork lets members that have no server meet through the public IPFS DHT, and use public relays until a
+	// hole is punched. Strangers then learn this member's IP address and peer ID and which members it talks to, so ask
+	// the operator first. All members should make the same choice. Seeds, if there are any, must be IPFS nodes; they
+	// replace the bootstrap peers of IPFS. A test that sets PublicNetwork must give Seeds.
+	PublicNetwork bool
+
 	// LAN says that all members are in one private network, so that private addresses may be published and dialed.
 	LAN bool
 
@@ -143,7 +149,7 @@ func (c Config) node() node.Config {
 	network := node.Network{
 		Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host, Neighbours: c.Neighbours,
 		Reachability: c.Reachability, QUIC: c.QUIC, PortMapping: c.PortMapping, NoRelay: c.NoRelay,
-		Proxy: c.Proxy, Certificate: c.Certificate,
+		Proxy: c.Proxy, Certificate: c.Certificate, PublicNetwork: c.PublicNetwork,
 	}
 	return node.Config{
 		Dir:        node.Dir(c.Dir),

@@ -111,7 +111,9 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		return nil, fmt.Errorf("set connection limits: %w", err)
 	}
 	a.last = append(a.last, conns.Close)
-	isMember := func(id peer.ID) bool { return conns.IsProtected(id, memberTag) || conns.IsProtected(id, find.SeedTag) }
+	isMember := func(id peer.ID) bool {
+		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, find.SeedTag) || h.ways.HasSlot(id)
+	}
 	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember, h.find.Home)
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
@@ -132,6 +134,9 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1",
 		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.AllowPrivate, // members tell each other, see gossip.go
 		AddrsFactory: func(listened []ma.Multiaddr) []ma.Multiaddr {
+			if cfg.PublicNetwork {
+				listened = trimCircuits(listened)
+			}
 			return ma.Unique(slices.Concat(listened, addrs.announce))
 		},
 	}

@@ -9,7 +9,6 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // A multiaddr can name many protocols for which a Host has no transport. The checks in this file refuse such an
@@ -47,9 +46,6 @@ func CheckSeed(text string, quic bool) error {
 		if id == "" {
 			return hint.New("must end in /p2p/ and the peer ID, or be /dnsaddr/NAME",
 				"'frostfed status' of that node prints it")
-		}
-		if !peers.IsEd25519(id) {
-			return hint.New("names a peer whose key is not Ed25519", "use a seed whose peer ID begins with 12D3KooW")
 		}
 		return checkDial(a)
 	})

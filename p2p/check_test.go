@@ -42,7 +42,7 @@ func TestAddressesThatCannotWorkAreRefusedByName(t *testing.T) {
 		{"seed", "/dnsaddr/example.org" + id, false, ""},
 		{"seed", "/ip4/192.0.2.1/tcp/9470" + id + "/p2p-circuit" + id, false, ""},
 		{"seed", "/ip4/192.0.2.1/udp/9470/quic-v1" + id, false, "needs quic = true"},
-		{"seed", "/ip4/192.0.2.1/tcp/9470" + rsa, false, "not Ed25519"},
+		{"seed", "/ip4/192.0.2.1/tcp/9470" + rsa, false, ""},
 		{"seed", "/ip4/192.0.2.1/tcp/9470" + id + "/p2p-circuit", false, "must end in /p2p/"},
 		{"seed", id, false, "is not a host with a port"},
 		{"seed", onion + id, false, "uses /onion3,"},

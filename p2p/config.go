@@ -25,8 +25,8 @@ import (
 
 // Errors of New that callers tell apart.
 var (
-	// ErrIdentity says that a key or peer ID is not Ed25519. Other key types are
-	// refused everywhere: large RSA keys are a denial of service (CVE-2023-39533).
+	// ErrIdentity says that a key or peer ID is not Ed25519. Other key types are refused for members and for
+	// inbound connections: large RSA keys are a denial of service (CVE-2023-39533).
 	ErrIdentity = errors.New("identity is not an Ed25519 key")
 	// ErrAddress says that an address of the configuration is not usable.
 	ErrAddress = peers.ErrAddress
@@ -76,6 +76,11 @@ type Config struct {
 	// Seed is for a node whose purpose is to serve strangers. When it is full, it closes connections of the network
 	// that holds the most, and does not refuse the newcomer. Do not set it together with Lobby.
 	Seed bool
+
+	// PublicNetwork makes the node a client of the public IPFS DHT in place of the private DHT, and lets it reserve
+	// slots on strangers' relays. Strangers then learn its peer ID and addresses. Without Seeds, the node starts from
+	// the bootstrap peers of IPFS.
+	PublicNetwork bool
 
 	Reachability Reachability
 	QUIC         bool      // allow /quic-v1 addresses: TLS 1.3 in place of Noise, except through relays

@@ -1,6 +1,8 @@
 package p2p
 
 import (
+	"slices"
+
 	"github.com/libp2p/go-libp2p/core/control"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -10,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// gater refuses identities that are not Ed25519, and to dial private addresses on
+// gater refuses identities that are not Ed25519 (but see acceptsKey), and to dial private addresses on
 // a stranger's word. It is no allow-list of members: applicants, the DHT and
 // dial-backs of reachability tests come from peers that are on no list. Members
 // are told from strangers per stream, in Host.handle.
@@ -18,9 +20,10 @@ import (
 // Only for tests and laboratories, where the connections are to form a given graph,
 // there is a list.
 type gater struct {
-	h     *Host
-	local bool                 // private addresses are as good as any
-	only  map[peer.ID]struct{} // nil: everybody
+	h      *Host
+	local  bool                 // private addresses are as good as any
+	anyKey bool                 // this node dials peers with any type of key
+	only   map[peer.ID]struct{} // nil: everybody
 }
 
 func (g gater) admits(id peer.ID) bool {
@@ -28,7 +31,19 @@ func (g gater) admits(id peer.ID) bool {
 	return ok || g.only == nil
 }
 
-func (g gater) InterceptPeerDial(id peer.ID) bool                             { return peers.IsEd25519(id) && g.admits(id) }
+// acceptsKey reports whether a peer's type of key is accepted. The bootstrap peers of IPFS and its older nodes have RSA
+// keys. Only peers that this node dials may have such a key, so no stranger decides how often one is verified.
+func (g gater) acceptsKey(dir network.Direction, id peer.ID) bool {
+	if peers.IsEd25519(id) {
+		return true
+	}
+	return dir == network.DirOutbound && (g.anyKey || slices.Contains(g.h.find.SeedNodes(), id))
+}
+
+func (g gater) InterceptPeerDial(id peer.ID) bool {
+	return g.acceptsKey(network.DirOutbound, id) && g.admits(id)
+}
+
 func (gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
 
 // InterceptAccept bounds what a relay can bring. A lobby does that itself.
@@ -54,8 +69,8 @@ func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
 	return ok
 }
 
-func (g gater) InterceptSecured(_ network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
-	ok := peers.IsEd25519(id)
+func (g gater) InterceptSecured(dir network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
+	ok := g.acceptsKey(dir, id)
 	if !ok && g.h != nil {
 		g.h.metrics.limited.WithLabelValues("identity").Inc()
 	}

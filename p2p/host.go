@@ -44,6 +44,7 @@ type Host struct {
 
 	self      peer.ID
 	mode      Reachability
+	findable  bool               // Config.Findable
 	instance  [instanceSize]byte // random per process, see heartbeat.go
 	protocols []protocols.Protocol
 	roster    atomic.Pointer[linkSet] // replaced as a whole by SetMembers
@@ -80,6 +81,9 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Seeds, err = SeedsOf(cfg.Seeds, cfg.PublicNetwork); err != nil {
+		return nil, err
+	}
 	self, err := peer.IDFromPrivateKey(cfg.Identity)
 	if err != nil {
 		return nil, fmt.Errorf("derive peer id: %w", err)
@@ -88,6 +92,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	h := &Host{
 		log:       cfg.Logger,
 		self:      self,
+		findable:  cfg.Findable,
 		protocols: cfg.Protocols,
 		events:    make(chan Event),
 		wake:      make(chan struct{}, 1),
@@ -96,7 +101,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		strangers: newStrangers(),
 	}
 	h.probeConfig = Config{Agent: cfg.Agent, Proxy: cfg.Proxy, roots: cfg.roots, transport: cfg.transport}
-	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.AllowPrivate}
+	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.AllowPrivate, anyKey: cfg.PublicNetwork}
 	if cfg.Neighbours != nil {
 		h.gate.only = make(map[peer.ID]struct{}, len(cfg.Neighbours))
 		for _, id := range cfg.Neighbours {
@@ -108,6 +113,9 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	}
 	if h.timing == (timing{}) {
 		h.timing = defaultTiming
+	}
+	if cfg.PublicNetwork {
+		h.timing.find.Lookup *= publicLookups
 	}
 	if h.clock == nil {
 		h.clock = time.Now
@@ -150,6 +158,8 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Members: h.memberIDs, IsMember: func(id peer.ID) bool { return h.link(id) != nil }, Guests: cfg.RelayFor,
 		Known: addrs.known, Seeds: cfg.Seeds, Resolver: cfg.nameResolver(), Store: cfg.AddrBook,
 		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.AllowPrivate,
+		Public:   cfg.PublicNetwork,
+		CanDial:  func(a ma.Multiaddr) bool { return canDial(cmp.Or(cfg.Host, h.host).Network(), a) },
 		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, Tell: h.tell,
 		Found: func(id peer.ID) {
 			if l := h.link(id); l != nil {
@@ -170,7 +180,7 @@ func (h *Host) newWays(cfg Config) *reach.Ways {
 		slots = seedPlaces // a slot ends with its connection, so the lobby shares out the slots too
 	}
 	ways := reach.Config{
-		StrangerSlots: slots, NoPunch: cfg.Proxy.IsSet(),
+		StrangerSlots: slots, NoPunch: cfg.Proxy.IsSet(), PublicRelays: cfg.PublicNetwork,
 
 		Host: h.host, Log: h.log, Go: h.wg.Go, Timing: h.timing.reach,
 		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Witness: h.find.Witness(),

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -46,7 +48,7 @@ func newProber(cfg Config) (_ *Prober, err error) {
 	a := new(assembled)
 	defer a.closeUnless(&err)
 	opts := &basichost.HostOpts{EventBus: eventbus.NewBus(), UserAgent: cfg.Agent}
-	gate := gater{local: true} // the operator names the addresses
+	gate := gater{local: true, anyKey: true} // the operator names the addresses
 	sw, up, err := a.newSwarm(cfg, identity, opts.EventBus, gate, &network.NullResourceManager{})
 	if err != nil {
 		return nil, err
@@ -72,7 +74,12 @@ type Reached struct {
 	Took      time.Duration        // to connect and to be introduced
 	Agent     string               // software name and version, by its own account
 	Protocols []protocols.Protocol // channels it speaks, in order
+
+	spoken []protocol.ID // all its protocols
 }
+
+// CheckDHT returns an error unless the peer serves the DHT that a host with this Config.PublicNetwork uses.
+func (r Reached) CheckDHT(publicNetwork bool) error { return find.CheckDHT(r.spoken, publicNetwork) }
 
 // WrongPeerError says that somebody else answers at the addresses of a peer.
 type WrongPeerError struct {
@@ -121,6 +128,7 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 	if err != nil {
 		return out, fmt.Errorf("read protocols: %w", err)
 	}
+	out.spoken = spoken
 	for _, s := range spoken {
 		if name, ok := strings.CutPrefix(string(s), Prefix); ok {
 			out.Protocols = append(out.Protocols, protocols.Protocol(name))
@@ -143,8 +151,7 @@ func probeError(err error) error {
 		}
 	}
 	if len(dial.DialErrors) > 0 {
-		first := dial.DialErrors[0]
-		return fmt.Errorf("dial %s: %w", first.Address, shortError{first.Cause})
+		return shortError{reach.ExplainDial(dial)}
 	}
 	if errors.Is(dial.Cause, swarm.ErrNoGoodAddresses) {
 		return fmt.Errorf("%w: the name does not resolve, or the address cannot be dialed", ErrAddress)

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/recovery"
 )
@@ -164,6 +165,9 @@ var knownErrors = []struct {
 	{recovery.ErrInvalid, exitError, "get the recovery file from another member; all members have the same file"},
 	{config.ErrInvalid, exitConfig, "correct it, and run 'frostfed admin config check'"},
 	{node.ErrNotFounder, exitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
+	{node.ErrNoWay, exitNotReady, "ask the first founder, and run 'frostfed found --public-network' or give --seed"},
+	{p2p.ErrNoDHT, exitNotReady, "check the seeds and this machine's network; IPFS nodes need --public-network"},
+	{p2p.ErrNoRelay, exitNotReady, "try again, or forward the port and set announce in config.toml"},
 	{node.ErrNoMeeting, exitNotReady, "check that 'frostfed found' still runs there, and the address after the @"},
 	{founding.ErrCode, exitError, "ask for the code again; it has 24 characters, and may end with @ and an address"},
 	{founding.ErrEnded, exitError, "this member is unchanged; start again with a new code"},

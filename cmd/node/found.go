@@ -53,9 +53,13 @@ reads out the code. All others run 'frostfed found' and enter it. Everybody then
 the terms and a check of eight digits. Compare the check by voice, or in a chat that
 you trust, and answer yes. If anybody answers no, nothing is written.
 
-The code is secret. It ends with an address, as in RM3G-...-MHKE@192.0.2.1, which you
+The code is secret. It may end with an address, as in RM3G-...-MHKE@192.0.2.1, which you
 can replace by any name or address of that machine. For scripts, the code is read from
 standard input, and --yes skips the comparison, which trusts all who know the code.
+
+Founders at home, with no server, can meet through the public IPFS network. That shows
+their addresses to strangers, so the command asks once and saves the answer in
+config.toml. Without a terminal it does not ask: give --public-network.
 
 By files, for up to 128 founders: each sends the output of 'frostfed admin card' to one
 founder, who gives --name and --cards. That founder sends charter.toml back, and the
@@ -89,6 +93,7 @@ JSON, one object for each event: event (code, compare, founded), code, check, ch
 	flags.StringVar(&f.charter, "charter", "", "found by files: the charter `file` that another founder has made")
 	f.terms.add(cmd)
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a node that all founders can reach (repeatable)")
+	addPublicNetworkFlag(cmd)
 	flags.BoolVar(&f.yes, "yes", false, "do not ask whether all founders see the same")
 	flags.DurationVar(&f.timeout, "timeout", time.Hour, "how long to wait for the other founders")
 	f.phrase.add(cmd)
@@ -117,6 +122,8 @@ type foundRun struct {
 	file  config.File
 	cfg   frostfed.Config
 	input *bufio.Scanner
+
+	choice publicNetworkChoice
 }
 
 // foundEvent is the JSON of one line of 'found'.
@@ -141,6 +148,7 @@ func (a *app) found(cmd *cobra.Command, flags foundFlags) (err error) {
 		return err
 	}
 	f := foundRun{app: a, flags: flags, file: file, cfg: service.Config(dir, file), input: bufio.NewScanner(a.in)}
+	f.choice = publicNetworkChoice{a, dir, flaggedConsent(cmd)}
 	ctx, cancel := context.WithTimeout(cmd.Context(), flags.timeout)
 	defer cancel()
 	if terms != nil {
@@ -191,20 +199,33 @@ func (f foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choose
 	return nil
 }
 
+// choosePublicNetwork settles whether this member uses the public network. The argument lacksWay says that the
+// founders may have no other way to meet.
+func (f *foundRun) choosePublicNetwork(ctx context.Context, lacksWay bool) error {
+	err := f.choice.settle(ctx, &f.file, lacksWay)
+	f.cfg.PublicNetwork = f.file.PublicNetwork == config.Yes
+	return err
+}
+
 func (f foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 	own, err := f.renewCard(ctx, f.cfg.Dir, f.file, f.flags.phrase)
 	if err != nil {
 		return err
 	}
 	cards := []frostfed.Card{frostfed.Card(own.String())}
+	lacksWay := node.AllBehindRouters(own)
 	var problems []error
 	for _, path := range f.flags.cards {
 		card, err := f.readCardFile(path)
 		if problems = append(problems, err); err == nil && card.NodeID() != own.NodeID() {
 			cards = append(cards, frostfed.Card(card.String()))
+			lacksWay = lacksWay && node.AllBehindRouters(card)
 		}
 	}
 	if err := hint.Join(problems...); err != nil {
+		return err
+	}
+	if err := f.choosePublicNetwork(ctx, lacksWay); err != nil {
 		return err
 	}
 	how := frostfed.ByCards{Name: f.flags.name, Network: f.file.Network, Cards: cards, Bitcoin: terms}
@@ -237,6 +258,9 @@ func (f foundRun) byCharter(ctx context.Context) error {
 	} else if !same {
 		return hinted(errors.New("the charter was not confirmed"), "nothing was written; ask for the right file")
 	}
+	if err := f.choosePublicNetwork(ctx, node.AllBehindRouters(charter.Founders...)); err != nil {
+		return err
+	}
 	text, err := charter.Text()
 	if err != nil {
 		return err
@@ -254,13 +278,17 @@ func (f foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error)
 	}
 	defer clear(f.cfg.Passphrase)
 	copyPhrase := func() ([]byte, error) { return slices.Clone(f.cfg.Passphrase), nil }
-	if _, err := service.RenewCard(f.cfg.Dir, f.file, copyPhrase); err != nil {
+	own, err := service.RenewCard(f.cfg.Dir, f.file, copyPhrase)
+	if err != nil {
 		return err
 	}
 	arrived := func(present, founders int) {
 		fmt.Fprintf(f.err, "frostfed: %d of %d founders are here\n", present, founders)
 	}
 	if f.flags.name != "" {
+		if err := f.choosePublicNetwork(ctx, node.AllBehindRouters(own)); err != nil {
+			return err
+		}
 		return frostfed.Found(ctx, f.cfg, frostfed.NewCode{
 			Name: f.flags.name, Network: f.file.Network, Founders: f.flags.members, Bitcoin: terms,
 			Show: f.showCode, Confirm: f.confirm, Arrived: arrived,
@@ -271,6 +299,9 @@ func (f foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error)
 		return usage(errors.New("no code was entered"),
 			"enter the code that the first founder reads out, or start with --name and --members")
 	} else if err != nil {
+		return err
+	}
+	if err := f.choosePublicNetwork(ctx, node.CodeNeedsDHT(code)); err != nil {
 		return err
 	}
 	return frostfed.Found(ctx, f.cfg, frostfed.ByCode{Code: code, Confirm: f.confirm, Arrived: arrived})
@@ -286,7 +317,8 @@ func (f foundRun) showCode(code string) {
 		ip = withPort.Addr()
 	}
 	if ip.IsPrivate() || ip.IsLoopback() {
-		fmt.Fprintln(f.err, "frostfed: note: this address works only in your own network; see docs/run/network.md")
+		fmt.Fprintln(f.err, "frostfed: note: this address works only in your own network; "+
+			"for founders elsewhere, start again with --public-network or --seed")
 	}
 }
 

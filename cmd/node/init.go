@@ -62,6 +62,7 @@ JSON: dir, config, name, network, card.`,
 	flags.StringArrayVar(&f.announce, "announce", nil,
 		"multiaddr at which others reach this member, if that is no address of this machine (repeatable)")
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	addPublicNetworkFlag(cmd)
 	flags.BoolVar(&f.lan, "lan", false, "all members are in one private network")
 	flags.StringVar(&f.proxy, "proxy", "",
 		"IP address and port of a SOCKS5 proxy, such as Tor's 127.0.0.1:9050, that hides this member's address")
@@ -90,6 +91,7 @@ func (a *app) initMember(cmd *cobra.Command, f initFlags) error {
 		return usage(errors.New("--name and --network are needed"), "frostfed init --name alice --network regtest")
 	}
 	file := f.file(a.env("HOME"))
+	file.PublicNetwork = flaggedConsent(cmd)
 	if err := hint.Join(checkWorkFactor(f.workFactor), file.Validate()); err != nil {
 		return withCode{err, exitUsage}
 	}

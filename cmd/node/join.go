@@ -14,6 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -29,6 +30,9 @@ func (a *app) joinCmd() *cobra.Command {
 INVITATION is the line that 'frostfed member invite' prints, or a file that holds it.
 Without the argument, the command asks for the line. Get the invitation from a member
 that you trust, over a channel on which you know that it is theirs.
+
+If no member has a public address and you have no seeds, the command asks once whether
+to use the public IPFS network. Scripts answer with --public-network.
 
 Afterwards start 'frostfed run'. The member enters when enough members have run
 'frostfed member admit' with its card.
@@ -50,6 +54,10 @@ JSON: charter, members, card, fingerprint.`,
 			}
 			card, err := a.renewCard(cmd.Context(), dir, file, phrase)
 			if err != nil {
+				return err
+			}
+			choice := publicNetworkChoice{a, dir, flaggedConsent(cmd)}
+			if err := choice.settle(cmd.Context(), &file, node.AllBehindRouters(invitation.Members...)); err != nil {
 				return err
 			}
 			for _, member := range invitation.Members {
@@ -78,6 +86,7 @@ JSON: charter, members, card, fingerprint.`,
 			})
 		},
 	}
+	addPublicNetworkFlag(cmd)
 	phrase.add(cmd)
 	return cmd
 }

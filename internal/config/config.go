@@ -20,15 +20,16 @@ func Path(dir string) string { return filepath.Join(dir, Name) }
 type File struct {
 	Network string `toml:"network"`
 
-	Listen       []string `toml:"listen"`
-	Announce     []string `toml:"announce"`
-	Seeds        []string `toml:"seeds"`
-	Reachability string   `toml:"reachability"`
-	QUIC         bool     `toml:"quic"`
-	LAN          bool     `toml:"lan"`
-	PortMapping  bool     `toml:"port_mapping"`
-	Relay        bool     `toml:"relay"`
-	Neighbours   []string `toml:"neighbours"`
+	Listen        []string `toml:"listen"`
+	Announce      []string `toml:"announce"`
+	Seeds         []string `toml:"seeds"`
+	PublicNetwork Consent  `toml:"public_network"`
+	Reachability  string   `toml:"reachability"`
+	QUIC          bool     `toml:"quic"`
+	LAN           bool     `toml:"lan"`
+	PortMapping   bool     `toml:"port_mapping"`
+	Relay         bool     `toml:"relay"`
+	Neighbours    []string `toml:"neighbours"`
 
 	RecoveryCopy string `toml:"recovery_copy"`
 

@@ -70,6 +70,8 @@ func (f File) checkPeering() error {
 	for _, addr := range f.Seeds {
 		problems = append(problems, about("seeds", p2p.CheckSeed(addr, f.QUIC)))
 	}
+	isConsent := f.PublicNetwork == Ask || f.PublicNetwork == Yes || f.PublicNetwork == No
+	problems = append(problems, oneOf("public_network", string(f.PublicNetwork), isConsent, "yes, no or ask"))
 	reach := p2p.Reachability(f.Reachability)
 	isKnown := reach == p2p.ReachAuto || reach == p2p.ReachPublic || reach == p2p.ReachPrivate
 	return hint.Join(append(problems, oneOf("reachability", f.Reachability, isKnown, "auto, public or private"))...)

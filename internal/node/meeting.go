@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -81,6 +82,11 @@ func (f Founder) Start(ctx context.Context, p Founding, founders int, show func(
 	if code.scheme, code.address, err = f.addressOf(host); err != nil {
 		return err
 	}
+	if code.address == "" {
+		if err := awaitDHT(ctx, host); err != nil {
+			return err
+		}
+	}
 	show(code.String())
 
 	founder := founding.NewFounder(self, hostID, secret, random)
@@ -117,9 +123,18 @@ func serveMeeting(host *p2p.Host, meeting *founding.Meeting) p2p.Answer {
 	return answer
 }
 
-// addressOf returns the address at which the other founders can reach a meeting.
+// awaitDHT waits until a host can use the DHT, and otherwise returns the reason for which it cannot.
+func awaitDHT(ctx context.Context, host *p2p.Host) error {
+	wait, cancel := context.WithTimeout(ctx, maxSilence)
+	defer cancel()
+	err := host.AwaitDHT(wait)
+	return cmp.Or(ctx.Err(), err)
+}
+
+// addressOf returns the address at which the other founders can reach a meeting, or "" if they must use the DHT. In
+// the public network they always do, because even a public address may be behind a firewall.
 func (f Founder) addressOf(host *p2p.Host) (scheme, address string, _ error) {
-	if f.Network.Proxy.IsSet() {
+	if f.Network.Proxy.IsSet() || f.Network.PublicNetwork {
 		return "", "", nil
 	}
 	listening, err := parseAddrs(host.Addrs())
@@ -143,19 +158,28 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	if code.address == "" && len(f.Network.Seeds) == 0 {
-		return fmt.Errorf("%w: the code has no address, and no seeds are configured", ErrNoMeeting)
+	if code.address == "" && len(f.Network.Seeds) == 0 && !f.Network.PublicNetwork {
+		return fmt.Errorf("%w: %w", ErrNoMeeting, ErrNoWay)
 	}
 	keys, card, err := f.prepare()
 	if err != nil {
 		return err
 	}
-	f.Network.LAN = f.Network.LAN || code.address != "" // the operator has named the address, so it may be private
+	if code.address != "" {
+		// The operator has named the address, so it may be private, and no stranger needs to be asked.
+		f.Network.LAN, f.Network.PublicNetwork = true, false
+	}
 	host, err := f.listen(ctx, keys.Identity, false)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = host.Close() }() // the founding has its result by then
+
+	if code.address == "" {
+		if err := awaitDHT(ctx, host); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoMeeting, err)
+		}
+	}
 
 	// The meeting closes connections that have not shown the code when strangers crowd it, so one attempt may fail.
 	secret := code.Secret()

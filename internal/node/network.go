@@ -42,6 +42,7 @@ type Network struct {
 	Neighbours                 []string
 	Proxy                      p2p.Proxy
 	Certificate                p2p.Certificate
+	PublicNetwork              bool
 }
 
 func (n Network) listenAddrs() []string {
@@ -73,6 +74,7 @@ func (n Network) p2pConfig(identity []byte) (p2p.Config, error) {
 		Identity:      key,
 		Agent:         agent,
 		Seeds:         n.Seeds,
+		PublicNetwork: n.PublicNetwork,
 		Reachability:  n.Reachability,
 		QUIC:          n.QUIC,
 		PortMapping:   n.PortMapping,

@@ -31,6 +31,8 @@ func Config(dir string, f config.File) frostfed.Config {
 		Proxy:        frostfed.Proxy(f.Proxy),
 		Certificate:  frostfed.Certificate(f.WebSocket),
 
+		PublicNetwork: f.PublicNetwork == config.Yes,
+
 		ChainPoll:      time.Duration(f.Chain.PollSeconds) * time.Second,
 		FeeMax:         bitcoin.PerVByte(f.Policy.FeeMax),
 		Limits:         limits(f.Policy),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
@@ -33,10 +34,16 @@ const (
 // hints drops what a stranger's word is not good for: addresses of private
 // networks, which would let it point us at machines around us, and of this
 // machine, and names, which hide either.
-type hints struct{ local bool }
+type hints struct {
+	local bool
+
+	// canDial, unless it is nil, drops addresses without a transport. IPFS nodes list so many of those that they
+	// would otherwise crowd out the usable addresses.
+	canDial func(ma.Multiaddr) bool
+}
 
 func (h hints) good(a ma.Multiaddr) bool {
-	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr {
+	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr || h.canDial != nil && !h.canDial(a) {
 		return false
 	}
 	if h.local {
@@ -56,6 +63,7 @@ type asker struct {
 	host   host.Host
 	protos []protocol.ID
 	hints  hints
+	anyKey bool          // peers need not have Ed25519 keys
 	limit  time.Duration // of one request
 	lies   func()        // counts answers that break a bound
 }
@@ -68,6 +76,11 @@ func (a *asker) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (
 	err := a.exchange(ctx, to, m, answer)
 	if err != nil {
 		return nil, err
+	}
+	if isWanted, ok := ctx.Value(wanted{}).(func(peer.ID) bool); ok {
+		answer.ProviderPeers = slices.DeleteFunc(answer.ProviderPeers, func(p *kadpb.Message_Peer) bool {
+			return !isWanted(peer.ID(p.GetId()))
+		})
 	}
 	if err := a.check(m, answer); err != nil {
 		return nil, err
@@ -85,6 +98,14 @@ func (a *asker) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (
 // hearing is the key, in the context of a search, of a func(server peer.ID, named
 // []peer.AddrInfo) that is told whom each answer names.
 type hearing struct{}
+
+type wanted struct{}
+
+// onlyProviders returns a context in which a search ignores the providers for which isWanted is false. Anybody can
+// store records under any key of the public DHT. Those records must neither take memory nor make an answer too long.
+func onlyProviders(ctx context.Context, isWanted func(peer.ID) bool) context.Context {
+	return context.WithValue(ctx, wanted{}, isWanted)
+}
 
 // SendMessage implements the DHT's MessageSender.
 func (a *asker) SendMessage(ctx context.Context, to peer.ID, m *kadpb.Message) error {
@@ -142,9 +163,17 @@ func (a *asker) check(m, answer *kadpb.Message) error {
 	return nil
 }
 
+// maxPeerID is the length in bytes of the longest peer ID, which holds a key of 42 bytes.
+const maxPeerID = 44
+
+func (a *asker) isPeer(raw []byte) bool {
+	id, err := peer.IDFromBytes(raw)
+	return err == nil && len(raw) <= maxPeerID && (a.anyKey || peers.IsEd25519(id))
+}
+
 func (a *asker) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Peer) {
 	for _, p := range in {
-		if p == nil || !peers.IsEd25519(peer.ID(p.Id)) {
+		if p == nil || !a.isPeer(p.Id) {
 			a.lies()
 			continue
 		}

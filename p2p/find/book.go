@@ -94,7 +94,7 @@ func (f *Finder) load(id peer.ID, lines []string) {
 		f.cfg.Log.Warn("ignore saved addresses", "peer", id, "err", err)
 	case f.remembers(id):
 		b.learned[id] = addrs
-	case len(b.served) < maxServers && peers.IsEd25519(id) && id != f.cfg.Self:
+	case len(b.served) < maxServers && (f.cfg.Public || peers.IsEd25519(id)) && id != f.cfg.Self:
 		b.served[id] = addrs
 	}
 }
@@ -225,7 +225,7 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 // server remembers a stranger that we dialed and that serves the DHT. It takes the
 // place of one that is gone, never of one that is connected.
 func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
-	if e.Conn.Stat().Direction != network.DirOutbound || !slices.Contains(e.Protocols, Protocol) {
+	if e.Conn.Stat().Direction != network.DirOutbound || !slices.Contains(e.Protocols, f.protocol()) {
 		return
 	}
 	addrs := []ma.Multiaddr{e.Conn.RemoteMultiaddr()}

@@ -42,21 +42,29 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 	limiter := &rate.Limiter{SubnetRateLimiter: peers.Rate(rate.Limit{RPS: RequestRate, Burst: requestBurst})}
 	mode := dht.ModeAuto // serve it once we are public
 	switch {
-	case f.cfg.Client:
+	case f.cfg.Client || f.cfg.Public:
 		mode = dht.ModeClient
 	case f.cfg.Server:
 		mode = dht.ModeServer
 	}
 	node := boundedHost{Host: f.host, limit: f.cfg.Timing.Query}
-	ask := func(node host.Host, protos []protocol.ID) kadpb.MessageSenderWithDisconnect {
-		return &asker{host: node, protos: protos, hints: local, limit: f.cfg.Timing.Query, lies: f.cfg.Metrics.Lies.Inc}
+	heard := local
+	if f.cfg.Public {
+		heard.canDial = f.cfg.CanDial
 	}
-	if f.messenger, err = kadpb.NewProtocolMessenger(ask(node, []protocol.ID{Protocol})); err != nil {
+	ask := func(node host.Host, protos []protocol.ID) kadpb.MessageSenderWithDisconnect {
+		return &asker{
+			host: node, protos: protos, hints: heard, anyKey: f.cfg.Public,
+			limit: f.cfg.Timing.Query, lies: f.cfg.Metrics.Lies.Inc,
+		}
+	}
+	if f.messenger, err = kadpb.NewProtocolMessenger(ask(node, []protocol.ID{f.protocol()})); err != nil {
 		return err
 	}
 	f.records = newRecords(f.host, local)
 	opts := []dht.Option{
-		dht.ProtocolPrefix("/frostfed"),
+		dht.ProtocolPrefix("/frostfed"), // with the prefix of IPFS, the library would insist on storing values
+		dht.V1ProtocolOverride(f.protocol()),
 		dht.Mode(mode),
 		dht.DisableValues(), // would be storage that nobody needs
 		dht.ProviderStore(f.records),
@@ -158,6 +166,9 @@ func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error)
 // atMeetingPoint returns addresses that a member left at the meeting point. One
 // answer serves all members for a while.
 func (f *Finder) atMeetingPoint(ctx context.Context, id peer.ID) []ma.Multiaddr {
+	if f.cfg.Public {
+		return f.atMemberKey(ctx, id)
+	}
 	select {
 	case f.meeting <- struct{}{}:
 		defer func() { <-f.meeting }()

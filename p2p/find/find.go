@@ -10,6 +10,7 @@
 //   - answers.go, requests.go: bounds for what strangers say in it, and ask
 //   - meeting.go: where the members of a federation are found by its ID
 //   - fingerprint.go: where one peer is found by the fingerprint of its ID
+//   - public.go: the public IPFS DHT, in place of our own
 //   - records.go: what this node remembers there for others
 package find
 
@@ -52,6 +53,9 @@ type Config struct {
 	Findable   bool     // be found under the fingerprint of Self, in place of Federation
 	Client     bool     // never serve the DHT; overrides Server
 	Local      bool     // addresses that mean something else elsewhere are good
+	Public     bool     // be a client of the public IPFS DHT, in place of the private DHT; overrides Server
+
+	CanDial func(ma.Multiaddr) bool // whether this node has a transport for an address; needed with Public
 
 	Cards Cards                                // nil: none are exchanged
 	Tell  func(member peer.ID, items [][]byte) // sends items to a member, which gives them to Hear
@@ -174,7 +178,9 @@ func (f *Finder) Enter(ctx context.Context) error {
 	}
 	switch {
 	case f.cfg.Findable:
-		return f.advertise(ctx, fingerprintKey(protocols.NodeID(f.cfg.Self).Fingerprint()))
+		return f.advertise(ctx, f.keyOf(protocols.NodeID(f.cfg.Self).Fingerprint()))
+	case f.cfg.Federation != [32]byte{} && f.cfg.Public:
+		return f.advertise(ctx, memberKey(f.cfg.Federation, f.cfg.Self))
 	case f.cfg.Federation != [32]byte{}:
 		return f.advertise(ctx, meetingPoint(f.cfg.Federation))
 	}

@@ -29,6 +29,15 @@ func fingerprintKey(fp protocols.Fingerprint) cid.Cid {
 	return cid.NewCidV1(cid.Raw, multihash.Multihash(fingerprintPrefix+string(fp[:])))
 }
 
+// keyOf returns the key of a fingerprint in the DHT that this node uses. The servers of the public DHT check nothing,
+// so there the key is a hash, which does not show them the tag.
+func (f *Finder) keyOf(fp protocols.Fingerprint) cid.Cid {
+	if f.cfg.Public {
+		return hashKey(fingerprintTag + string(fp[:]))
+	}
+	return fingerprintKey(fp)
+}
+
 // mayProvide reports whether a peer may announce itself under a key, which is a multihash.
 func mayProvide(key string, id peer.ID) bool {
 	want, reserved := strings.CutPrefix(key, fingerprintPrefix)
@@ -43,7 +52,8 @@ func mayProvide(key string, id peer.ID) bool {
 // and then what most servers of the DHT say. Seeds come first because anybody can run servers, which may answer first,
 // and with false addresses. Every hint has the fingerprint; its addresses are unverified.
 func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[Hint] {
-	key := fingerprintKey(fp)
+	key := f.keyOf(fp)
+	ctx = onlyProviders(ctx, func(id peer.ID) bool { return protocols.NodeID(id).Fingerprint() == fp })
 	return func(yield func(Hint) bool) {
 		// offer yields a record of one or more servers if it is valid, and reports whether to go on.
 		offer := func(id peer.ID, addrs []ma.Multiaddr, servers int) bool {

@@ -3,7 +3,6 @@ package find
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-	"github.com/multiformats/go-multihash"
 
 	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/protocols"
@@ -26,14 +24,7 @@ const meetingTag = "frostfed/meeting/1"
 
 // meetingPoint is the key in the DHT under which members of a federation announce themselves:
 // CIDv1(raw, sha2-256(meetingTag || id)). Anyone who holds the ID can look there.
-func meetingPoint(id [32]byte) cid.Cid {
-	h := sha256.Sum256(append([]byte(meetingTag), id[:]...))
-	mh, err := multihash.Encode(h[:], multihash.SHA2_256)
-	if err != nil {
-		panic(err) // unreachable: a digest of the right size
-	}
-	return cid.NewCidV1(cid.Raw, mh)
-}
+func meetingPoint(id [32]byte) cid.Cid { return hashKey(meetingTag + string(id[:])) }
 
 // Members announce themselves at, and search, the 20 servers that are nearest to the meeting
 // point, as in any DHT, and also at so many others that a node happens to know, its
@@ -141,7 +132,10 @@ func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
 
 // acquaintances calls ask for the connected seeds and some other servers that we know, a few at a time.
 func (f *Finder) acquaintances(ask func(peer.ID)) {
-	known := f.dht.RoutingTable().ListPeers()
+	var known []peer.ID
+	if !f.cfg.Public { // among the many servers of the public DHT, two random choices would rarely overlap
+		known = f.dht.RoutingTable().ListPeers()
+	}
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 	seeds := f.connectedSeeds() // strangers can fill the routing table
 	known = append(seeds, slices.DeleteFunc(known, func(id peer.ID) bool { return slices.Contains(seeds, id) })...)
@@ -181,7 +175,7 @@ func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 		defer changed.Close()
 		for failures := 0; ; {
 			wait := f.ways.Delay(failures)
-			if f.dht.RoutingTable().Size() > 0 {
+			if f.Servers() > 0 && f.CanAnnounce() {
 				tell, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
 				err := f.leaveWord(tell, key)
 				cancel()

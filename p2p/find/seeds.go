@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 
@@ -113,7 +114,7 @@ func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) 
 	s.found = nil
 	for _, a := range addrs {
 		i, err := peer.AddrInfoFromP2pAddr(a)
-		if err != nil || i.ID == self || !peers.IsEd25519(i.ID) {
+		if err != nil || i.ID == self {
 			continue
 		}
 		if at := slices.IndexFunc(s.found, func(o peer.AddrInfo) bool { return o.ID == i.ID }); at >= 0 {
@@ -135,7 +136,7 @@ type SeedInfo struct {
 	ID        protocols.NodeID // of a DNS name, the node that is connected; else empty
 	Addrs     []string         // as configured
 	Connected bool
-	LastError string
+	LastError string // why it is not connected, or why it does not lead into the DHT although it is
 }
 
 // Seeds returns the state of every configured seed but ourselves, in order.
@@ -147,9 +148,21 @@ func (f *Finder) Seeds() []SeedInfo {
 		s.mu.Unlock()
 		if node := f.connected(s); node != "" {
 			out[i].ID, out[i].Connected = protocols.NodeID(node), true
+			if err := f.checkSeed(node); err != nil {
+				out[i].LastError = err.Error()
+			}
 		}
 	}
 	return out
+}
+
+// checkSeed returns an error if a connected seed has said that it does not serve the DHT that this node uses.
+func (f *Finder) checkSeed(id peer.ID) error {
+	spoken, _ := f.host.Peerstore().GetProtocols(id) // none until the seed is identified
+	if !slices.Contains(spoken, identify.IDPush) || f.cfg.IsMember(id) {
+		return nil
+	}
+	return CheckDHT(spoken, f.cfg.Public)
 }
 
 // Witness returns the first seed, which tells us our address. It is empty for a name.
@@ -187,6 +200,7 @@ func (f *Finder) connected(s *seed) peer.ID {
 
 // keep stays connected to a seed; of a name, to one of its nodes.
 func (f *Finder) keep(ctx context.Context, s *seed) {
+	warned := false // that it serves another DHT
 	for failures := 0; ; {
 		if !f.cfg.IsMember(s.id) && f.connected(s) == "" {
 			if err := f.dial(ctx, s); err != nil && ctx.Err() == nil {
@@ -196,9 +210,13 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 				}
 			}
 		}
-		if f.connected(s) != "" {
+		if node := f.connected(s); node != "" {
 			failures = 0
 			s.note("")
+			if err := f.checkSeed(node); err != nil && !warned {
+				warned = true
+				f.cfg.Log.Warn("seed does not lead into the DHT", "seed", s.text[0], "err", err)
+			}
 		}
 		// Connected or not, look again later: seeds need not be back at once.
 		if !repeat.Pause(ctx, f.ways.Delay(failures)) {

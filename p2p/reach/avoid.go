@@ -151,6 +151,9 @@ func (w *Ways) lost(c network.Conn) {
 	if w.Connected(id) {
 		return
 	}
+	if w.cfg.Own != nil {
+		w.cfg.Host.ConnManager().Unprotect(id, slotTag) // libp2p leaves the tag on a relay that it has lost
+	}
 	w.mu.Lock()
 	delete(w.punched, id)
 	w.mu.Unlock()

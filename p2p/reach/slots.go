@@ -2,10 +2,13 @@ package reach
 
 import (
 	"context"
+	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
@@ -15,7 +18,14 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-const wantedSlots = 2 // that a private node keeps
+// A private node keeps so many slots. Public relays come and go without notice, so it keeps one more among them.
+const (
+	wantedSlots       = 2
+	wantedPublicSlots = 3
+)
+
+// slotTag is the tag with which libp2p protects the connection to a relay that keeps a slot for this node.
+const slotTag = "autorelay"
 
 // startSlots has libp2p keep slots on relays while we are private. By default it would
 // wait 30 s between two looks for relays and an hour after a refusal.
@@ -46,12 +56,16 @@ func (w *Ways) startSlots(ctx context.Context) error {
 			}
 		}
 	})
+	wanted := wantedSlots
+	if w.cfg.PublicRelays {
+		wanted = wantedPublicSlots
+	}
 	opts := []autorelay.Option{
 		autorelay.WithPeerSource(w.source),
 		autorelay.WithMinInterval(5 * time.Second),
 		autorelay.WithBackoff(30 * time.Second),
 		autorelay.WithMinCandidates(1),
-		autorelay.WithNumRelays(wantedSlots),
+		autorelay.WithNumRelays(wanted),
 	}
 	if reg := w.cfg.Registerer; reg != nil {
 		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
@@ -74,6 +88,9 @@ func (w *Ways) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 			if len(good) > 0 {
 				found = good
 			}
+			if w.cfg.PublicRelays {
+				found = w.spread(found)
+			}
 			for _, c := range found[:min(num, len(found))] {
 				out <- c
 			}
@@ -91,8 +108,45 @@ func (w *Ways) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 }
 
 // candidates are the peers that may relay for us, are connected directly and offer it.
-func (w *Ways) candidates() (out []peer.AddrInfo) {
-	for _, id := range w.cfg.Relays() {
+func (w *Ways) candidates() []peer.AddrInfo {
+	ids := w.cfg.Relays()
+	if w.cfg.PublicRelays {
+		for _, c := range w.cfg.Host.Network().Conns() {
+			if c.Stat().Direction == network.DirOutbound { // a stranger cannot apply by connecting to this node
+				ids = append(ids, c.RemotePeer())
+			}
+		}
+	}
+	return w.relaysAmong(ids)
+}
+
+// spread shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no slot yet. One
+// operator or one outage then rarely takes all slots. If too few relays would remain, it keeps all.
+func (w *Ways) spread(relays []peer.AddrInfo) []peer.AddrInfo {
+	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
+	taken := make(map[netip.Prefix]bool)
+	take := func(id peer.ID) (wasFree bool) {
+		c := w.Direct(id)
+		if c == nil {
+			return false
+		}
+		subnet := peers.Subnet(c.RemoteMultiaddr(), 16, 32)
+		wasFree, taken[subnet] = !taken[subnet], true
+		return wasFree
+	}
+	for _, id := range w.Slots() {
+		take(id)
+	}
+	apart := slices.DeleteFunc(slices.Clone(relays), func(r peer.AddrInfo) bool { return !take(r.ID) })
+	if len(apart) < wantedPublicSlots {
+		return relays
+	}
+	return apart
+}
+
+// relaysAmong returns the peers among ids that are connected directly and offer to relay, each once.
+func (w *Ways) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
+	for _, id := range ids {
 		if w.Direct(id) == nil || slices.ContainsFunc(out, func(i peer.AddrInfo) bool { return i.ID == id }) {
 			continue
 		}
@@ -137,6 +191,13 @@ func (w *Ways) Slots() []peer.ID {
 	return slices.Clone(w.relays)
 }
 
+// HasSlot reports whether a relay keeps a slot for this node.
+func (w *Ways) HasSlot(relay peer.ID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Contains(w.relays, relay)
+}
+
 // relaysOf returns the relays of circuit addresses, each once.
 func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
 	for _, a := range addrs {
@@ -154,7 +215,7 @@ func (w *Ways) Circuits(to peer.ID) (out []ma.Multiaddr) {
 	if !w.cfg.NoPunch && !w.canPunch() && time.Since(w.started) <= w.cfg.Timing.PunchReady {
 		return nil
 	}
-	for _, r := range w.candidates() {
+	for _, r := range w.relaysAmong(w.cfg.Relays()) { // no stranger is asked on the off chance
 		if r.ID != to {
 			out = append(out, ma.StringCast("/p2p/"+r.ID.String()+"/p2p-circuit"))
 		}

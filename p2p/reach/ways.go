@@ -22,6 +22,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -53,9 +54,12 @@ type Config struct {
 
 	Members  int                // most there will ever be
 	IsMember func(peer.ID) bool // members get more of our relay
-	Relays   func() []peer.ID   // may relay for this node. No strangers: a relay sees who talks to whom
+	Relays   func() []peer.ID   // may relay for this node
 	NoRelay  bool               // relay for nobody, even when public
 	Local    bool               // relay also at addresses that are not public
+
+	// PublicRelays lets strangers relay for this node too. It needs consent, because a relay sees who talks to whom.
+	PublicRelays bool
 
 	StrangerSlots int // that the relay keeps for all strangers together; 0 means 128
 
@@ -232,7 +236,7 @@ func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 	err := w.cfg.Host.Connect(ctx, to)
 	var dial *swarm.DialError
 	if errors.As(err, &dial) && len(dial.DialErrors) > 0 {
-		return newDialError(dial)
+		return ExplainDial(dial)
 	}
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
@@ -271,17 +275,29 @@ type dialError struct {
 	all   *swarm.DialError
 }
 
-// newDialError tells of the first address that is not ours, too: in private networks, two machines may both
-// have the address of a bridge for containers, and libp2p does not dial that.
-func newDialError(all *swarm.DialError) *dialError {
-	theirs := slices.IndexFunc(all.DialErrors, func(e swarm.TransportError) bool { return !errors.Is(e.Cause, swarm.ErrDialToSelf) })
-	return &dialError{first: all.DialErrors[max(0, theirs)], all: all}
+// ExplainDial returns an error that names one address of a failed dial, which has tried at least one. An address that
+// was really dialed says most. libp2p lists the addresses that it has skipped first: those without a transport, those
+// that the gater refuses, and those of this node, which two machines with a bridge for containers may share.
+func ExplainDial(all *swarm.DialError) error {
+	dialed := slices.IndexFunc(all.DialErrors, func(e swarm.TransportError) bool {
+		return !errors.Is(e.Cause, swarm.ErrDialToSelf) && !errors.Is(e.Cause, swarm.ErrNoTransport) &&
+			!errors.Is(e.Cause, swarm.ErrGaterDisallowedConnection)
+	})
+	return &dialError{first: all.DialErrors[max(0, dialed)], all: all}
 }
 
 func (e *dialError) Error() string {
-	if errors.Is(e.first.Cause, swarm.ErrDialToSelf) {
-		return fmt.Sprintf("dial %s: this node has the same address", e.first.Address)
+	var other sec.ErrPeerIDMismatch
+	cause := e.first.Cause.Error()
+	switch {
+	case errors.Is(e.first.Cause, swarm.ErrDialToSelf):
+		cause = "this node has the same address"
+	case errors.Is(e.first.Cause, swarm.ErrNoTransport):
+		cause = "this node has no transport for the address"
+	case errors.As(e.first.Cause, &other):
+		cause = "wrong peer ID: the node there is " + other.Actual.String()
 	}
-	return fmt.Sprintf("dial %s: %v", e.first.Address, e.first.Cause)
+	return fmt.Sprintf("dial %s: %s", e.first.Address, cause)
 }
+
 func (e *dialError) Unwrap() error { return e.first.Cause }

@@ -51,6 +51,7 @@ func NewMember(t testing.TB, program, name, dir string) *Member {
 func (m *Member) Command(args ...string) *exec.Cmd {
 	cmd := exec.Command(m.program, args...)
 	cmd.Env = []string{"FROSTFED_DIR=" + m.Dir, "FROSTFED_PASSPHRASE_FILE=" + m.Dir + ".pass"}
+	cmd.Env = append(cmd.Env, "FROSTFED_NO_DEFAULT_SEEDS=1") // no test may reach the real public network
 	return cmd
 }
 

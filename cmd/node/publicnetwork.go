@@ -1,0 +1,85 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/frostfed/frostfed/internal/config"
+)
+
+const publicNetworkFlag = "public-network"
+
+const publicNetworkText = `Members behind home routers need help to reach each other: either a server of their own
+('frostfed relay', given with --seed), or the public IPFS network, which needs no server.
+
+In the public network, strangers learn this member's IP address and peer ID, and that it
+runs frostfed. They can see which members it looks for and talks to, when, and how much.
+They can delay a connection. They cannot read or change messages, or pose as a member.
+See docs/run/network.md.
+`
+
+func addPublicNetworkFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool(publicNetworkFlag, false, "meet the other members through the public IPFS network, "+
+		"which shows this member's address to strangers; the choice is saved")
+}
+
+// flaggedConsent returns the answer that --public-network gives, or config.Ask without the flag.
+func flaggedConsent(cmd *cobra.Command) config.Consent {
+	if !cmd.Flags().Changed(publicNetworkFlag) {
+		return config.Ask
+	}
+	agrees, _ := cmd.Flags().GetBool(publicNetworkFlag) // the flag exists
+	return config.ConsentOf(agrees)
+}
+
+// A publicNetworkChoice decides whether the member in a data folder uses the public network.
+type publicNetworkChoice struct {
+	app     *app
+	dir     string
+	flagged config.Consent
+}
+
+// settle updates file and saves the answer, if the flag or the operator gives an answer. The operator is asked only if
+// the members may have no other way to meet, and only at a terminal: a "yes" that a script pipes in for another
+// question must not publish the member's address.
+func (c publicNetworkChoice) settle(ctx context.Context, file *config.File, lacksWay bool) (err error) {
+	answer := c.flagged
+	hasOwnWay := len(file.Seeds) > 0 || file.LAN || len(file.Neighbours) > 0
+	if answer == config.Ask && file.PublicNetwork == config.Ask && lacksWay && !hasOwnWay {
+		if in, ok := c.app.in.(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+			answer, err = c.ask(ctx)
+		}
+	}
+	if err != nil || answer == config.Ask || answer == file.PublicNetwork {
+		return err
+	}
+	file.PublicNetwork = answer
+	if err := config.SavePublicNetwork(c.dir, answer); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.app.err, "frostfed: saved public_network = %q in %s\n", answer, config.Path(c.dir))
+	return nil
+}
+
+func (c publicNetworkChoice) ask(ctx context.Context) (config.Consent, error) {
+	fmt.Fprintln(c.app.err, publicNetworkText)
+	input := bufio.NewScanner(c.app.in) // a terminal yields one line at a time, so no later input is consumed
+	for {
+		answer, err := c.app.promptLine(ctx, input, "Use the public network? [yes/no] ")
+		if err != nil {
+			return config.Ask, fmt.Errorf("the question about the public network has no answer: %w", err)
+		}
+		switch strings.ToLower(strings.TrimSpace(answer)) {
+		case "yes", "y":
+			return config.Yes, nil
+		case "no", "n":
+			return config.No, nil
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package find
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	ma "github.com/multiformats/go-multiaddr"
+	"github.com/multiformats/go-multihash"
+)
+
+// With Config.Public a node is a client of the IPFS DHT, and stores one provider record there. The key of the record
+// looks like the hash of any file, and is different for each member. The servers therefore cannot tell from the records
+// which peers form a federation.
+
+// PublicProtocol is the protocol of the public IPFS DHT, which is also called Amino.
+const PublicProtocol = protocol.ID("/ipfs/kad/1.0.0")
+
+const memberKeyTag = "frostfed/member-record/1"
+
+// hashKey returns CIDv1(raw, sha2-256(text)).
+func hashKey(text string) cid.Cid {
+	digest := sha256.Sum256([]byte(text))
+	return cid.NewCidV1(cid.Raw, append(multihash.Multihash{multihash.SHA2_256, sha256.Size}, digest[:]...))
+}
+
+// memberKey is the key in the public DHT under which one member of a federation announces itself.
+func memberKey(federation [32]byte, member peer.ID) cid.Cid {
+	return hashKey(memberKeyTag + string(federation[:]) + string(member))
+}
+
+// protocol returns the protocol of the DHT that this node uses.
+func (f *Finder) protocol() protocol.ID {
+	if f.cfg.Public {
+		return PublicProtocol
+	}
+	return Protocol
+}
+
+// atMemberKey returns the addresses that a member has announced in the public DHT.
+func (f *Finder) atMemberKey(ctx context.Context, member peer.ID) []ma.Multiaddr {
+	ctx = onlyProviders(ctx, func(id peer.ID) bool { return id == member })
+	for _, r := range f.meet(ctx, memberKey(f.cfg.Federation, member)) {
+		if r.id == member {
+			return r.best()
+		}
+	}
+	return nil
+}
+
+// CheckDHT returns an error unless a peer that speaks these protocols serves the public DHT, if public is true, or
+// else the private DHT. The error says what the peer serves instead.
+func CheckDHT(spoken []protocol.ID, public bool) error {
+	servesPublic, servesPrivate := slices.Contains(spoken, PublicProtocol), slices.Contains(spoken, Protocol)
+	switch {
+	case public && servesPublic, !public && servesPrivate:
+		return nil
+	case servesPublic:
+		return errors.New("it serves only the public IPFS DHT, and the public network is switched off here")
+	case servesPrivate:
+		return errors.New("it serves only frostfed's private DHT, and the public network is switched on here")
+	}
+	return errors.New("it serves no DHT, perhaps because it has not confirmed that it has a public address")
+}
+
+// Servers returns the number of DHT servers in the routing table.
+func (f *Finder) Servers() int { return f.dht.RoutingTable().Size() }
+
+// CanAnnounce reports whether this node has an address that it may publish in the DHT.
+func (f *Finder) CanAnnounce() bool { return len(f.dht.FilteredAddrs()) > 0 }

@@ -1,0 +1,110 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	dht "github.com/libp2p/go-libp2p-kad-dht"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// NoDefaultSeeds names an environment variable. If it is not empty, the bootstrap peers of IPFS are never used. Test
+// harnesses set it for the daemons that they start.
+const NoDefaultSeeds = "FROSTFED_NO_DEFAULT_SEEDS"
+
+// Errors of Host.AwaitDHT.
+var (
+	ErrNoDHT   = errors.New("no seed leads into the DHT")
+	ErrNoRelay = errors.New("this node cannot be dialed, and no relay has given it a reservation")
+)
+
+// publicLookups is how many times longer a look-up may take in the public DHT, which has thousands of servers.
+const publicLookups = 3
+
+// SeedsOf returns the seeds that a host uses: the configured seeds, or the bootstrap peers of IPFS if the host is in
+// the public network and none is configured. In a test the bootstrap peers are an error, so that no test can reach the
+// real network by leaving out its seeds.
+func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
+	if !publicNetwork || len(configured) > 0 {
+		return configured, nil
+	}
+	if testing.Testing() || os.Getenv(NoDefaultSeeds) != "" {
+		return nil, fmt.Errorf("%w: the public network needs seeds in a test, or if %s is set", ErrAddress, NoDefaultSeeds)
+	}
+	return protocols.Map(dht.DefaultBootstrapPeers, ma.Multiaddr.String), nil
+}
+
+// AwaitDHT waits until this host knows a server of the DHT. A host with Config.Findable also waits for an address that
+// it can announce. When ctx ends, or if every seed answers but serves another DHT, the error is ErrNoRelay, or ErrNoDHT
+// with the cause for each seed.
+func (h *Host) AwaitDHT(ctx context.Context) error {
+	for {
+		seeds, entered := h.Seeds(), h.find.Servers() > 0
+		if entered && (!h.findable || h.find.CanAnnounce()) {
+			return nil
+		}
+		mayWork := entered || slices.ContainsFunc(seeds, func(s SeedInfo) bool { return !s.Connected || s.LastError == "" })
+		if mayWork && repeat.Pause(ctx, h.timing.find.Searches) {
+			continue
+		}
+		if entered {
+			return ErrNoRelay
+		}
+		return fmt.Errorf("%w: %s", ErrNoDHT, strings.Join(protocols.Map(seeds, describeSeed), "; "))
+	}
+}
+
+func describeSeed(s SeedInfo) string {
+	if s.LastError == "" {
+		return s.Addrs[0] + ": no answer yet"
+	}
+	return s.Addrs[0] + ": " + s.LastError
+}
+
+// canDial reports whether a network has a transport for an address. For a circuit, that is the address of the relay.
+func canDial(network any, a ma.Multiaddr) bool {
+	transports, ok := network.(interface {
+		TransportForDialing(ma.Multiaddr) transport.Transport
+	})
+	a, _ = ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_P2P })
+	return !ok || transports.TransportForDialing(a) != nil
+}
+
+// addrsPerRelay is how many of a public relay's addresses this node announces. An IPFS node has ten or more, so the
+// first relay alone would fill an address record, and the member would depend on that relay.
+const addrsPerRelay = 2
+
+// trimCircuits keeps addrsPerRelay circuit addresses for each relay, and all other addresses. It prefers plain TCP,
+// which all members can dial, and among equals one address of each IP version.
+func trimCircuits(addrs []ma.Multiaddr) (kept []ma.Multiaddr) {
+	rank := func(a ma.Multiaddr) int {
+		if len(a) < 3 || a[1].Code() != ma.P_TCP || a[2].Code() != ma.P_P2P {
+			return 1
+		}
+		return 0
+	}
+	addrs = slices.Clone(addrs)
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
+	families := make(map[peer.ID][]int)
+	for _, a := range addrs {
+		if relay, isCircuit := peers.RelayOf(a); isCircuit {
+			if len(families[relay]) == addrsPerRelay || slices.Contains(families[relay], a[0].Code()) {
+				continue
+			}
+			families[relay] = append(families[relay], a[0].Code())
+		}
+		kept = append(kept, a)
+	}
+	return kept
+}
