@@ -32,8 +32,8 @@ var (
 // first.
 //
 // An account is paid if it is payable and its own output costs at most 1 % of its balance at the fee rate, or 10 % if
-// it has had no credit for terms.IdleAfter blocks at this height. If more than [MaxPaydayPayees] accounts qualify, the
-// largest are paid. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
+// it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
+// [MaxPaydayPayees] and [MaxPaydayOutputSize]. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
 func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
 	p, err := newPayday(inputs, func(a Account) bool {
 		limit := percent(1, a.Amount)
@@ -88,7 +88,7 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 	}
 	balances := Join(tables...)
 	payees := largestFirst(balances, func(a Account) bool { return a.Payable() && chosen(a) })
-	payees = payees[:min(len(payees), MaxPaydayPayees)]
+	payees = withinPaydayLimits(payees)
 	carry := without(balances, payees)
 	if rest := carry.Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
 		// The largest payee leaves what the carry lacks. If a payee waited instead, one satoshi could hold it for ever.
@@ -100,6 +100,17 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 		carry = Join(carry, Table{left})
 	}
 	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: carry}, nil
+}
+
+// withinPaydayLimits returns as many of the first payees as one payday may pay.
+func withinPaydayLimits(payees []Account) []Account {
+	var size int64
+	for i, a := range payees {
+		if size += int64(a.ID.outputSize()); i == MaxPaydayPayees || size > MaxPaydayOutputSize {
+			return payees[:i]
+		}
+	}
+	return payees
 }
 
 // largestFirst returns the accounts that match, by falling amount and then by ID.

@@ -197,7 +197,7 @@ func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
 	miners := tableOf(rounds(2000, 20_000), each(2500))
 	accounts := make([]Account, rounds(21_000, 111_550))
 	for i := range accounts {
-		accounts[i] = Account{miner(1_000_000 + i), 5000, 1}
+		accounts[i] = Account{miner(1_000_000 + 4*i), 5000, 1} // P2WPKH
 	}
 	donation := NewTable(accounts)
 	p := plan(t, 1, utxoOf(1, miners), utxoOf(2, donation))
@@ -210,6 +210,21 @@ func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
 		if got := carry.Find(a.ID); got != a {
 			t.Fatalf("after the payday a waiting miner has %v, want %v", got, a)
 		}
+	}
+}
+
+func TestPaydayToTheLargestOutputsTakesUnderHalfAPercentOfADaysBlocks(t *testing.T) {
+	accounts := make([]Account, MaxPaydayPayees)
+	for i := range accounts {
+		accounts[i] = Account{miner(4*i + 1), 9000, 1} // P2WSH
+	}
+	p := plan(t, 1, utxoOf(0, NewTable(accounts)))
+	weight := weightOf(MaxPaydayInputs, len(p.Pages)+1)
+	for _, page := range p.Pages {
+		weight += must(PayPage(utxoOf(1, page))).Weight()
+	}
+	if limit := bitcoin.Weight(144 * 4_000_000 / 200); weight >= limit || weight < limit*99/100 {
+		t.Errorf("the payday weighs %d, want just under %d", weight, limit)
 	}
 }
 

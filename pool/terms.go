@@ -11,6 +11,10 @@ const (
 	// MaxPaydayInputs and MaxPaydayPayees bound one payday, and keep its fan-out below 9,000 vB.
 	MaxPaydayInputs = 70
 	MaxPaydayPayees = 20_000
+
+	// MaxPaydayOutputSize bounds the payees' outputs of one payday, in vB. With the fan-out and the pages' inputs, a
+	// payday then takes less than 0.5 % of 144 blocks, whichever address types the miners use.
+	MaxPaydayOutputSize = 700_000
 )
 
 // Terms holds the periods of a pool, in blocks. Test networks shorten them.
