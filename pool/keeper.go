@@ -122,19 +122,62 @@ func (k *Keeper) Entries() []Entry {
 	return entries
 }
 
-// Adopt makes a statement the keeper's latest, if it is newer. It stores the statement, its key chain and the pointer.
+// Missing returns the number of UTXOs in the adopted statement whose will or table the store lacks.
+func (k *Keeper) Missing() (count int, _ error) {
+	for _, e := range k.state.kept {
+		if e.droppedAt > 0 {
+			continue
+		}
+		// Copy stores an index and a root last, so each stands for all files of its folder.
+		has, err := k.store.Has(indexName(e.Index))
+		if has && e.Will != (Hash{}) {
+			has, err = k.store.Has(rootName(e.Will))
+		}
+		if err != nil {
+			return 0, err
+		}
+		if !has {
+			count++
+		}
+	}
+	return count, nil
+}
+
+// ErrStale means that a statement is authentic, but older than the statement that the keeper has adopted.
+var ErrStale = errors.New("stale statement")
+
+// Refusal returns why the keeper does not adopt a statement. It returns nil for a newer statement, and for the adopted
+// statement itself. The error wraps [ErrStale] for an older statement, and [ErrInvalid] for a contradicting statement.
 //
 // A statement is newer if its key descends from the adopted statement's key, or if it has the same key and a higher
 // number or height. So neither a stale mirror nor former members can make the keeper return to an older statement.
+func (k *Keeper) Refusal(v *Verified) error {
+	s, own := v.Statement, k.state
+	switch {
+	case s.Federation != own.federation:
+		return invalidf("the statement is of federation %v", s.Federation)
+	case own.latest == Hash{}, own.latest == s.ID():
+		return nil
+	case s.Signer == own.signer && cmp.Or(cmp.Compare(s.Number, own.number), cmp.Compare(s.Height, own.height)) <= 0:
+		return fmt.Errorf("%w: it has number %d, and the keeper has number %d", ErrStale, s.Number, own.number)
+	case v.Keys.Contains(own.signer):
+		return nil
+	}
+	keys, _, err := fetch(k.store, keyChainName(own.signer), maxKeyChainSize, DecodeKeyChain)
+	if err != nil {
+		return err
+	}
+	if keys.Contains(s.Signer) {
+		return fmt.Errorf("%w: it is signed by an earlier key of the federation", ErrStale)
+	}
+	return invalidf("its key chain contradicts the keeper's, so former members have forged one of the two chains")
+}
+
+// Adopt makes a statement the keeper's latest, if it is newer. It stores the statement, its key chain and the pointer.
+// Any other statement changes nothing, and [Keeper.Refusal] gives the reason. An error is the store's.
 func (k *Keeper) Adopt(v *Verified) (adopted bool, _ error) {
 	s, old := v.Statement, k.state
-	switch {
-	case s.Federation != old.federation:
-		return false, invalidf("the statement is of federation %v", s.Federation)
-	case old.latest == Hash{}:
-	case !v.Keys.Contains(old.signer):
-		return false, nil
-	case s.Signer == old.signer && cmp.Or(cmp.Compare(s.Number, old.number), cmp.Compare(s.Height, old.height)) <= 0:
+	if isNewer := s.ID() != old.latest && k.Refusal(v) == nil; !isNewer {
 		return false, nil
 	}
 	files := s.Files()

@@ -97,11 +97,15 @@ func (f Folder) Remove(name string) error {
 }
 
 // ServeHTTP serves the published files at their names, such as /latest, and nothing else. Any web page may read them.
-// Caches may keep every file but the pointer for ever.
+// Caches may keep every file but the pointer for ever. It also takes keepers' receipts; see [Folder.Unfetched].
 func (f Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Access-Control-Allow-Origin", "*")
 	header.Set("Cache-Control", "no-cache") // A file that is missing now may come soon.
+	if id, isReceipt := strings.CutPrefix(r.URL.Path, "/"+receiptPath); isReceipt && r.Method == http.MethodPost {
+		f.takeReceipt(w, id)
+		return
+	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		header.Set("Allow", "GET, HEAD")
 		http.Error(w, "the files are read-only", http.StatusMethodNotAllowed)

@@ -52,10 +52,14 @@ type Config struct {
 	// Backend is the keeper's own node. It needs the capability Outputs, and should relay TRUC transactions.
 	Backend chain.Backend
 
+	// KnownKey is the key of a recent address of the pool, or zero. The keeper refuses statements whose key does not
+	// descend from it. Without it, former members could lead a new keeper onto a forged [pool.KeyChain].
+	KnownKey [32]byte
+
 	// MinFeeRate is used while the node's estimate is lower or missing. If both are 0, the cheapest rung is sent.
 	MinFeeRate bitcoin.SatPerKWU
 
-	// Interval is the pause between two polls of a mirror or of the node.
+	// Interval is the time from the start of one poll of a mirror, or of the node, to the start of the next poll.
 	Interval time.Duration
 
 	// Timeout bounds one poll of one mirror. The next poll continues with the files that are still missing.
@@ -64,7 +68,8 @@ type Config struct {
 	// Client fetches the files; see [HTTPMirror].
 	Client *http.Client
 
-	// Log gets a line for each new statement, each transaction sent, and each new error. Nil means no log.
+	// Log gets a line for each new statement, each transaction sent, each new error and each change of health. Nil
+	// means no log.
 	Log *slog.Logger
 }
 
@@ -74,11 +79,14 @@ type Keeper struct {
 	mirrors []*mirror
 	store   *countingStore
 
-	// mu guards the fields below. It is never held during a request to a mirror.
+	// mu guards logic and network. It is never held during a request to a mirror.
 	mu      sync.Mutex
 	logic   *pool.Keeper
 	network bitcoin.Network // that of the charter; 0 before the first statement
-	status  Status
+
+	// statusMu is separate from mu, so that the status can be read while the node is slow. It may be taken under mu.
+	statusMu sync.Mutex
+	status   Status
 }
 
 // A mirror is polled by one goroutine at a time, which holds mu.
@@ -86,8 +94,11 @@ type mirror struct {
 	url *url.URL
 	mu  sync.Mutex
 
-	// verified is the statement that this mirror named last. Remembering it saves fetching a stale statement again.
-	verified pool.Hash
+	// named is the authentic statement that this mirror named last, or nil. Remembering it saves fetching it again.
+	named *pool.Verified
+
+	// receipted is the last statement whose receipt this mirror has answered.
+	receipted pool.Hash
 }
 
 // A countingStore counts its writes, so that the keeper notices a will that has arrived between two blocks.
@@ -101,23 +112,6 @@ func (s *countingStore) Put(file pool.File) error {
 	return s.Folder.Put(file)
 }
 
-// Status says what a keeper has, and what goes wrong.
-type Status struct {
-	// Statement and Height name the newest statement. They are zero before the first statement.
-	Statement pool.Hash
-	Height    bitcoin.Height
-
-	// Mirrors holds the error of the last poll of each mirror, in the order of [Config.Mirrors]. Nil means that the
-	// keeper had all files after that poll.
-	Mirrors []error
-
-	// Node is the error of the last call of [Keeper.Send].
-	Node error
-}
-
-// ErrNotPolled is the status of a mirror before its first poll has ended.
-var ErrNotPolled = errors.New("not polled yet")
-
 // New returns a keeper that continues with the state in the folder. It contacts nobody.
 func New(config Config) (*Keeper, error) {
 	if config.Federation == (pool.Hash{}) || len(config.Mirrors) == 0 || config.Folder == "" || config.Backend == nil {
@@ -128,7 +122,8 @@ func New(config Config) (*Keeper, error) {
 	}
 	config.Interval, config.Timeout = cmp.Or(config.Interval, DefaultInterval), cmp.Or(config.Timeout, DefaultTimeout)
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
-	k := &Keeper{config: config, store: &countingStore{Folder: config.Folder}}
+	config.Client = cmp.Or(config.Client, defaultClient)
+	k := &Keeper{config: config, store: &countingStore{Folder: config.Folder}, status: Status{Node: ErrNotPolled}}
 	for i, text := range config.Mirrors {
 		u, ok := httpURL(text)
 		if !ok {
@@ -147,21 +142,14 @@ func New(config Config) (*Keeper, error) {
 		}
 		k.network = verified.Network
 	}
+	if _, _, err := k.countFiles(); err != nil {
+		return nil, fmt.Errorf("folder %s: %w", config.Folder, err)
+	}
 	return k, nil
 }
 
 // Handler serves the keeper's copy of the files, so that it is a mirror for miners and other keepers.
 func (k *Keeper) Handler() http.Handler { return k.config.Folder }
-
-// Status returns the keeper's current status.
-func (k *Keeper) Status() Status {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	status := k.status
-	status.Statement, status.Height = k.logic.Latest()
-	status.Mirrors = slices.Clone(status.Mirrors)
-	return status
-}
 
 // Run polls the mirrors and sends wills until the context ends. Each mirror is polled on its own, so a slow mirror
 // delays nothing else. No error stops it; see [Keeper.Status] and [Config.Log].
@@ -169,22 +157,32 @@ func (k *Keeper) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	for i := range k.mirrors {
-		group.Go(func() {
-			for again := true; again; again = repeat.Pause(ctx, k.config.Interval) {
-				k.poll(ctx, i)
-			}
-		})
+		group.Go(func() { k.repeat(ctx, func() { k.poll(ctx, i) }) })
 	}
 	type situation struct {
 		tip    chain.BlockID
 		writes uint64
 	}
 	var handled situation
-	for again := true; again; again = repeat.Pause(ctx, k.config.Interval) {
+	var health string
+	k.repeat(ctx, func() {
 		tip, err := k.config.Backend.Tip(ctx)
-		if now := (situation{tip, k.store.writes.Load()}); (err != nil || now != handled) && k.Send(ctx) == nil {
+		now := situation{tip, k.store.writes.Load()}
+		if err != nil || now != handled || k.Status().Node != nil {
 			handled = now
+			_ = k.Send(ctx) // The status and the log have the error.
 		}
+		health = k.logHealth(ctx, health)
+	})
+}
+
+// repeat calls work once in each interval, until the context ends. A call that takes longer is followed at once by the
+// next call, so the copying of a large will does not pause.
+func (k *Keeper) repeat(ctx context.Context, work func()) {
+	for again := true; again; {
+		next := time.Now().Add(k.config.Interval)
+		work()
+		again = ctx.Err() == nil && repeat.Pause(ctx, time.Until(next))
 	}
 }
 
@@ -211,44 +209,52 @@ func (k *Keeper) poll(ctx context.Context, i int) {
 	from := HTTPMirror(bounded, k.config.Client, m.url)
 
 	// A mirror with a bad pointer may still have files that the keeper lacks.
-	err := k.fetchStatement(from, m)
+	named, refusal := k.fetchStatement(from, m)
 	k.mu.Lock()
 	entries := k.logic.Entries()
 	k.mu.Unlock()
-	if err = errors.Join(err, pool.Copy(from, k.store, entries)); err != nil {
+	copyErr := pool.Copy(from, k.store, entries)
+	latest, missing, err := k.countFiles()
+	if err == nil && missing == 0 && named == latest && named != m.receipted {
+		if sendReceipt(bounded, k.config.Client, m.url, named) {
+			m.receipted = named
+		}
+	}
+	if err = errors.Join(refusal, copyErr, err); err != nil {
 		err = fmt.Errorf("mirror %s: %w", m.url.Host, err)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
 	k.record(ctx, &k.status.Mirrors[i], err)
 }
 
-func (k *Keeper) fetchStatement(from pool.Mirror, m *mirror) error {
+// fetchStatement adopts the mirror's newest statement, and returns its ID. The ID is zero if there is an error.
+func (k *Keeper) fetchStatement(from pool.Mirror, m *mirror) (pool.Hash, error) {
 	id, err := pool.FetchLatest(from)
-	if err != nil || id == m.verified && id != (pool.Hash{}) {
-		return err
+	if err == nil && (m.named == nil || m.named.Statement.ID() != id) {
+		m.named, err = pool.FetchStatement(from, k.config.Federation, id)
 	}
-	verified, err := pool.FetchStatement(from, k.config.Federation, id)
+	if err == nil {
+		err = k.adopt(m.named)
+	}
 	if err != nil {
-		return err
+		return pool.Hash{}, err
+	}
+	return id, nil
+}
+
+func (k *Keeper) adopt(v *pool.Verified) error {
+	if known := k.config.KnownKey; known != [32]byte{} && !v.Keys.Contains(known) {
+		return fmt.Errorf("%w: the statement's key does not descend from the known key, so it is old or forged",
+			pool.ErrInvalid)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	adopted, err := k.logic.Adopt(verified)
-	if adopted {
-		k.network = verified.Network
-		k.config.Log.Info("new statement", "height", verified.Statement.Height)
+	if err := k.logic.Refusal(v); err != nil {
+		return err
 	}
-	if err == nil {
-		m.verified = id
+	adopted, err := k.logic.Adopt(v)
+	if adopted {
+		k.network = v.Network
+		k.config.Log.Info("new statement", "height", v.Statement.Height, "utxos", len(v.Statement.Entries))
 	}
 	return err
-}
-
-// record stores a result in the status, and logs an error that is new. The caller holds k.mu.
-func (k *Keeper) record(ctx context.Context, status *error, err error) {
-	if err != nil && ctx.Err() == nil && (*status == nil || (*status).Error() != err.Error()) {
-		k.config.Log.Warn("the keeper has a problem", "error", err)
-	}
-	*status = err
 }

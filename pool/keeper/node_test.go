@@ -1,6 +1,7 @@
 package keeper_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -114,5 +115,41 @@ func TestWillOnBitcoind(t *testing.T) {
 		if owner := will.Transaction(i).Outputs[0].Owners[0]; err != nil || bitcoin.Sat(out.Value) != owner.Amount {
 			t.Errorf("the first payee of transaction %d has %d sat (%v), want %d", i, out.Value, err, owner.Amount)
 		}
+	}
+}
+
+func TestKeeperNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testing.T) {
+	for name, c := range map[string]struct {
+		conf   string
+		relays bool
+	}{
+		"default policy":     {"", true},
+		"version 3 rejected": {"mempooltruc=reject", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := kit.NewBitcoind(t, "-prune=550", "-disablewallet")
+			node.Conf = []string{c.conf}
+			node.Start(t, must(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
+			node.Mine(t, 1)
+			var mempool struct {
+				TRUC string `json:"truc_policy"`
+			}
+			if err := node.Call(t.Context(), &mempool, "getmempoolinfo"); err != nil {
+				t.Fatal(err)
+			}
+			config, _, _ := setUp(t)
+			config.Backend = must(rpc.New(rpc.Config{
+				URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
+				User: kit.RPCUser, PasswordFile: node.PasswordFile(),
+			}))
+			k := must(keeper.New(config))
+			if err := errors.Join(k.Sync(t.Context()), k.Send(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			relays := c.relays || mempool.TRUC == "" // Only Bitcoin Knots has the option.
+			if status := k.Status(); (status.Relay == nil) != relays || (len(status.Problems()) == 0) != relays {
+				t.Errorf("the status is %+v, want healthy: %t", status, relays)
+			}
+		})
 	}
 }

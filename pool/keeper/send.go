@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // Send hands the transactions that are due to the node, and deletes the files that can no longer matter.
@@ -16,40 +18,68 @@ import (
 // It does nothing while the node is syncing, because old blocks say nothing about what is unspent or about fees. If the
 // node refuses a transaction, Send goes on with the others and returns the refusal.
 func (k *Keeper) Send(ctx context.Context) error {
-	due, err := k.dueAndPrune(ctx)
+	height, rate, err := k.readNode(ctx)
+	if err != nil {
+		k.record(ctx, &k.status.Node, err)
+		return err
+	}
+	k.record(ctx, &k.status.Relay, probeRelay(ctx, k.config.Backend))
+	due, err := k.dueAndPrune(ctx, height, rate)
 	err = errors.Join(err, k.submit(ctx, due))
-	k.mu.Lock()
-	defer k.mu.Unlock()
 	k.record(ctx, &k.status.Node, err)
+	k.statusMu.Lock()
+	defer k.statusMu.Unlock()
+	k.status.NodeHeight = height
 	return err
 }
 
-func (k *Keeper) dueAndPrune(ctx context.Context) ([]*wire.MsgTx, error) {
+// readNode returns the node's height and fee estimate, if the node is ready and on the federation's network.
+func (k *Keeper) readNode(ctx context.Context) (bitcoin.Height, bitcoin.SatPerKWU, error) {
 	backend := k.config.Backend
 	if err := backend.Ready(ctx); err != nil {
-		return nil, err
+		return 0, 0, err
 	}
 	genesis, err := backend.BlockHashAt(ctx, 0)
 	if err != nil {
-		return nil, err
+		return 0, 0, err
+	}
+	k.mu.Lock()
+	network := k.network
+	k.mu.Unlock()
+	if network.Valid() && genesis != *network.Params().GenesisHash {
+		return 0, 0, fmt.Errorf("the node is not on %v, which is the federation's network", network)
 	}
 	tip, err := backend.Tip(ctx)
 	if err != nil {
-		return nil, err
+		return 0, 0, err
 	}
 	rate, err := estimate(ctx, backend)
-	if err != nil {
-		return nil, err
-	}
+	return bitcoin.Height(tip.Height), rate, err
+}
 
+func (k *Keeper) dueAndPrune(ctx context.Context, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.network.Valid() && genesis != *k.network.Params().GenesisHash {
-		return nil, fmt.Errorf("the node is not on %v, which is the federation's network", k.network)
+	node := Node(ctx, k.config.Backend)
+	due, err := k.logic.Due(node, tip, max(rate, k.config.MinFeeRate))
+	return due, errors.Join(err, k.logic.Prune(node, tip))
+}
+
+// probeRelay returns an error if the node's policy refuses the form of a will: version 3, with a pay-to-anchor output.
+// Without the probe the operator would learn that only when the wills are needed.
+//
+// Nodes check a transaction's form before they look for its input. So a node that relays wills refuses the probe only
+// for its input, which does not exist. The probe is tested and never sent.
+func probeRelay(ctx context.Context, backend chain.Backend) error {
+	probe := wire.NewMsgTx(3)
+	probe.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: [32]byte{1}}, nil, wire.TxWitness{make([]byte, 64)}))
+	probe.AddTxOut(wire.NewTxOut(100_000, append([]byte{txscript.OP_0, txscript.OP_DATA_20}, make([]byte, 20)...)))
+	probe.AddTxOut(wire.NewTxOut(int64(pool.AnchorValue), []byte{txscript.OP_1, txscript.OP_DATA_2, 0x4e, 0x73}))
+	rejected, ok := errors.AsType[*chain.RejectedError](backend.Test(ctx, probe))
+	if ok && rejected.Kind == chain.RejectNonstandard {
+		return fmt.Errorf("the node does not relay wills: %w", rejected)
 	}
-	node, height := Node(ctx, backend), bitcoin.Height(tip.Height)
-	due, err := k.logic.Due(node, height, max(rate, k.config.MinFeeRate))
-	return due, errors.Join(err, k.logic.Prune(node, height))
+	return nil
 }
 
 func (k *Keeper) submit(ctx context.Context, txs []*wire.MsgTx) error {

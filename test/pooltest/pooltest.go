@@ -79,12 +79,12 @@ type Federation struct {
 	Block  chainhash.Hash
 	Time   time.Time
 
-	t     *testing.T
+	t     testing.TB
 	count uint32 // of the UTXOs and statements so far
 }
 
 // New returns a federation that has published nothing yet.
-func New(t *testing.T) *Federation {
+func New(t testing.TB) *Federation {
 	founders := []Key{"alice", "bob", "carol"}
 	var cards []*membership.Card
 	for _, k := range founders {

@@ -1,0 +1,267 @@
+package keeper_test
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/test/pooltest"
+)
+
+var ann = pooltest.Miner("ann")
+
+func addCarry(f *pooltest.Federation) pool.Entry {
+	return f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 1_000_000}), pool.Carry)
+}
+
+// newKeeper returns a keeper with an empty folder. Its node is at height 500, and has none of the pool's UTXOs.
+func newKeeper(t *testing.T, f *pooltest.Federation, mirrors ...http.Handler) (*keeper.Keeper, keeper.Config) {
+	config := keeper.Config{
+		Federation: f.ID, Folder: keeper.Folder(t.TempDir()), Backend: &fakeNode{network: bitcoin.Regtest},
+	}
+	for _, mirror := range mirrors {
+		config.Mirrors = append(config.Mirrors, serve(t, mirror))
+	}
+	return must(keeper.New(config)), config
+}
+
+func mustSync(t *testing.T, k *keeper.Keeper) {
+	t.Helper()
+	if err := k.Sync(t.Context()); err != nil {
+		t.Fatalf("Sync with an honest mirror: %v", err)
+	}
+}
+
+// snapshot returns a federation that goes on from f's present state, in a folder of its own.
+func snapshot(t *testing.T, f *pooltest.Federation) *pooltest.Federation {
+	t.Helper()
+	other := *f
+	other.Folder = keeper.Folder(t.TempDir())
+	other.Chain.Certificates = slices.Clone(f.Chain.Certificates)
+	if err := os.CopyFS(string(other.Folder), os.DirFS(string(f.Folder))); err != nil {
+		t.Fatal(err)
+	}
+	return &other
+}
+
+// changing serves a folder, but changes the files whose names contain a text.
+func changing(folder keeper.Folder, text string, change func([]byte) []byte) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		data, err := folder.Fetch(r.URL.Path[1:], 1<<20)
+		if err != nil || !strings.Contains(r.URL.Path, text) {
+			folder.ServeHTTP(w, r)
+			return
+		}
+		_, _ = w.Write(change(data))
+	})
+}
+
+// publicFiles returns the names of the files that a folder serves.
+func publicFiles(t *testing.T, folder keeper.Folder) (names []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(string(folder)), ".", func(name string, _ fs.DirEntry, err error) error {
+		if pool.IsPublicName(name) {
+			names = append(names, name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names
+}
+
+func TestBadWillsAndStatementsAreRefusedWithTheReasonAndNotStored(t *testing.T) {
+	f := pooltest.New(t)
+	entry := addCarry(f)
+	f.Publish(entry)
+	other := snapshot(t, f)
+	otherWill := addCarry(other).Will
+	other.Publish()
+	fileOf := func(name string) func([]byte) []byte {
+		return func([]byte) []byte { return must(other.Folder.Fetch(name, 1<<20)) }
+	}
+	otherStatement := pool.StatementName(must(pool.FetchLatest(other.Folder)))
+	truncate := func(data []byte) []byte { return data[:len(data)-1] }
+	flip := func(data []byte) []byte { data[len(data)-10] ^= 1; return data } // a byte of the last signature
+	pad := func(data []byte) []byte { return append(data, make([]byte, 64<<10)...) }
+
+	for _, c := range []struct {
+		what, file string
+		change     func([]byte) []byte
+		reason     string
+	}{
+		{"a truncated statement", "statements/", truncate, "ends too early"},
+		{"a forged statement", "statements/", flip, "its hash or its signature is wrong"},
+		{"another statement", "statements/", fileOf(otherStatement), "its hash or its signature is wrong"},
+		{"a truncated will", "/root-0", truncate, "ends too early"},
+		{"a forged will", "/root-0", flip, "its signature is wrong"},
+		{"a page of another will", "/root-0", fileOf(pool.WillFolder(otherWill) + "/root-0"), "does not belong"},
+		{"a padded will", "/root-0", pad, "more than 65536 bytes"},
+		{"a forged table", "/index", flip, "not the index that the statement names"},
+	} {
+		k, config := newKeeper(t, f, changing(f.Folder, c.file, c.change))
+		err := k.Sync(t.Context())
+		if !errors.Is(err, pool.ErrInvalid) || !strings.Contains(err.Error(), c.reason) ||
+			!strings.Contains(err.Error(), c.file) {
+			t.Errorf("%s: Sync = %v, want ErrInvalid with %q and %q", c.what, err, c.file, c.reason)
+		}
+		for _, name := range publicFiles(t, config.Folder) {
+			if !bytes.Equal(must(config.Folder.Fetch(name, 1<<20)), must(f.Folder.Fetch(name, 1<<20))) {
+				t.Errorf("%s: the keeper has stored a false %s", c.what, name)
+			}
+		}
+		if status := k.Status(); status.Statement != (pool.Hash{}) && status.Missing != 1 {
+			t.Errorf("%s: the status counts %d UTXOs with missing files, want 1", c.what, status.Missing)
+		}
+	}
+}
+
+func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
+	f := pooltest.New(t)
+	first := addCarry(f)
+	f.Publish(first)
+	earlierKey, forked := snapshot(t, f), snapshot(t, f)
+	forked.Rotate("thief")
+	forked.Publish(addCarry(forked))
+	f.Rotate("second")
+	f.Publish(first)
+	earlierNumber := snapshot(t, f)
+	f.Publish(first, addCarry(f))
+
+	k, config := newKeeper(t, f, f.Folder)
+	mustSync(t, k)
+	want := publicFiles(t, config.Folder)
+	config.Mirrors = []string{serve(t, earlierNumber.Folder), serve(t, earlierKey.Folder), serve(t, forked.Folder)}
+	k = must(keeper.New(config))
+	for range 2 { // The second poll knows the statements already.
+		_ = k.Sync(t.Context()) // The status has each mirror's error.
+		for i, kind := range []error{pool.ErrStale, pool.ErrStale, pool.ErrInvalid} {
+			if err := k.Status().Mirrors[i]; !errors.Is(err, kind) {
+				t.Errorf("mirror %d has the status %v, want %v", i, err, kind)
+			}
+		}
+	}
+	if got := publicFiles(t, config.Folder); !slices.Equal(got, want) {
+		t.Errorf("the keeper's files have changed from %q to %q", want, got)
+	}
+
+	// A new keeper cannot tell the two chains apart, unless it knows a recent key.
+	config.Folder, config.KnownKey = keeper.Folder(t.TempDir()), f.Key.Public()
+	config.Mirrors = config.Mirrors[2:]
+	err := must(keeper.New(config)).Sync(t.Context())
+	if got := publicFiles(t, config.Folder); !errors.Is(err, pool.ErrInvalid) || len(got) > 0 {
+		t.Errorf("a new keeper with a known key stores %q of a forged chain (error: %v), want nothing", got, err)
+	}
+}
+
+// A faulty member hands out the newest statement, and withholds the will that it names.
+func TestLateKeeperGetsAWithheldWillFromAKeeperWithAnOlderStatement(t *testing.T) {
+	f := pooltest.New(t)
+	entry := addCarry(f)
+	f.Publish(entry)
+	early, _ := newKeeper(t, f, f.Folder)
+	mustSync(t, early)
+	f.Publish(entry)
+	if err := f.Folder.Remove(pool.WillFolder(entry.Will)); err != nil {
+		t.Fatal(err)
+	}
+
+	late, config := newKeeper(t, f, f.Folder)
+	if err := late.Sync(t.Context()); err == nil || late.Status().Missing != 1 {
+		t.Fatalf("Sync without the will = %v with the status %+v, want an error and 1 missing", err, late.Status())
+	}
+	config.Mirrors = []string{serve(t, early.Handler())}
+	late = must(keeper.New(config))
+	if err := late.Sync(t.Context()); !errors.Is(err, pool.ErrStale) || late.Status().Missing != 0 {
+		t.Errorf("Sync with the earlier keeper = %v with the status %+v, want ErrStale and nothing missing",
+			err, late.Status())
+	}
+}
+
+func TestMemberLearnsFromReceiptsWhichWillsAKeeperHas(t *testing.T) {
+	f := pooltest.New(t)
+	want := func(when string, unfetched, total int) {
+		t.Helper()
+		if u, err := f.Folder.Unfetched(); err != nil || u.Wills != unfetched || u.Total != total {
+			t.Fatalf("%s: Unfetched = %+v, %v; want %d of %d wills", when, u, err, unfetched, total)
+		}
+	}
+	want("before the first statement", 0, 0)
+	first := addCarry(f)
+	f.Publish(first)
+	firstID := must(pool.FetchLatest(f.Folder))
+	incomplete, _ := newKeeper(t, f, changing(f.Folder, "/root-0", func([]byte) []byte { return nil }))
+	_ = incomplete.Sync(t.Context()) // It fails.
+	want("after a keeper has failed to copy the will", 1, 1)
+
+	// This cache answers every GET, so the member sees nothing but the receipt.
+	cached := snapshot(t, f).Folder
+	k, _ := newKeeper(t, f, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			cached.ServeHTTP(w, r)
+		} else {
+			f.Folder.ServeHTTP(w, r)
+		}
+	}))
+	mustSync(t, k)
+	want("after a keeper has copied from a cache", 0, 1)
+
+	f.Publish(first, addCarry(f))
+	mustSync(t, k)
+	want("while the cache hides the newest statement", 1, 2)
+	for _, id := range []string{firstID.String(), "", "../latest"} {
+		response := httptest.NewRecorder()
+		f.Folder.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/receipts/"+id, nil))
+		if response.Code != http.StatusConflict {
+			t.Errorf("a receipt for %q gets status %d, want 409", id, response.Code)
+		}
+	}
+	cached = f.Folder
+	mustSync(t, k)
+	want("after the cache has expired", 0, 2)
+}
+
+func TestHealthNamesEachProblemButNoHost(t *testing.T) {
+	f := pooltest.New(t)
+	k, config := newKeeper(t, f, f.Folder)
+	want := func(problems ...string) {
+		t.Helper()
+		_, _ = k.Sync(t.Context()), k.Send(t.Context()) // The status has the errors.
+		response, code := httptest.NewRecorder(), http.StatusOK
+		k.ServeHealth(response, nil)
+		if len(problems) > 0 {
+			code = http.StatusServiceUnavailable
+		}
+		body := response.Body.String()
+		lacks := func(problem string) bool { return !strings.Contains(body, problem) }
+		if response.Code != code || len(k.Status().Problems()) != len(problems) ||
+			slices.ContainsFunc(problems, lacks) || !lacks("127.0.0.1") {
+			t.Errorf("the health has status %d and says %s; want %d and %q", response.Code, body, code, problems)
+		}
+	}
+	want("no statement", "no mirror")
+	f.Height = 100
+	f.Publish()
+	want("over two days old")
+	f.Height = 500
+	f.Publish(addCarry(f))
+	want()
+
+	withheld := addCarry(f)
+	if err := f.Folder.Remove(pool.WillFolder(withheld.Will)); err != nil {
+		t.Fatal(err)
+	}
+	f.Publish(withheld)
+	config.Backend.(*fakeNode).notReady = errors.New("127.0.0.1 is syncing")
+	want("lacks the will or the table of 1 UTXOs", "no mirror", "node is not ready")
+}

@@ -1,0 +1,137 @@
+package keeper
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// maxStatementAge is the age in blocks from which a statement is a problem. Members sign a statement each day.
+const maxStatementAge = 2 * 144
+
+// Status says what a keeper has, and what goes wrong.
+type Status struct {
+	// Statement and Height name the newest statement at the end of the last poll. They are zero before the first
+	// statement. Missing is the number of its UTXOs whose will or table the keeper lacks.
+	Statement pool.Hash
+	Height    bitcoin.Height
+	Missing   int
+
+	// Mirrors holds the error of the last poll of each mirror, in the order of [Config.Mirrors]. Nil means that the
+	// mirror named the newest statement, and that the keeper had all files after that poll.
+	Mirrors []error
+
+	// Node is the error of the last call of [Keeper.Send]. NodeHeight is the height at which Send last looked for open
+	// wills, or 0.
+	Node       error
+	NodeHeight bitcoin.Height
+
+	// Relay is not nil if the node's policy refuses all wills, for example because they have version 3.
+	Relay error
+}
+
+// ErrNotPolled is the status of a mirror or of the node before its first poll has ended.
+var ErrNotPolled = errors.New("not polled yet")
+
+// Problems returns one phrase for each reason why miners cannot rely on this keeper at present. A healthy keeper has
+// none. The phrases may be shown to anybody, because they name no host and quote no error.
+func (s Status) Problems() (problems []string) {
+	if s.Statement == (pool.Hash{}) {
+		problems = append(problems, "it has no statement")
+	} else if s.NodeHeight > s.Height+maxStatementAge {
+		// Keepers that mirror each other all answer, so only the age shows that they have lost the members.
+		problems = append(problems, "its statement is over two days old, so the members are gone or out of reach")
+	}
+	if s.Missing > 0 {
+		problems = append(problems, fmt.Sprintf("it lacks the will or the table of %d UTXOs", s.Missing))
+	}
+	if !slices.Contains(s.Mirrors, nil) {
+		problems = append(problems, "no mirror delivers the newest files")
+	}
+	if s.Node != nil {
+		problems = append(problems, "its Bitcoin node is not ready, or has refused a transaction")
+	}
+	if s.Relay != nil {
+		problems = append(problems, "its Bitcoin node does not relay wills, which are version 3 transactions")
+	}
+	return problems
+}
+
+// Status returns the keeper's current status.
+func (k *Keeper) Status() Status {
+	k.statusMu.Lock()
+	defer k.statusMu.Unlock()
+	status := k.status
+	status.Mirrors = slices.Clone(status.Mirrors)
+	return status
+}
+
+// ServeHealth answers with a JSON object that has the fields statementHeight, nodeHeight and problems. The HTTP status
+// is 200 if [Status.Problems] is empty, and otherwise 503.
+func (k *Keeper) ServeHealth(w http.ResponseWriter, _ *http.Request) {
+	status := k.Status()
+	problems := append([]string{}, status.Problems()...)
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	if len(problems) > 0 {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	// An error means that the client has gone.
+	_ = json.NewEncoder(w).Encode(map[string]any{
+		"statementHeight": status.Height, "nodeHeight": status.NodeHeight, "problems": problems,
+	})
+}
+
+// countFiles updates the status from the folder. It returns the newest statement, and [Status.Missing].
+func (k *Keeper) countFiles() (pool.Hash, int, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	missing, err := k.logic.Missing()
+	if err != nil {
+		return pool.Hash{}, 0, err
+	}
+	k.statusMu.Lock()
+	defer k.statusMu.Unlock()
+	k.status.Statement, k.status.Height = k.logic.Latest()
+	k.status.Missing = missing
+	return k.status.Statement, missing, nil
+}
+
+// record stores a result in a field of the status, and logs an error that is new.
+func (k *Keeper) record(ctx context.Context, field *error, err error) {
+	k.statusMu.Lock()
+	before := *field
+	*field = err
+	k.statusMu.Unlock()
+	switch {
+	case err == nil, ctx.Err() != nil, before != nil && before.Error() == err.Error():
+	case errors.Is(err, pool.ErrStale): // Every mirror is behind for a moment after each statement.
+		k.config.Log.Info("a mirror is behind", "err", err)
+	default:
+		k.config.Log.Warn("a mirror or the node has failed", "err", err)
+	}
+}
+
+// logHealth logs the keeper's health unless it is the same as before. It returns the value of before for the next call.
+func (k *Keeper) logHealth(ctx context.Context, before string) string {
+	status := k.Status()
+	isStarting := slices.ContainsFunc(status.Mirrors, func(err error) bool { return errors.Is(err, ErrNotPolled) })
+	problems := status.Problems()
+	health := fmt.Sprint(problems)
+	switch {
+	case health == before, ctx.Err() != nil, isStarting && len(problems) > 0:
+		return before
+	case len(problems) == 0:
+		k.config.Log.Info("the keeper is healthy", "statement_height", status.Height, "node_height", status.NodeHeight)
+	default:
+		k.config.Log.Warn("the keeper is not healthy", "problems", strings.Join(problems, "; "))
+	}
+	return health
+}
