@@ -6,11 +6,13 @@ package web
 
 import (
 	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
 	"embed"
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,6 +35,17 @@ func Member() http.Handler { return serve("member.html") }
 type file struct {
 	content []byte
 	etag    string
+
+	// compressed returns the content in gzip's format. The libraries are not minified, and shrink to a quarter.
+	compressed func() []byte
+}
+
+func compress(content []byte) []byte {
+	var buffer bytes.Buffer
+	w := gzip.NewWriter(&buffer)
+	_, _ = w.Write(content) // A buffer never fails.
+	_ = w.Close()
+	return buffer.Bytes()
 }
 
 // loaded returns the files by name. Anybody can request them, so a request must not have to copy or hash a file.
@@ -41,7 +54,8 @@ var loaded = sync.OnceValue(func() map[string]file {
 	// Embedded files can always be read, so an error means that the name is a folder.
 	_ = fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, _ error) error {
 		if content, err := fs.ReadFile(files, name); err == nil {
-			all[name] = file{content, fmt.Sprintf(`"%x"`, sha256.Sum256(content))}
+			compressed := sync.OnceValue(func() []byte { return compress(content) })
+			all[name] = file{content, fmt.Sprintf(`W/"%x"`, sha256.Sum256(content)), compressed}
 		}
 		return nil
 	})
@@ -73,6 +87,21 @@ func serve(page string) http.Handler {
 		h.Set("Cache-Control", "no-cache") // the page of a newer version needs its own files
 		h.Set("ETag", f.etag)
 		r.Header.Del("Range") // thousands of ranges would make the response much larger than the file
-		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(f.content))
+		h.Set("Vary", "Accept-Encoding")
+		content := f.content
+		if isText(name) && acceptsGzip(r) {
+			h.Set("Content-Encoding", "gzip")
+			content = f.compressed()
+		}
+		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 	})
+}
+
+func isText(name string) bool {
+	return strings.HasSuffix(name, ".js") || strings.HasSuffix(name, ".css")
+}
+
+// acceptsGzip reports whether the request names gzip without a weight, as all browsers do.
+func acceptsGzip(r *http.Request) bool {
+	return slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip")
 }
