@@ -82,3 +82,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last wills of the pool of {{ $labels.instance }} wait: {{ $labels.reason }}"
+      - alert: FrostfedNoKeeper
+        expr: frostfed_pool_unfetched_will_age_seconds > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "No keeper has told {{ $labels.instance }} that it has the newest last wills"

@@ -48,7 +48,8 @@ func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
 	e.card = card
 	return slices.Concat(
 		e.readStatus(ctx), failed("card", err, restoreBackup),
-		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.readDatabase(),
+		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.checkKeepers(),
+		e.readDatabase(),
 	), true
 }
 

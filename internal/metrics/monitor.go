@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/pool/keeper"
 )
 
 const (
@@ -36,6 +37,7 @@ const (
 // A Monitor follows one member.
 type Monitor struct {
 	member   frostfedv1connect.MemberServiceClient
+	public   keeper.Folder
 	registry *prometheus.Registry
 	last     atomic.Pointer[sample] // never nil
 	events   *prometheus.CounterVec
@@ -44,12 +46,14 @@ type Monitor struct {
 	wg     sync.WaitGroup
 }
 
-// Start begins to follow a member, and registers its metrics and those of the process. The caller must call Close.
-func Start(member frostfedv1connect.MemberServiceClient, registry *prometheus.Registry) *Monitor {
-	m := &Monitor{member: member, registry: registry, events: prometheus.NewCounterVec(prometheus.CounterOpts{
+// Start begins to follow a member, and registers its metrics and those of the process. public is the folder of the
+// pool's files, and is read only if the federation has a pool. The caller must call Close.
+func Start(member frostfedv1connect.MemberServiceClient, public keeper.Folder, registry *prometheus.Registry) *Monitor {
+	m := &Monitor{member: member, public: public, registry: registry}
+	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "frostfed_events_total",
 		Help: "Events since the start, by Event.Type of the API. Faults are member_faulty, evidence_saved and problem.",
-	}, []string{"type"})}
+	}, []string{"type"})
 	for number := range pb.Event_Type_name {
 		// A series that appeared only with its first event would hide that event from increase().
 		if t := pb.Event_Type(number); t > pb.Event_TYPE_STARTED {
@@ -75,7 +79,7 @@ func (m *Monitor) Close() {
 
 func (m *Monitor) poll(ctx context.Context) {
 	for {
-		s := takeSample(ctx, m.member)
+		s := takeSample(ctx, m.member, m.public)
 		m.last.Store(s)
 		interval := pollInterval
 		if len(s.failures()) > 0 {

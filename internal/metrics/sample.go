@@ -8,6 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/pool/keeper"
 )
 
 // maxItems is the largest page of the API. Metrics that count the items of a list stop counting there.
@@ -28,9 +29,12 @@ type sample struct {
 	bonds     *pb.BondStatus
 	pool      *pb.Pool
 	rewards   *pb.ListRewardsResponse // only undecided rewards
+
+	// unfetched comes from the public folder. It is nil without a pool, and if the folder cannot be read.
+	unfetched *keeper.Unfetched
 }
 
-func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClient) *sample {
+func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClient, public keeper.Folder) *sample {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s := new(sample)
@@ -46,6 +50,11 @@ func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClien
 	s.rewards = get(ctx, s, member.ListRewards, &pb.ListRewardsRequest{PageSize: maxItems, Filter: "decided = false"})
 	if s.err != nil {
 		return &sample{err: s.err}
+	}
+	if s.pool != nil {
+		if unfetched, err := public.Unfetched(); err == nil {
+			s.unfetched = &unfetched
+		}
 	}
 	return s
 }
