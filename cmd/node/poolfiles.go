@@ -31,8 +31,23 @@ type poolFiles struct{ mirror, federation, knownAddress string }
 func (f *poolFiles) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.mirror, "mirror", "", "URL or folder of the pool's public files; it is not trusted")
 	registerPoolID(cmd, &f.federation)
-	cmd.Flags().StringVar(&f.knownAddress, "known-address", "",
+	registerKnownAddress(cmd, &f.knownAddress)
+}
+
+func registerKnownAddress(cmd *cobra.Command, address *string) {
+	cmd.Flags().StringVar(address, "known-address", "",
 		"the pool's address from an earlier check; the files must be signed by its key or by a successor")
+}
+
+// parseKnownAddress returns the key of the pool's address.
+func parseKnownAddress(network bitcoin.Network, address string) ([32]byte, error) {
+	script, _ := bitcoin.DefinedScript(network, address)
+	key, ok := strings.CutPrefix(string(script), taprootPrefix)
+	if !ok {
+		err := fmt.Errorf("--known-address %q is no Taproot address of %v", address, network)
+		return [32]byte{}, usage(err, "give the pool's address, not your own")
+	}
+	return [32]byte([]byte(key)), nil
 }
 
 func registerPoolID(cmd *cobra.Command, id *string) {
@@ -70,13 +85,10 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	if f.knownAddress == "" {
 		return mirror, verified, query, nil
 	}
-	script, _ := bitcoin.DefinedScript(verified.Network, f.knownAddress)
-	key, ok := strings.CutPrefix(string(script), taprootPrefix)
-	if !ok {
-		err := fmt.Errorf("--known-address %q is no Taproot address of %v", f.knownAddress, verified.Network)
-		return nil, nil, query, usage(err, "give the pool's address, not your own")
+	if query.KnownKey, err = parseKnownAddress(verified.Network, f.knownAddress); err != nil {
+		return nil, nil, query, err
 	}
-	if query.KnownKey = [32]byte([]byte(key)); !verified.Keys.Contains(query.KnownKey) {
+	if !verified.Keys.Contains(query.KnownKey) {
 		return nil, nil, query, hinted(errors.New("the statement's key does not descend from the known address"),
 			"this mirror is out of date or its files are forged: use another mirror")
 	}

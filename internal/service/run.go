@@ -62,6 +62,9 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	if cfg.Pool, err = poolConfig(o.Dir, o.File.Pool); err != nil {
 		return err
 	}
+	if o.File.Network == bitcoin.Regtest.String() {
+		cfg.Pool.PublishDelay = RegtestPublishDelay
+	}
 	backend, closeChain, err := OpenChain(o.Dir, o.File, d.Log)
 	if err != nil {
 		return err
