@@ -93,10 +93,12 @@ type market struct {
 }
 
 // newMarket starts a bitcoind with the relay policy of Bitcoin Core, and a mempool that fifty transactions can fill.
-func newMarket(t *testing.T) *market {
+// args are further arguments of bitcoind.
+func newMarket(t *testing.T, args ...string) *market {
 	t.Helper()
 	node := kit.NewBitcoind(t, "-maxmempool=1", "-checkmempool=0", "-checkblockindex=0", "-par=1",
 		"-minrelaytxfee=0.00001", "-incrementalrelayfee=0.00001") // the defaults depend on the release
+	node.Args = append(node.Args, args...)
 	node.Conf = []string{"corepolicy=1", "mempooltruc=enforce", "limitdescendantsize=25", "limitclustersize=25"}
 	m := startMarket(t, node)
 	m.setClock(time.Now())

@@ -1,0 +1,376 @@
+package e2e_test
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/doctor"
+	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/e2e"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+var keeperSeed = flag.Uint64("keeper-seed", 0, "the seed of the moment at which the members die; 0 is a random seed")
+
+// The pool of the drill. A large miner is paid by the first payday. A small miner's balance is not worth its fee, and
+// waits in the carry. Both are payable, so wills must pay both. The weights add up to the 50 BTC of a reward.
+const (
+	willDelay, rungDelay = 120, 10
+
+	largeMiners, largeShare = 210, 23_800_000 // two pages
+	smallMiners, smallShare = 100, 4000
+	dustShare               = 100
+	unpayableShare          = 50*100_000_000 - largeMiners*largeShare - smallMiners*smallShare - dustShare
+)
+
+// A keeperDrill is a pool of daemons, with one keeper that has a Bitcoin node.
+type keeperDrill struct {
+	*market
+	members *daemons.Federation
+	id      pool.Hash
+	script  []byte // of the pool's address
+
+	// shares holds each payable miner's part of a reward, by its output script.
+	shares map[string]bitcoin.Sat
+
+	// mirrors holds the members' URLs.
+	mirrors []string
+
+	// published holds, for each reward with a will, a time at which a member had already published that will.
+	published []time.Time
+	rewards   int
+}
+
+// TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold checks invariant I10 with real processes and a
+// pruned bitcoind without a wallet. The seed chooses a step of the pool's work, and the time within it.
+func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *testing.T) {
+	d := newKeeperDrill(t)
+	seed := *keeperSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("repeat this run with -keeper-seed=%d", seed)
+
+	d.findBlock()
+	d.awaitWills(1)
+	if seen := d.keeperCheck(); !strings.Contains(seen, "no keeper has told this member") {
+		t.Errorf("before any keeper runs, doctor says %q, want that no keeper has the will", seen)
+	}
+	firstURL, secondURL := "http://"+kit.FreeAddress(t), "http://"+kit.FreeAddress(t)
+	first := d.startKeeper("first", firstURL, d.node.Addr, append(d.mirrors, secondURL)...)
+	kit.Eventually(t, "doctor sees the keeper", func(context.Context) error {
+		if seen := d.keeperCheck(); !strings.Contains(seen, "a keeper says that it has all") {
+			return errors.New(seen)
+		}
+		return nil
+	})
+
+	diedAt := d.killAtMoment(seed)
+	d.raiseFees()
+	risenAt := d.height()
+
+	// The second keeper starts only now. It has no node, so the first keeper alone pays.
+	second := d.startKeeper("second", secondURL, "127.0.0.1:1", append(d.mirrors, firstURL)...)
+	shown := d.awaitBalance(second, secondURL)
+
+	// All pages exist soon after the last will has opened. Then each of their rungs gets its turn.
+	const blocksAtOnce = rungDelay / 2
+	for d.height() < risenAt+willDelay+6*rungDelay {
+		d.mine(blocksAtOnce, freeScript)
+		d.awaitKeeper(firstURL)
+	}
+	if log := string(must(os.ReadFile(first.Process.Log))); !strings.Contains(log, "mempool min fee not met") {
+		t.Error("the node has refused no cheap rung, so the fees have not risen")
+	}
+
+	// A reward may be lost only if its will was younger than the time that members give keepers to copy a will.
+	owed := 1 // doctor has seen the receipt for the first reward
+	if len(d.published) == 2 && diedAt.Sub(d.published[1]) >= service.RegtestPublishDelay {
+		owed = 2
+	}
+	d.wantPaidOnce(max(owed, shown))
+
+	first.Kill()
+	d.awaitBalance(second, secondURL)
+	if page, err := httpGet(t.Context(), secondURL); err != nil || !strings.Contains(page, "js/miner.js") {
+		t.Errorf("the last keeper answers %q, %v; want the page for miners", page, err)
+	}
+}
+
+// newKeeperDrill founds a pool of four daemons, and waits for its address.
+func newKeeperDrill(t *testing.T) *keeperDrill {
+	d := &keeperDrill{market: newMarket(t, "-prune=550", "-disablewallet"), shares: make(map[string]bitcoin.Sat)}
+	d.members = &daemons.Federation{T: t, Node: d.node}
+	d.mine(1, freeScript)
+
+	weights := map[string]bitcoin.Sat{unpayable: unpayableShare, addressOf(witnessScript([]byte("dust"))): dustShare}
+	for i := range largeMiners + smallMiners {
+		script, share := minerScript(i), bitcoin.Sat(largeShare)
+		if i >= largeMiners {
+			share = smallShare
+		}
+		d.shares[string(script)], weights[addressOf(script)] = share, share
+	}
+	answer := must(json.Marshal(map[string]any{"version": 1, "weights": weights}))
+	poolNode := filepath.Join(t.TempDir(), "pool-node")
+	if err := os.WriteFile(poolNode, fmt.Appendf(nil, "#!/bin/sh\necho '%s'\n", answer), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, name := range []string{"alice", "bob", "carol", "dave"} {
+		m, public := e2e.NewProcess(t, name), kit.FreeAddress(t)
+		m.Init(d.node, d.node.Addr, "--listen", e2e.FreeMultiaddr(t))
+		m.Configure("source", `"command"`)
+		m.Configure("command", strconv.Quote(poolNode))
+		m.Configure("public", strconv.Quote(public))
+		d.members.Members, d.mirrors = append(d.members.Members, m), append(d.mirrors, "http://"+public)
+	}
+	d.mirrors = slices.Clip(d.mirrors)
+	d.members.FoundByFiles("--pool", "--will-delay", fmt.Sprint(willDelay), "--pool-renewal", fmt.Sprint(willDelay-1),
+		"--rung-delay", fmt.Sprint(rungDelay))
+	d.members.Start()
+	d.members.Await("the pool has an address", func(ctx context.Context, m *daemons.Member) error {
+		p, err := m.API.GetPool(ctx, new(pb.GetPoolRequest))
+		if err == nil {
+			d.script, err = bitcoin.ParseAddress(bitcoin.Regtest, p.Address)
+		}
+		return err
+	})
+	status, err := d.members.Members[0].API.GetStatus(t.Context(), new(pb.GetStatusRequest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.id = pool.Hash(must(hex.DecodeString(status.FederationId)))
+	return d
+}
+
+func minerScript(i int) []byte { return witnessScript(fmt.Append(nil, "miner ", i)) }
+
+func (d *keeperDrill) mine(blocks int, payTo []byte) {
+	d.t.Helper()
+	if _, err := d.Mine(blocks, payTo); err != nil {
+		d.t.Fatalf("mine %d blocks: %v", blocks, err)
+	}
+}
+
+func (d *keeperDrill) findBlock() {
+	d.mine(1, d.script)
+	d.rewards++
+}
+
+// awaitEntries waits until the first member's statement has a number of entries that match.
+func (d *keeperDrill) awaitEntries(what string, count int, match func(pool.Entry) bool) {
+	d.t.Helper()
+	folder := keeper.Folder(filepath.Join(d.members.Members[0].Dir, "public"))
+	kit.Eventually(d.t, fmt.Sprintf("the statement lists %d %s", count, what), func(context.Context) error {
+		report, err := pool.Check(folder, pool.Query{Federation: d.id})
+		if err != nil {
+			return err
+		}
+		entries := slices.DeleteFunc(report.Statement.Entries, func(e pool.Entry) bool { return !match(e) })
+		if len(entries) != count {
+			return fmt.Errorf("it lists %d", len(entries))
+		}
+		return nil
+	})
+}
+
+func (d *keeperDrill) awaitWills(rewards int) {
+	d.t.Helper()
+	d.awaitEntries("rewards with a will", rewards, func(e pool.Entry) bool { return e.Will != pool.Hash{} })
+	d.published = append(d.published, time.Now())
+}
+
+func (d *keeperDrill) awaitMempool(count int) {
+	d.t.Helper()
+	kit.Eventually(d.t, fmt.Sprintf("the mempool has %d transactions", count), func(context.Context) error {
+		var txids []string
+		if d.call(&txids, "getrawmempool"); len(txids) != count {
+			return fmt.Errorf("it has %d", len(txids))
+		}
+		return nil
+	})
+}
+
+// killAtMoment takes a second reward and the first payday through their steps, and kills all members within the step
+// that the seed chooses. It returns the time of their death.
+func (d *keeperDrill) killAtMoment(seed uint64) time.Time {
+	isPage := func(e pool.Entry) bool { return e.State == pool.Page }
+	mineOne := func() { d.mine(1, freeScript) }
+	steps := []struct {
+		name       string
+		span       time.Duration // somewhat more than the step takes on an idle machine
+		begin, end func()
+	}{
+		{"a second reward is credited", 2 * time.Second,
+			func() { d.mine(9, freeScript); d.findBlock() }, func() { d.awaitWills(2) }},
+		{"the first reward matures, and a payday is decided", 3 * time.Second,
+			func() { d.mine(coinbaseMaturity-10, freeScript) }, func() { d.awaitEntries("pages", 2, isPage) }},
+		{"the fan-out waits for keepers, and is signed", service.RegtestPublishDelay + 2*time.Second,
+			func() {}, func() { d.awaitMempool(1) }},
+		{"the fan-out confirms, and the pages are signed", 2 * time.Second, mineOne, func() { d.awaitMempool(2) }},
+		{"the pages confirm", 2 * time.Second, mineOne, nil},
+	}
+	last, random := int(seed%uint64(len(steps))), rand.New(rand.NewPCG(seed, 0))
+	for _, step := range steps[:last] {
+		step.begin()
+		step.end()
+	}
+	delay := time.Duration(random.Int64N(int64(steps[last].span)))
+	d.t.Logf("the members die %v into the step in which %s", delay.Round(time.Millisecond), steps[last].name)
+	steps[last].begin()
+	<-time.After(delay)
+	diedAt := time.Now()
+	for _, m := range d.members.Members {
+		m.Kill()
+	}
+	if random.IntN(2) == 0 {
+		d.t.Log("one more block takes what they have sent")
+		mineOne()
+	}
+	return diedAt
+}
+
+// raiseFees lets strangers fill the mempool at ten times the rate that the members have paid. That evicts what the
+// members have sent, and from then on neither the mempool nor a block takes a cheaper transaction.
+func (d *keeperDrill) raiseFees() {
+	const count, value, tenfold = 200, 10_000_000, 10
+	var hash string
+	d.call(&hash, "getblockhash", 1)
+	coinbase := d.node.Block(d.t, hash).Transactions[0]
+	source := coin{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
+	split := source.spend(2, tenfold, repeatOutput(count, value, freeScript)...)
+	d.price = tenfold
+	d.mine(max(0, 1+coinbaseMaturity-int(d.height())), freeScript)
+	d.submit("the strangers' coins", split)
+	d.mine(1, freeScript)
+	for i, txid := uint32(0), split.TxHash(); i < count; i++ {
+		d.coins = append(d.coins, coin{wire.OutPoint{Hash: txid, Index: i}, value})
+	}
+	d.t.Logf("the mempool now wants %d sat/vB", d.rush(tenfold))
+}
+
+// keeperCheck returns what doctor says about keepers at the first member.
+func (d *keeperDrill) keeperCheck() string {
+	d.t.Helper()
+	output, _ := d.members.Members[0].Try("doctor", "--json") // Other findings may fail the command.
+	var report doctor.Report
+	if err := json.Unmarshal([]byte(output), &report); err != nil {
+		d.t.Fatalf("doctor prints %q: %v", output, err)
+	}
+	if i := slices.IndexFunc(report.Checks, func(c doctor.Check) bool { return c.Name == "keepers" }); i >= 0 {
+		return report.Checks[i].Seen
+	}
+	return "nothing about keepers"
+}
+
+func (d *keeperDrill) startKeeper(name, url, node string, mirrors ...string) *daemons.Member {
+	k := e2e.NewProcess(d.t, name)
+	args := []string{
+		"pool", "keep", k.Dir, "--federation", d.id.String(), "--known-address", addressOf(d.script),
+		"--network", "regtest", "--listen", strings.TrimPrefix(url, "http://"), "--interval", "100ms",
+		"--chain-url", "http://" + node, "--chain-user", kit.RPCUser, "--chain-password-file", d.node.PasswordFile(),
+	}
+	for _, mirror := range mirrors {
+		args = append(args, "--mirror", mirror)
+	}
+	k.Launch(k.Command(args...))
+	return k
+}
+
+func httpGet(ctx context.Context, url string) (string, error) {
+	response, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, http.MethodGet, url, nil)))
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return string(body), err
+}
+
+// awaitKeeper waits until a keeper has sent what is due at the tip.
+func (d *keeperDrill) awaitKeeper(url string) {
+	d.t.Helper()
+	want := fmt.Sprintf(`"nodeHeight":%d,`, d.height())
+	kit.Eventually(d.t, "the keeper's health has "+want, func(ctx context.Context) error {
+		health, err := httpGet(ctx, url+"/health")
+		if err == nil && !strings.Contains(health, want) {
+			err = errors.New(health)
+		}
+		return err
+	})
+}
+
+// awaitBalance waits until a small miner can verify at a keeper that wills cover its part of the first reward. It
+// returns the number of rewards that they cover.
+//
+// The keeper may lack the files that were published just before the members died. The command then says so, and fails.
+func (d *keeperDrill) awaitBalance(k *daemons.Member, url string) (covered int) {
+	d.t.Helper()
+	miner := addressOf(minerScript(largeMiners))
+	kit.Eventually(d.t, "a miner verifies its balance at the keeper", func(ctx context.Context) error {
+		report, err := pool.Check(must(keeper.OpenMirror(ctx, url)), pool.Query{Federation: d.id, Miner: miner})
+		if err != nil {
+			return err
+		}
+		if covered = int((balanceOf(report) - report.Uncovered) / smallShare); covered == 0 {
+			return errors.Join(errors.New("no will covers it"), report.Err())
+		}
+		output, err := k.Try("verify", "balance", miner, "--mirror", url, "--federation", d.id.String())
+		if !strings.Contains(output, "passed") || err != nil && report.Err() == nil {
+			return errors.Join(fmt.Errorf("verify balance prints:\n%s", output), err)
+		}
+		return nil
+	})
+	return covered
+}
+
+// wantPaidOnce checks that the blocks pay each payable miner once for each of the same rewards, and at least for this
+// number of rewards. A payment may lack 30 % for fees.
+func (d *keeperDrill) wantPaidOnce(least int) {
+	d.t.Helper()
+	payments := make(map[string][]bitcoin.Sat)
+	for height := range d.height() {
+		var hash chainhash.Hash
+		d.call(&hash, "getblockhash", height+1)
+		for _, tx := range d.node.Block(d.t, hash.String()).Transactions {
+			for _, out := range tx.TxOut {
+				payments[string(out.PkScript)] = append(payments[string(out.PkScript)], bitcoin.Sat(out.Value))
+			}
+		}
+	}
+	paid := len(payments[string(minerScript(0))])
+	if paid < least || paid > d.rewards {
+		d.t.Fatalf("the first miner was paid for %d of %d rewards, want at least %d", paid, d.rewards, least)
+	}
+	for script, share := range d.shares {
+		isWrong := func(amount bitcoin.Sat) bool { return amount > share || amount < share*7/10 }
+		if got := payments[script]; len(got) != paid || slices.ContainsFunc(got, isWrong) {
+			d.t.Fatalf("%s got %v, want %d payments of nearly %d sat", addressOf([]byte(script)), got, paid, share)
+		}
+	}
+	d.t.Logf("%d miners were paid once for %d of %d rewards; a large miner got %v, and a small miner %v",
+		len(d.shares), paid, d.rewards, payments[string(minerScript(0))], payments[string(minerScript(largeMiners))])
+}
