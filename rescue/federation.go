@@ -132,14 +132,18 @@ func (k *Key) group() (*bip445.Group, error) {
 	return bip445.NewGroup(key.BIP445(k.Threshold))
 }
 
-// label returns the name as a part of a file name. A recovery file is not trusted to have harmless names.
+// label returns the name as a part of a file name. A member's name may have any printable ASCII character, so those
+// that file systems reserve are escaped as in a URL.
 func (h Holder) label() string {
-	return strings.Map(func(r rune) rune {
-		if strings.ContainsRune(`/\:*?"<>|`, r) {
-			return '_'
+	var label []byte
+	for _, c := range []byte(h.Name) {
+		if strings.IndexByte(`%/\:*?"<>|`, c) >= 0 {
+			label = fmt.Appendf(label, "%%%02X", c)
+		} else {
+			label = append(label, c)
 		}
-		return r
-	}, h.Name)
+	}
+	return string(label)
 }
 
 // An Operator holds one member's secrets.

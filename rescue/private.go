@@ -42,7 +42,8 @@ func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
 	for branch := range bitcoin.Branch(branchCount) {
 		// WithChecksum fails only for characters that this text cannot have.
 		text, _ := bitcoin.WithChecksum(fmt.Sprintf("tr(%s/%d/*)", xprv, branch))
-		descriptors = append(descriptors, Descriptor{text, [2]uint32{0, min(p.Key.rangeOf(branch, margin), maxRange) - 1}})
+		last := min(p.Key.rangeOf(branch, margin), maxRange) - 1
+		descriptors = append(descriptors, Descriptor{text, [2]uint32{0, last}})
 	}
 	return descriptors
 }

@@ -175,7 +175,8 @@ func (f *Federation) inputOf(u UTXO) (Input, *Key) {
 			continue
 		}
 		if derived, err := key.root.Derive(path); err == nil && bytes.Equal(derived.Script, u.Script) {
-			return Input{OutPoint: u.OutPoint, Amount: u.Amount, Key: key.Public, ChainCode: key.ChainCode, Path: path}, key
+			in := Input{OutPoint: u.OutPoint, Amount: u.Amount, Key: key.Public, ChainCode: key.ChainCode, Path: path}
+			return in, key
 		}
 	}
 	return Input{}, nil

@@ -98,12 +98,12 @@ JSON: file, keys (their names).`,
 			return err
 		}
 		return r.show(map[string]any{"file": out, "keys": names}, func(w io.Writer) {
-			fmt.Fprintf(w, "%s now holds %d private keys. Anybody who reads it can take all funds.\n", clean(out), len(keys))
+			fmt.Fprintf(w, "%s now holds the private keys. Anybody who reads it can take all funds.\n", clean(out))
 			fmt.Fprintln(w, "Import it with 'bitcoin-cli -stdin importdescriptors', and move all funds at once.")
 			if federation.File.Bonds != nil {
 				fmt.Fprintln(w, "The wallet will also hold the bonds and deposits, which you owe to their owners.")
 			}
-			fmt.Fprintln(w, "That voids the last wills of a pool's miners. Never use these keys or this federation again.")
+			fmt.Fprintln(w, "Spending voids the last wills of a pool's miners. Never use these keys again.")
 		})
 	})
 }
@@ -156,7 +156,7 @@ JSON: file.`,
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		recipient, err := age.ParseX25519Recipient(to)
 		if err != nil {
-			return usage(errors.New("--recipient is mistyped or incomplete"), "it has 62 characters and begins with age1")
+			return usage(errors.New("--recipient is mistyped or incomplete"), "it has 62 characters, from age1 on")
 		}
 		federation, operator, err := r.operator(ctx)
 		if err != nil {
@@ -164,8 +164,8 @@ JSON: file.`,
 		}
 		defer operator.Wipe()
 		printRecoveryFile(r.err, federation.File)
-		fmt.Fprintf(r.err, "\nWith the shares of enough operators, the owner of this recipient can take ALL funds:\n\n  %v\n",
-			recipient)
+		fmt.Fprintln(r.err, "\nWith the shares of enough operators, the owner of this recipient can take ALL funds:")
+		fmt.Fprintf(r.err, "\n  %v\n", recipient)
 		question := fmt.Sprintf("Have you compared it by voice, and do you give away the shares of %s?", operator.Name)
 		if _, err := interruptible(ctx, func() (any, error) { return nil, r.askConsent(yes, question) }); err != nil {
 			return err

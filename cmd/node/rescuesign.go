@@ -70,7 +70,7 @@ JSON: signed (the names of the plans).`,
 		if _, err := interruptible(ctx, func() (any, error) { return nil, r.askConsent(yes, question) }); err != nil {
 			return err
 		}
-		fmt.Fprintf(r.err, "\nKeep this command running. Exchange the files in %s with the other signers.\n", clean(args[0]))
+		fmt.Fprintln(r.err, "\nKeep this command running, and exchange the folder's files with the other signers.")
 		if err := folder.Sign(ctx, jobs, operator, r.progress); errors.Is(err, context.Canceled) {
 			return hinted(errors.New("interrupted, and the secret nonces are gone"), "nothing is lost: %s", planAgain)
 		} else if err != nil {

@@ -1,0 +1,127 @@
+package rescue
+
+import (
+	"encoding/json"
+	"math"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+const testMargin = 100
+
+type node struct {
+	*kit.Bitcoin
+	t *testing.T
+}
+
+func (n node) call(result any, method string, params ...any) {
+	n.t.Helper()
+	if err := n.Call(n.t.Context(), result, method, params...); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func addressAt(key int, branch bitcoin.Branch, index uint32) string {
+	return must(federation().Keys[key].root.Derive(bitcoin.Path{Branch: branch, Index: index})).Address
+}
+
+// fundedNode returns a bitcoind on whose chain the test federation has a mature coinbase at the pool's address, a UTXO
+// on each branch of each key, and many more UTXOs at receiving addresses. It also returns their sum.
+func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
+	if !*full {
+		t.Skip("needs -full")
+	}
+	n := node{kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1"), t}
+	n.Start(t, "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry")
+	var faucet string
+	n.call(new(any), "createwallet", "faucet")
+	n.call(&faucet, "getnewaddress")
+	n.call(new(any), "generatetoaddress", 1, faucet)
+	n.call(new(any), "generatetoaddress", 1, addressAt(currentKey, bitcoin.Pool, 0))
+	n.Mine(t, 100)
+	payees := make(map[string]string)
+	for key := range federation().Keys {
+		for branch := range bitcoin.Branch(branchCount) {
+			payees[addressAt(key, branch, 0)] = "0.01"
+		}
+	}
+	for index := range many {
+		payees[addressAt(currentKey, bitcoin.Receive, 1+index)] = "0.01"
+	}
+	n.call(new(any), "sendmany", "", payees)
+	n.call(new(any), "unloadwallet", "faucet")
+	n.Mine(t, 1)
+	return n, 50e8 + bitcoin.Sat(len(payees))*1e6
+}
+
+func (n node) scan() *Scan {
+	var text json.RawMessage
+	n.call(&text, "scantxoutset", "start", federation().Descriptors(testMargin))
+	return must(ParseScan(text))
+}
+
+func (n node) received() bitcoin.Sat {
+	var result struct {
+		Total float64 `json:"total_amount"`
+	}
+	n.call(&result, "scantxoutset", "start", []string{"addr(" + destination + ")"})
+	return bitcoin.Sat(math.Round(result.Total * 1e8))
+}
+
+func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
+	n, total := fundedNode(t, MaxInputs)
+	n.call(new(any), "generatetoaddress", 1, addressAt(currentKey, bitcoin.Pool, 0))
+	n.Mine(t, 98)
+	s := must(federation().Sweep(n.scan(), order(everybody())))
+	if len(s.Jobs) != 3 || len(s.LeftOut) != 1 {
+		t.Fatalf("%d plans leave out %v, want 3 plans and the immature coinbase", len(s.Jobs), s.LeftOut)
+	}
+	send := func(jobs []*Job, signers ...string) {
+		folder := newFolder(t, jobs...)
+		signAll(t, folder, signers...)
+		for _, j := range jobs {
+			_, path, err := folder.Finish(j)
+			check(err)
+			n.call(new(any), "sendrawtransaction", strings.TrimSpace(string(must(os.ReadFile(path)))))
+			total -= j.Fee
+		}
+		n.Mine(t, 1)
+	}
+	send(s.Jobs, "alice", "bob", "carol", "erin")
+	total += s.LeftOut[0].Amount
+	send(must(federation().Sweep(n.scan(), order(trio))).Jobs, trio...) // the coinbase has just matured
+	if got, left := n.received(), len(n.scan().UTXOs); got != total || left != 0 {
+		t.Errorf("the destination has %v and %d UTXOs are left, want %v and none", got, left, total)
+	}
+}
+
+// This tests rule E7.
+func TestBitcoindImportsTheExportedKeysAndSpendsEverything(t *testing.T) {
+	n, total := fundedNode(t, 3)
+	var descriptors []Descriptor
+	for _, key := range collectAll(t) {
+		descriptors = append(descriptors, key.Descriptors(testMargin)...)
+	}
+	const watchOnly, blank = false, true
+	n.call(new(any), "createwallet", "rescue", watchOnly, blank)
+	var results []struct {
+		Success bool
+		Error   any
+	}
+	n.call(&results, "importdescriptors", json.RawMessage(must(ImportRequest(descriptors, 0))))
+	for i, result := range results {
+		if !result.Success {
+			t.Fatalf("import of descriptor %d: %v", i, result.Error)
+		}
+	}
+	n.call(new(any), "sendall", []string{destination}, nil, "unset", 1)
+	n.Mine(t, 1)
+	const maxFee = 5000
+	if got, left := n.received(), len(n.scan().UTXOs); got < total-maxFee || left != 0 {
+		t.Errorf("the destination has %v and %d UTXOs are left, want %v less a fee, and none", got, left, total)
+	}
+}

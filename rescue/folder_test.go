@@ -1,0 +1,230 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/internal/hint"
+)
+
+// The positions of the signers of smallRescue.
+const (
+	erin = iota
+	alice
+	bob
+)
+
+// This tests rule E5. Each signer has its own folder, and files arrive in halves.
+func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
+	central, job := smallRescue(t)
+	var folders []Folder
+	var signers []*process
+	for _, holder := range job.Signers {
+		folders = append(folders, newFolder(t, job))
+		signers = append(signers, startSigner(t, folders[len(folders)-1], holder.Name))
+	}
+	carry := func(k kind, author int, percent int, to ...Folder) {
+		name := job.fileName(k, author)
+		file := must(folders[author].read(name))
+		for _, folder := range to {
+			if folder != folders[author] {
+				folder.put(name, file[:len(file)*percent/100])
+			}
+		}
+	}
+	signers[erin].awaitReason("bob", ErrMissing)
+	signers[alice].awaitReason("bob", ErrMissing)
+	signers[bob].awaitReason("alice", ErrMissing)
+	carry(nonceFile, bob, 50, folders...)
+	signers[alice].awaitReason("bob", ErrIncomplete)
+	for author := range signers {
+		carry(nonceFile, author, 100, append(folders, central)...)
+	}
+	for author, signer := range signers {
+		signer.awaitSuccess()
+		carry(signatureFile, author, 99, central)
+	}
+	if _, _, err := central.Finish(job); len(hint.Split(err)) != 3 || !errors.Is(err, ErrIncomplete) {
+		t.Fatalf("finish with three incomplete files: got %v, want each of them named", err)
+	}
+	for author := range signers {
+		carry(signatureFile, author, 100, central)
+	}
+	if _, _, err := central.Finish(job); err != nil {
+		t.Fatalf("finish: %v", err)
+	}
+	if jobs, err := folders[bob].Unsigned([]*Job{job}, operator("bob")); len(jobs) != 0 || err != nil {
+		t.Errorf("after signing, bob has %d plans to sign and the error %v, want neither", len(jobs), err)
+	}
+}
+
+// This tests rule E4.
+func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
+	folder, job := smallRescue(t)
+	name := job.fileName(nonceFile, alice)
+	seen := make(map[string]bool)
+	for range 2 {
+		signer := startSigner(t, folder, "alice")
+		signer.awaitReason("bob", ErrMissing)
+		signer.interrupt()
+		if err := <-signer.ended; !errors.Is(err, context.Canceled) {
+			t.Fatalf("the interrupted signer has ended with %v, want %v", err, context.Canceled)
+		}
+		if entries := must(os.ReadDir(string(folder))); len(entries) != 2 {
+			t.Fatalf("the folder holds %v, want only the plan and the public nonces", entries)
+		}
+		file := must(nonceFile.open(job.id, job.Signers[alice].HostKey, must(folder.read(name))))
+		for point := range slices.Chunk(file.body, 33) {
+			if seen[string(point)] {
+				t.Fatalf("the nonce %x was drawn twice", point)
+			}
+			seen[string(point)] = true
+		}
+		if err := <-startSigner(t, folder, "alice").ended; !blames(err, "alice", ErrInterrupted) {
+			t.Fatalf("signing the same plan again: got %v, want %v", err, ErrInterrupted)
+		}
+		check(os.Remove(folder.path(name))) // the operator overrides the refusal
+	}
+}
+
+// This tests rule E4.
+func TestSecretNoncesSignOnlyOnce(t *testing.T) {
+	folder, job := smallRescue(t)
+	attempts := beginAll(folder, job)
+	must(folder.advance(attempts[alice]))
+	folder.put(job.fileName(nonceFile, bob), must(newAttempt(job, operator("bob"))).file)
+	if _, err := folder.advance(attempts[alice]); !errors.Is(err, bip445.ErrNonceUsed) {
+		t.Errorf("signing again with other nonces of bob: got %v, want %v", err, bip445.ErrNonceUsed)
+	}
+}
+
+func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
+	folder, job := smallRescue(t)
+	a, name := must(newAttempt(job, operator("alice"))), job.fileName(nonceFile, alice)
+	folder.put(name, a.file[:50])
+	if must(folder.advance(a)); !slices.Equal(must(folder.read(name)), a.file) {
+		t.Error("alice has not restored her truncated nonce file")
+	}
+	folder.put(name, must(newAttempt(job, operator("alice"))).file)
+	if _, err := folder.advance(a); !blames(err, "alice", ErrTwoNonces) {
+		t.Errorf("with the nonce file of her second process: got %v, want %v", err, ErrTwoNonces)
+	}
+}
+
+// This tests rules E5 and E6.
+func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
+	_, other := smallRescue(t)
+	reseal := func(k kind, id [32]byte, author string, body []byte) []byte {
+		return must(k.seal(id, hostOf(author), body))
+	}
+	overwrite := func(body []byte, at int) []byte {
+		body = slices.Clone(body)
+		body[(at+len(body))%len(body)] ^= 0x80
+		return body
+	}
+	cases := []struct {
+		name   string
+		change func(k kind, j *Job, file, body []byte) []byte
+		want   error
+	}{
+		{"empty", func(kind, *Job, []byte, []byte) []byte { return nil }, ErrIncomplete},
+		{"truncated", func(_ kind, _ *Job, file, _ []byte) []byte { return file[:len(file)-1] }, ErrIncomplete},
+		{"too long", func(_ kind, _ *Job, file, _ []byte) []byte { return append(file, '\n') }, ErrDamaged},
+		{"preallocated", func(_ kind, _ *Job, file, _ []byte) []byte { return make([]byte, len(file)) }, ErrDamaged},
+		{"of another kind", func(_ kind, j *Job, _, b []byte) []byte { return reseal(shareFile, j.id, "bob", b) }, ErrDamaged},
+		{"flipped", func(_ kind, _ *Job, file, _ []byte) []byte { return overwrite(file, 60) }, ErrForged},
+		{"by erin", func(k kind, j *Job, _, b []byte) []byte { return reseal(k, j.id, "erin", b) }, ErrForged},
+		{"stale", func(k kind, _ *Job, _, b []byte) []byte { return reseal(k, other.id, "bob", b) }, ErrStale},
+		{"signed short", func(k kind, j *Job, _, b []byte) []byte { return reseal(k, j.id, "bob", b[1:]) }, ErrCheated},
+		{"signed with a wrong start", func(k kind, j *Job, _, b []byte) []byte { // a nonce, or the receipt of erin
+			return reseal(k, j.id, "bob", overwrite(b, 0))
+		}, ErrCheated},
+		{"signed with a wrong end", func(k kind, j *Job, _, b []byte) []byte { // a nonce, or a partial signature
+			return reseal(k, j.id, "bob", overwrite(b, map[kind]int{nonceFile: -33, signatureFile: -1}[k]))
+		}, ErrCheated},
+	}
+	for _, c := range cases {
+		for _, k := range []kind{nonceFile, signatureFile} {
+			folder, job := smallRescue(t)
+			attempts := beginAll(folder, job)
+			if k == signatureFile {
+				for _, a := range attempts {
+					must(folder.advance(a))
+				}
+			}
+			name := job.fileName(k, bob)
+			file := must(folder.read(name))
+			folder.put(name, c.change(k, job, file, must(k.open(job.id, job.Signers[bob].HostKey, file)).body))
+
+			var err error
+			if k == signatureFile {
+				_, _, err = folder.Finish(job)
+			} else {
+				var waiting []*FileError
+				if waiting, err = folder.advance(attempts[alice]); len(waiting) == 1 {
+					err = waiting[0]
+				}
+				if _, missing := folder.read(job.fileName(signatureFile, alice)); !errors.Is(missing, ErrMissing) {
+					t.Errorf("bob's nonces are %s, and alice has signed", c.name)
+				}
+			}
+			if !blames(err, "bob", c.want) {
+				t.Errorf("bob's %s are %s: got %v, want his name with %v", k.word, c.name, err, c.want)
+			}
+		}
+	}
+}
+
+// This tests rule E6. Bob shows alice other nonces than erin, so her partial signatures seem wrong.
+func TestASignerWithTwoNonceFilesCannotFrameAnother(t *testing.T) {
+	folder, job := smallRescue(t)
+	attempts := beginAll(folder, job)
+	name := job.fileName(nonceFile, bob)
+	folder.put(name, must(newAttempt(job, operator("bob"))).file)
+	must(folder.advance(attempts[alice]))
+	folder.put(name, attempts[bob].file)
+	must(folder.advance(attempts[erin]))
+	must(folder.advance(attempts[bob]))
+	if _, _, err := folder.Finish(job); !blames(err, "bob", ErrTwoNonces) {
+		t.Errorf("finish: got %v, want bob named with %v", err, ErrTwoNonces)
+	}
+}
+
+func TestMixedAndIncompleteFoldersAreRefused(t *testing.T) {
+	folder, job := smallRescue(t)
+	if err := <-startSigner(t, folder, "frank").ended; !errors.Is(err, ErrNotSigner) {
+		t.Errorf("frank signs a plan of others: got %v, want %v", err, ErrNotSigner)
+	}
+	if err := folder.Create([]*Job{job}); !errors.Is(err, ErrInUse) {
+		t.Errorf("planning into a used folder: got %v, want %v", err, ErrInUse)
+	}
+	again := must(federation().NewPlan(trio, job.Plan.Inputs, job.Plan.Outputs))
+	folder.put("plan-2", again.Plan.Bytes())
+	if _, err := folder.Jobs(federation()); !errors.Is(err, ErrInUse) {
+		t.Errorf("two plans for the same inputs: got %v, want %v", err, ErrInUse)
+	}
+	check(os.Remove(folder.path("plan-1")))
+	if _, err := folder.Jobs(federation()); !errors.Is(err, ErrMissing) || !strings.Contains(err.Error(), "plan-1") {
+		t.Errorf("only the second plan: got %v, want plan-1 named with %v", err, ErrMissing)
+	}
+}
+
+func TestANameCannotLeaveTheFolder(t *testing.T) {
+	if got, want := shareFileName(Holder{Name: `../a\%2F`}), "shares...%2Fa%5C%252F"; got != want {
+		t.Errorf("the file is named %s, want %s", got, want)
+	}
+}
+
+func TestSecretsAreNotPrinted(t *testing.T) {
+	o, key := operator("alice"), &PrivateKey{Key: federation().Keys[appKey], secret: [32]byte{1}}
+	got := fmt.Sprintf("%v %#v %x %#v", o, *o, key, *key)
+	if want := "(secrets of alice) (secrets of alice) (private key app) (private key app)"; got != want {
+		t.Errorf("printed %s, want %s", got, want)
+	}
+}

@@ -1,0 +1,92 @@
+package rescue
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/codec"
+)
+
+// fixedJob returns the same job in every process, so that stored inputs stay valid.
+func fixedJob() *Job {
+	key := federation().Keys[currentKey]
+	plan := *must(federation().NewPlan(trio,
+		[]Input{{Amount: 50_000, Key: key.Public, ChainCode: key.ChainCode}},
+		[]Output{{must(bitcoin.ParseAddress(bitcoin.Regtest, destination)), 49_000}})).Plan
+	plan.Run = [32]byte{}
+	return must(federation().Check(&plan))
+}
+
+// FuzzPlan adds the checksum itself, so that changed plans reach Check.
+func FuzzPlan(f *testing.F) {
+	f.Add(codec.Write(fixedJob().Plan.form))
+	f.Fuzz(func(t *testing.T, content []byte) {
+		_, _ = ParsePlan(content)
+		var p Plan
+		if !codec.Read(content, p.form) {
+			return
+		}
+		parsed, err := ParsePlan(p.Bytes())
+		if err != nil || !bytes.Equal(codec.Write(parsed.form), content) {
+			t.Fatalf("the plan %x is not read as it was written: %v", content, err)
+		}
+		if j, err := federation().Check(parsed); err == nil && (j.Fee <= 0 || j.Fee >= j.Total) {
+			t.Fatalf("a checked plan pays a fee of %v out of %v", j.Fee, j.Total)
+		}
+	})
+}
+
+func FuzzScan(f *testing.F) {
+	f.Add(scanText(utxoAt(currentKey, bitcoin.Pool, 0, 1e8), utxoAt(retiredKey, bitcoin.Receive, 1, 1e8)))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		scan, err := ParseScan(text)
+		if err != nil {
+			return
+		}
+		s, err := federation().Sweep(scan, order(trio))
+		if err != nil {
+			t.Fatalf("sweep of a scan that was accepted: %v", err)
+		}
+		accounted := len(s.LeftOut)
+		for _, j := range s.Jobs {
+			accounted += len(j.Plan.Inputs)
+		}
+		if accounted != len(scan.UTXOs) {
+			t.Fatalf("%d UTXOs are spent or left out, want all %d", accounted, len(scan.UTXOs))
+		}
+	})
+}
+
+// FuzzMemberFiles passes its input as a whole file, and as each kind of content that a faulty bob could sign.
+func FuzzMemberFiles(f *testing.F) {
+	job := fixedJob()
+	folder := Folder(f.TempDir())
+	attempts := beginAll(folder, job)
+	for _, a := range attempts {
+		must(folder.advance(a))
+	}
+	nonces, _ := folder.collect(job, nonceFile)
+	signatures, _ := folder.collect(job, signatureFile)
+	collector, key := must(federation().NewCollector(trio)), job.Keys[0].Public
+	f.Add(attempts[bob].file)
+	f.Add(nonces[bob].body)
+	f.Add(signatures[bob].body)
+	f.Add(slices.Concat(key[:], operator("bob").shares[key]))
+
+	f.Fuzz(func(t *testing.T, data []byte) {
+		_, _ = nonceFile.open(job.id, job.Signers[bob].HostKey, data)
+		_ = collector.accept(job.Signers[bob], data)
+		bobs := &envelope{body: data}
+		_, errNonces := job.assemble(append(nonces[:bob:bob], bobs), signatures)
+		_, errSignatures := job.assemble(nonces, append(signatures[:bob:bob], bobs))
+		for _, err := range []error{errNonces, errSignatures} {
+			// A stored input may hold the receipts of an earlier run of this test, in which all have signed other nonces.
+			if err != nil && !blames(err, "bob", ErrCheated) && !errors.Is(err, ErrTwoNonces) {
+				t.Fatalf("bob has signed %x: got %v, want him named", data, err)
+			}
+		}
+	})
+}
