@@ -99,7 +99,7 @@ func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
 	}
 }
 
-// This tests rule E7.
+// This tests rule X7.
 func TestBitcoindImportsTheExportedKeysAndSpendsEverything(t *testing.T) {
 	n, total := fundedNode(t, 3)
 	var descriptors []Descriptor

@@ -23,7 +23,7 @@ func collectAll(t *testing.T) []*PrivateKey {
 	return must(c.Collect(t.Context(), folder, func(waiting []*FileError) { t.Fatalf("waiting for %v", waiting) }))
 }
 
-// This tests rule E7.
+// This tests rule X7.
 func TestTheExportedKeysAreThoseOfTheAddresses(t *testing.T) {
 	keys := collectAll(t)
 	if len(keys) != len(federation().Keys) {
@@ -42,7 +42,7 @@ func TestTheExportedKeysAreThoseOfTheAddresses(t *testing.T) {
 	}
 }
 
-// This tests rule E7.
+// This tests rule X7.
 func TestTheCollectorNamesBadSharesAndOutlastsThem(t *testing.T) {
 	before, _ := federations()
 	folder, c := Folder(t.TempDir()), must(federation().NewCollector(secondCommittee))

@@ -160,7 +160,8 @@ var federations = sync.OnceValues(func() (before, after *Federation) {
 		generated(appKey), generated(retiredKey))
 	after = open(2, secondCommittee,
 		[]recovery.Key{
-			key("app", appKey, 0, false), key("treasury/2", currentKey, 1, false), key("treasury/1", retiredKey, 2, true),
+			key("app", appKey, 0, false), key("treasury/2", currentKey, 1, false),
+			key("treasury/1", retiredKey, 2, true),
 		},
 		recovery.Record{Kind: recovery.Resharing, Data: inherit(id, records[appKey])},
 		generated(currentKey), generated(retiredKey))
@@ -199,7 +200,8 @@ func scanText(utxos ...UTXO) []byte {
 			"amount": json.Number(fmt.Sprintf("%d.%08d", u.Amount/1e8, u.Amount%1e8)),
 		})
 	}
-	return must(json.MarshalIndent(map[string]any{"success": true, "height": tipHeight, "unspents": unspents}, "", "  "))
+	result := map[string]any{"success": true, "height": tipHeight, "unspents": unspents}
+	return must(json.MarshalIndent(result, "", "  "))
 }
 
 func order(operators []string) Order {
@@ -218,8 +220,8 @@ func newFolder(t *testing.T, jobs ...*Job) Folder {
 
 // smallRescue returns a folder with one plan of two inputs. Its signers are erin, alice and bob, in this order.
 func smallRescue(t *testing.T) (Folder, *Job) {
-	job := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 1, 70_000), utxoAt(appKey, bitcoin.Change, 2, 50_000)).Jobs[0]
-	return newFolder(t, job), job
+	s := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 1, 70_000), utxoAt(appKey, bitcoin.Change, 2, 50_000))
+	return newFolder(t, s.Jobs...), s.Jobs[0]
 }
 
 func (f Folder) path(name string) string { return filepath.Join(string(f), name) }

@@ -20,7 +20,7 @@ const (
 	bob
 )
 
-// This tests rule E5. Each signer has its own folder, and files arrive in halves.
+// This tests rule X5. Each signer has its own folder, and files arrive in halves.
 func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 	central, job := smallRescue(t)
 	var folders []Folder
@@ -64,7 +64,7 @@ func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 	}
 }
 
-// This tests rule E4.
+// This tests rule X4.
 func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 	folder, job := smallRescue(t)
 	name := job.fileName(nonceFile, alice)
@@ -93,7 +93,7 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 	}
 }
 
-// This tests rule E4.
+// This tests rule X4.
 func TestSecretNoncesSignOnlyOnce(t *testing.T) {
 	folder, job := smallRescue(t)
 	attempts := beginAll(folder, job)
@@ -117,7 +117,7 @@ func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
 	}
 }
 
-// This tests rules E5 and E6.
+// This tests rules X5 and X6.
 func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 	_, other := smallRescue(t)
 	reseal := func(k kind, id [32]byte, author string, body []byte) []byte {
@@ -137,7 +137,7 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 		{"truncated", func(_ kind, _ *Job, file, _ []byte) []byte { return file[:len(file)-1] }, ErrIncomplete},
 		{"too long", func(_ kind, _ *Job, file, _ []byte) []byte { return append(file, '\n') }, ErrDamaged},
 		{"preallocated", func(_ kind, _ *Job, file, _ []byte) []byte { return make([]byte, len(file)) }, ErrDamaged},
-		{"of another kind", func(_ kind, j *Job, _, b []byte) []byte { return reseal(shareFile, j.id, "bob", b) }, ErrDamaged},
+		{"shares", func(_ kind, j *Job, _, b []byte) []byte { return reseal(shareFile, j.id, "bob", b) }, ErrDamaged},
 		{"flipped", func(_ kind, _ *Job, file, _ []byte) []byte { return overwrite(file, 60) }, ErrForged},
 		{"by erin", func(k kind, j *Job, _, b []byte) []byte { return reseal(k, j.id, "erin", b) }, ErrForged},
 		{"stale", func(k kind, _ *Job, _, b []byte) []byte { return reseal(k, other.id, "bob", b) }, ErrStale},
@@ -181,7 +181,7 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 	}
 }
 
-// This tests rule E6. Bob shows alice other nonces than erin, so her partial signatures seem wrong.
+// This tests rule X6. Bob shows alice other nonces than erin, so her partial signatures seem wrong.
 func TestASignerWithTwoNonceFilesCannotFrameAnother(t *testing.T) {
 	folder, job := smallRescue(t)
 	attempts := beginAll(folder, job)

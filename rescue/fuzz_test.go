@@ -83,7 +83,7 @@ func FuzzMemberFiles(f *testing.F) {
 		_, errNonces := job.assemble(append(nonces[:bob:bob], bobs), signatures)
 		_, errSignatures := job.assemble(nonces, append(signatures[:bob:bob], bobs))
 		for _, err := range []error{errNonces, errSignatures} {
-			// A stored input may hold the receipts of an earlier run of this test, in which all have signed other nonces.
+			// A stored input may hold receipts from an earlier run, in which all have signed other nonces.
 			if err != nil && !blames(err, "bob", ErrCheated) && !errors.Is(err, ErrTwoNonces) {
 				t.Fatalf("bob has signed %x: got %v, want him named", data, err)
 			}

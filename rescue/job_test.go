@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// This tests rule E3.
+// This tests rule X3.
 func TestAForgedPlanIsRefused(t *testing.T) {
 	_, job := smallRescue(t)
 	retired := federation().Keys[retiredKey]
@@ -76,7 +76,7 @@ func TestADamagedPlanIsRefused(t *testing.T) {
 	}
 }
 
-// This tests rule E3. The planner understates an input in order to hide a high fee.
+// This tests rule X3. The planner understates an input in order to hide a high fee.
 func TestAFalseAmountOnlySpoilsTheSignatures(t *testing.T) {
 	u := utxoAt(currentKey, bitcoin.Receive, 0, 1e6)
 	folder := newFolder(t, sweep(trio, u).Jobs...)

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// This tests rules E1 and E2. The script engine sees the outputs of the scan, not those that the package derives.
+// This tests rules X1 and X2. The script engine sees the outputs of the scan, not those that the package derives.
 func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	var utxos []UTXO
 	prevouts := make(map[wire.OutPoint]*wire.TxOut)
@@ -56,7 +56,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	}
 }
 
-// This tests rule E1.
+// This tests rule X1.
 func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
 	descriptors := federation().Descriptors(1_500_000)
 	for _, key := range federation().Keys {
@@ -75,7 +75,7 @@ func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
 	}
 }
 
-// This tests rule E2.
+// This tests rule X2.
 func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	coinbase := func(height bitcoin.Height) UTXO {
 		u := utxoAt(currentKey, bitcoin.Receive, 0, 50e8)
@@ -137,12 +137,13 @@ func TestManyUTXOsMakeSeveralPlansWithTheLargestFirst(t *testing.T) {
 }
 
 func TestAMistakenOrderIsRefused(t *testing.T) {
+	const onMainnet = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"
 	scan := must(ParseScan(scanText(utxoAt(currentKey, bitcoin.Receive, 0, 1e8))))
 	for name, c := range map[string]struct {
 		change func(*Order)
 		want   error
 	}{
-		"mainnet address":  {func(o *Order) { o.Address = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4" }, bitcoin.ErrNetwork},
+		"mainnet address":  {func(o *Order) { o.Address = onMainnet }, bitcoin.ErrNetwork},
 		"mistyped address": {func(o *Order) { o.Address = destination[:43] + "q" }, bitcoin.ErrAddress},
 		"unknown signer":   {func(o *Order) { o.Operators = []string{"alice", "bob", "eric"} }, ErrSigners},
 		"no fee":           {func(o *Order) { o.FeeRate = 0 }, ErrPlan},
