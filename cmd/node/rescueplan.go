@@ -170,7 +170,8 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	warnAboutMiners(r.err, sweep.Jobs)
 	if sweep.Unlisted > 0 {
 		fmt.Fprintf(r.err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more "+
-			"may lie further out.\nLook for a newer recovery file, or scan again with a larger --margin.\n", sweep.Unlisted)
+			"may lie further out.\nLook for a newer recovery file, or scan again with a larger --margin.\n",
+			sweep.Unlisted)
 	}
 	return err
 }
