@@ -1,0 +1,215 @@
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/backup"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+const (
+	rescueAddress = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	thiefAddress  = "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry"
+)
+
+// A wreck is what is left of a federation of 2 of 3 whose data folders are gone: backups and a recovery file.
+type wreck struct {
+	t   *testing.T
+	dir string
+}
+
+func (w wreck) path(name string) string { return filepath.Join(w.dir, name) }
+
+func (w wreck) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// args returns the arguments of a subcommand of rescue. A word that begins with @ is a file of the wreck.
+func (w wreck) args(line string) []string {
+	args := strings.Fields("rescue " + line + " --recovery @recovery.json")
+	if strings.Contains(line, "--backup") {
+		args = append(args, "--passphrase-file", "@passphrase")
+	}
+	for i, arg := range args {
+		if name, ok := strings.CutPrefix(arg, "@"); ok {
+			args[i] = w.path(name)
+		}
+	}
+	return args
+}
+
+func (w wreck) run(stdin, line string) outcome {
+	return execute(w.t, w.path("no data folder"), stdin, w.args(line)...)
+}
+
+// start runs a command beside the test, until it prints a match of a pattern. It returns the match, and a function that
+// interrupts the command if asked to, and returns its outcome.
+func (w wreck) start(line, pattern string) (string, func(interrupt bool) outcome) {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	o := outcome{args: w.args(line)}
+	log, err := os.CreateTemp(w.dir, "log")
+	w.must(err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		o.code = run(ctx, o.args, func(string) string { return "" }, strings.NewReader("y\n"), log, log)
+		_ = log.Close() // the test reads it by name
+	})
+	w.t.Cleanup(running.Wait)
+	output := func() string {
+		text, err := os.ReadFile(log.Name())
+		w.must(err)
+		return string(text)
+	}
+	var match string
+	kit.Eventually(w.t, "rescue "+line+" prints "+pattern, func(context.Context) error {
+		if match = regexp.MustCompile(pattern).FindString(output()); match == "" {
+			return fmt.Errorf("it has printed %q", output())
+		}
+		return nil
+	})
+	return match, func(interrupt bool) outcome {
+		defer cancel()
+		if interrupt {
+			cancel()
+		}
+		running.Wait()
+		o.stdout = output()
+		return o
+	}
+}
+
+// newWreck also returns an output of 1 BTC at the pool's address, which is the only output in the file scan.json.
+func newWreck(t *testing.T) (wreck, *wire.TxOut) {
+	w := wreck{t, t.TempDir()}
+	c := newCluster(t, 3, frostfedtest.WithBitcoin(), frostfedtest.WithNames("alice", "bob", "carol"))
+	for _, name := range c.Names() {
+		cfg := c.Config(name)
+		kit.Eventually(t, name+" writes the recovery file", func(context.Context) error {
+			_, err := os.Stat(filepath.Join(cfg.Dir, "recovery.json"))
+			return err
+		})
+	}
+	var file *recovery.File
+	for _, name := range c.Names() {
+		cfg := c.Config(name)
+		c.Stop(name)
+		b, err := backup.Create(cfg.Dir, w.path(name), cfg.Passphrase, keystore.WorkFast)
+		w.must(err)
+		if file == nil || b.Recovery.Compare(file) > 0 {
+			file = b.Recovery
+		}
+		w.must(os.WriteFile(w.path("passphrase"), cfg.Passphrase, 0o600))
+		w.must(os.RemoveAll(cfg.Dir))
+	}
+	text, err := file.Encode()
+	w.must(err)
+	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
+
+	root, err := file.Root(file.Keys[0])
+	w.must(err)
+	pool, err := root.Derive(bitcoin.Path{Branch: bitcoin.Pool})
+	w.must(err)
+	scan := fmt.Sprintf(`{"success": true, "height": 100, "unspents": [{"txid": "%064x", "vout": 0,
+		"scriptPubKey": "%x", "desc": "tr([%x/5/0]%x)", "amount": 1.0, "coinbase": true, "height": 1}]}`,
+		1, pool.Script, root.Fingerprint(), pool.InternalKey)
+	w.must(os.WriteFile(w.path("scan.json"), []byte(scan), 0o600))
+	return w, wire.NewTxOut(1e8, pool.Script)
+}
+
+func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
+	w, prevout := newWreck(t)
+	w.run("", "descriptors").want(t, exitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `)
+
+	plan := func(folder, flags string) outcome {
+		const order = " --scan @scan.json --signers alice,bob --fee-rate 10 --to " + rescueAddress
+		return w.run("", "plan "+folder+order+flags)
+	}
+	plan("@first", " --fee-rate 501").want(t, exitError, "above 500 sat/vB", "--allow-high-fee")
+	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, exitOK)
+	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, exitError, "is for mainnet")
+	plan("@first", " --leave-pool").want(t, exitError, `^1 +1\.00000000 +left to the miners`)
+	plan("@first", "").want(t, exitOK, "voids the miners'")
+	plan("@first", "").want(t, exitError, "use a new folder")
+
+	w.run("y\n", "sign @high --backup @alice").want(t, exitError, "--allow-high-fee")
+	w.run("y\n", "sign @first --backup @carol").want(t, exitError, "none of the signers")
+	w.run("y\n", "sign @first --backup @alice --to "+thiefAddress).want(t, exitError, "do not sign")
+	w.run("n\n", "sign @first --backup @alice").want(t, exitError, "not confirmed", "voids the miners'",
+		`^spends +1\.00000000 BTC`, `^pays +0\.99999010 BTC to `+rescueAddress, `^fee +0\.00000990 BTC \(10 sat/vB\)`)
+	w.run("", "finish @first").want(t, exitNotReady, "alice .* has not arrived", "bob .* has not arrived")
+
+	_, end := w.start("sign @first --backup @alice", "waiting for bob")
+	end(true).want(t, exitError, "interrupted", "with a new folder")
+	w.run("y\n", "sign @first --backup @alice").want(t, exitError, "was interrupted", "with a new folder")
+
+	plan("@second", "").want(t, exitOK)
+	_, end = w.start("sign @second --backup @alice --to "+rescueAddress, "waiting for bob")
+	w.run("y\n", "sign @second --backup @bob").want(t, exitOK, "^Signed")
+	end(false).want(t, exitOK, "^Signed")
+	w.run("", "sign @second --backup @bob").want(t, exitOK, "already")
+	w.run("", "finish @second").want(t, exitOK, "sendrawtransaction < .*plan-1.tx")
+
+	text, err := os.ReadFile(w.path("second/plan-1.tx"))
+	w.must(err)
+	var tx wire.MsgTx
+	w.must(tx.Deserialize(hex.NewDecoder(strings.NewReader(strings.TrimSpace(string(text))))))
+	if err := bitcoin.Verify(&tx, []*wire.TxOut{prevout}); err != nil {
+		t.Errorf("the script engine refuses the rescue: %v", err)
+	}
+}
+
+func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
+	w, _ := newWreck(t)
+	const key = "key @shares --signers alice,carol --since 2026-01-31 --out "
+	w.run("", key+"@shares/private.json").want(t, exitUsage, "inside the folder")
+	w.run("", key+"@alice").want(t, exitError, "exists")
+	stale, end := w.start(key+"@private.json", `age1\w{58}`)
+	end(true).want(t, exitError, "interrupted")
+
+	recipient, end := w.start(key+"@private.json", `age1\w{58}`)
+	w.run("y\n", "share @shares --backup @alice --recipient "+recipient[:61]).want(t, exitUsage, "mistyped")
+	w.run("", "share @shares --backup @alice --recipient "+recipient).want(t, exitError, "not confirmed")
+	w.run("y\n", "share @shares --backup @alice --recipient "+stale).want(t, exitOK)
+	for _, name := range []string{"carol", "alice"} {
+		w.run("y\n", "share @shares --backup @"+name+" --recipient "+recipient).want(t, exitOK, "ALL funds")
+	}
+	if o := end(false).want(t, exitOK, "now holds the private keys"); strings.Contains(o.stdout, "tprv") {
+		t.Errorf("rescue key has printed a private key:\n%s", o.stdout)
+	}
+
+	file, err := os.Open(w.path("private.json"))
+	w.must(err)
+	defer file.Close()
+	info, err := file.Stat()
+	w.must(err)
+	var requests []struct {
+		Desc      string
+		Timestamp int64
+	}
+	w.must(json.NewDecoder(file).Decode(&requests))
+	if info.Mode().Perm() != 0o600 || len(requests) != 16 {
+		t.Fatalf("the file has mode %v and %d descriptors, want 0600 and 16", info.Mode(), len(requests))
+	}
+	if r := requests[bitcoin.Pool]; !regexp.MustCompile(`^tr\(tprv\w+/5/\*\)#`).MatchString(r.Desc) ||
+		r.Timestamp != 1769817600 {
+		t.Errorf("the request for the pool's branch is %+v, want its private descriptor since January 31", r)
+	}
+}
