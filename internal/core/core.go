@@ -94,6 +94,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		Sign:            c.sign,
 		Verify:          c.cfg.Tuning.Verify,
 		Date:            cfg.Date,
+		Estimate:        c.estimate,
 		Nonce:           binary.BigEndian.Uint64(nonce[:]),
 		Restored:        cfg.Restored,
 		Heartbeat:       cfg.Tuning.Heartbeat,
@@ -137,7 +138,9 @@ func (c *Core) builtinModules() []module.Instance {
 	c.Membership = membership.New(c.cfg.Charter, c.cfg.Tuning.Verify)
 	c.Keys = keys.New(c.Membership, c.cfg.Tuning.Verify)
 
-	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{HostSecret: c.cfg.Keys.Host.Secret, Sign: c.sign})
+	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{
+		HostSecret: c.cfg.Keys.Host.Secret, Sign: c.sign, Estimate: c.estimate,
+	})
 	c.membershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
 		Owing:    c.keysReactor.Owing,
 		IsSynced: func() bool { return c.Bitcoin == nil || c.Bitcoin.ChainReactor.Ready() == nil },

@@ -34,6 +34,9 @@ func (c *Core) updateRoster(now protocols.Time, out *Effects) {
 	})), out)
 }
 
+// estimate is the protocols.Estimator of all parts, some of which are built before Peers.
+func (c *Core) estimate(id module.MemberID) protocols.Estimate { return c.Peers.Estimate(id) }
+
 // send queues a message for a peer.
 func (c *Core) send(now protocols.Time, message protocols.Envelope, out *Effects) {
 	c.fromPeers(now, c.Peers.Send(now, message), out)

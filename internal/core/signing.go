@@ -173,7 +173,7 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 func (c *Core) openSessions(now protocols.Time, committee module.Committee, out *Effects) {
 	machine, err := sign.New(sign.Config{
 		Self: c.self, Members: committee.Members, Federation: committee.ID,
-		Rand: c.cfg.Rand, Sign: c.sign, Verify: c.cfg.Tuning.Verify,
+		Rand: c.cfg.Rand, Sign: c.sign, Verify: c.cfg.Tuning.Verify, Estimate: c.estimate,
 	})
 	if err != nil {
 		panic("core: the log has installed an invalid committee: " + err.Error())

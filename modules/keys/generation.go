@@ -71,7 +71,7 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 	nodes := slices.Concat(committee.Members, guests)
 	broadcast, restored, err := echo.Restore(echo.Config{
 		Federation: g.context.ID(), Self: local.Self(), Members: nodes, Guests: guests,
-		Sign: r.cfg.Sign, Verify: verify, Admit: machine.Admits,
+		Sign: r.cfg.Sign, Verify: verify, Admit: machine.Admits, Estimate: r.cfg.Estimate,
 	}, r.journal.records(c.number))
 	if err != nil {
 		return nil, err

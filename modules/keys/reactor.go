@@ -21,6 +21,9 @@ type ReactorConfig struct {
 
 	// Sign signs with the node's identity key.
 	Sign func(preimage []byte) ([64]byte, error)
+
+	// Estimate sets the time-outs of the broadcast. It may be nil.
+	Estimate protocols.Estimator
 }
 
 // A Reactor plays one node's part in ceremonies, and holds that node's shares in memory.

@@ -52,9 +52,10 @@
 // # Time-outs
 //
 // While the peer is up and owes an answer one timer runs. When it fires everything
-// the peer has not said it holds is sent again, and the wait doubles from a second
-// to half a minute. Any new acknowledgement, and PeerUp, begin again at a second;
-// PeerUp resends at once. A frame is also sent again, once, when the peer holds three later
+// the peer has not said it holds is sent again, and the wait doubles, up to half a
+// minute. The first wait follows the measured round trips (protocols.Estimate), and is at
+// least a second. Any new acknowledgement ends the doubling, and so does PeerUp, which also
+// resends at once. A frame is also sent again, once, when the peer holds three later
 // ones of its lane. After 15 seconds without an answer Stalled is reported,
 // once, and Recovered when an answer comes. Stats.Attempts counts the time-outs, for
 // whoever chooses between several roads to a peer.

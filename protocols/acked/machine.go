@@ -39,11 +39,10 @@ const (
 	MaxProtocols = 8
 )
 
-// The first and the largest wait for an acknowledgement, and the silence after which
-// Stalled is reported, in milliseconds. A resend after a second is late for any
-// line with a round trip below one; half a minute is short beside the minutes a
-// restart takes, and PeerUp resends at once in any case. resumeMin is the least time between
-// two Resumed that follow an overflow.
+// Durations in milliseconds. resendMin and resendMax are the floor and the cap of the wait for an acknowledgement. The
+// floor is that of RFC 6298: a time-out repeats a whole window, which would congest a thin line if it came too early.
+// stallAfter is the silence after which Stalled is reported, and resumeMin the least time between two Resumed that
+// follow an overflow.
 const (
 	resendMin  = 1_000
 	resendMax  = 30_000
@@ -236,7 +235,7 @@ func (m *Machine) Deadline() protocols.Time {
 func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) {
 	m.now = now
 	if p := m.peers[id]; p != nil {
-		p.rtt, p.measured = 0, false // it may be reached by another road now
+		p.estimate, p.late = protocols.Estimate{}, 0 // it may be reached by another road now
 		p.up, p.dirty = true, true
 		p.resendAt, p.attempts = protocols.Never, 0
 		p.repeat()
@@ -254,11 +253,11 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 
 // Stats describes the conversation with one peer.
 type Stats struct {
-	Greeted     bool           // its boot is known
-	Attempts    int            // time-outs since anything was last acknowledged
-	RTT         protocols.Time // mean round-trip time since PeerUp, with what the receiver takes to commit
-	Measured    bool           // RTT is known
-	OutboxBytes int            // not acknowledged
+	Greeted     bool // its boot is known
+	Attempts    int  // time-outs since anything was last acknowledged
+	OutboxBytes int  // not acknowledged
+
+	protocols.Estimate // of the path that is in use since PeerUp
 }
 
 // Stats reports on one peer; false if it is unknown.
@@ -267,5 +266,9 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 	if p == nil {
 		return Stats{}, false
 	}
-	return Stats{p.boot != 0, p.attempts, p.rtt, p.measured, p.bytes}, true
+	stats := Stats{Greeted: p.boot != 0, Attempts: p.attempts, OutboxBytes: p.bytes, Estimate: p.estimate}
+	if p.waiting() {
+		stats.Owes, stats.OwesSince = true, p.since
+	}
+	return stats, true
 }

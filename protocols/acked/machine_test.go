@@ -471,6 +471,27 @@ func TestRoundTripTime(t *testing.T) {
 	}
 }
 
+// TestLongRoundTripIsMeasured checks rule E1 for a peer that answers later than the first time-out. The frame that was
+// repeated gives no measurement, so later frames must get a longer wait.
+func TestLongRoundTripIsMeasured(t *testing.T) {
+	const rtt = 3 * resendMin
+	m := mustNew(t, "alice", 1, "bob")
+	m.PeerUp(0, "bob")
+	m.Tick(0)
+	greet(m, "bob", 2)
+	for seq := range uint64(8) {
+		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
+		answerAt := m.now + rtt
+		for m.Deadline() < answerAt {
+			m.Tick(m.Deadline())
+		}
+		m.Step(answerAt, "bob", protocols.Sign, frame{kind: kindAck, boots: bootsOf(2, 1), ack: seq + 1}.encode())
+	}
+	if s, _ := m.Stats("bob"); s.RTT != rtt || s.Owes {
+		t.Errorf("estimate after eight round trips of %d ms = %+v, want that time and nothing owed", rtt, s.Estimate)
+	}
+}
+
 // greedy does all it can to be sent much, for some time: it acknowledges nothing, comes back twice
 // a second, once as a new process, and there is always more to say to it. It returns the bytes sent.
 func greedy(t testing.TB, seconds protocols.Time) (bytes int) {

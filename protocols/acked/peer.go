@@ -33,13 +33,17 @@ type peer struct {
 
 	// The timer runs while the peer is up and owes us an answer.
 	resendAt protocols.Time // Never: not running
-	attempts int            // time-outs, each of which doubles the next wait
+	attempts int            // time-outs since the last answer
 	since    protocols.Time // when the peer began to owe us an answer, or last gave one
 	stalled  bool
 
-	now      protocols.Time // of the last input
-	rtt      protocols.Time // mean, if measured
-	measured bool
+	now protocols.Time // of the last input
+
+	// estimate holds the round trips measured since PeerUp. Stats adds what the peer owes.
+	estimate protocols.Estimate
+
+	// late counts the answers since the last measurement that came only after a time-out.
+	late int
 
 	early int // bytes held out of order
 
@@ -150,6 +154,9 @@ func (p *peer) resume(now protocols.Time, e *Effects) {
 
 // progress notes that the peer gave an answer that was owed.
 func (p *peer) progress(now protocols.Time, e *Effects) {
+	if p.attempts > 0 {
+		p.late++
+	}
 	p.resendAt, p.attempts, p.since = protocols.Never, 0, now
 	if p.stalled {
 		p.stalled = false
@@ -176,13 +183,23 @@ func (p *peer) waiting() bool {
 // owes reports whether the peer has been sent anything that it must answer.
 func (p *peer) owes() bool { return p.ping != 0 || p.waiting() }
 
-// measure takes one round-trip time into the mean, as TCP does (RFC 6298).
+// measure takes the round-trip time of a frame that was sent once.
 func (p *peer) measure(rtt protocols.Time) {
-	if !p.measured {
-		p.rtt, p.measured = rtt, true
-		return
+	p.estimate.Observe(rtt)
+	p.late = 0
+}
+
+// resendAfter returns the retransmission time-out, as in RFC 6298.
+//
+// A repeated frame gives no measurement, so a round trip above the time-out would never be measured. The wait for a
+// first copy therefore doubles after every three late answers, up to twice. TCP doubles it at once, but here a late
+// answer more often means that a forwarder has dropped the frame, and then other routes should be tried soon.
+func (p *peer) resendAfter() protocols.Time {
+	doublings := min(p.attempts, 5)
+	if p.attempts == 0 {
+		doublings = min(p.late/3, 2)
 	}
-	p.rtt += (rtt - p.rtt) / 8
+	return min(max(p.estimate.Bound(), resendMin)<<doublings, resendMax)
 }
 
 func (p *peer) tick(now protocols.Time, e *Effects) {
@@ -218,7 +235,7 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 	}
 	p.dirty = false
 	if p.resendAt == protocols.Never && p.owes() {
-		p.resendAt = now + min(protocols.Time(resendMin)<<min(p.attempts, 5), resendMax)
+		p.resendAt = now + p.resendAfter()
 	}
 }
 

@@ -2,9 +2,6 @@ package agree
 
 import "github.com/frostfed/frostfed/protocols"
 
-// lag is how long a member waits for the remaining precommits when a peer is already in the next slot, in milliseconds.
-const lag = 500
-
 // greet tells a peer which slot is open here, and shows the peer its own latest vote.
 func (m *Machine) greet(to int, out *Effects) { m.greetWith(to, m.peers[to].latest, out) }
 
@@ -69,13 +66,13 @@ func (m *Machine) noteSlot(from int, slot uint64, out *Effects) {
 	}
 }
 
-// askForDecision asks the peers that have been one slot ahead for longer than lag.
+// askForDecision asks the peers that have been one slot ahead for longer than the remaining precommits should take.
 func (m *Machine) askForDecision(out *Effects) {
 	for i, p := range m.peers {
 		if !p.up || p.asked || p.slot != m.slot+1 {
 			continue
 		}
-		m.askAt = min(m.askAt, m.now+lag)
+		m.askAt = min(m.askAt, m.now+m.pace().Bound)
 		if m.now < m.askAt {
 			m.wakeAt(m.askAt)
 			return

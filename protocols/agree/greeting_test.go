@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // TestMemberOneSlotBehindGetsTheDecision checks rule A8: the greeting closes a gap of one slot without the caller,
@@ -52,6 +54,7 @@ func TestMemberThatMissedAllVotesIsReminded(t *testing.T) {
 func TestVoteInTheNextSlotLeadsToARequest(t *testing.T) {
 	n := alone(t)
 	n.known = nil
+	const lag = protocols.InitialBound
 	if out := n.receive(2, voteMessage(2, kindPrevote, 1, 0, entryA)); len(out.Send) > 0 || n.M.Deadline() != lag {
 		t.Errorf("at first: sent %v, deadline %d; want nothing until %d", sentKinds(out), n.M.Deadline(), lag)
 	}

@@ -36,6 +36,7 @@ type Machine struct {
 	remindAt protocols.Time // when to greet the peers that may have missed the last decision, or Never
 	askAt    protocols.Time // when to greet the peers that are one slot ahead, or Never
 
+	backoff backoff
 	guard   guard
 	signErr error // the result of the latest call of Config.Sign
 }
@@ -91,6 +92,7 @@ func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Mac
 		roundEnd:  protocols.Never,
 		remindAt:  protocols.Never,
 		askAt:     protocols.Never,
+		backoff:   backoff{failed: make([]bool, n), since: slot},
 	}
 	for i := range m.ballots {
 		m.ballots[i] = make([]ballot, n)

@@ -177,7 +177,8 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 	}
 	m.slot, m.last = decided+1, x
 	m.round, m.roundStart, m.roundEnd, m.failedRounds, m.prepared = 0, m.now, protocols.Never, 0, nil
-	m.remindAt, m.askAt, m.wake = m.now+baseTimeout, protocols.Never, m.now
+	m.backoff.relax(m.slot)
+	m.remindAt, m.askAt, m.wake = m.now+m.firstTimeout(), protocols.Never, m.now
 	for i := range m.peers {
 		p := &m.peers[i]
 		p.asked, p.sentDecision = false, false

@@ -7,23 +7,14 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-const (
-	// baseTimeout is the first time-out of a slot, in milliseconds: three message delays on a slow line. Each failed
-	// round adds as much again, up to maxTimeout.
-	baseTimeout = 1_000
-	maxTimeout  = 30_000
-)
-
-// timeout returns how long this member waits for a decision in the present round. It depends on the rounds that have
-// failed and not on the round's number, so skipped rounds do not lengthen it (A7).
-func (m *Machine) timeout() protocols.Time {
-	return min(baseTimeout*protocols.Time(m.failedRounds+1), maxTimeout)
-}
-
 // watchLeader runs the timer of the round while there is something to decide. It leaves the round when the timer
-// expires or the leader is down, and reports whether it did.
+// expires or the leader is skipped, and reports whether it did.
 func (m *Machine) watchLeader(out *Effects) bool {
-	skip := m.isDown(m.leader(m.slot, m.round)) && m.proposal() == nil
+	skipAt := protocols.Never
+	if m.proposal() == nil {
+		skipAt = m.skipFrom(m.leader(m.slot, m.round))
+	}
+	skip := skipAt <= m.now
 	switch {
 	case !skip && m.roundEnd != protocols.Never && m.now < m.roundEnd:
 		// The timer is running.
@@ -35,7 +26,9 @@ func (m *Machine) watchLeader(out *Effects) bool {
 		m.requestRound(m.nextLiveRound(), out)
 		return true
 	}
-	m.wakeAt(m.roundEnd)
+	if m.roundEnd != protocols.Never {
+		m.wakeAt(min(m.roundEnd, skipAt))
+	}
 	return false
 }
 
@@ -46,19 +39,10 @@ func (m *Machine) hasWork() bool {
 	return m.prepared != nil || m.proposal() != nil || precommits > m.maxFaulty || m.cfg.Host.Propose(m.now) != nil
 }
 
-// isDown reports whether a member is known to be down (A6). While this member reaches no quorum, it is probably cut off
-// itself or has just started, and knows nothing about its peers.
-func (m *Machine) isDown(i int) bool {
-	if i == m.self || m.peers[i].up {
-		return false
-	}
-	return 1+protocols.Count(m.peers, func(p peer) bool { return p.up }) >= m.quorum
-}
-
-// nextLiveRound returns the first round after the present round whose leader is not known to be down.
+// nextLiveRound returns the first round after the present round whose leader is not skipped.
 func (m *Machine) nextLiveRound() uint32 {
 	round := m.round + 1
-	for round < math.MaxUint32 && m.isDown(m.leader(m.slot, round)) {
+	for round < math.MaxUint32 && m.isSkipped(m.leader(m.slot, round)) {
 		round++
 	}
 	return round
@@ -73,6 +57,7 @@ func (m *Machine) followRoundChanges(out *Effects) bool {
 		return true
 	}
 	if round := m.roundRequestedBy(m.quorum); round > m.round {
+		m.noteFailedLeaders(round)
 		m.round, m.roundStart, m.roundEnd = round, m.now, protocols.Never
 		return true
 	}
@@ -91,7 +76,7 @@ func (m *Machine) roundRequestedBy(count int) uint32 {
 
 // requestRound ends this member's part in all rounds before round, and tells its peers.
 func (m *Machine) requestRound(round uint32, out *Effects) {
-	if m.roundEnd != protocols.Never && !m.isDown(m.leader(m.slot, m.round)) {
+	if m.roundEnd != protocols.Never && !m.isSkipped(m.leader(m.slot, m.round)) {
 		m.failedRounds++
 	}
 	m.own().roundChange, m.roundEnd = round, protocols.Never
@@ -118,7 +103,7 @@ func (m *Machine) mayMissLock() bool {
 		return false
 	}
 	for i, b := range m.ballots[0] {
-		if m.peers[i].up && b.roundChange < m.round {
+		if m.peers[i].up && b.roundChange < m.round && !m.isSkipped(i) {
 			return true
 		}
 	}

@@ -12,6 +12,9 @@ import (
 // oneWay is the delay of every message in the tests that measure time, in milliseconds.
 const oneWay = 50
 
+// baseTimeout is the first time-out of a member that has no estimates.
+const baseTimeout = 2 * protocols.InitialBound
+
 func newTimedWorld(t *testing.T, n int) *world {
 	w := newWorld(t, 1, n)
 	w.Delay = func(int, int) protocols.Time { return oneWay }

@@ -123,10 +123,11 @@ type node struct {
 	i int
 
 	state    state
-	log      [][]byte // the proofs of all decided slots; also on disk
-	known    []uint32 // the commands that have reached this member
-	restored bool     // Config.Restored at this start
-	fresh    uint32   // commands from this number on were made after this process started
+	log      [][]byte            // the proofs of all decided slots; also on disk
+	known    []uint32            // the commands that have reached this member
+	restored bool                // Config.Restored at this start
+	estimate protocols.Estimator // Config.Estimate at the next start
+	fresh    uint32              // commands from this number on were made after this process started
 
 	crash     crashPoint
 	byzantine func(to int, body []byte) // sends in place of a Byzantine member; nil if the member is honest
@@ -164,6 +165,7 @@ func (n *node) config() Config {
 		Members:  n.w.members(),
 		Log:      logID,
 		Host:     n,
+		Estimate: n.estimate,
 		Restored: n.restored,
 		Sign:     func(p []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.ID, p)), nil },
 		Verify: func(id protocols.NodeID, p, sig []byte) bool {

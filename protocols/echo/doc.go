@@ -38,7 +38,7 @@
 //	ready    2f+1 READYs, with the payload                  delivered
 //	ready    2f+1 READYs, without the payload               pulling
 //	pulling  SEND or PAYLOAD with the right hash            delivered
-//	pulling  two seconds without an answer                  pulling from the next member that has sent ECHO
+//	pulling  a time-out without an answer                   pulling from the next member that has sent ECHO
 //	none     ECHO of this member's own, lost broadcast      pulling, in order to send the payload again
 //
 // A payload normally travels once to each member, because votes carry only its hash. Package acked packs all votes for

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// pullAfter, in milliseconds, is the silence after which the next member is asked
-// for a payload: two round trips of a poor line.
+// pullAfter is the floor of the silence after which the next member is asked for a payload, in milliseconds. A payload
+// can have a megabyte, and round trips say nothing of bandwidth.
 const pullAfter = 2_000
 
 // Errors of New, Broadcast and Restore.
@@ -50,6 +50,9 @@ type Config struct {
 	// members must eventually admit the same topics. Messages about a rejected topic are dropped, so a caller that
 	// admits the topic later must have them sent again. A nil Admit admits every topic.
 	Admit func(sender protocols.NodeID, topic string) bool
+
+	// Estimate sets how long a member waits for a payload that it has asked for. It may be nil.
+	Estimate protocols.Estimator
 }
 
 // Delivered reports that every honest member will deliver this Payload, and no other, for Sender and Topic. Restore

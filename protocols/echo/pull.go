@@ -28,7 +28,7 @@ func (m *Machine) ask(in *instance, e *Effects) {
 		if peer == m.self || !in.holds(peer) {
 			continue
 		}
-		in.asked, in.askAt = peer, m.now+pullAfter
+		in.asked, in.askAt = peer, m.now+max(4*m.cfg.Estimate.Pace(m.cfg.Self, m.cfg.Members).Bound, pullAfter)
 		m.to(e, peer, message{kind: kindPull, sender: in.sender, topic: in.topic, hash: in.values[in.wanted].hash})
 		return
 	}

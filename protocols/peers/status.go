@@ -35,8 +35,18 @@ type Status struct {
 	// until one of the two nodes has caught up with the log.
 	OtherRoster bool
 
-	// RTT is the mean round-trip time in milliseconds, or 0 if it is not known.
+	// RTT is the round-trip time of [Machine.Estimate] in milliseconds, or 0 if it is not known.
 	RTT protocols.Time
+}
+
+// Estimate returns what this node has measured of a peer, or the zero value unless the peer is up. It is the
+// [protocols.Estimator] from which all parts of a member take their time-outs.
+func (m *Machine) Estimate(id protocols.NodeID) protocols.Estimate {
+	if p := m.peer(id); p == nil || !p.up {
+		return protocols.Estimate{}
+	}
+	stats, _ := m.acked.Stats(id)
+	return stats.Estimate
 }
 
 // Status describes every other node that is in the roster or has a link, sorted by ID.
@@ -45,8 +55,7 @@ func (m *Machine) Status() []Status {
 		s := Status{Peer: p.id, Silent: !p.up && p.path != Unreachable}
 		s.OtherRoster = m.hasOtherRoster(p) && p.announced != announcement{}
 		if p.up {
-			stats, _ := m.acked.Stats(p.id)
-			s.Path, s.RTT = p.path, stats.RTT
+			s.Path, s.RTT = p.path, m.Estimate(p.id).RTT
 		}
 		if p.path == Forwarded {
 			route, _ := m.mesh.overlay.Route(p.id)

@@ -97,7 +97,7 @@ func TestEarlyClaimCannotForceGap(t *testing.T) {
 	for _, liar := range []int{bad, outsider} {
 		c.Carry(liar, victim, encode(message{kind: msgExtent, body: codec.Write(far.form)}))
 	}
-	c.Run(snapshotPatience + second)
+	c.Run(snapshotPatience*minFetchTimeout + second)
 
 	c.drop = func(_, to int, _ message) bool { return to == victim }
 	c.addEntries(bad, 1)
@@ -112,7 +112,7 @@ func TestEarlyClaimCannotForceGap(t *testing.T) {
 	c.Do(victim, c.tell(r, bad, message{kind: msgBlobs, body: codec.Write(snapshot.form)}))
 	c.drop = nil
 	c.addEntries(1, 1)
-	c.Run(2 * snapshotPatience)
+	c.Run(2 * snapshotPatience * minFetchTimeout)
 	if got := eventsOf[Gap](c.members[victim].events); got != nil {
 		t.Errorf("gaps = %v, want none", got)
 	}
@@ -133,7 +133,7 @@ func TestFaultyPeerCannotSlowSnapshot(t *testing.T) {
 		return m.kind == msgBlobs && from == bad
 	}
 	c.start(absent)
-	if got, limit := c.waitCaughtUp(), fetchTimeout; got > limit {
+	if got, limit := c.waitCaughtUp(), minFetchTimeout; got > limit {
 		t.Errorf("catching up took %d ms, want at most %d ms", got, limit)
 	}
 }

@@ -48,6 +48,9 @@ type Config struct {
 
 	// The remaining fields are optional: zero selects the default. Durations are in milliseconds.
 
+	// Estimate sets the time-outs of the agreement and of downloads. By default nothing is known of any peer.
+	Estimate protocols.Estimator
+
 	// FindingDelay is how long a leader waits while all it has are findings that decide nothing (R8). The default is
 	// 5 seconds. All members should use the same delay, or they will suspect a leader that is merely waiting.
 	FindingDelay protocols.Time

@@ -10,12 +10,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// These durations are multiples of the time-out of a fetch.
 const (
 	// snapshotPatience is how long a node tries to get its next entry after a peer has offered a later snapshot.
-	snapshotPatience = 3 * fetchTimeout
+	snapshotPatience = 3
 
 	// downloadPatience is how long a download may go without a new blob before its peer loses its turn.
-	downloadPatience = 30 * second
+	downloadPatience = 8
 )
 
 // A downloader fetches a snapshot when the entries that this node lacks have been pruned (R9).
@@ -26,6 +27,7 @@ type downloader struct {
 	history *history
 	lineage *lineage
 	peers   peerTable
+	timeout func() protocols.Time // Replica.fetchTimeout
 
 	// isNeeded is true while this release no longer runs the charter's versions, so it cannot apply slot 0 (U3).
 	isNeeded bool
@@ -92,9 +94,9 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 	// A peer keeps its turn while its download lasts, and for a time-out after it. So a node does not fetch a snapshot
 	// that it cannot use over and over.
 	for id := range d.downloads {
-		d.offerFetch.expires[id] = now + fetchTimeout
+		d.offerFetch.expires[id] = now + d.timeout()
 	}
-	ask, deadline := d.offerFetch.due(now, sources, committee)
+	ask, deadline := d.offerFetch.due(now, sources, committee, d.timeout)
 	message{kind: msgSnapshotRequest, number: uint64(committee.Number)}.send(out, ask...)
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
 		dl := d.downloads[id]
@@ -107,7 +109,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 		}
 		if now >= dl.askAt {
 			blobRequest(dl.missing).send(out, id)
-			dl.asked, dl.askAt = dl.missing[0], now+fetchTimeout
+			dl.asked, dl.askAt = dl.missing[0], now+d.timeout()
 		}
 		deadline = min(deadline, dl.askAt)
 	}
@@ -144,7 +146,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 		return true
 	}
 	dl := &download{slot: o.slot, proof: o.proof, root: entry.PrevState, stuckSlot: slot}
-	dl.startAt, dl.giveUpAt = now+snapshotPatience, now+downloadPatience
+	dl.startAt, dl.giveUpAt = now+snapshotPatience*d.timeout(), now+downloadPatience*d.timeout()
 	dl.blobs, dl.missing = make(blobSet), []module.Hash{dl.root}
 	dl.add(d.history.blobs.content)
 	d.downloads[from] = dl
@@ -157,7 +159,7 @@ func (d *downloader) receive(now protocols.Time, from module.MemberID, blobs blo
 		isNew := dl.add(blobs)
 		if isNew {
 			dl.add(d.history.blobs.content)
-			dl.giveUpAt = now + downloadPatience
+			dl.giveUpAt = now + downloadPatience*d.timeout()
 		}
 		// An answer counts even if another peer was faster. That peer could otherwise make each part cost a time-out.
 		if id == from && (isNew || blobs.has(dl.asked)) {

@@ -10,8 +10,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// fetchTimeout is how long a node waits for an answer before it asks another peer.
-const fetchTimeout = 4 * second
+// minFetchTimeout is the floor of fetchTimeout. An answer can have a megabyte, and round trips say nothing of
+// bandwidth.
+const minFetchTimeout = 4 * second
+
+// fetchTimeout returns how long this node waits for an answer before it asks another peer.
+func (r *Replica) fetchTimeout() protocols.Time {
+	return max(8*r.cfg.Estimate.Pace(r.cfg.Self, r.lineage.newest().Members).Bound, minFetchTimeout)
+}
 
 // A fetch spreads requests over the peers that may have something (R9). It keeps requests open at f+1 members, so one
 // of them is honest, and a peer that answers slowly delays only its own request. Any number of the other peers may be
@@ -26,7 +32,7 @@ type fetch struct {
 // due returns the sources to ask now, so that f+1 members of a committee and as many other sources owe an answer. It
 // also returns when the next of their time-outs ends.
 func (f *fetch) due(
-	now protocols.Time, sources []module.MemberID, committee module.Committee,
+	now protocols.Time, sources []module.MemberID, committee module.Committee, timeout func() protocols.Time,
 ) ([]module.MemberID, protocols.Time) {
 	if f.expires == nil {
 		f.expires = make(map[module.MemberID]protocols.Time)
@@ -43,7 +49,10 @@ func (f *fetch) due(
 		}
 	}
 	count := committee.MaxFaulty() + 1
-	ask := append(f.choose(now, members, &f.memberTurn, count), f.choose(now, others, &f.otherTurn, count)...)
+	ask := append(f.choose(members, &f.memberTurn, count), f.choose(others, &f.otherTurn, count)...)
+	for _, id := range ask {
+		f.expires[id] = now + timeout()
+	}
 	deadline := protocols.Never
 	for _, at := range f.expires {
 		deadline = min(deadline, at)
@@ -52,11 +61,10 @@ func (f *fetch) due(
 }
 
 // choose returns the next sources of a group, so that count of the group owe an answer.
-func (f *fetch) choose(now protocols.Time, group []module.MemberID, turn *int, count int) []module.MemberID {
+func (f *fetch) choose(group []module.MemberID, turn *int, count int) []module.MemberID {
 	var ask []module.MemberID
 	for owing := protocols.Count(group, f.owes); owing+len(ask) < min(count, len(group)); *turn++ {
 		if id := group[*turn%len(group)]; !f.owes(id) {
-			f.expires[id] = now + fetchTimeout
 			ask = append(ask, id)
 		}
 	}
@@ -75,6 +83,7 @@ func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
 type follower struct {
 	history *history
 	peers   peerTable
+	timeout func() protocols.Time // Replica.fetchTimeout
 
 	entryFetch, blobFetch fetch
 
@@ -113,7 +122,7 @@ func (f *follower) ahead() []module.MemberID {
 
 // requestEntries asks peers for the next entries, and returns when it must be called again.
 func (f *follower) requestEntries(now protocols.Time, committee module.Committee, out *Effects) protocols.Time {
-	ask, deadline := f.entryFetch.due(now, f.ahead(), committee)
+	ask, deadline := f.entryFetch.due(now, f.ahead(), committee, f.timeout)
 	message{kind: msgEntryRequest, number: f.history.length()}.send(out, ask...)
 	return deadline
 }
@@ -126,7 +135,7 @@ func (f *follower) requestBlobs(now protocols.Time, committee module.Committee, 
 	slices.SortStableFunc(sources, func(a, b module.MemberID) int {
 		return protocols.TrueFirst(hasVoted(a), hasVoted(b))
 	})
-	ask, deadline := f.blobFetch.due(now, sources, committee)
+	ask, deadline := f.blobFetch.due(now, sources, committee, f.timeout)
 	blobRequest(protocols.Map(f.missing, func(d decision) module.Hash { return d.finding })).send(out, ask...)
 	return deadline
 }

@@ -345,8 +345,8 @@ func TestLonePeerServesSnapshot(t *testing.T) {
 		c.stop(i)
 	}
 	c.addApplicant(3)
-	if got := c.waitCaughtUp(); got < snapshotPatience {
-		t.Errorf("catching up took %d ms, want at least %d ms", got, snapshotPatience)
+	if got, want := c.waitCaughtUp(), snapshotPatience*minFetchTimeout; got < want {
+		t.Errorf("catching up took %d ms, want at least %d ms", got, want)
 	}
 }
 

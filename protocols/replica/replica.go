@@ -102,9 +102,10 @@ func assemble(cfg Config) (*Replica, error) {
 	r := &Replica{cfg: cfg, state: s, history: newHistory(), peers: make(peerTable), voteRecords: make(voteRecords)}
 	r.lineage = &lineage{verify: cfg.Verify, committees: []module.Committee{cfg.Founders}}
 	r.server = server{history: r.history, lineage: r.lineage, peers: r.peers}
-	r.follower = follower{history: r.history, peers: r.peers}
+	r.follower = follower{history: r.history, peers: r.peers, timeout: r.fetchTimeout}
 	r.downloader = downloader{
-		history: r.history, lineage: r.lineage, peers: r.peers, downloads: make(map[module.MemberID]*download),
+		history: r.history, lineage: r.lineage, peers: r.peers, timeout: r.fetchTimeout,
+		downloads: make(map[module.MemberID]*download),
 	}
 	r.reactors = &reactorSet{
 		self: cfg.Self, date: cfg.Date, state: s, byName: reactors,

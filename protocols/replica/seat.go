@@ -87,6 +87,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Sign:     r.cfg.Sign,
 		Verify:   r.cfg.Verify,
 		Host:     host{r},
+		Estimate: r.cfg.Estimate,
 		Restored: r.isRestored,
 	}
 	var last []byte
@@ -191,8 +192,9 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 	}
 }
 
-// voteDelay is how long a leader waits while all it has are votes that end no request (R8). It covers the time in which
-// the votes that policies cast together reach the leader, and is short because an operator's call waits for its vote.
+// voteDelay is the least time that a leader waits while all it has are votes that end no request (R8). The wait covers
+// the message delay in which the votes that policies cast together reach the leader. It is short because an operator's
+// call waits for its vote.
 const voteDelay protocols.Time = 200
 
 // host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
@@ -209,6 +211,7 @@ func (h host) proposalTime(now protocols.Time) protocols.Time {
 	}
 	batch := r.mempool.batch(now)
 	decides := len(r.state.decisions(batch)) > 0 || r.state.requests.endsAny(batch, r.state.committee)
+	gatherVotes := max(r.cfg.Estimate.Pace(r.cfg.Self, r.state.committee.Members).Bound/3, voteDelay)
 	return r.mempool.readyAt(func(cmd *Command) protocols.Time {
 		switch {
 		case decides:
@@ -216,7 +219,7 @@ func (h host) proposalTime(now protocols.Time) protocols.Time {
 		case cmd.hasOnlyFindings():
 			return r.cfg.FindingDelay
 		case cmd.hasOnlyVotes():
-			return voteDelay
+			return gatherVotes
 		}
 		return 0
 	})

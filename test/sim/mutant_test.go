@@ -37,8 +37,8 @@ var mutants = []struct {
 	}}},
 	{"R9 only one voter is asked for a blob", "TestHoardedBlobComesFromOtherVoters", "liveness:", []mutant.Patch{{
 		File: "protocols/replica/follow.go",
-		From: "f.blobFetch.due(now, sources, committee)",
-		To:   "f.blobFetch.due(now, f.missing[0].voters[:1], committee)",
+		From: "f.blobFetch.due(now, sources, committee, f.timeout)",
+		To:   "f.blobFetch.due(now, f.missing[0].voters[:1], committee, f.timeout)",
 	}}},
 	{"R10 one request shows no wait", "TestSigningAndChangesOnALineOfForwarders", "R10:", []mutant.Patch{{
 		File: "protocols/replica/status.go",

@@ -85,7 +85,7 @@ func (m *Machine) advance(fx *effects, l *lot) {
 				m.start(fx, l, ready[:t])
 				continue
 			}
-			l.hold = cmp.Or(l.hold, m.now+m.patience)
+			l.hold = cmp.Or(l.hold, m.now+m.sessionTime(l))
 			l.wake = l.hold // somebody better may come
 		}
 		if len(ready)+len(others) >= t {
@@ -103,7 +103,7 @@ func (m *Machine) patienceEnds(l *lot) protocols.Time {
 			return protocols.Never // it is being added up
 		}
 		if !slices.ContainsFunc(s.signers, func(i int) bool { return l.pending(i) && !m.trusts(l, i) }) {
-			at = max(at, s.started+m.patience)
+			at = max(at, s.started+m.sessionTime(l))
 		}
 	}
 	return at

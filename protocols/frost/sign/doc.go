@@ -52,10 +52,10 @@
 // A hash of the request and the member determines the order of the coordinators. [Machine.ApproveWithCoordinator] puts
 // a chosen member first, such as the member that has asked for the signature.
 //
-// A signer sends READY to the first coordinator, and to one more coordinator every two seconds. So an honest member
-// that has approved eventually learns of all other approvals, and can coordinate. A signer does not wait for a
-// coordinator that is unreachable or a known liar. Several coordinators can safely work at once, because each has its
-// own nonces.
+// A signer sends READY to the first coordinator, and to one more coordinator after each turn. A turn lasts four times
+// the bound on a quorum's round trip (protocols.Pace). So an honest member that has approved eventually learns of all
+// other approvals, and can coordinate. A signer does not wait for a coordinator that is unreachable, lags behind the
+// quorum or is a known liar. Several coordinators can safely work at once, because each has its own nonces.
 //
 // A seat goes through these states:
 //
@@ -71,10 +71,10 @@
 //
 // This package differs from the paper in three ways:
 //
-//   - While a session may still complete, the coordinator waits half a second before it opens the next session.
+//   - While a session may still complete, the coordinator waits for that bound before it opens the next session.
 //   - Signers do not send new nonces with each answer, because most requests would never use them. The coordinator asks
 //     for nonces after a session has failed, which costs one more round trip.
-//   - A known liar or an unreachable member is chosen only if no t other members are ready within half a second.
+//   - A known liar or an unreachable member is chosen only if no t other members are ready within that bound.
 //
 // # Proof of a bad partial signature
 //
@@ -103,7 +103,7 @@
 //
 //   - A copy of a running process, such as a snapshot of a virtual machine, has the same nonces. If both copies sign,
 //     they reveal the secret share.
-//   - A faulty coordinator wastes its two seconds, and nobody can prove that it has sent false nonces.
+//   - A faulty coordinator wastes its turn, and nobody can prove that it has sent false nonces.
 //   - If a signer does not vouch for a bad partial signature, the coordinator excludes that signer but has no proof.
 //   - Messages are not secret from members, and a member that approves learns which other members approve.
 //   - The member that chooses a request can bias the order of the coordinators.

@@ -22,20 +22,13 @@ type Config struct {
 	// signatures make a wrong partial signature provable to outsiders.
 	Sign   func(preimage []byte) ([64]byte, error)
 	Verify protocols.Verify
+
+	// Estimate sets how long members wait for a coordinator or a session. It may be nil.
+	Estimate protocols.Estimator
 }
 
 // ErrConfig is wrapped by every error of New.
 var ErrConfig = errors.New("sign: invalid config")
-
-// Delays, in milliseconds.
-const (
-	// delta is how long a member waits for one coordinator before it turns to the next. Too short a delay
-	// only wastes nonces: coordinators may work side by side.
-	delta protocols.Time = 2000
-	// patience is how long a coordinator lets a session that may still complete run alone before it opens
-	// another one beside it, and how long it waits for others before it asks a member that it does not trust.
-	patience protocols.Time = 500
-)
 
 // An Event is [Signed], [Progress], [Failed] or [Wanted].
 type Event interface{ event() }
@@ -103,8 +96,8 @@ type Machine struct {
 	index           map[protocols.NodeID]int
 	peers           []*peer // by member
 	now             protocols.Time
-	delta, patience protocols.Time // those above, but in tests
-	inline          int            // likewise
+	delta, patience protocols.Time // if not 0, tests have replaced the results of turnTime and sessionTime
+	inline          int            // the constant of that name, except in tests
 
 	keys     map[[32]byte]*key
 	requests map[requestID]*request
@@ -137,8 +130,10 @@ func New(cfg Config) (*Machine, error) {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	m := &Machine{
-		cfg: cfg, self: self, index: index, peers: protocols.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }), delta: delta, patience: patience, inline: inline, keys: make(map[[32]byte]*key),
-		requests: make(map[requestID]*request), finished: make(map[lotName]*finished), jobs: make(map[string]func(*effects, any)),
+		cfg: cfg, self: self, index: index, inline: inline,
+		peers: protocols.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
+		keys:  make(map[[32]byte]*key), requests: make(map[requestID]*request),
+		finished: make(map[lotName]*finished), jobs: make(map[string]func(*effects, any)),
 	}
 	return m, nil
 }

@@ -145,20 +145,8 @@ func TestAddKeyRefuses(t *testing.T) {
 	}
 }
 
-// A share that is rehearsed verifies, of any kind of key.
-func TestRehearse(t *testing.T) {
-	for what, keys := range duelKeys(t) {
-		w := newKeyWorld(t, 1, keys, nil)
-		for i := range keys {
-			if err := w.nodes[i].M.Rehearse(keys[i].ID, make([]byte, 32), w.rng); err != nil {
-				t.Errorf("%s, member %d: %v", what, i, err)
-			}
-		}
-		if err := w.nodes[0].M.Rehearse([32]byte{77}, make([]byte, 32), w.rng); !errors.Is(err, ErrUnknownKey) {
-			t.Errorf("%s: unknown key: %v", what, err)
-		}
-	}
-}
+// delta is a coordinator's turn for a small request at a member that has no estimates.
+const delta = 4 * protocols.InitialBound
 
 func TestConfig(t *testing.T) {
 	w := newWorld(t, 7, 2, 2, nil)

@@ -41,7 +41,7 @@ func (m *Machine) announce(fx *effects, l *lot) {
 	for !l.over && l.turn < len(l.ranks) && l.next <= m.now {
 		to := l.ranks[l.turn]
 		l.turn++
-		if !m.trusts(l, to) {
+		if !m.trusts(l, to) || m.lags(l, to) {
 			m.tell(fx, l, to) // nobody waits for it
 			continue
 		}
@@ -51,7 +51,7 @@ func (m *Machine) announce(fx *effects, l *lot) {
 			l.led = true
 			m.offer(fx, l, to)
 		}
-		l.next = m.now + m.delta
+		l.next = m.now + m.turnTime(l)
 	}
 }
 

@@ -64,7 +64,7 @@ func BenchmarkSize(b *testing.B) {
 		b.Run(fmt.Sprintf("n=%d/step=founding", n), func(b *testing.B) {
 			begin := processorTime(b)
 			for b.Loop() {
-				start(b, make([]drive.Disk, n), 0, core.Tuning{}).found()
+				start(b, make([]drive.Disk, n), 0, core.Tuning{}, nil).found()
 			}
 			reportTime(b, begin, n)
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
@@ -54,6 +55,16 @@ type federation struct {
 	// jitter is how far the delay of a frame may differ from half a round trip, in either direction.
 	jitter protocols.Time
 
+	// slowness is how much longer each frame takes to reach or to leave a member.
+	slowness map[int]protocols.Time
+
+	// treasury is nil unless the federation holds bitcoin.
+	treasury *bank
+
+	// onSend and onEvent, if set, see each frame and each event of a member.
+	onSend  func(from int, frame protocols.Envelope)
+	onEvent func(member int, event module.Event)
+
 	serial  uint64                   // makes each request and each message unique
 	opened  []module.RequestID       // the requests that the log has opened, oldest first
 	decided map[module.RequestID]int // how many members have applied the approval of a request
@@ -70,17 +81,17 @@ var founded = make(map[int][]drive.Disk)
 // newFederation returns an idle federation of n members, in the order in which they lead.
 func newFederation(tb testing.TB, n int, seed uint64, tuning core.Tuning) *federation {
 	if founded[n] == nil {
-		f := start(tb, make([]drive.Disk, n), 0, core.Tuning{})
+		f := start(tb, make([]drive.Disk, n), 0, core.Tuning{}, nil)
 		f.found()
 		founded[n] = protocols.Map(f.Nodes, func(node *drivetest.Node[*member]) drive.Disk { return node.Disk })
 	}
-	f := start(tb, founded[n], seed, tuning)
+	f := start(tb, founded[n], seed, tuning, nil)
 	f.Run(10 * second)
 	return f
 }
 
-// start starts a member on a copy of each disk.
-func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning) *federation {
+// start starts a member on a copy of each disk. The federation holds bitcoin unless treasury is nil.
+func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, treasury *bank) *federation {
 	secrets := make(map[protocols.NodeID]*memberkey.Keys)
 	var cards []*membership.Card
 	for i := range disks {
@@ -88,19 +99,23 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning) *
 		card := must(membership.NewCard(secret, fmt.Sprint("m", i), 0, nil, func() [32]byte { return [32]byte{} }))
 		secrets[card.NodeID()], cards = secret, append(cards, card)
 	}
-	modules := append(core.BuiltinModules(), membership.ModuleSpec{Name: pollName, Version: 1})
+	modules := slices.Concat(core.BuiltinModules(), treasury.modules())
+	modules = append(modules, membership.ModuleSpec{Name: pollName, Version: 1})
 	charter := must(membership.NewCharter("speed", "regtest", cards, modules))
 	ids := charter.Committee().Members
 
 	f := &federation{
-		World:   drivetest.New[*member, module.Event](tb, seed, ids...),
-		decided: make(map[module.RequestID]int),
+		World:    drivetest.New[*member, module.Event](tb, seed, ids...),
+		decided:  make(map[module.RequestID]int),
+		slowness: make(map[int]protocols.Time),
+		treasury: treasury,
 	}
 	random := rand.NewChaCha8(module.Sum("speed", fmt.Append(nil, seed, len(disks[0]))))
 	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
 		c, fx, err := core.New(f.Now, core.Config{
 			Charter: charter, Keys: secrets[ids[i]], Modules: []module.Instance{{Module: poll{}, Reactor: poll{}}},
 			HasValidator: true, Rand: random, Date: func() int64 { return int64(f.Now) }, Tuning: tuning,
+			Bitcoin: treasury.config(),
 		}, records)
 		if err != nil {
 			tb.Fatalf("start member %d: %v", i, err)
@@ -134,10 +149,14 @@ func (f *federation) delay(from, to int) protocols.Time {
 	if from == to {
 		return 0 // a job
 	}
-	return roundTrip/2 - f.jitter + protocols.Time(f.Rand.Int64N(int64(2*f.jitter+1)))
+	jitter := protocols.Time(f.Rand.Int64N(int64(2*f.jitter+1))) - f.jitter
+	return roundTrip/2 + jitter + max(f.slowness[from], f.slowness[to])
 }
 
 func (f *federation) send(from, to int, e protocols.Envelope) {
+	if f.onSend != nil {
+		f.onSend(from, e)
+	}
 	f.sent += len(e.Body)
 	f.Carry(from, to, append([]byte{byte(slices.Index(channels, e.Protocol))}, e.Body...))
 }
@@ -151,7 +170,12 @@ func (f *federation) afterInput(i int, fx *core.Effects) {
 }
 
 func (f *federation) handle(i int, event module.Event) {
+	if f.onEvent != nil {
+		f.onEvent(i, event)
+	}
 	switch event := event.(type) {
+	case approval.Validate:
+		f.After(0, i, func() { f.approveSpend(i, event.Ticket) })
 	case signer.Validate:
 		f.After(0, i, func() {
 			f.callSigner(i, func(r *signer.Reactor, local module.Local) (module.Effects, error) {

@@ -1,0 +1,102 @@
+package agree
+
+import "github.com/frostfed/frostfed/protocols"
+
+const (
+	// minTimeout and maxTimeout are the floor and the cap of a round's time-out, in milliseconds.
+	minTimeout = 300
+	maxTimeout = 30_000
+
+	// maxDoublings limits the backoff, because faulty members can make rounds of honest leaders fail.
+	maxDoublings = 3
+)
+
+// A backoff corrects estimates that have proved too optimistic (A7). Faulty members can cause such estimates: they
+// acknowledge quickly, and then vote only in their own rounds. The backoff outlasts the slot, because the time-out
+// would otherwise be too short for the honest leaders of every slot, and the faulty leaders would choose all entries.
+type backoff struct {
+	doublings int    // of every time-out; no leader is skipped for lagging unless it is 0
+	failed    []bool // by member: a round that it led has failed since the slot named by since
+	since     uint64 // the slot in which the present period of observation began
+}
+
+// restart begins a new period of observation.
+func (b *backoff) restart(slot uint64, doublings int) {
+	b.doublings, b.since = min(max(doublings, 0), maxDoublings), slot
+	clear(b.failed)
+}
+
+// relax takes back one doubling when every member has had two turns to lead without cause for another doubling.
+func (b *backoff) relax(slot uint64) {
+	if slot-b.since >= 2*uint64(len(b.failed)) {
+		b.restart(slot, b.doublings-1)
+	}
+}
+
+// noteFailedLeaders is called before this member enters a later round. If the rounds of more than f connected leaders
+// have failed, an honest leader was not given enough time.
+func (m *Machine) noteFailedLeaders(next uint32) {
+	b := &m.backoff
+	for i := range min(next-m.round, uint32(len(m.peers))) {
+		if leader := m.leader(m.slot, m.round+i); leader == m.self || m.peers[leader].up {
+			b.failed[leader] = true
+		}
+	}
+	if protocols.Count(b.failed, func(failed bool) bool { return failed }) > m.maxFaulty {
+		b.restart(m.slot, b.doublings+1)
+	}
+}
+
+// pace returns how fast a quorum answers this member.
+func (m *Machine) pace() protocols.Pace { return m.cfg.Estimate.Pace(m.cfg.Self, m.cfg.Members) }
+
+// firstTimeout returns the time-out of a slot in which no round has failed. From a command to its decision there are
+// four message delays, which are two round trips.
+func (m *Machine) firstTimeout() protocols.Time {
+	return max(2*m.pace().Bound, minTimeout) << m.backoff.doublings
+}
+
+// timeout returns how long this member waits for a decision in the present round. It depends on the rounds that have
+// failed and not on the round's number, so skipped rounds do not lengthen it (A7).
+func (m *Machine) timeout() protocols.Time {
+	return min(m.firstTimeout()*protocols.Time(m.failedRounds+1), maxTimeout)
+}
+
+// isSkipped reports whether this member does not wait for a leader (A6).
+func (m *Machine) isSkipped(leader int) bool { return m.skipFrom(leader) <= m.now }
+
+// skipFrom returns the time from which this member does not wait for a leader, or protocols.Never. It skips a leader
+// that is down or lags, but only while a quorum does neither. Otherwise this member is probably cut off or overloaded
+// itself, or has just started, and knows nothing about its peers.
+func (m *Machine) skipFrom(leader int) protocols.Time {
+	var pace protocols.Pace // by which nobody lags
+	if m.backoff.doublings == 0 {
+		pace = m.pace()
+	}
+	lagsFrom := func(i int) protocols.Time {
+		switch {
+		case i == m.self:
+			return protocols.Never
+		case !m.peers[i].up:
+			return 0
+		}
+		return pace.LagsFrom(m.cfg.Members[i])
+	}
+	from := lagsFrom(leader)
+	if from > m.now {
+		return from
+	}
+	connected, timely := 0, 0
+	for i, p := range m.peers {
+		if i == m.self || p.up {
+			connected++
+		}
+		if lagsFrom(i) > m.now {
+			timely++
+		}
+	}
+	if timely >= m.quorum || !m.peers[leader].up && connected >= m.quorum {
+		return from
+	}
+	return protocols.Never
+}

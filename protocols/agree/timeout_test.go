@@ -1,0 +1,82 @@
+package agree
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// newEstimatingWorld returns a world in which rtt says what each member has measured of each peer.
+func newEstimatingWorld(t *testing.T, n int, rtt func(member, peer int) protocols.Time) *world {
+	w := newWorld(t, 1, n)
+	w.Delay = func(int, int) protocols.Time { return oneWay }
+	for _, x := range w.nodes {
+		x.estimate = func(id protocols.NodeID) protocols.Estimate {
+			return protocols.Estimate{Measured: true, RTT: rtt(x.i, w.Index(id))}
+		}
+	}
+	return w.start()
+}
+
+// TestLaggingLeadersCostOneMessageDelay checks rule A6 for f leaders in a row that are connected but slow.
+func TestLaggingLeadersCostOneMessageDelay(t *testing.T) {
+	const n, slow = 16, 5
+	w := newEstimatingWorld(t, n, func(_, peer int) protocols.Time {
+		if peer < slow {
+			return 20 * oneWay
+		}
+		return 2 * oneWay
+	})
+	for _, x := range w.nodes[:slow] {
+		x.stop()
+	}
+	for slot := range 2*n + 1 {
+		if got, most := w.timeToDecide(), protocols.Time(5*oneWay); got > most {
+			t.Errorf("slot %d took %d ms, want at most %d ms", slot, got, most)
+		}
+	}
+}
+
+// TestSilentLeaderCannotInflateTheTimeout checks rule A7: a member that acknowledges at once and never proposes costs
+// the same time-out in each of its turns, and that time-out follows the round trips.
+func TestSilentLeaderCannotInflateTheTimeout(t *testing.T) {
+	const timeout = 8 * oneWay
+	w := newEstimatingWorld(t, 4, func(int, int) protocols.Time { return 2 * oneWay })
+	w.nodes[0].stop()
+	for slot := range 40 {
+		if got, most := w.timeToDecide(), protocols.Time(timeout+2*timeout/4+5*oneWay); got > most {
+			t.Errorf("slot %d took %d ms, want at most %d ms", slot, got, most)
+		}
+	}
+}
+
+// TestWrongEstimatesDoNotSilenceLeaders checks rule A7. The estimates are wrong for ever, as faulty members or
+// forwarders can arrange. Every member must still get its turns to choose an entry, or faulty leaders could censor
+// commands.
+func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
+	const n = 4
+	for name, c := range map[string]struct {
+		delay protocols.Time
+		rtt   func(member, peer int) protocols.Time
+	}{
+		"too short": {4 * oneWay, func(int, int) protocols.Time { return 1 }},
+		"two members take each of two leaders for slow": {oneWay, func(member, peer int) protocols.Time {
+			if peer == 0 && member >= 2 || peer == 2 && member < 2 {
+				return 100 * oneWay
+			}
+			return 2 * oneWay
+		}},
+	} {
+		w := newEstimatingWorld(t, n, c.rtt)
+		w.Delay = func(int, int) protocols.Time { return c.delay }
+		led := make(map[uint64]bool)
+		for slot := range uint64(4 * n) {
+			if w.timeToDecide(); w.nodes[0].decidedRound(slot) == 0 {
+				led[slot%n] = true
+			}
+		}
+		if len(led) != n {
+			t.Errorf("%s: %d of %d leaders had a first round that succeeded, want all", name, len(led), n)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package protocols
+
+import "slices"
+
+// The limits of [Estimate.Bound], in milliseconds. docs/spec/timing.md has the rules that comments cite as E1 and so
+// on.
+const (
+	// MinBound is the floor. It absorbs the pauses of a disk or a scheduler, which a fast network would not cover.
+	MinBound Time = 100
+
+	// MaxBound is the cap. It limits what slow peers can cause when a quorum cannot be formed without them.
+	MaxBound Time = 5_000
+
+	// InitialBound applies while nothing has been measured.
+	InitialBound Time = 500
+)
+
+// An Estimate is what this node has observed of one peer (E1). Package acked measures it on its own acknowledgements,
+// so no peer's claim enters it. Estimates steer only waiting, and never decide what is valid. The zero value describes
+// a peer of which nothing is known.
+type Estimate struct {
+	// Measured is true if the peer is reachable and has acknowledged a message on its present path.
+	Measured bool
+
+	// RTT is the smoothed round-trip time in milliseconds, and Deviation its mean deviation. An acknowledgement leaves
+	// after the receiver's commit, so both include the peer's disk and load.
+	RTT, Deviation Time
+
+	// Owes is true while a message waits for the peer's acknowledgement. The peer has then acknowledged nothing new
+	// since OwesSince.
+	Owes      bool
+	OwesSince Time
+}
+
+// Observe adds a measured round trip, as in section 2 of RFC 6298.
+func (e *Estimate) Observe(rtt Time) {
+	if !e.Measured {
+		e.Measured, e.RTT, e.Deviation = true, rtt, rtt/2
+		return
+	}
+	e.Deviation += (max(rtt-e.RTT, e.RTT-rtt) - e.Deviation) / 4
+	e.RTT += (rtt - e.RTT) / 8
+}
+
+// Bound returns a time that a round trip rarely exceeds. It is at least twice the mean, because the deviation of a
+// steady line falls to zero.
+func (e Estimate) Bound() Time {
+	if !e.Measured {
+		return InitialBound
+	}
+	return min(max(e.RTT+4*e.Deviation, 2*e.RTT, MinBound), MaxBound)
+}
+
+// An Estimator returns the present estimate of a peer. A nil Estimator knows nothing of any peer.
+type Estimator func(peer NodeID) Estimate
+
+// Pace returns how fast a quorum of the members answers the node self, which need not be a member (E2).
+func (estimate Estimator) Pace(self NodeID, members []NodeID) Pace {
+	var rtts, bounds []Time
+	for _, id := range members {
+		if id == self {
+			rtts, bounds = append(rtts, 0), append(bounds, MinBound)
+		} else if estimate != nil {
+			if e := estimate(id); e.Measured {
+				rtts, bounds = append(rtts, e.RTT), append(bounds, e.Bound())
+			}
+		}
+	}
+	t := Threshold(len(members))
+	if estimate == nil || t == 0 || len(rtts) < t {
+		return Pace{Bound: InitialBound}
+	}
+	slices.Sort(rtts)
+	slices.Sort(bounds)
+	return Pace{Bound: bounds[t-1], rtt: rtts[t-1], estimate: estimate}
+}
+
+// A Pace describes the fastest quorum of a committee. The slowest n-t members have no influence on it, so faulty
+// members cannot raise it above the estimate of the slowest honest member. Nor can they lower it below the estimates of
+// the fastest t-f honest members.
+type Pace struct {
+	// Bound is the t-th smallest [Estimate.Bound] in milliseconds, or InitialBound if fewer members are measured. The
+	// time-outs of the protocols are multiples of it.
+	Bound Time
+
+	rtt      Time      // the t-th smallest RTT
+	estimate Estimator // nil if no quorum is measured
+}
+
+// LagsFrom returns the time from which a peer lags behind the quorum unless it answers first, or Never (E3). A peer
+// lags if its round trip is more than twice the quorum's, or if it has owed an acknowledgement for Bound. Waiting for
+// such a peer takes longer than turning to the next member.
+func (p Pace) LagsFrom(peer NodeID) Time {
+	if p.estimate == nil {
+		return Never
+	}
+	switch e := p.estimate(peer); {
+	case e.Measured && e.RTT > 2*p.rtt+MinBound/2:
+		return 0
+	case e.Owes:
+		return e.OwesSince + p.Bound
+	}
+	return Never
+}

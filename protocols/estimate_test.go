@@ -1,0 +1,68 @@
+package protocols
+
+import "testing"
+
+// TestEstimateFollowsRoundTrips checks rule E1.
+func TestEstimateFollowsRoundTrips(t *testing.T) {
+	var e Estimate
+	if got := e.Bound(); got != InitialBound {
+		t.Errorf("bound before any measurement = %d ms, want %d ms", got, InitialBound)
+	}
+	for _, step := range []struct {
+		rtt         Time
+		times       int
+		least, most Time
+	}{
+		{200, 1, 600, 600}, {200, 20, 400, 400}, {1000, 1, 1000, 1200}, {1000, 60, 1980, 2000},
+		{1, 100, MinBound, MinBound}, {3_600_000, 1, MaxBound, MaxBound},
+	} {
+		for range step.times {
+			e.Observe(step.rtt)
+		}
+		if got := e.Bound(); got < step.least || got > step.most {
+			t.Errorf("bound after %d round trips of %d ms = %d ms, want %d to %d ms",
+				step.times, step.rtt, got, step.least, step.most)
+		}
+	}
+}
+
+var seven = []NodeID{"self", "a", "b", "c", "d", "x", "y"}
+
+func estimatorOf(rtts map[NodeID]Time) Estimator {
+	return func(id NodeID) Estimate {
+		rtt, ok := rtts[id]
+		return Estimate{Measured: ok, RTT: rtt}
+	}
+}
+
+// TestFaultyMembersCannotSetThePace checks rule E2: whatever x and y do, the pace is that of an honest member.
+func TestFaultyMembersCannotSetThePace(t *testing.T) {
+	for _, c := range []struct{ faulty, want Time }{{0, 2 * 110}, {125, 2 * 125}, {3_600_000, 2 * 130}} {
+		estimate := estimatorOf(map[NodeID]Time{"a": 100, "b": 110, "c": 120, "d": 130, "x": c.faulty, "y": c.faulty})
+		if got := estimate.Pace("self", seven).Bound; got != c.want {
+			t.Errorf("bound with two members that answer after %d ms = %d ms, want %d ms", c.faulty, got, c.want)
+		}
+	}
+}
+
+// TestOnlyMembersOutsideTheQuorumLag checks rule E3.
+func TestOnlyMembersOutsideTheQuorumLag(t *testing.T) {
+	rtts := map[NodeID]Time{"a": 100, "b": 100, "c": 100, "d": 100, "x": 250, "y": 251}
+	estimate := Estimator(func(id NodeID) Estimate {
+		e := estimatorOf(rtts)(id)
+		e.Owes, e.OwesSince = id == "d", 7000
+		return e
+	})
+	for id, want := range map[NodeID]Time{"a": Never, "d": 7200, "x": Never, "y": 0} {
+		if got := estimate.Pace("self", seven).LagsFrom(id); got != want {
+			t.Errorf("%s lags from %d, want %d", id, got, want)
+		}
+	}
+	rtts = map[NodeID]Time{"a": 100, "d": 100, "y": 4000}
+	for _, estimate := range []Estimator{estimate, nil} {
+		if p := estimate.Pace("self", seven); p.Bound != InitialBound || p.LagsFrom("y") != Never {
+			t.Errorf("without a measured quorum: bound %d ms, y lags from %d; want %d ms and never",
+				p.Bound, p.LagsFrom("y"), InitialBound)
+		}
+	}
+}

@@ -1,0 +1,180 @@
+package speed
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// forPublishedSizes runs a test for 5 members, and with -full also for 16.
+func forPublishedSizes(t *testing.T, test func(t *testing.T, n int)) {
+	for _, n := range []int{5, 16} {
+		if n == 5 || *full {
+			t.Run(fmt.Sprint("n=", n), func(t *testing.T) { test(t, n) })
+		}
+	}
+}
+
+// A trouble befalls f members that lead one after the other.
+type trouble struct {
+	name  string
+	begin func(f *federation, members []int)
+}
+
+// slow returns the trouble that round trips to the members take the given time.
+func slow(rtt protocols.Time) trouble {
+	return trouble{fmt.Sprintf("slow=%dms", rtt), func(f *federation, members []int) {
+		for _, i := range members {
+			f.slowness[i] = (rtt - roundTrip) / 2
+		}
+	}}
+}
+
+var (
+	dead   = trouble{"dead", (*federation).kill}
+	silent = trouble{"silent", func(f *federation, members []int) { // as after a power cut: the links stay open
+		for _, i := range members {
+			f.Stop(i)
+		}
+	}}
+
+	// troubles begins with the case that runs without -full. 240 ms is about the slowest that members wait for (E3).
+	troubles = []trouble{
+		slow(1000), dead, silent, slow(240), slow(400), slow(3000), {"none", func(*federation, []int) {}},
+	}
+)
+
+// TestSlowOrDeadMembersDoNotSetTheTail checks rules E3 and A6 with real payouts. It bounds the slowest repetition, and
+// so every percentile. Only the first payout may take longer, because members learn of the trouble from it.
+func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
+	const signatureLimit, payoutLimit, firstPayoutLimit = 2, 8, 24
+	forPublishedSizes(t, func(t *testing.T, n int) {
+		for i, trouble := range troubles {
+			if i > 0 && !*full {
+				break
+			}
+			t.Run(trouble.name, func(t *testing.T) {
+				f := newTreasury(t, n)
+				troubled := f.nextLeaders()
+				trouble.begin(f, troubled)
+				proposer := func() int {
+					return slices.DeleteFunc(f.shuffled(), func(i int) bool { return slices.Contains(troubled, i) })[0]
+				}
+				signatures, first := []float64{f.sign(proposer())}, f.pay(proposer())
+				var payouts []float64
+				for range n { // Each payout takes three entries, so it begins once with each leader.
+					signatures, payouts = append(signatures, f.sign(proposer())), append(payouts, f.pay(proposer()))
+				}
+				t.Logf("signatures: %v; first payout: %v; payouts: %v", signatures, first, payouts)
+				wantAtMost(t, "the slowest signature", slices.Max(signatures), signatureLimit)
+				wantAtMost(t, "the first payout", first, firstPayoutLimit)
+				wantAtMost(t, "the slowest later payout", slices.Max(payouts), payoutLimit)
+			})
+		}
+	})
+}
+
+// TestSilentLeadersInARowDoNotAddUp checks rules E3 and A6: a silent member owes the acknowledgement of the commands
+// that wait for an entry, so f silent leaders cost no more than one silent leader.
+func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
+	for _, n := range sizes {
+		if n > 7 && !*full {
+			break
+		}
+		f := newFederation(t, n, 1, core.Tuning{})
+		id := f.open(1)[0]
+		silent.begin(f, f.nextLeaders())
+		voters := f.living()
+		f.vote(id, voters...)
+		trips := f.awaitDecision(id)
+		t.Logf("n=%d: %v", n, trips)
+		wantAtMost(t, fmt.Sprintf("a decision of %d members", n), trips, 5)
+	}
+}
+
+// TestLogOutlivesASuddenSlowdown checks rules E1 and A7: when all round trips become 30 times as long at once, the
+// time-outs grow until the log decides, and the estimates then follow.
+func TestLogOutlivesASuddenSlowdown(t *testing.T) {
+	const rtt = 30 * roundTrip
+	f := newFederation(t, 4, 1, core.Tuning{})
+	requests := f.open(8)
+	slow(rtt).begin(f, f.living())
+	var trips float64
+	for _, id := range requests {
+		f.vote(id, f.living()...)
+		trips = f.awaitDecision(id) * float64(roundTrip) / float64(rtt)
+		f.Run(2 * rtt)
+	}
+	wantAtMost(t, "the last decision", trips, 2)
+}
+
+// TestKeyGenerationTakesThreeRoundTrips measures from the dealings to the moment at which the last member has the
+// certificate, which it then sends to the log. Each of the two broadcasts takes three message delays.
+func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
+	forPublishedSizes(t, func(t *testing.T, n int) {
+		f := newFederation(t, n, 1, core.Tuning{})
+		f.opened = nil
+		must(f.operator(0).Open(f.Now, keys.Name, keys.NewKeyRequest("second", keys.Bitcoin), replica.OpenOptions{}))
+		f.rest()
+		f.vote(f.opened[0], f.living()...)
+		var isDealing bool
+		var created int
+		f.onEvent = func(_ int, event module.Event) {
+			switch event.(type) {
+			case keys.CeremonyStarted:
+				isDealing = true
+			case keys.KeyCreated:
+				created++
+			}
+		}
+		f.await("the ceremony", func() bool { return isDealing })
+		certified := make(map[int]bool)
+		f.onSend = func(from int, frame protocols.Envelope) {
+			if frame.Protocol == protocols.Log && len(frame.Body) > 64*n { // only the certificate has n signatures
+				certified[from] = true
+			}
+		}
+		trips := f.await("the certificate", func() bool { return len(certified) == n })
+		logged := trips + f.await("the key", func() bool { return created == n })
+		t.Logf("certificate: %v; in the log: %v", trips, logged)
+		wantAtMost(t, "the certificate", trips, 3)
+		wantAtMost(t, "the key in the log", logged, 4.5)
+	})
+}
+
+// TestFramesOfASignatureAreLinear checks rule G4: verdicts go to the proposer only. The count includes
+// acknowledgements.
+func TestFramesOfASignatureAreLinear(t *testing.T) {
+	const framesPerPeer = 12
+	forPublishedSizes(t, func(t *testing.T, n int) {
+		f := newFederation(t, n, 1, core.Tuning{})
+		frames := 0
+		f.onSend = func(from int, frame protocols.Envelope) {
+			if frame.Protocol == protocols.Overlay {
+				return // link states, which are periodic
+			}
+			if frames++; from != 0 && frame.To != f.Nodes[0].ID {
+				t.Errorf("member %d sends on %s to a member that is not the proposer", from, frame.Protocol)
+			}
+		}
+		f.sign(0)
+		f.rest()
+		t.Logf("%d frames", frames)
+		if most := framesPerPeer * (n - 1); frames > most {
+			t.Errorf("a signature took %d frames, want at most %d", frames, most)
+		}
+	})
+}
+
+func wantAtMost(t *testing.T, what string, trips, limit float64) {
+	t.Helper()
+	if trips > limit {
+		t.Errorf("%s took %v round trips, want at most %v", what, trips, limit)
+	}
+}

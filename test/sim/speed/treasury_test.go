@@ -1,0 +1,101 @@
+package speed
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/market"
+)
+
+// A bank is the Bitcoin network of a federation. A nil bank adds nothing to a charter or a configuration.
+type bank struct {
+	*market.Market
+	broadcast bool // a member has given a valid transaction to its node
+}
+
+func (b *bank) modules() []membership.ModuleSpec {
+	if b == nil {
+		return nil
+	}
+	height, hash := b.Tip()
+	return core.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: 2})
+}
+
+func (b *bank) config() *core.BitcoinConfig {
+	if b == nil {
+		return nil
+	}
+	node := b.NewNode()
+	node.OnSubmit = func(_ *wire.MsgTx, err error) { b.broadcast = b.broadcast || err == nil }
+	return &core.BitcoinConfig{Node: node, Poll: second, HasValidator: true}
+}
+
+// newTreasury returns an idle federation of n members that has a signer key and ten bitcoin.
+func newTreasury(tb testing.TB, n int) *federation {
+	f := start(tb, make([]drive.Disk, n), 1, core.Tuning{}, &bank{Market: market.New(market.Config{})})
+	f.found()
+	key, ok := f.Nodes[0].M.Bitcoin.Chain.CurrentKey()
+	if !ok {
+		tb.Fatalf("no treasury key after the founding: %v", f.Nodes[0].M.Waits(f.Now))
+	}
+	f.treasury.Pay(must(key.Derive(bitcoin.Path{Branch: bitcoin.Receive})).Script, 1_000_000_000)
+	f.mine(6)
+	return f
+}
+
+// mine adds blocks, and waits until all living members have them in their state.
+func (f *federation) mine(blocks int) {
+	f.treasury.Mine(blocks)
+	for _, i := range f.living() {
+		f.await("a block", func() bool {
+			height, _ := f.Nodes[i].M.Bitcoin.Chain.Tip()
+			return height == f.treasury.Height()
+		})
+	}
+	f.rest()
+}
+
+// pay lets a member ask for a payout, and returns how many round trips later the signed transaction is broadcast. It
+// then confirms the transaction.
+func (f *federation) pay(proposer int) float64 {
+	reference := fmt.Sprintf("%x", f.unique())
+	payees := []bitcoin.Payee{{Script: market.Script(reference), Amount: 100_000}}
+	request := must(treasury.PayoutRequest(must(bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees)), 0, nil))
+	f.treasury.broadcast = false
+	must(f.operator(proposer).Open(f.Now, treasury.Name, request, replica.OpenOptions{}))
+	trips := f.await("a payout", func() bool { return f.treasury.broadcast })
+	f.rest()
+	f.mine(1)
+	if got, want := f.treasury.Balance(payees[0].Script), payees[0].Amount; got != want {
+		f.Fatalf("the payee has %v after the payout, want %v", got, want)
+	}
+	return trips
+}
+
+func (f *federation) approveSpend(i int, ticket approval.Ticket) {
+	m := f.Nodes[i].M
+	f.Do(i, must(m.Call(f.Now, approval.Name, func(local module.Local) (module.Effects, error) {
+		return m.Bitcoin.Approval.Verdict(local, ticket, approval.Verdict{Vote: approval.Approve}), nil
+	})))
+}
+
+// nextLeaders returns the f members that lead the next slots.
+func (f *federation) nextLeaders() (members []int) {
+	leader, n := f.Index(f.Nodes[0].M.Replica.Status(f.Now).Leader), len(f.Nodes)
+	for i := range protocols.MaxFaulty(n) {
+		members = append(members, (leader+i)%n)
+	}
+	return members
+}
