@@ -139,6 +139,14 @@ func TestMembersWithProxiesMeetThroughARelay(t *testing.T) {
 	}
 }
 
+func TestSeedThatOnlyTheProxyCanResolveLeadsIntoTheDHT(t *testing.T) {
+	seed := start(t, config(t, "seed", nil))
+	cfg := proxied(t, startProxy(t).Proxy, "alice", nil, byHiddenName(seed))
+	cfg.AllowLoopback = false // as on the internet, where the routing table limits the servers of one network
+	alice := start(t, cfg)
+	eventually(t, "the seed is in the routing table", func() bool { return alice.find.Serves(seed.self) })
+}
+
 func TestFailedProxyIsNotBypassed(t *testing.T) {
 	bob := start(t, config(t, "bob", nil))
 	wrongUser, gone := startProxy(t).Proxy, Proxy{Address: "127.0.0.1:1"}

@@ -84,7 +84,8 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 	if !f.cfg.Local {
 		// One network (IPv4 /16, IPv6 autonomous system) fills at most so much of
 		// the table: 4 entries of each distance, 16 in all.
-		opts = append(opts, dht.RoutingTablePeerDiversityFilter(dht.NewRTPeerDiversityFilter(f.host, 4, 16)))
+		filter := namesAsOneNetwork{dht.NewRTPeerDiversityFilter(f.host, 4, 16)}
+		opts = append(opts, dht.RoutingTablePeerDiversityFilter(filter))
 	}
 	// The DHT's own constructor is deprecated with a context; it is called here
 	// only, with the node's.

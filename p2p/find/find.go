@@ -7,6 +7,7 @@
 //   - cards.go: what members tell each other of addresses
 //   - seeds.go: the nodes at which the DHT is entered
 //   - dht.go: looks up a member
+//   - diversity.go: servers that are known only by name
 //   - answers.go, requests.go: bounds for what strangers say in it, and ask
 //   - meeting.go: where the members of a federation are found by its ID
 //   - fingerprint.go: where one peer is found by the fingerprint of its ID

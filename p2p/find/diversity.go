@@ -1,0 +1,25 @@
+package find
+
+import (
+	"github.com/libp2p/go-libp2p-kbucket/peerdiversity"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// namesAsOneNetwork is a diversity filter for which all servers that are connected by name are in one network. A node
+// with a proxy never learns the IP address behind a name, and the DHT's own filter would refuse such a server.
+type namesAsOneNetwork struct {
+	peerdiversity.PeerIPGroupFilter
+}
+
+// PeerAddresses implements peerdiversity.PeerIPGroupFilter.
+func (f namesAsOneNetwork) PeerAddresses(id peer.ID) []ma.Multiaddr {
+	addrs := f.PeerIPGroupFilter.PeerAddresses(id)
+	for i, a := range addrs {
+		if _, err := manet.ToIP(a); err != nil {
+			addrs[i] = ma.StringCast("/ip4/0.0.0.0")
+		}
+	}
+	return addrs
+}
