@@ -60,6 +60,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The payouts of {{ $labels.instance }} exceed its treasury"
+      - alert: FrostfedRecoveryCopyStale
+        expr: frostfed_recovery_copy_stale == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no current copy of its recovery file"
       - alert: FrostfedBondReserveLow
         expr: frostfed_bonds_reserve_low == 1
         for: 1h

@@ -110,6 +110,16 @@ tests:
             exp_annotations: {summary: 'The payouts of a exceed its treasury'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_recovery_copy_stale{instance="a"}', values: '1x20'}
+      - {series: 'frostfed_recovery_copy_stale{instance="b"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: FrostfedRecoveryCopyStale
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: 'a has no current copy of its recovery file'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_bonds_reserve_low{instance="a"}', values: '1x90'}
       - {series: 'frostfed_bonds_reserve_low{instance="b"}', values: '0x90'}
     alert_rule_test:
