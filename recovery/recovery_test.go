@@ -1,0 +1,163 @@
+package recovery
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+)
+
+// The files in testdata are real, and must stay readable for ever. older.json and recovery.json come from one
+// federation of two members with bonds and a pool, before and after a rotation. seed.hex is the seed of its member1.
+func read(t testing.TB, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func mustParse(t testing.TB, name string) *File {
+	t.Helper()
+	f, err := Parse(read(t, name))
+	if err != nil {
+		t.Fatalf("parsing %s: %v", name, err)
+	}
+	return f
+}
+
+// forge changes the JSON form of a file, and corrects its checksum.
+func forge(t testing.TB, text []byte, change func(*fileJSON)) []byte {
+	t.Helper()
+	var j fileJSON
+	if err := json.Unmarshal(text, &j); err != nil {
+		return text
+	}
+	change(&j)
+	var err error
+	if j.Checksum, err = j.checksum(); err == nil {
+		text, err = json.Marshal(j)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestStoredFilesParseAndEncodeToTheSameBytes(t *testing.T) {
+	for _, name := range []string{"older.json", "recovery.json", "foreign.json"} {
+		if text, err := mustParse(t, name).Encode(); err != nil || !bytes.Equal(text, read(t, name)) {
+			t.Errorf("encoding %s again gives other bytes, or the error %v", name, err)
+		}
+	}
+}
+
+func TestSeedOpensItsSharesFromEveryKindOfRecord(t *testing.T) {
+	f := mustParse(t, "recovery.json")
+	seed, err := hex.DecodeString(strings.TrimSpace(string(read(t, "seed.hex"))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	shares, err := f.Shares(seed)
+	if err != nil {
+		t.Fatalf("opening the shares: %v", err)
+	}
+	var got []string
+	for _, share := range shares {
+		holder := f.MemberName(share.Key.Sharing.HostKeys[share.Index])
+		got = append(got, fmt.Sprint(share.Key.Name, " ", f.Records[share.Key.Record].Kind, " ", holder))
+		if text := fmt.Sprintf("%+v %x", shares, share); strings.Contains(text, hex.EncodeToString(share.Secret)) {
+			t.Errorf("printing the share of %s shows its secret", share.Key.Name)
+		}
+	}
+	want := []string{
+		"treasury/1 resharing member1", "treasury/2 chilldkg member1", "notary rfc9591 member1", "old chilldkg member1",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("shares = %q, want %q", got, want)
+	}
+	if _, err := mustParse(t, "foreign.json").Shares(seed); !errors.Is(err, ErrNoShares) {
+		t.Errorf("opening the shares of another federation = %v, want %v", err, ErrNoShares)
+	}
+	if _, err := f.Root(f.Keys[2]); err == nil || f.Keys[2].Suite == reshare.Bitcoin {
+		t.Errorf("the Ed25519 key has the suite %v and addresses, want neither Bitcoin nor addresses", f.Keys[2].Suite)
+	}
+}
+
+func TestFilesAreOrderedByAge(t *testing.T) {
+	older, newer := mustParse(t, "older.json"), mustParse(t, "recovery.json")
+	if got := []int{older.Compare(newer), newer.Compare(newer), newer.Compare(older)}; !slices.IsSorted(got) ||
+		got[0] == 0 || got[2] == 0 {
+		t.Errorf("comparing older, equal and newer files = %v, want -1, 0 and 1", got)
+	}
+}
+
+func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
+	text := read(t, "recovery.json")
+	var foreign fileJSON
+	if err := json.Unmarshal(read(t, "foreign.json"), &foreign); err != nil {
+		t.Fatal(err)
+	}
+	forged := func(change func(*fileJSON)) []byte { return forge(t, text, change) }
+	flipLast := func(b []byte) { b[len(b)-1] ^= 1 }
+	const derived = "do not follow from its keys"
+	for _, c := range []struct {
+		name   string
+		text   []byte
+		reason string
+	}{
+		{"empty", nil, "truncated"},
+		{"truncated", text[:len(text)-3], "truncated"},
+		{"two files", slices.Concat(text, text), "not JSON"},
+		{"other JSON", []byte(`{"version": 1}`), "not a recovery file"},
+		{"edited", bytes.Replace(text, []byte(`"count": 1,`), []byte(`"count": 2,`), 1), "checksum"},
+		{"later version", forged(func(j *fileJSON) { j.Version++ }), "version 2"},
+		{"acknowledgement", forged(func(j *fileJSON) { flipLast(j.Records[0].Data) }), "invalid acknowledgement"},
+		{"certificate", forged(func(j *fileJSON) { flipLast(j.Records[1].Data) }), "certificate is invalid"},
+		{"RFC 9591 certificate", forged(func(j *fileJSON) { flipLast(j.Records[2].Data) }), "certificate is invalid"},
+		{"other federation", forged(func(j *fileJSON) { j.Federation = foreign.Federation }), "belongs to federation"},
+		{"foreign record", forged(func(j *fileJSON) { j.Records[1] = foreign.Records[0] }), "not in its record"},
+		{"foreign key", forged(func(j *fileJSON) {
+			j.Records[1], j.Keys[1].Public = foreign.Records[0], foreign.Keys[0].Public
+		}), "other members"},
+		{"missing record", forged(func(j *fileJSON) { j.Records = j.Records[:1] }), "is missing"},
+		{"missing key", forged(func(j *fileJSON) { j.Keys = j.Keys[1:] }), "1 treasury keys"},
+		{"repeated key", forged(func(j *fileJSON) { j.Keys[0] = j.Keys[1] }), "twice"},
+		{"network", forged(func(j *fileJSON) { j.Network = "mainnet" }), derived},
+		{"chain code", forged(func(j *fileJSON) { flipLast(j.Keys[0].ChainCode) }), derived},
+		{"descriptor", forged(func(j *fileJSON) { j.Keys[0].Branches = foreign.Keys[0].Branches }), derived},
+		{"bond", forged(func(j *fileJSON) { flipLast(j.Bonds.States[0].Outputs[1].Script) }), derived},
+		{"branch", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Number = 16 }), "no branch 16"},
+		{"name", forged(func(j *fileJSON) { j.Members[0].Name = "\x1b[2J" }), "not printable"},
+	} {
+		if _, err := Parse(c.text); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.reason) {
+			t.Errorf("%s: Parse = %v, want %v with the reason %q", c.name, err, ErrInvalid, c.reason)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(read(f, "older.json"))
+	f.Add(read(f, "recovery.json"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		_, _ = Summarize(text)
+		file, err := Parse(forge(t, text, func(*fileJSON) {})) // the fuzzer cannot find a checksum
+		if err != nil {
+			return
+		}
+		if text, err = file.Encode(); err == nil {
+			_, err = Parse(text)
+		}
+		if err != nil {
+			t.Errorf("encoding and parsing an accepted file: %v", err)
+		}
+	})
+}
