@@ -36,6 +36,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/reach"
 )
 
 // The host is put together here from libp2p's parts. libp2p.New does that for every kind
@@ -65,7 +66,8 @@ func (cfg Config) transports() []newTransport {
 type assembled struct {
 	*basichost.BasicHost
 	seen        func() []ma.Multiaddr // public addresses of ours, announced or seen by others
-	first, last []func() error        // to close before and after the host
+	circuits    *reach.CircuitUpgrader
+	first, last []func() error // to close before and after the host
 }
 
 // Close implements host.Host.
@@ -95,7 +97,8 @@ func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichos
 	if a.BasicHost, err = basichost.NewHost(sw, opts); err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
 	}
-	if err := circuit.AddTransport(a.BasicHost, up); err != nil {
+	a.circuits = &reach.CircuitUpgrader{Upgrader: up}
+	if err := circuit.AddTransport(a.BasicHost, a.circuits); err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
 	}
 	a.BasicHost.Start()

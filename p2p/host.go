@@ -193,7 +193,7 @@ func (h *Host) newWays(cfg Config) *reach.Ways {
 		ways.Backoff = s.Backoff()
 	}
 	if own, ok := h.host.(*assembled); ok {
-		ways.Own, ways.Seen = own.BasicHost, own.seen
+		ways.Own, ways.Seen, ways.Upgrader = own.BasicHost, own.seen, own.circuits
 	}
 	return reach.New(ways)
 }

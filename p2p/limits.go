@@ -105,7 +105,7 @@ func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(pee
 	handshakes := rcmgr.PartialLimitConfig{System: peerLimits(2*perIP, 1, window)}
 	members := rcmgr.PartialLimitConfig{
 		System:      peerLimits(4*(n+16), 32*(n+16), memoryLimit/2+n*memberMemory),
-		PeerDefault: peerLimits(4, 64+2*n, memberUnread),
+		PeerDefault: peerLimits(8, 64+2*n, memberUnread), // circuits overlap while they are renewed
 	}
 	strangers := rcmgr.PartialLimitConfig{
 		System:      peerLimits(2*perIP, 32*(n+16), strangersMemory(n)),

@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multistream"
 
-	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -147,7 +146,10 @@ func (o *outbound) send(ctx context.Context, b []byte) error {
 }
 
 func (o *outbound) try(ctx context.Context, b []byte) error {
-	if o.s == nil {
+	for o.s == nil || !o.h.ways.Book(ctx, o.s.Conn(), len(b)) {
+		if o.move(); o.s != nil {
+			continue
+		}
 		if err := o.open(ctx); err != nil {
 			return err
 		}
@@ -177,13 +179,10 @@ func (o *outbound) open(ctx context.Context) error {
 	return nil
 }
 
-// move gives up a stream on a relayed connection once there is a direct one. What
+// move gives up a stream on a relayed connection once there is a direct connection or a newer circuit. What
 // was written on it is on its way and arrives.
 func (o *outbound) move() {
-	if o.s == nil {
-		return
-	}
-	if _, ok := peers.RelayOf(o.s.Conn().RemoteMultiaddr()); ok && o.h.ways.Direct(o.l.id) != nil {
+	if o.s != nil && o.h.ways.Replaced(o.s.Conn()) {
 		o.s.Close()
 		o.s = nil
 	}

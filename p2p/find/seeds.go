@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
@@ -204,7 +205,9 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 	for failures := 0; ; {
 		if !f.cfg.IsMember(s.id) && f.connected(s) == "" {
 			if err := f.dial(ctx, s); err != nil && ctx.Err() == nil {
-				s.note(peers.Reason(err))
+				if !errors.Is(err, swarm.ErrDialBackoff) { // that only says that the DHT has just dialed it too
+					s.note(peers.Reason(err))
+				}
 				if failures++; failures == warnAfter {
 					f.cfg.Log.Warn("seed is unreachable", "seed", s.text[0], "err", peers.Reason(err))
 				}

@@ -24,7 +24,7 @@ func (w *Ways) startPunching() (err error) {
 	if reg := w.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)), tracer(w.traced))
 	}
-	w.holes, err = holepunch.NewService(w.cfg.Own, w.cfg.Own.IDService(), w.cfg.Seen, trace,
+	w.holes, err = holepunch.NewService(directedHost{w.cfg.Own}, w.cfg.Own.IDService(), w.cfg.Seen, trace,
 		holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
 	return err
 }
@@ -102,7 +102,9 @@ func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 			}
 		}
 	default:
-		if opened := c.Stat().Opened; opened.After(u.relayedSince) {
+		m := meterOf(c)
+		isRenewal := m != nil && m.follows.Load()
+		if opened := c.Stat().Opened; opened.After(u.relayedSince) && !isRenewal {
 			u.relayedSince, u.attempts = opened, 0 // what stood in the way may be gone
 		}
 		wait := w.cfg.Timing.Upgrades[min(u.attempts, len(w.cfg.Timing.Upgrades)-1)]
@@ -127,8 +129,7 @@ func (w *Ways) upgrade(ctx context.Context, member peer.ID) {
 	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "upgrade"), w.cfg.Timing.Upgrade)
 	defer cancel()
 	_, err := w.cfg.Host.Network().DialPeer(ctx, member)
-	asked := slices.ContainsFunc(w.cfg.Host.Network().ConnsToPeer(member), func(c network.Conn) bool { return c.Stat().Direction == network.DirInbound })
-	if err != nil && asked && w.canPunch() {
+	if c, _, _ := w.Path(member); err != nil && c != nil && !isDialed(c) && w.canPunch() {
 		err = w.holes.DirectConnect(member)
 	}
 	if err != nil {

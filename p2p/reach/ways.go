@@ -4,6 +4,7 @@
 //   - ways.go: dials peers, and tells how they are connected
 //   - punch.go: makes a relayed connection direct when it can
 //   - avoid.go: notes which relays fail, and leaves them
+//   - renew.go: replaces a circuit before its relay ends it; meter.go and direction.go adapt libp2p to that
 //   - slots.go: keeps slots on relays while nobody can dial this node
 //   - public.go: learns from others whether they can
 //   - relay.go: relays for members while they can, and a little for strangers
@@ -39,8 +40,9 @@ type Config struct {
 	Host host.Host
 	// Own is Host if this program made it. It is nil if Host belongs to the application, which then sees to hole
 	// punching, relays and reachability itself.
-	Own     *basichost.BasicHost
-	Backoff *swarm.DialBackoff // of Host; nil if its network is not libp2p's swarm
+	Own      *basichost.BasicHost
+	Upgrader *CircuitUpgrader   // of Own
+	Backoff  *swarm.DialBackoff // of Host; nil if its network is not libp2p's swarm
 
 	Log    *slog.Logger
 	Go     func(func()) // runs a goroutine, which ends with the context of Start
@@ -129,7 +131,10 @@ func New(cfg Config) *Ways {
 
 // Start is called before the host listens. Its goroutines end with ctx.
 func (w *Ways) Start(ctx context.Context) error {
-	w.cfg.Host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { w.lost(c) }})
+	w.cfg.Host.Network().Notify(&network.NotifyBundle{
+		ConnectedF:    func(_ network.Network, c network.Conn) { w.connected(ctx, c) },
+		DisconnectedF: func(_ network.Network, c network.Conn) { w.lost(c) },
+	})
 	if w.cfg.Own == nil {
 		return nil
 	}
@@ -183,7 +188,7 @@ func (w *Ways) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
 		return c, "", ok && c.Stat().Opened.After(at.Add(-time.Second)) // it opened when the hole was punched
 	}
 	for _, c := range w.cfg.Host.Network().ConnsToPeer(id) {
-		if relay, ok := relayed(c); ok {
+		if relay, ok := relayed(c); ok && !c.IsClosed() {
 			return c, relay, false
 		}
 	}
@@ -230,8 +235,11 @@ func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), w.cfg.Timing.Dial)
 	defer cancel()
 	w.forgetBackoff(to.ID)
-	if tcp := w.Witnessed(to); len(tcp.Addrs) < len(to.Addrs) && w.cfg.Host.Connect(ctx, tcp) == nil {
-		return nil
+	if tcp := w.Witnessed(to); len(tcp.Addrs) < len(to.Addrs) {
+		if w.cfg.Host.Connect(ctx, tcp) == nil {
+			return nil
+		}
+		w.forgetBackoff(to.ID)
 	}
 	err := w.cfg.Host.Connect(ctx, to)
 	var dial *swarm.DialError

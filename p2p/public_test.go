@@ -1,0 +1,368 @@
+package p2p
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p"
+	dht "github.com/libp2p/go-libp2p-kad-dht"
+	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
+	"github.com/libp2p/go-libp2p/p2p/security/noise"
+	ma "github.com/multiformats/go-multiaddr"
+	"github.com/multiformats/go-multihash"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// The tests in this file run in a virtual internet. IPFS nodes are at 51.N.0.1, and members are at 52.N.0.1, where
+// nobody can dial them.
+
+// An ipfsNode behaves like kubo: it serves the public DHT, relays within libp2p's default limits, and lists more
+// addresses without a transport here than a record of the DHT has room for.
+type ipfsNode struct {
+	host.Host
+	dht   *dht.IpfsDHT
+	relay *relay.Relay
+	seed  string
+
+	mu      sync.Mutex
+	records map[string][]peer.ID // who has announced itself under which key
+}
+
+// ipfsNetwork starts n IPFS nodes that know each other. The first has an RSA key, as the bootstrap peers of IPFS do.
+func ipfsNetwork(t *testing.T, n int) (nodes []*ipfsNode) {
+	t.Helper()
+	closeRouters(t)
+	for i := range n {
+		identity, _ := key(t, fmt.Sprint("ipfs", i))
+		if i == 0 {
+			identity = rsaKey()
+		}
+		node := startIPFS(t, identity, fmt.Sprintf("51.%d.0.1", i))
+		for _, other := range nodes {
+			if err := node.Connect(deadline(t), peer.AddrInfo{ID: other.ID(), Addrs: other.Addrs()}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		nodes = append(nodes, node)
+	}
+	eventually(t, "the IPFS nodes know each other", func() bool { return nodes[0].dht.RoutingTable().Size() == n-1 })
+	return nodes
+}
+
+// closeRouters makes the members' routers drop all inbound connections.
+func closeRouters(t *testing.T) {
+	internetOf(t).hole = func(to netip.AddrPort) bool { return to.Addr().As4()[0] == 52 }
+}
+
+var rsaKey = sync.OnceValue(func() crypto.PrivKey {
+	k, _, err := crypto.GenerateRSAKeyPair(2048, rand.Reader)
+	if err != nil {
+		panic(err)
+	}
+	return k
+})
+
+func startIPFS(t *testing.T, identity crypto.PrivKey, ip string) *ipfsNode {
+	t.Helper()
+	withUDP := libp2p.AddrsFactory(func(addrs []ma.Multiaddr) []ma.Multiaddr {
+		for i := range 12 {
+			addrs = append(addrs, ma.StringCast(fmt.Sprintf("/ip4/50.0.0.%d/udp/4001/quic-v1", i+1)))
+		}
+		return addrs
+	})
+	n := &ipfsNode{records: make(map[string][]peer.ID)}
+	n.Host = strangerAs(t, identity, libp2p.Security(noise.ID, noise.New), withUDP)
+	err := n.Network().Listen(ma.StringCast("/ip4/" + ip + "/tcp/4001"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.seed = fmt.Sprintf("/ip4/%s/tcp/4001/p2p/%s", ip, n.ID())
+	if n.relay, err = relay.New(n); err != nil {
+		t.Fatal(err)
+	}
+	if n.dht, err = dht.New(t.Context(), n, dht.Mode(dht.ModeServer), dht.OnRequestHook(n.note)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.stop)
+	return n
+}
+
+func (n *ipfsNode) note(_ context.Context, s network.Stream, m *kadpb.Message) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	key, from := string(m.GetKey()), s.Conn().RemotePeer()
+	if m.GetType() == kadpb.Message_ADD_PROVIDER && !slices.Contains(n.records[key], from) {
+		n.records[key] = append(n.records[key], from)
+	}
+}
+
+func (n *ipfsNode) announced() map[string][]peer.ID {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	copied := make(map[string][]peer.ID)
+	for key, ids := range n.records {
+		copied[key] = slices.Clone(ids)
+	}
+	return copied
+}
+
+func (n *ipfsNode) stop() { _ = errors.Join(n.dht.Close(), n.relay.Close(), n.Close()) } // it may have stopped before
+
+// atHome configures member i of a federation of n behind a router, with the timing of the product.
+func atHome(t *testing.T, i, n int, seeds ...string) Config {
+	names, ids := roster(t, n)
+	cfg := federationConfig(t, names[i], ids, seeds...)
+	cfg.Listen = []string{fmt.Sprintf("/ip4/52.%d.0.1/tcp/9470", i)}
+	cfg.AllowLoopback, cfg.Reachability, cfg.PublicNetwork, cfg.timing = false, ReachPrivate, true, timing{}
+	cfg.Capacity = protocols.MaxMembers
+	return cfg
+}
+
+func startAll(t *testing.T, configs []Config) []*node {
+	t.Helper()
+	nodes := protocols.Map(configs, func(cfg Config) *node { return start(t, cfg) })
+	awaitMesh(t, nodes)
+	return nodes
+}
+
+func awaitMesh(t *testing.T, nodes []*node) {
+	t.Helper()
+	for range 120 {
+		pass(time.Second)
+		if !slices.ContainsFunc(nodes, func(n *node) bool {
+			return slices.ContainsFunc(n.Peers(), func(p PeerInfo) bool { return !p.Up })
+		}) {
+			return
+		}
+	}
+	t.Fatalf("the members have not met after two minutes; the first sees: %s", describe(nodes[0].Peers()))
+}
+
+// pass lets virtual time pass.
+func pass(d time.Duration) { <-time.After(d) }
+
+func (n *node) linksLost() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return protocols.Count(n.seen, func(e Event) bool { _, isDown := e.(PeerDown); return isDown })
+}
+
+func TestMembersAtHomeMeetThroughThePublicNetwork(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 5)
+		ipfs[0].relay.Close() // the members must find relays that nobody has named
+		configs := []Config{atHome(t, 0, 3, ipfs[0].seed), atHome(t, 1, 3, ipfs[0].seed), atHome(t, 2, 3, ipfs[0].seed)}
+		members := startAll(t, configs)
+		for _, m := range members {
+			eventually(t, "three reservations", func() bool { return len(m.Reach().Relays) == 3 })
+			if addrs := m.Addrs(); len(addrs) > 8 {
+				t.Errorf("a member has %d addresses, want at most the 8 that a record holds: %v", len(addrs), addrs)
+			}
+		}
+
+		records := ipfs[1].announced()
+		if len(records) != len(members) {
+			t.Errorf("a server holds records under %d keys, want a key for each of %d members", len(records), len(members))
+		}
+		for key, ids := range records {
+			if len(ids) != 1 || len(key) != 34 || key[0] != multihash.SHA2_256 {
+				t.Errorf("key %x has %d providers, want one provider under a plain SHA-256 hash", key, len(ids))
+			}
+		}
+	})
+}
+
+func TestMeetingIsFoundAmongStrangersRecords(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 3)
+		cfg := atHome(t, 0, 1, ipfs[0].seed)
+		cfg.Members, cfg.Federation, cfg.Findable, cfg.Lobby = nil, [32]byte{}, true, true
+		meeting := start(t, cfg)
+		if err := meeting.AwaitDHT(deadline(t)); err != nil {
+			t.Fatalf("enter the public DHT: %v", err)
+		}
+		eventually(t, "the meeting is announced", func() bool { return len(ipfs[1].announced()) == 1 })
+		for key := range ipfs[1].announced() {
+			if strings.Contains(key, "frostfed") {
+				t.Errorf("the key %q shows strangers what the record is for", key)
+			}
+			bury(t, ipfs, cid.NewCidV1(cid.Raw, []byte(key)), cfg.Listen[0])
+		}
+
+		cfg = atHome(t, 1, 2, ipfs[0].seed)
+		cfg.Members, cfg.Federation, cfg.Lobby = nil, [32]byte{}, true
+		founder := start(t, cfg)
+		if err := founder.AwaitDHT(deadline(t)); err != nil {
+			t.Fatalf("enter the public DHT: %v", err)
+		}
+		if id, _, err := founder.Locate(deadline(t), meeting.ID().Fingerprint()); err != nil || id != meeting.ID() {
+			t.Fatalf("Locate = %s, %v; want the meeting %s", peer.ID(id), err, meeting.self)
+		}
+	})
+}
+
+// bury stores the records of 500 impostors under a key, at every server.
+func bury(t *testing.T, servers []*ipfsNode, key cid.Cid, addr string) {
+	t.Helper()
+	for i := range 500 {
+		impostor := peer.AddrInfo{ID: numbered(t, i), Addrs: []ma.Multiaddr{ma.StringCast(addr)}}
+		for _, s := range servers {
+			if err := s.dht.ProviderStore().AddProvider(t.Context(), key.Hash(), impostor); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestMembersSurviveTheLossOfTheirOnlySeedAndARestart(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 3) // so the seed is also a relay of every member
+		configs := []Config{atHome(t, 0, 2, ipfs[0].seed), atHome(t, 1, 2, ipfs[0].seed)}
+		for i := range configs {
+			configs[i].AddrBook = &memBook{saved: make(map[protocols.NodeID][]string)}
+		}
+		for _, m := range startAll(t, configs) {
+			m.stop()
+		}
+		ipfs[0].stop()
+		configs[1].Listen = []string{"/ip4/52.9.0.1/tcp/9470"} // and one member has a new address
+		startAll(t, configs)
+	})
+}
+
+func TestPrivateMembersSurviveTheLossOfEitherSeedAndARestart(t *testing.T) {
+	for lost := range 2 {
+		virtually(t, func(t *testing.T) {
+			closeRouters(t)
+			var seeds []*node
+			var addrs []string
+			for i := range 2 {
+				cfg := config(t, fmt.Sprint("seed", i), nil)
+				cfg.Listen, cfg.Seed = []string{fmt.Sprintf("/ip4/51.%d.0.1/tcp/9470", i)}, true
+				cfg.AllowLoopback, cfg.Reachability, cfg.timing = false, ReachPublic, timing{}
+				seeds = append(seeds, start(t, cfg))
+				addrs = append(addrs, seeds[i].Addrs()[0])
+			}
+			configs := []Config{atHome(t, 0, 2, addrs...), atHome(t, 1, 2, addrs...)}
+			configs[0].PublicNetwork, configs[1].PublicNetwork = false, false
+			members := startAll(t, configs)
+			seeds[lost].stop()
+			awaitMesh(t, members)
+			for _, m := range members {
+				m.stop()
+			}
+			startAll(t, configs)
+		})
+	}
+}
+
+func TestLimitedCircuitsAreRenewedInTimeAndApart(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 1)
+		configs := []Config{atHome(t, 0, 3, ipfs[0].seed), atHome(t, 1, 3, ipfs[0].seed), atHome(t, 2, 3, ipfs[0].seed)}
+		members := startAll(t, configs)
+		pass(7 * time.Minute) // the relay ends each circuit after two minutes
+		var opened []time.Time
+		for _, m := range members {
+			if downs := m.linksLost(); downs != 0 {
+				t.Errorf("a member lost its link %d times in seven minutes, want never", downs)
+			}
+			for _, id := range m.memberIDs() {
+				c, relay, _ := m.ways.Path(id)
+				if relay == "" {
+					t.Fatalf("the link to %s is not relayed", id)
+				}
+				opened = append(opened, c.Stat().Opened)
+			}
+		}
+		spread := slices.MaxFunc(opened, time.Time.Compare).Sub(slices.MinFunc(opened, time.Time.Compare))
+		if spread < 200*time.Millisecond {
+			t.Errorf("all circuits were renewed within %v, want them apart", spread)
+		}
+	})
+}
+
+func TestLimitedCircuitsCarryMoreThanTheirLimitWithoutLoss(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 1)
+		members := startAll(t, []Config{atHome(t, 0, 2, ipfs[0].seed), atHome(t, 1, 2, ipfs[0].seed)})
+		const frames = 24 // of 60 KiB each way, which is twelve circuits' worth
+		for i := range frames {
+			body := binary.BigEndian.AppendUint32(bytes.Repeat([]byte{7}, 60<<10), uint32(i))
+			for j, m := range members {
+				if !m.Send(members[1-j].ID(), Channels()[i%2], body) {
+					t.Fatalf("frame %d was not accepted", i)
+				}
+			}
+		}
+		pass(time.Minute)
+		for _, m := range members {
+			if got, downs := m.frames(), m.linksLost(); got != frames || downs != 0 {
+				t.Errorf("%d frames arrived and the link was lost %d times, want %d and never", got, downs, frames)
+			}
+		}
+	})
+}
+
+func TestSeedThatCannotWorkIsReportedWithItsCause(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 2)
+		cfg := config(t, "seed", nil)
+		own := start(t, cfg)
+		mute := stranger(t, "mute")
+		if err := mute.Network().Listen(ma.StringCast("/ip4/51.9.0.1/tcp/1")); err != nil {
+			t.Fatal(err)
+		}
+		nobody := "/p2p/" + numbered(t, 1).String()
+		for _, c := range []struct {
+			seeds  []string
+			public bool
+			want   string
+		}{
+			{[]string{ipfs[0].seed}, false, "serves only the public IPFS DHT"},
+			{own.Addrs(), true, "serves only frostfed's private DHT"},
+			{[]string{"/ip4/51.9.0.1/tcp/1/p2p/" + mute.ID().String()}, true, "serves no DHT"},
+			{[]string{"/ip4/51.1.0.1/tcp/4001" + nobody}, true, "wrong peer ID: the node there is " + ipfs[1].ID().String()},
+			{[]string{"/ip4/51.1.0.1/udp/4001/quic-v1" + nobody}, true, "no transport"},
+			{[]string{"/ip4/51.1.0.1/udp/1/quic-v1" + nobody, "/ip4/51.1.0.1/tcp/1" + nobody}, true, "refused"},
+		} {
+			cfg := atHome(t, 0, 1, c.seeds...)
+			cfg.PublicNetwork = c.public
+			member := start(t, cfg)
+			if err := member.AwaitDHT(deadline(t)); !errors.Is(err, ErrNoDHT) || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("seeds %v: error %q, want ErrNoDHT with %q", c.seeds, err, c.want)
+			}
+			member.stop()
+		}
+	})
+}
+
+func TestTestsCannotReachTheRealPublicNetwork(t *testing.T) {
+	cfg := config(t, "alice", nil)
+	cfg.PublicNetwork = true
+	if h, err := New(t.Context(), cfg); !errors.Is(err, ErrAddress) {
+		t.Fatalf("New without seeds = %v, %v; want ErrAddress", h, err)
+	}
+	for _, seed := range dht.DefaultBootstrapPeers {
+		if err := CheckSeed(seed.String(), false); err != nil {
+			t.Errorf("a bootstrap peer of IPFS is refused as a seed: %v", err)
+		}
+	}
+}

@@ -1,0 +1,230 @@
+package reach
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// libp2p does not count the bytes of a circuit, dials no peer that is connected, and puts new streams on the connection
+// that already has the most. Renewing a circuit needs all three to be different, and this file makes them so.
+
+// A meter is the socket of one circuit, below the encryption. It counts the same bytes as the relay.
+type meter struct {
+	manet.Conn
+	stat network.ConnStats // the relay's, with this meter under meterKey
+
+	serial   uint64        // rises with each circuit of this node
+	began    time.Time     // before the handshake
+	maxBytes int64         // the relay's limit for each direction; 0 if there is none that renewal can keep up with
+	maxTime  time.Duration // the relay's limit; 0 likewise
+
+	dialed    bool         // this node has dialed it
+	sent      atomic.Int64 // bytes
+	received  atomic.Int64 // bytes
+	booked    atomic.Int64 // bytes that writers have announced with Ways.Book
+	spent     atomic.Bool  // so many bytes are used that a renewal is due
+	follows   atomic.Bool  // it has replaced another circuit
+	successor atomic.Pointer[network.Conn]
+
+	wake  chan struct{} // spent or successor has changed
+	ended chan struct{} // closed with the socket
+	end   func()        // closes ended, once
+}
+
+type meterKey struct{}
+
+// meterOf returns the meter of a connection, or nil if it is no circuit of a CircuitUpgrader.
+func meterOf(c any) *meter {
+	withStat, ok := c.(network.ConnStat)
+	if !ok {
+		return nil
+	}
+	m, _ := withStat.Stat().Extra[meterKey{}].(*meter)
+	return m
+}
+
+// Smaller limits are ignored, so that a relay cannot make this node shake hands all the time. Such circuits break, and
+// the relay is then avoided.
+const (
+	minCircuitBytes = 32 << 10
+	minCircuitTime  = 10 * time.Second
+)
+
+func newMeter(socket manet.Conn, serial uint64) *meter {
+	m := &meter{
+		Conn: socket, serial: serial, began: time.Now(),
+		wake: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
+	m.end = sync.OnceFunc(func() { close(m.ended) })
+	if withStat, ok := socket.(network.ConnStat); ok {
+		m.stat = withStat.Stat()
+	}
+	if limit, _ := m.stat.Extra[client.StatLimitData].(uint64); limit >= minCircuitBytes {
+		m.maxBytes = int64(min(limit, memberBytes))
+	}
+	if limit, _ := m.stat.Extra[client.StatLimitDuration].(time.Duration); limit >= minCircuitTime {
+		m.maxTime = limit
+	}
+	m.stat.Extra = map[any]any{meterKey{}: m}
+	return m
+}
+
+// Stat implements network.ConnStat.
+func (m *meter) Stat() network.ConnStats { return m.stat }
+
+func (m *meter) Write(b []byte) (int, error) {
+	n, err := m.Conn.Write(b)
+	m.spend(m.sent.Add(int64(n)))
+	return n, err
+}
+
+func (m *meter) Read(b []byte) (int, error) {
+	n, err := m.Conn.Read(b)
+	m.spend(m.received.Add(int64(n)))
+	return n, err
+}
+
+func (m *meter) Close() error {
+	m.end()
+	return m.Conn.Close()
+}
+
+// spend notes how many bytes are used in one direction. A quarter of the limit makes a renewal due, because the next
+// write of the other end may be too large for the rest of a public relay's circuit.
+func (m *meter) spend(used int64) {
+	if m.maxBytes > 0 && used > m.maxBytes/4 && !m.spent.Swap(true) {
+		m.signal()
+	}
+}
+
+func (m *meter) signal() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+// meteredConn is an encrypted circuit.
+type meteredConn struct {
+	transport.CapableConn
+	meter *meter
+}
+
+// Stat implements network.ConnStat.
+func (c meteredConn) Stat() network.ConnStats { return c.meter.stat }
+
+// IsClosed is also true while a newer circuit to the same peer is open. libp2p then opens no more streams on this
+// circuit, and the streams that it has go on.
+func (c meteredConn) IsClosed() bool {
+	next := c.meter.successor.Load()
+	return c.CapableConn.IsClosed() || next != nil && !(*next).IsClosed()
+}
+
+// A CircuitUpgrader is the upgrader for libp2p's circuit transport. With it, Ways renews circuits before their relays
+// end them.
+type CircuitUpgrader struct {
+	transport.Upgrader
+	serial   atomic.Uint64
+	listener *circuitListener // set when the transport is added to the host
+}
+
+// Upgrade implements transport.Upgrader. The transport calls it for the circuits that it dials.
+func (u *CircuitUpgrader) Upgrade(
+	ctx context.Context, t transport.Transport, socket manet.Conn, dir network.Direction, id peer.ID,
+	scope network.ConnManagementScope,
+) (transport.CapableConn, error) {
+	m := newMeter(socket, u.serial.Add(1))
+	m.dialed = true
+	c, err := u.Upgrader.Upgrade(ctx, t, m, dir, id, scope)
+	if err != nil {
+		return nil, err
+	}
+	return meteredConn{c, m}, nil
+}
+
+// UpgradeGatedMaListener implements transport.Upgrader.
+func (u *CircuitUpgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
+	u.listener = &circuitListener{
+		Listener:  u.Upgrader.UpgradeGatedMaListener(t, meterListener{l, &u.serial}),
+		transport: t, conns: make(chan transport.CapableConn), closed: make(chan struct{}),
+	}
+	go u.listener.pump()
+	return u.listener
+}
+
+// meterListener gives each inbound circuit a meter.
+type meterListener struct {
+	transport.GatedMaListener
+	serial *atomic.Uint64
+}
+
+// Accept implements transport.GatedMaListener.
+func (l meterListener) Accept() (manet.Conn, network.ConnManagementScope, error) {
+	socket, scope, err := l.GatedMaListener.Accept()
+	if err != nil {
+		return nil, nil, err
+	}
+	return newMeter(socket, l.serial.Add(1)), scope, nil
+}
+
+// circuitListener gives libp2p the inbound circuits, and the circuits that dial adds.
+type circuitListener struct {
+	transport.Listener
+	transport transport.Transport
+	conns     chan transport.CapableConn
+	closed    chan struct{} // closed by pump, after it has set err
+	err       error
+}
+
+// pump runs until the listener is closed.
+func (l *circuitListener) pump() {
+	defer close(l.closed)
+	for {
+		var c transport.CapableConn
+		if c, l.err = l.Listener.Accept(); l.err != nil {
+			return
+		}
+		l.conns <- meteredConn{c, meterOf(c)} // libp2p calls Accept until that fails
+	}
+}
+
+// Accept implements transport.Listener.
+func (l *circuitListener) Accept() (transport.CapableConn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.closed:
+		return nil, l.err
+	}
+}
+
+// dial opens a further circuit to a connected peer. A listener is the only way to give it to libp2p, which therefore
+// reports it as inbound; see isDialed.
+func (l *circuitListener) dial(ctx context.Context, addr ma.Multiaddr, id peer.ID) error {
+	c, err := l.transport.Dial(ctx, addr, id)
+	if err != nil {
+		return err
+	}
+	select {
+	case l.conns <- c:
+		return nil
+	case <-l.closed:
+		_ = c.Close() // the host is closing
+		return l.err
+	}
+}
+
+// isDialed reports whether this node has dialed a connection.
+func isDialed(c network.Conn) bool {
+	m := meterOf(c)
+	return c.Stat().Direction == network.DirOutbound || m != nil && m.dialed
+}

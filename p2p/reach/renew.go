@@ -1,0 +1,178 @@
+package reach
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+)
+
+// A public relay ends each circuit after two minutes or 128 KiB. Members therefore open the next circuit while the old
+// circuit still works, and the link between them stays up. The rules need no messages:
+//
+//   - The end that has dialed a circuit renews it. The other end steps in if that has not happened in time.
+//   - Each end sends on the newest circuit that it knows.
+//   - The end with the lower peer ID closes the older circuits once they are quiet. The ends may disagree on which
+//     circuit is the newest, so if both closed circuits, none might remain.
+
+// connected is called for each new connection. It must not block.
+func (w *Ways) connected(ctx context.Context, c network.Conn) {
+	w.supersede(c)
+	if m := meterOf(c); m != nil {
+		w.cfg.Go(func() { w.tend(ctx, c, m) })
+	}
+}
+
+// supersede tells the circuits to the peer of a new connection which of them is the newest.
+func (w *Ways) supersede(added network.Conn) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	circuits := slices.DeleteFunc(w.cfg.Host.Network().ConnsToPeer(added.RemotePeer()), func(c network.Conn) bool {
+		return meterOf(c) == nil
+	})
+	slices.SortFunc(circuits, func(a, b network.Conn) int { return cmp.Compare(meterOf(a).serial, meterOf(b).serial) })
+	for i, c := range circuits {
+		m, newest := meterOf(c), circuits[len(circuits)-1]
+		if i > 0 {
+			m.follows.Store(true)
+		}
+		if c != newest {
+			m.successor.Store(&newest)
+			m.signal()
+		}
+	}
+}
+
+// lifetime returns the age at which this end renews a circuit. The dialer picks a random age, so that circuits that
+// began together are not renewed together.
+func (m *meter) lifetime() time.Duration {
+	switch {
+	case m.maxTime == 0:
+		return math.MaxInt64
+	case m.dialed:
+		return m.maxTime/2 + rand.N(m.maxTime/5)
+	}
+	return m.maxTime / 5 * 4
+}
+
+// tend renews one circuit when that is due, and closes it when it has been replaced.
+func (w *Ways) tend(ctx context.Context, c network.Conn, m *meter) {
+	timer := time.NewTimer(m.lifetime() - time.Since(m.began))
+	defer timer.Stop()
+	isDue, attempts := false, 0
+	for {
+		select {
+		case <-timer.C:
+			isDue = true
+		case <-m.wake:
+			if m.spent.Load() && !m.dialed && !isDue && !c.IsClosed() {
+				timer.Reset(w.cfg.Timing.Dial / 2) // the dialer goes first, and writers wait twice as long
+				continue
+			}
+			isDue = isDue || m.spent.Load()
+		case <-m.ended:
+			return
+		case <-ctx.Done():
+			return
+		}
+		switch member := c.RemotePeer(); {
+		case !w.cfg.IsMember(member) || w.Direct(member) != nil:
+		case c.IsClosed():
+			if c.LocalPeer() < member {
+				w.closeWhenQuiet(ctx, c, m)
+			}
+		case isDue:
+			if err := w.renew(ctx, c); err != nil && ctx.Err() == nil {
+				w.cfg.Log.Debug("a circuit was not renewed", "member", member, "err", peers.Reason(err))
+			}
+			attempts++
+		}
+		if isDue {
+			timer.Reset(w.Delay(attempts))
+		}
+	}
+}
+
+// renew opens another circuit to the peer of old, through any relay at which that peer may have a slot.
+func (w *Ways) renew(ctx context.Context, old network.Conn) (err error) {
+	member := old.RemotePeer()
+	addrs := slices.Concat(w.cfg.Host.Peerstore().Addrs(member), w.Circuits(member))
+	if isDialed(old) {
+		addrs = append([]ma.Multiaddr{old.RemoteMultiaddr()}, addrs...)
+	}
+	err = network.ErrNoRemoteAddrs
+	for _, round := range w.rounds(member, addrs) {
+		i := slices.IndexFunc(round, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
+		if i < 0 {
+			continue
+		}
+		dial, cancel := context.WithTimeout(ctx, w.cfg.Timing.Dial)
+		err = w.cfg.Upgrader.listener.dial(dial, round[i], member)
+		cancel()
+		if err == nil || old.IsClosed() {
+			break
+		}
+	}
+	return err
+}
+
+// closeWhenQuiet closes a replaced circuit once no bytes are on their way. Closing would discard such bytes.
+func (w *Ways) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) {
+	const minQuiet = 100 * time.Millisecond
+	handshake := c.Stat().Opened.Sub(m.began) // more than a round trip
+	ticker := time.NewTicker(max(minQuiet, min(handshake, w.cfg.Timing.Settle)))
+	defer ticker.Stop()
+	for before := int64(-1); c.IsClosed(); { // it is needed again if its successor breaks
+		moved := m.sent.Load() + m.received.Load()
+		if moved == before {
+			_ = c.Close() // an error means that it has ended already
+			return
+		}
+		before = moved
+		select {
+		case <-ticker.C:
+		case <-m.ended:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Replaced reports whether streams should leave a connection, because it is relayed and a better connection exists.
+func (w *Ways) Replaced(c network.Conn) bool {
+	_, isCircuit := relayed(c)
+	return isCircuit && (c.IsClosed() || w.Direct(c.RemotePeer()) != nil)
+}
+
+// Book announces that size bytes are about to be written on a connection. If that would make a relay cut the circuit,
+// Book waits for the next circuit, for at most Timing.Dial.
+// It returns false if the caller must move its stream and book again.
+func (w *Ways) Book(ctx context.Context, c network.Conn, size int) bool {
+	const (
+		unbooked = 8 << 10 // bytes for the handshake, identify and heartbeats
+		poll     = 10 * time.Millisecond
+	)
+	m := meterOf(c)
+	if m == nil || m.maxBytes == 0 {
+		return true
+	}
+	cost := int64(size + size/64 + 64) // with the headers of Noise and yamux
+	booked := m.booked.Add(cost)
+	used := max(booked, m.sent.Load()+cost) + unbooked
+	m.spend(used)
+	if used <= m.maxBytes || booked == cost { // a first write that does not fit would fit no other circuit either
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.cfg.Timing.Dial)
+	defer cancel()
+	return repeat.Until(ctx, poll, func() (bool, error) { return w.Replaced(c), nil }) != nil
+}
