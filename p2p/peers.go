@@ -2,11 +2,13 @@ package p2p
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
@@ -41,6 +43,9 @@ type PeerInfo struct {
 	LastSeen  time.Time // last frame or heartbeat; zero if never
 	LastError string    // why the last dial, stream or heartbeat failed; empty after one that did not
 	Cloned    bool      // two processes use its identity
+
+	NeedsRelay bool               // it is connected, but a new connection would need a relay
+	Relays     []protocols.NodeID // those of its newest address record, and Relay
 }
 
 // Peers returns the state of every member but ourselves, sorted by ID.
@@ -73,6 +78,14 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		}
 		info.Inbound = c.Stat().Direction == network.DirInbound
 		info.Addr = c.RemoteMultiaddr().String()
+		relays := h.find.Relays(l.id)
+		// Two private nodes that dial each other at the same moment can punch a hole by chance.
+		bothPrivate := !h.ways.Public() && len(relays) > 0 && manet.IsPublicAddr(c.RemoteMultiaddr())
+		info.NeedsRelay = info.Path != PathDirect || bothPrivate
+		if relay != "" && !slices.Contains(relays, relay) {
+			relays = append(relays, relay)
+		}
+		info.Relays = protocols.Map(relays, func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })
 	}
 	if agent, err := h.host.Peerstore().Get(l.id, "AgentVersion"); err == nil {
 		text, _ := agent.(string)
@@ -105,12 +118,15 @@ type ReachInfo struct {
 	Reachable   []string           // multiaddrs that other nodes dialed back
 	Unreachable []string           // multiaddrs that they could not
 	Relays      []protocols.NodeID // that keep a slot for us
+
+	PublicNetwork bool // as configured
+	DHTServers    int  // in the routing table
 }
 
 // Reach returns the state of our own reachability.
 func (h *Host) Reach() ReachInfo {
 	reachable, unreachable := h.ways.Proven()
-	return ReachInfo{Mode: h.mode, Public: h.ways.Public(),
+	return ReachInfo{Mode: h.mode, Public: h.ways.Public(), PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
 		Reachable: protocols.Map(reachable, ma.Multiaddr.String), Unreachable: protocols.Map(unreachable, ma.Multiaddr.String),
 		Relays: protocols.Map(h.ways.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
 }

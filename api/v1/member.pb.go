@@ -420,7 +420,11 @@ type Connection struct {
 	// When the last frame or heartbeat arrived, if any has.
 	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
 	// Why the last dial, stream or heartbeat failed. It is empty after a success.
-	LastError     string `protobuf:"bytes,4,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	LastError string `protobuf:"bytes,4,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	// Whether a new connection would need a relay, because neither end can dial the other.
+	NeedsRelay bool `protobuf:"varint,5,opt,name=needs_relay,json=needsRelay,proto3" json:"needs_relay,omitempty"`
+	// The peer IDs of the relays that the other node has announced, and of the relay that carries the connection.
+	Relays        []string `protobuf:"bytes,6,rep,name=relays,proto3" json:"relays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -481,6 +485,20 @@ func (x *Connection) GetLastError() string {
 		return x.LastError
 	}
 	return ""
+}
+
+func (x *Connection) GetNeedsRelay() bool {
+	if x != nil {
+		return x.NeedsRelay
+	}
+	return false
+}
+
+func (x *Connection) GetRelays() []string {
+	if x != nil {
+		return x.Relays
+	}
+	return nil
 }
 
 // A reference to a node.
@@ -999,14 +1017,17 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\rCAUSE_STALLED\x10\x04\x12\x13\n" +
 	"\x0fCAUSE_VOTED_OUT\x10\x05\x12\x12\n" +
 	"\x0eCAUSE_REPLACED\x10\x06\x12\x12\n" +
-	"\x0eCAUSE_UNBONDED\x10\a\"\x91\x02\n" +
+	"\x0eCAUSE_UNBONDED\x10\a\"\xca\x02\n" +
 	"\n" +
 	"Connection\x120\n" +
 	"\x04path\x18\x01 \x01(\x0e2\x1c.frostfed.v1.Connection.PathR\x04path\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12@\n" +
 	"\x0elast_seen_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\x12\x1d\n" +
 	"\n" +
-	"last_error\x18\x04 \x01(\tR\tlastError\"V\n" +
+	"last_error\x18\x04 \x01(\tR\tlastError\x12\x1f\n" +
+	"\vneeds_relay\x18\x05 \x01(\bR\n" +
+	"needsRelay\x12\x16\n" +
+	"\x06relays\x18\x06 \x03(\tR\x06relays\"V\n" +
 	"\x04Path\x12\x14\n" +
 	"\x10PATH_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vPATH_DIRECT\x10\x01\x12\x15\n" +

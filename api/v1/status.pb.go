@@ -117,7 +117,7 @@ func (x Usage_Bound) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Usage_Bound.Descriptor instead.
 func (Usage_Bound) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5, 0}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // The state of a member and of its federation.
@@ -153,7 +153,9 @@ type Status struct {
 	// Why this member is not healthy. It is unset if the member is healthy.
 	HealthWait *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`
 	// This member's recovery file.
-	Recovery      *Recovery `protobuf:"bytes,20,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	Recovery *Recovery `protobuf:"bytes,20,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// How this node finds the other nodes, and how they reach it.
+	Peering       *Peering `protobuf:"bytes,21,opt,name=peering,proto3" json:"peering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +295,168 @@ func (x *Status) GetRecovery() *Recovery {
 	return nil
 }
 
+func (x *Status) GetPeering() *Peering {
+	if x != nil {
+		return x.Peering
+	}
+	return nil
+}
+
+// The place of one node in the peer-to-peer network.
+type Peering struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the node uses the public IPFS DHT and public relays.
+	PublicNetwork bool `protobuf:"varint,1,opt,name=public_network,json=publicNetwork,proto3" json:"public_network,omitempty"`
+	// Whether other nodes can dial the node without a relay.
+	Dialable bool `protobuf:"varint,2,opt,name=dialable,proto3" json:"dialable,omitempty"`
+	// The number of DHT servers in the node's routing table.
+	DhtServerCount int32 `protobuf:"varint,3,opt,name=dht_server_count,json=dhtServerCount,proto3" json:"dht_server_count,omitempty"`
+	// The peer IDs of the relays at which the node has a reservation.
+	Relays []string `protobuf:"bytes,4,rep,name=relays,proto3" json:"relays,omitempty"`
+	// The node's seeds.
+	Seeds         []*Seed `protobuf:"bytes,5,rep,name=seeds,proto3" json:"seeds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Peering) Reset() {
+	*x = Peering{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Peering) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Peering) ProtoMessage() {}
+
+func (x *Peering) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Peering.ProtoReflect.Descriptor instead.
+func (*Peering) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Peering) GetPublicNetwork() bool {
+	if x != nil {
+		return x.PublicNetwork
+	}
+	return false
+}
+
+func (x *Peering) GetDialable() bool {
+	if x != nil {
+		return x.Dialable
+	}
+	return false
+}
+
+func (x *Peering) GetDhtServerCount() int32 {
+	if x != nil {
+		return x.DhtServerCount
+	}
+	return 0
+}
+
+func (x *Peering) GetRelays() []string {
+	if x != nil {
+		return x.Relays
+	}
+	return nil
+}
+
+func (x *Peering) GetSeeds() []*Seed {
+	if x != nil {
+		return x.Seeds
+	}
+	return nil
+}
+
+// A node at which another node enters the DHT.
+type Seed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first multiaddr that is configured for the seed.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// The seed's peer ID. It is empty for a DNS name of which no node is connected.
+	PeerId string `protobuf:"bytes,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	// Whether there is a connection to the seed.
+	Connected bool `protobuf:"varint,3,opt,name=connected,proto3" json:"connected,omitempty"`
+	// Why the seed is not connected, or why it does not lead into the DHT although it is. It is empty if the seed works.
+	Problem       string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Seed) Reset() {
+	*x = Seed{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Seed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Seed) ProtoMessage() {}
+
+func (x *Seed) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Seed.ProtoReflect.Descriptor instead.
+func (*Seed) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Seed) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Seed) GetPeerId() string {
+	if x != nil {
+		return x.PeerId
+	}
+	return ""
+}
+
+func (x *Seed) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *Seed) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // The members that hold the keys and keep the log.
 type Committee struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -318,7 +482,7 @@ type Committee struct {
 
 func (x *Committee) Reset() {
 	*x = Committee{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -330,7 +494,7 @@ func (x *Committee) String() string {
 func (*Committee) ProtoMessage() {}
 
 func (x *Committee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -343,7 +507,7 @@ func (x *Committee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committee.ProtoReflect.Descriptor instead.
 func (*Committee) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Committee) GetNumber() int64 {
@@ -421,7 +585,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +597,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +610,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Log) GetAppliedCount() int64 {
@@ -502,7 +666,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +678,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +691,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Recovery) GetChecksum() string {
@@ -575,7 +739,7 @@ type ModuleVersion struct {
 
 func (x *ModuleVersion) Reset() {
 	*x = ModuleVersion{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +751,7 @@ func (x *ModuleVersion) String() string {
 func (*ModuleVersion) ProtoMessage() {}
 
 func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +764,7 @@ func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModuleVersion.ProtoReflect.Descriptor instead.
 func (*ModuleVersion) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ModuleVersion) GetModule() string {
@@ -646,7 +810,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +822,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +835,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Usage) GetBound() Usage_Bound {
@@ -704,7 +868,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +880,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +893,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
 }
 
 // The request of CheckHealth.
@@ -743,7 +907,7 @@ type CheckHealthRequest struct {
 
 func (x *CheckHealthRequest) Reset() {
 	*x = CheckHealthRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +919,7 @@ func (x *CheckHealthRequest) String() string {
 func (*CheckHealthRequest) ProtoMessage() {}
 
 func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +932,7 @@ func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthRequest.ProtoReflect.Descriptor instead.
 func (*CheckHealthRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckHealthRequest) GetTimeout() *durationpb.Duration {
@@ -793,7 +957,7 @@ type CheckHealthResponse struct {
 
 func (x *CheckHealthResponse) Reset() {
 	*x = CheckHealthResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +969,7 @@ func (x *CheckHealthResponse) String() string {
 func (*CheckHealthResponse) ProtoMessage() {}
 
 func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +982,7 @@ func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthResponse.ProtoReflect.Descriptor instead.
 func (*CheckHealthResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckHealthResponse) GetHealthy() bool {
@@ -857,7 +1021,7 @@ type ListCommitteesRequest struct {
 
 func (x *ListCommitteesRequest) Reset() {
 	*x = ListCommitteesRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +1033,7 @@ func (x *ListCommitteesRequest) String() string {
 func (*ListCommitteesRequest) ProtoMessage() {}
 
 func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +1046,7 @@ func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesRequest.ProtoReflect.Descriptor instead.
 func (*ListCommitteesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListCommitteesRequest) GetPageSize() int32 {
@@ -919,7 +1083,7 @@ type ListCommitteesResponse struct {
 
 func (x *ListCommitteesResponse) Reset() {
 	*x = ListCommitteesResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[10]
+	mi := &file_frostfed_v1_status_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1095,7 @@ func (x *ListCommitteesResponse) String() string {
 func (*ListCommitteesResponse) ProtoMessage() {}
 
 func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[10]
+	mi := &file_frostfed_v1_status_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1108,7 @@ func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesResponse.ProtoReflect.Descriptor instead.
 func (*ListCommitteesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListCommitteesResponse) GetCommittees() []*Committee {
@@ -965,7 +1129,7 @@ var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf5\x04\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x05\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -983,7 +1147,19 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\ahealthy\x18\r \x01(\bR\ahealthy\x122\n" +
 	"\vhealth_wait\x18\x0e \x01(\v2\x11.frostfed.v1.WaitR\n" +
 	"healthWait\x121\n" +
-	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\"\x94\x03\n" +
+	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\x12.\n" +
+	"\apeering\x18\x15 \x01(\v2\x14.frostfed.v1.PeeringR\apeering\"\xb7\x01\n" +
+	"\aPeering\x12%\n" +
+	"\x0epublic_network\x18\x01 \x01(\bR\rpublicNetwork\x12\x1a\n" +
+	"\bdialable\x18\x02 \x01(\bR\bdialable\x12(\n" +
+	"\x10dht_server_count\x18\x03 \x01(\x05R\x0edhtServerCount\x12\x16\n" +
+	"\x06relays\x18\x04 \x03(\tR\x06relays\x12'\n" +
+	"\x05seeds\x18\x05 \x03(\v2\x11.frostfed.v1.SeedR\x05seeds\"q\n" +
+	"\x04Seed\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x17\n" +
+	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x1c\n" +
+	"\tconnected\x18\x03 \x01(\bR\tconnected\x12\x18\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblem\"\x94\x03\n" +
 	"\tCommittee\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x1c\n" +
 	"\tthreshold\x18\x02 \x01(\x05R\tthreshold\x120\n" +
@@ -1063,52 +1239,56 @@ func file_frostfed_v1_status_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_frostfed_v1_status_proto_goTypes = []any{
 	(Usage_Bound)(0),               // 0: frostfed.v1.Usage.Bound
 	(*Status)(nil),                 // 1: frostfed.v1.Status
-	(*Committee)(nil),              // 2: frostfed.v1.Committee
-	(*Log)(nil),                    // 3: frostfed.v1.Log
-	(*Recovery)(nil),               // 4: frostfed.v1.Recovery
-	(*ModuleVersion)(nil),          // 5: frostfed.v1.ModuleVersion
-	(*Usage)(nil),                  // 6: frostfed.v1.Usage
-	(*GetStatusRequest)(nil),       // 7: frostfed.v1.GetStatusRequest
-	(*CheckHealthRequest)(nil),     // 8: frostfed.v1.CheckHealthRequest
-	(*CheckHealthResponse)(nil),    // 9: frostfed.v1.CheckHealthResponse
-	(*ListCommitteesRequest)(nil),  // 10: frostfed.v1.ListCommitteesRequest
-	(*ListCommitteesResponse)(nil), // 11: frostfed.v1.ListCommitteesResponse
-	(*MemberRef)(nil),              // 12: frostfed.v1.MemberRef
-	(Role)(0),                      // 13: frostfed.v1.Role
-	(*Wait)(nil),                   // 14: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),  // 15: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 16: google.protobuf.Duration
+	(*Peering)(nil),                // 2: frostfed.v1.Peering
+	(*Seed)(nil),                   // 3: frostfed.v1.Seed
+	(*Committee)(nil),              // 4: frostfed.v1.Committee
+	(*Log)(nil),                    // 5: frostfed.v1.Log
+	(*Recovery)(nil),               // 6: frostfed.v1.Recovery
+	(*ModuleVersion)(nil),          // 7: frostfed.v1.ModuleVersion
+	(*Usage)(nil),                  // 8: frostfed.v1.Usage
+	(*GetStatusRequest)(nil),       // 9: frostfed.v1.GetStatusRequest
+	(*CheckHealthRequest)(nil),     // 10: frostfed.v1.CheckHealthRequest
+	(*CheckHealthResponse)(nil),    // 11: frostfed.v1.CheckHealthResponse
+	(*ListCommitteesRequest)(nil),  // 12: frostfed.v1.ListCommitteesRequest
+	(*ListCommitteesResponse)(nil), // 13: frostfed.v1.ListCommitteesResponse
+	(*MemberRef)(nil),              // 14: frostfed.v1.MemberRef
+	(Role)(0),                      // 15: frostfed.v1.Role
+	(*Wait)(nil),                   // 16: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),  // 17: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 18: google.protobuf.Duration
 }
 var file_frostfed_v1_status_proto_depIdxs = []int32{
-	12, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
-	13, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
-	2,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
-	3,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
-	14, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
-	5,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
-	6,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
-	14, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
-	4,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
-	12, // 9: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
-	12, // 10: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
-	12, // 11: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
-	12, // 12: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
-	15, // 13: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
-	15, // 14: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
-	0,  // 15: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
-	16, // 16: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
-	16, // 17: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
-	1,  // 18: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
-	2,  // 19: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	14, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
+	15, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
+	4,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
+	5,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
+	16, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
+	7,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
+	8,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
+	16, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
+	6,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
+	2,  // 9: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
+	3,  // 10: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
+	14, // 11: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
+	14, // 12: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
+	14, // 13: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
+	14, // 14: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
+	17, // 15: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
+	17, // 16: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
+	0,  // 17: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
+	18, // 18: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
+	18, // 19: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
+	1,  // 20: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
+	4,  // 21: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_status_proto_init() }
@@ -1124,7 +1304,7 @@ func file_frostfed_v1_status_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_status_proto_rawDesc), len(file_frostfed_v1_status_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

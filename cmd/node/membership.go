@@ -59,8 +59,8 @@ func (a *app) memberListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the members, and how this member reaches them",
-		Long: `List the members, the applicants, and the nodes that have left recently. A node is reached directly
-or through other members. A silent node has a connection and does not answer.
+		Long: `List the members, the applicants, and the nodes that have left recently. A node is reached directly,
+through a relay, or through other members. A silent node has a connection and does not answer.
 
 JSON: ListMembersResponse of the API.`,
 		Example: "  frostfed member list",
@@ -87,6 +87,9 @@ func memberRow(m *pb.Member) []string {
 	}
 	if m.Replaces != nil {
 		role += ", replaces " + m.Replaces.DisplayName
+	}
+	if m.Reachability == pb.Member_REACHABILITY_DIRECT && m.Connection.GetPath() == pb.Connection_PATH_RELAYED {
+		reached = "relayed"
 	}
 	if len(m.Forwarders) > 0 {
 		reached += " by " + strings.Join(displayNames(m.Forwarders), ", ")

@@ -110,6 +110,31 @@ func (o *overview) read(ctx context.Context, c memberClient) (err error) {
 	return err
 }
 
+// maxStatusText bounds each text of the overview, in characters. Lists of members and the errors of other programs can
+// be far longer, and other commands show them in full.
+const maxStatusText = 200
+
+// shorten cuts a text that exceeds maxStatusText at a space, if it has any, and says how much is left out.
+func shorten(text string) string {
+	runes := []rune(text)
+	if len(runes) <= maxStatusText {
+		return text
+	}
+	kept := string(runes[:maxStatusText-40])
+	if i := strings.LastIndexByte(kept, ' '); i > 0 {
+		kept = kept[:i]
+	}
+	return fmt.Sprintf("%s ... (%d more characters)", kept, len(runes)-len([]rune(kept)))
+}
+
+// networkLine describes the public network, and is empty for a member that does not use it.
+func networkLine(p *pb.Peering) string {
+	if !p.GetPublicNetwork() {
+		return ""
+	}
+	return fmt.Sprintf("%d DHT servers known, reservations at %d relays", p.DhtServerCount, len(p.Relays))
+}
+
 func (o *overview) print(w io.Writer, verdict string) {
 	s, committee := o.status, o.status.Committee
 	rows := [][2]string{
@@ -120,6 +145,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 			committee.GetThreshold(), len(committee.GetMembers()), committee.GetReachableCount())},
 		{"members", o.memberLine()},
 		{"next members", refNames(committee.GetNextMembers())},
+		{"public network", networkLine(s.Peering)},
 		{"log", fmt.Sprintf("%d entries, state %s", s.Log.GetAppliedCount(), short(s.Log.GetStateHash()))},
 		{"recovery file", recoveryLine(s.Recovery)},
 	}
@@ -132,6 +158,9 @@ func (o *overview) print(w io.Writer, verdict string) {
 				fmt.Sprintf("%s: %d of %d", word(u.Bound, "BOUND_"), u.Used, u.Limit)})
 		}
 	}
+	for i := range rows {
+		rows[i][1] = shorten(rows[i][1])
+	}
 	fields(w, rows)
 
 	if len(o.inbox) == 0 {
@@ -140,13 +169,14 @@ func (o *overview) print(w io.Writer, verdict string) {
 		fmt.Fprintf(w, "\nWaiting for your vote (see 'frostfed proposal show %s'):\n", idOf(o.inbox[0].Name))
 	}
 	for _, p := range o.inbox {
-		fmt.Fprintf(w, "  %s  %s, from %s\n", idOf(p.Name), clean(proposalTitle(p)), clean(proposalAuthor(p)))
+		fmt.Fprintf(w, "  %s  %s, from %s\n", idOf(p.Name), shorten(clean(proposalTitle(p))),
+			clean(proposalAuthor(p)))
 	}
 	if len(s.Waits) > 0 {
 		fmt.Fprintln(w, "\nThis member waits for:")
 	}
 	for _, wait := range s.Waits {
-		fmt.Fprintf(w, "  %s\n", clean(waitText(wait)))
+		fmt.Fprintf(w, "  %s\n", shorten(clean(waitText(wait))))
 		if next := waitHints[wait.Reason]; next != "" {
 			fmt.Fprintf(w, "    see '%s'\n", next)
 		}
@@ -169,9 +199,10 @@ var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
 }
 
-// memberLine names the members and applicants, and says what is unusual about each.
+// memberLine names the members and applicants, and says what is unusual about each. If the line would be shortened, the
+// unusual nodes come first.
 func (o *overview) memberLine() string {
-	var names []string
+	var names, usual, unusual []string
 	for _, m := range o.members {
 		if m.Role == pb.Role_ROLE_DEPARTED {
 			continue
@@ -184,8 +215,16 @@ func (o *overview) memberLine() string {
 			name += " (" + word(r, "REACHABILITY_") + ")"
 		}
 		names = append(names, name)
+		if name == m.DisplayName {
+			usual = append(usual, name)
+		} else {
+			unusual = append(unusual, name)
+		}
 	}
-	return strings.Join(names, ", ")
+	if line := strings.Join(names, ", "); len(line) <= maxStatusText {
+		return line
+	}
+	return strings.Join(append(unusual, usual...), ", ")
 }
 
 func (o *overview) walletFields() [][2]string {

@@ -70,6 +70,8 @@ type federationSource interface {
 
 type networkSource interface {
 	Peers() []p2p.PeerInfo
+	Seeds() []p2p.SeedInfo
+	Reach() p2p.ReachInfo
 }
 
 type eventSource interface {

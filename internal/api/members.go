@@ -99,6 +99,7 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 	all := make(map[module.MemberID]*pb.Connection)
 	for _, info := range s.network.Peers() {
 		c := &pb.Connection{Path: connectionPaths[info.Path], Address: info.Addr, LastError: info.LastError}
+		c.NeedsRelay, c.Relays = info.NeedsRelay, protocols.Map(info.Relays, peerText)
 		if !info.LastSeen.IsZero() {
 			c.LastSeenTime = timestamppb.New(info.LastSeen)
 		}

@@ -37,6 +37,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Usage:                 protocols.Map(report.Usage, newUsage),
 		Healthy:               report.HealthWait.Reason == "",
 		HealthWait:            r.wait(report.HealthWait),
+		Peering:               s.peering(),
 		Recovery:              newRecovery(s.recovery()),
 	}, nil
 }

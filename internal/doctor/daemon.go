@@ -38,7 +38,8 @@ func (e *exam) askMembers(ctx context.Context) []Check {
 			checks = append(checks, rateMember(m).about(m.DisplayName))
 		}
 	}
-	return append(checks, rateQuorum(e.status))
+	checks = append(checks, rateQuorum(e.status))
+	return slices.Concat(ratePeering(e.status.Peering), checks, newQuorumView(e.status, list.Members).rateDependence())
 }
 
 func rateMember(m *pb.Member) Check {

@@ -30,6 +30,7 @@ type target struct {
 
 	reached p2p.Reached
 	err     error
+	noDHT   error // why a seed that answers does not lead into the DHT
 }
 
 var errNoAddress = errors.New("no address is known; the running daemon finds it through other members")
@@ -72,7 +73,11 @@ func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) 
 			add(card.NodeID(), card.Name, slices.Concat(card.Addrs, storedAddrs(e.peers[card.NodeID()]))...)
 		}
 	}
-	for _, seed := range e.config.Seeds {
+	seeds, err := p2p.SeedsOf(e.config.Seeds, e.config.PublicNetwork == config.Yes)
+	if err != nil {
+		checks = append(checks, failed("seed", err, "set seeds in config.toml")...)
+	}
+	for _, seed := range seeds {
 		found, err := p2p.ResolveSeed(ctx, seed)
 		if err != nil {
 			checks = append(checks, warning("seed", oneLine(err), "check DNS, or set other seeds").about(seed))
@@ -109,6 +114,9 @@ func dialAll(ctx context.Context, file *config.File, targets []*target) error {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
 			t.reached, t.err = prober.Dial(ctx, t.id, t.addrs)
+			if t.err == nil && t.name == "" {
+				t.noDHT = t.reached.CheckDHT(file.PublicNetwork == config.Yes)
+			}
 		})
 	}
 	wg.Wait()
@@ -140,6 +148,8 @@ func (t *target) check() Check {
 	}
 	var wrong *p2p.WrongPeerError
 	switch {
+	case t.noDHT != nil:
+		return warning(name, "it answers, but "+t.noDHT.Error(), otherSeeds).about(subject)
 	case t.err == nil:
 		return ok(name, "it answers at %s within %v", t.reached.Addr, round(t.reached.Took)).about(subject)
 	case errors.As(t.err, &wrong):

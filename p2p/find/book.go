@@ -134,6 +134,18 @@ func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 	return ma.Unique(slices.Concat(b.learned[id], b.carded[id].addrs, b.told[id], f.cfg.Known[id], b.roster[id], b.served[id]))
 }
 
+// Relays returns the relays in a member's newest card, each once.
+func (f *Finder) Relays(id peer.ID) (relays []peer.ID) {
+	f.book.mu.Lock()
+	defer f.book.mu.Unlock()
+	for _, a := range f.book.carded[id].addrs {
+		if relay, _ := peers.RelayOf(a); relay != "" && !slices.Contains(relays, relay) {
+			relays = append(relays, relay)
+		}
+	}
+	return relays
+}
+
 // Vouched reports whether a private address of a peer may be dialed: the operator
 // gave it, or the member itself is the source.
 func (f *Finder) Vouched(id peer.ID, a ma.Multiaddr) bool {

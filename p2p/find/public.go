@@ -67,6 +67,9 @@ func CheckDHT(spoken []protocol.ID, public bool) error {
 	return errors.New("it serves no DHT, perhaps because it has not confirmed that it has a public address")
 }
 
+// IsPublic returns Config.Public.
+func (f *Finder) IsPublic() bool { return f.cfg.Public }
+
 // Servers returns the number of DHT servers in the routing table.
 func (f *Finder) Servers() int { return f.dht.RoutingTable().Size() }
 

@@ -1,0 +1,153 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+const otherSeeds = "ask its operator, or change seeds or public_network in config.toml"
+
+// ratePeering reports on each seed, and on the public network if this member uses it.
+func ratePeering(p *pb.Peering) (checks []Check) {
+	for _, seed := range p.GetSeeds() {
+		check := ok("seed", "it is connected")
+		switch {
+		case seed.Connected && seed.Problem != "":
+			check = warning("seed", "it is connected, but "+seed.Problem, otherSeeds)
+		case seed.Problem != "":
+			check = warning("seed", "it does not answer: "+seed.Problem, otherSeeds)
+		case !seed.Connected:
+			check = skipped("seed", "the first dial has not ended yet")
+		}
+		checks = append(checks, check.about(seed.Address))
+	}
+	const name = "public network"
+	seen := fmt.Sprintf("this member knows %d DHT servers, and has reservations at %d relays",
+		p.GetDhtServerCount(), len(p.GetRelays()))
+	switch {
+	case !p.GetPublicNetwork():
+		return checks
+	case p.DhtServerCount == 0:
+		return append(checks, warning(name, seen, "check that this machine may dial out, and see the findings on seeds"))
+	case !p.Dialable && len(p.Relays) < 2:
+		return append(checks, warning(name, seen, "wait a minute; if it stays so, add seeds or forward the port"))
+	}
+	return append(checks, ok(name, "%s", seen))
+}
+
+// A quorumView holds the ways by which this member now reaches the other members of the committee. Machines are named
+// as members are, by "members/" and their peer ID.
+type quorumView struct {
+	status  *pb.Status
+	reached []*pb.Member // the other members that answer
+}
+
+func newQuorumView(s *pb.Status, all []*pb.Member) quorumView {
+	v := quorumView{status: s}
+	for _, m := range all {
+		isInCommittee := slices.ContainsFunc(s.Committee.GetMembers(), func(r *pb.MemberRef) bool {
+			return r.Name == m.Name
+		})
+		r := m.Reachability
+		if isInCommittee && (r == pb.Member_REACHABILITY_DIRECT || r == pb.Member_REACHABILITY_FORWARDED) {
+			v.reached = append(v.reached, m)
+		}
+	}
+	return v
+}
+
+// needs returns the machines of which each is necessary to reach a member again after a restart. The result isStranded
+// says that no machine would help, although the present connection works.
+func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
+	if m.Reachability == pb.Member_REACHABILITY_FORWARDED {
+		machines = protocols.Map(m.Forwarders, (*pb.MemberRef).GetName)
+		for _, first := range v.reached { // the route also needs the connection to its first forwarder
+			if len(machines) > 0 && first.Name == machines[0] && first.Reachability == pb.Member_REACHABILITY_DIRECT {
+				more, isStranded := v.needs(first)
+				return append(machines, more...), isStranded
+			}
+		}
+		return machines, false
+	}
+	if !m.Connection.GetNeedsRelay() {
+		return nil, false
+	}
+	// Either end can dial the other end at its relays.
+	relays := slices.Concat(m.Connection.Relays, v.status.Peering.GetRelays())
+	if relays = slices.Compact(slices.Sorted(slices.Values(relays))); len(relays) == 1 {
+		return []string{"members/" + relays[0]}, false
+	}
+	return nil, len(relays) == 0
+}
+
+// rateDependence names each machine without which this member would reach fewer than t members. It judges by the
+// present routes and reservations, and assumes that the members restart, because a punched hole outlives its relay only
+// until then.
+func (v quorumView) rateDependence() (checks []Check) {
+	const name = "dependence"
+	spare := len(v.reached) + 1 - int(v.status.Committee.GetThreshold())
+	if spare < 0 {
+		return nil // rateQuorum reports that
+	}
+	var stranded []string
+	behind := make(map[string][]string) // names of the members that need each machine
+	for _, m := range v.reached {
+		machines, isStranded := v.needs(m)
+		if isStranded {
+			stranded = append(stranded, m.DisplayName)
+			continue
+		}
+		for _, machine := range slices.Compact(slices.Sorted(slices.Values(machines))) {
+			behind[machine] = append(behind[machine], m.DisplayName)
+		}
+	}
+	if spare -= len(stranded); spare < 0 {
+		seen := "no relay is left, so after a restart this member could not reach " + someNames(stranded)
+		return []Check{warning(name, seen, moreRelays)}
+	}
+	for _, machine := range slices.Sorted(maps.Keys(behind)) {
+		subject, isMember := v.describe(machine)
+		lost, action := len(behind[machine]), moreRelays
+		if isMember {
+			lost++
+			action = "have one more member open its port and set announce, or " + moreRelays
+		}
+		if lost > spare {
+			seen := "the quorum depends on this machine: only it leads to " + someNames(behind[machine])
+			checks = append(checks, warning(name, seen, action).about(subject))
+		}
+	}
+	if len(checks) == 0 {
+		return []Check{ok(name, "the quorum depends on no single seed, relay or forwarding member")}
+	}
+	return checks
+}
+
+const moreRelays = "give all members a further seed that runs 'frostfed relay', or set public_network in config.toml"
+
+// describe returns how an operator knows a machine, and whether it is one of the members that answer.
+func (v quorumView) describe(machine string) (subject string, isMember bool) {
+	if m := protocols.Find(v.reached, func(m *pb.Member) bool { return m.Name == machine }); m != nil {
+		return "member " + m.DisplayName, true
+	}
+	id := strings.TrimPrefix(machine, "members/")
+	if seed := protocols.Find(v.status.Peering.GetSeeds(), func(s *pb.Seed) bool { return s.PeerId == id }); seed != nil {
+		return "seed " + seed.Address, false
+	}
+	return "relay " + id, false
+}
+
+// someNames lists the first names of many.
+func someNames(names []string) string {
+	const most = 8
+	slices.Sort(names)
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}

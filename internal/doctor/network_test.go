@@ -1,0 +1,66 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
+	member := func(name string, r pb.Member_Reachability) *pb.Member {
+		return &pb.Member{Name: "members/" + name, DisplayName: name, Reachability: r}
+	}
+	public := func(name string) *pb.Member { return member(name, pb.Member_REACHABILITY_DIRECT) }
+	private := func(name string, relays ...string) *pb.Member {
+		m := public(name)
+		m.Connection = &pb.Connection{NeedsRelay: true, Relays: relays}
+		return m
+	}
+	forwarded := func(name string, by ...string) *pb.Member {
+		m := member(name, pb.Member_REACHABILITY_FORWARDED)
+		m.Forwarders = protocols.Map(by, func(name string) *pb.MemberRef { return &pb.MemberRef{Name: "members/" + name} })
+		return m
+	}
+	for name, c := range map[string]struct {
+		own    []string // relays of this member, which needs two of the three other members
+		others []*pb.Member
+		want   []string // the subjects of the warnings
+	}{
+		"servers": {nil, []*pb.Member{public("b"), public("c"), public("d")}, nil},
+		"one seed": {
+			[]string{"S"}, []*pb.Member{private("b", "S"), private("c", "S"), private("d", "S")}, []string{"seed /S"},
+		},
+		"two relays":           {[]string{"S", "R"}, []*pb.Member{private("b", "S"), private("c"), private("d")}, nil},
+		"one member at risk":   {nil, []*pb.Member{public("b"), public("c"), private("d", "R")}, nil},
+		"a stranger's relay":   {nil, []*pb.Member{public("b"), private("c", "R"), private("d", "R")}, []string{"relay R"}},
+		"a member that relays": {nil, []*pb.Member{public("b"), public("c"), private("d", "b")}, []string{"member b"}},
+		"punched holes only":   {nil, []*pb.Member{private("b"), private("c"), private("d")}, []string{""}},
+		"a line behind a relay": {
+			nil, []*pb.Member{private("b", "R"), forwarded("c", "b"), forwarded("d", "b", "c")},
+			[]string{"relay R", "member b", "member c"},
+		},
+	} {
+		status := &pb.Status{
+			Committee: &pb.Committee{Threshold: 3},
+			Peering:   &pb.Peering{Relays: c.own, Seeds: []*pb.Seed{{Address: "/S", PeerId: "S"}}},
+		}
+		for _, m := range c.others {
+			status.Committee.Members = append(status.Committee.Members, &pb.MemberRef{Name: m.Name})
+		}
+		report := Report{Checks: newQuorumView(status, c.others).rateDependence()}
+		got := protocols.Map(report.With(Warning), func(c Check) string { return c.Subject })
+		if !slices.Equal(got, c.want) || len(report.Checks) == 0 {
+			t.Errorf("%s: findings %+v, want warnings about %q", name, report.Checks, c.want)
+		}
+	}
+}
+
+func TestDoctorWarnsOfASeedThatAnswersWithoutOurDHT(t *testing.T) {
+	checks := ratePeering(&pb.Peering{Seeds: []*pb.Seed{{Address: "/S", Connected: true, Problem: "it serves no DHT"}}})
+	if len(checks) != 1 || checks[0].Verdict != Warning || !strings.Contains(checks[0].Seen, "it serves no DHT") {
+		t.Errorf("findings %+v, want one warning with the cause", checks)
+	}
+}
