@@ -32,13 +32,13 @@ const (
 // Browser is a headless Chromium. The test fails if a page loads anything from another origin, violates its content
 // security policy, throws an exception, or has an accessibility problem that axe-core finds.
 type Browser struct {
-	t       *testing.T
+	t       testing.TB
 	driver  *rpc.Client
 	skipAxe sync.Once // reports only once that axe-core is missing
 }
 
 // New starts a browser, which stops when the test ends. It skips the test if no browser is installed.
-func New(t *testing.T) *Browser {
+func New(t testing.TB) *Browser {
 	t.Helper()
 	var chromium string
 	for _, name := range []string{"chromium-headless-shell", "chromium", "google-chrome"} {
@@ -196,7 +196,10 @@ func (b *Browser) accessible(where string) {
 	script, err := axe()
 	if err != nil {
 		b.skipAxe.Do(func() {
-			b.t.Run("accessible", func(t *testing.T) { t.Skipf("axe is missing: %v", err) }) // a log of a test that passes is not shown
+			b.t.Logf("axe is missing: %v", err)
+			if t, isTest := b.t.(*testing.T); isTest { // the log of a test that passes is not shown
+				t.Run("accessible", func(t *testing.T) { t.Skipf("axe is missing: %v", err) })
+			}
 		})
 		return
 	}
