@@ -66,6 +66,7 @@ type keeperDrill struct {
 // TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold checks invariant I10 with real processes and a
 // pruned bitcoind without a wallet. The seed chooses a step of the pool's work, and the time within it.
 func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *testing.T) {
+	e2e.Long(t)
 	d := newKeeperDrill(t)
 	seed := *keeperSeed
 	if seed == 0 {
@@ -79,7 +80,7 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 		t.Errorf("before any keeper runs, doctor says %q, want that no keeper has the will", seen)
 	}
 	firstURL, secondURL := "http://"+kit.FreeAddress(t), "http://"+kit.FreeAddress(t)
-	first := d.startKeeper("first", firstURL, d.node.Addr, append(d.mirrors, secondURL)...)
+	first := d.startKeeper("first", firstURL, d.node.Addr, 200*time.Millisecond, append(d.mirrors, secondURL))
 	kit.Eventually(t, "doctor sees the keeper", func(context.Context) error {
 		if seen := d.keeperCheck(); !strings.Contains(seen, "a keeper says that it has all") {
 			return errors.New(seen)
@@ -92,7 +93,7 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 	risenAt := d.height()
 
 	// The second keeper starts only now. It has no node, so the first keeper alone pays.
-	second := d.startKeeper("second", secondURL, "127.0.0.1:1", append(d.mirrors, firstURL)...)
+	second := d.startKeeper("second", secondURL, "127.0.0.1:1", time.Second, append(d.mirrors, firstURL))
 	shown := d.awaitBalance(second, secondURL)
 
 	// All pages exist soon after the last will has opened. Then each of their rungs gets its turn.
@@ -286,11 +287,11 @@ func (d *keeperDrill) keeperCheck() string {
 	return "nothing about keepers"
 }
 
-func (d *keeperDrill) startKeeper(name, url, node string, mirrors ...string) *daemons.Member {
+func (d *keeperDrill) startKeeper(name, url, node string, interval time.Duration, mirrors []string) *daemons.Member {
 	k := e2e.NewProcess(d.t, name)
 	args := []string{
 		"pool", "keep", k.Dir, "--federation", d.id.String(), "--known-address", addressOf(d.script),
-		"--network", "regtest", "--listen", strings.TrimPrefix(url, "http://"), "--interval", "100ms",
+		"--network", "regtest", "--listen", strings.TrimPrefix(url, "http://"), "--interval", interval.String(),
 		"--chain-url", "http://" + node, "--chain-user", kit.RPCUser, "--chain-password-file", d.node.PasswordFile(),
 	}
 	for _, mirror := range mirrors {

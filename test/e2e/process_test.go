@@ -7,8 +7,11 @@ import (
 	"github.com/frostfed/frostfed/test/daemons"
 )
 
-// FreeMultiaddr is freeMultiaddr for the tests of package e2e_test.
-var FreeMultiaddr = freeMultiaddr
+// These helpers also serve the tests of package e2e_test.
+var (
+	Long          = long
+	FreeMultiaddr = freeMultiaddr
+)
 
 // NewProcess returns a member or a keeper that has no folder yet, for the tests of package e2e_test.
 func NewProcess(t *testing.T, name string) *daemons.Member {
