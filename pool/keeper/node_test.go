@@ -119,16 +119,14 @@ func TestWillOnBitcoind(t *testing.T) {
 }
 
 func TestKeeperNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testing.T) {
-	for name, c := range map[string]struct {
-		conf   string
-		relays bool
-	}{
-		"default policy":     {"", true},
-		"version 3 rejected": {"mempooltruc=reject", false},
-	} {
+	for _, name := range []string{"pruned bitcoind", "mempooltruc=reject", "btcd"} {
 		t.Run(name, func(t *testing.T) {
-			node := kit.NewBitcoind(t, "-prune=550", "-disablewallet")
-			node.Conf = []string{c.conf}
+			var node *kit.Bitcoin
+			if name == "btcd" {
+				node = kit.NewBtcd(t)
+			} else if node = kit.NewBitcoind(t, "-prune=550", "-disablewallet"); name == "mempooltruc=reject" {
+				node.Conf = []string{name}
+			}
 			node.Start(t, must(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
 			node.Mine(t, 1)
 			var mempool struct {
@@ -146,10 +144,11 @@ func TestKeeperNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testing.T)
 			if err := errors.Join(k.Sync(t.Context()), k.Send(t.Context())); err != nil {
 				t.Fatal(err)
 			}
-			relays := c.relays || mempool.TRUC == "" // Only Bitcoin Knots has the option.
+			relays := name != "btcd" && mempool.TRUC != "reject" // Bitcoin Core ignores that option of Knots.
 			if status := k.Status(); (status.Relay == nil) != relays || (len(status.Problems()) == 0) != relays {
 				t.Errorf("the status is %+v, want healthy: %t", status, relays)
 			}
+			t.Logf("the probe's result: %v", k.Status().Relay)
 		})
 	}
 }
