@@ -23,8 +23,8 @@ func (e *exam) checkKeepers() []Check {
 		folder = filepath.Join(e.Dir, folder)
 	}
 	u, err := keeper.Folder(folder).Unfetched()
-	seen := fmt.Sprintf("no keeper has told this member that it has fetched %d of the %d last wills; the oldest is %v old",
-		u.Wills, u.Total, u.Age.Round(time.Second))
+	seen := fmt.Sprintf("no keeper has told this member that it has fetched %d of the %d last wills; "+
+		"the oldest is %v old", u.Wills, u.Total, u.Age.Round(time.Second))
 	switch {
 	case err != nil:
 		return failed(name, err, "restart the daemon, which writes the pool's missing public files again")

@@ -26,8 +26,8 @@ func TestWarningWhileNoKeeperHasFetchedTheNewestWills(t *testing.T) {
 	file.Pool.Public = "127.0.0.1:9482"
 	wantVerdicts(t, "a new will", e.checkKeepers(), OK)
 
-	published := time.Now().Add(-fetchTime)
-	if err := os.Chtimes(filepath.Join(string(f.Folder), pool.WillFolder(entry.Will)), published, published); err != nil {
+	will, published := filepath.Join(string(f.Folder), pool.WillFolder(entry.Will)), time.Now().Add(-fetchTime)
+	if err := os.Chtimes(will, published, published); err != nil {
 		t.Fatal(err)
 	}
 	f.Publish(entry)
