@@ -68,9 +68,13 @@ func (k *Keeper) dueAndPrune(ctx context.Context, tip bitcoin.Height, rate bitco
 // probeRelay returns an error if the node's policy refuses the form of a will: version 3, with a pay-to-anchor output.
 // Without the probe the operator would learn that only when the wills are needed.
 //
-// Nodes check a transaction's form before they look for its input. So a node that relays wills refuses the probe only
-// for its input, which does not exist. The probe is tested and never sent.
+// Bitcoin Core and Knots check a transaction's form before they look for its input. So a node that relays wills refuses
+// the probe only for its input, which does not exist. The probe is tested and never sent.
 func probeRelay(ctx context.Context, backend chain.Backend) error {
+	// btcd looks for the input first, so it would pass the probe. It is the only node without the capability Fees.
+	if can, err := backend.Capabilities(ctx); err == nil && can.TestAccept && !can.Fees {
+		return errors.New("the node does not relay wills: btcd refuses transactions of version 3")
+	}
 	probe := wire.NewMsgTx(3)
 	probe.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: [32]byte{1}}, nil, wire.TxWitness{make([]byte, 64)}))
 	probe.AddTxOut(wire.NewTxOut(100_000, append([]byte{txscript.OP_0, txscript.OP_DATA_20}, make([]byte, 20)...)))
