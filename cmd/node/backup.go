@@ -179,8 +179,8 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 		view := viewBackup(checked, opened)
 		return b.show(view, func(w io.Writer) {
 			view.print(w)
-			fmt.Fprintln(w, "\nThe backup is good. This recovery file is the newest only if 'frostfed status' shows the")
-			fmt.Fprintln(w, "same checksum. An older recovery file may lack the key that now holds the coins.")
+			fmt.Fprintln(w, "\nThe backup is good. This recovery file is the newest only if 'frostfed status'")
+			fmt.Fprintln(w, "shows the same checksum. An older file may lack the key that now holds the coins.")
 		})
 	})
 }
