@@ -1,0 +1,95 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p"
+	dht "github.com/libp2p/go-libp2p-kad-dht"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/config"
+)
+
+// ipfsSeed starts a server of the public DHT on this machine, and returns its address.
+func ipfsSeed(t *testing.T) string {
+	t.Helper()
+	node, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableMetrics())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = node.Close() })
+	server, err := dht.New(t.Context(), node, dht.Mode(dht.ModeServer))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Close() })
+	return fmt.Sprintf("%s/p2p/%s", node.Addrs()[0], node.ID())
+}
+
+// initWithSeed makes a member, and returns its data folder and the flag that names its passphrase.
+func initWithSeed(t *testing.T, name, seed string) (dir, passphraseFlag string) {
+	t.Helper()
+	base := t.TempDir()
+	dir, passphraseFlag = filepath.Join(base, name), "--passphrase-file="+filepath.Join(base, "passphrase")
+	if err := os.WriteFile(filepath.Join(base, "passphrase"), []byte("only for this test\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	execute(t, dir, "", "init", "--name", name, "--network", "regtest", "--work-factor", "10", passphraseFlag,
+		"--listen", "/ip4/127.0.0.1/tcp/0", "--seed", seed).want(t, 0)
+	return dir, passphraseFlag
+}
+
+func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
+	seed := ipfsSeed(t)
+	alice, alicePhrase := initWithSeed(t, "alice", seed)
+	bob, bobPhrase := initWithSeed(t, "bob", seed)
+	start := []string{"found", "--name", "home", "--members", "2", "--no-bitcoin", "--yes", alicePhrase}
+	execute(t, alice, "yes\n", start...).want(t, exitNotReady, "serves only the public IPFS DHT", "--public-network")
+
+	output, stdout := io.Pipe()
+	exit := make(chan int, 1)
+	go func() {
+		defer stdout.Close()
+		args := append(start, "--public-network", "--timeout", "1m", "--dir", alice)
+		exit <- run(t.Context(), args, func(string) string { return "" }, strings.NewReader(""), stdout, io.Discard)
+	}()
+	line, _ := bufio.NewReader(output).ReadString('\n')
+	go func() { _, _ = io.Copy(io.Discard, output) }()
+	code, hasCode := strings.CutPrefix(line, "Code: ")
+	if !hasCode || strings.Contains(code, "@") {
+		t.Fatalf("the first founder printed %q, want a code without an address", line)
+	}
+	execute(t, bob, code, "found", "--yes", "--public-network", bobPhrase).want(t, 0, "is founded")
+	if code := <-exit; code != 0 {
+		t.Errorf("the first founder ended with exit code %d, want 0", code)
+	}
+	if file, err := config.Load(bob); err != nil || file.PublicNetwork != config.Yes {
+		t.Errorf("public_network = %q, %v after the founding; want it saved as yes", file.PublicNetwork, err)
+	}
+}
+
+func TestStatusPrintsNoEndlessLine(t *testing.T) {
+	o := overview{status: &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}}
+	for i := range 128 {
+		name := fmt.Sprint("a-member-with-a-long-name-", i)
+		o.members = append(o.members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
+		o.status.Waits[0].Members = append(o.status.Waits[0].Members, &pb.MemberRef{DisplayName: name})
+	}
+	o.members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+	var text strings.Builder
+	o.print(&text, strings.Repeat("x", 1800))
+	for line := range strings.Lines(text.String()) {
+		if len(line) > maxStatusText+20 {
+			t.Errorf("status printed a line of %d characters: %s", len(line), line)
+		}
+	}
+	if !strings.Contains(text.String(), "127 (unreachable)") {
+		t.Errorf("status hides the one member that is unreachable:\n%s", text.String())
+	}
+}
