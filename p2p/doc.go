@@ -19,7 +19,8 @@
 // Package find knows where a member is: one seed address is enough to find every one.
 // Its answers are hints: the Noise handshake proves the peer ID, and the member list
 // decides what it may do. Package reach makes the way there: directly, through a relay,
-// or through a hole in the NATs between.
+// or through a hole in the NATs between. With Config.PublicNetwork the DHT and the relays are those of IPFS
+// (public.go).
 //
 // # On the wire
 //

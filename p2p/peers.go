@@ -126,7 +126,8 @@ type ReachInfo struct {
 // Reach returns the state of our own reachability.
 func (h *Host) Reach() ReachInfo {
 	reachable, unreachable := h.ways.Proven()
-	return ReachInfo{Mode: h.mode, Public: h.ways.Public(), PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
+	return ReachInfo{Mode: h.mode, Public: h.ways.Public(),
+		PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
 		Reachable: protocols.Map(reachable, ma.Multiaddr.String), Unreachable: protocols.Map(unreachable, ma.Multiaddr.String),
 		Relays: protocols.Map(h.ways.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
 }

@@ -40,7 +40,8 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 		return configured, nil
 	}
 	if testing.Testing() || os.Getenv(NoDefaultSeeds) != "" {
-		return nil, fmt.Errorf("%w: the public network needs seeds in a test, or if %s is set", ErrAddress, NoDefaultSeeds)
+		return nil, fmt.Errorf("%w: the public network needs seeds in a test, or if %s is set",
+			ErrAddress, NoDefaultSeeds)
 	}
 	return protocols.Map(dht.DefaultBootstrapPeers, ma.Multiaddr.String), nil
 }
@@ -54,8 +55,8 @@ func (h *Host) AwaitDHT(ctx context.Context) error {
 		if entered && (!h.findable || h.find.CanAnnounce()) {
 			return nil
 		}
-		mayWork := entered || slices.ContainsFunc(seeds, func(s SeedInfo) bool { return !s.Connected || s.LastError == "" })
-		if mayWork && repeat.Pause(ctx, h.timing.find.Searches) {
+		mayWork := func(s SeedInfo) bool { return !s.Connected || s.LastError == "" }
+		if (entered || slices.ContainsFunc(seeds, mayWork)) && repeat.Pause(ctx, h.timing.find.Searches) {
 			continue
 		}
 		if entered {

@@ -82,7 +82,7 @@ var rsaKey = sync.OnceValue(func() crypto.PrivKey {
 func startIPFS(t *testing.T, identity crypto.PrivKey, ip string) *ipfsNode {
 	t.Helper()
 	withUDP := libp2p.AddrsFactory(func(addrs []ma.Multiaddr) []ma.Multiaddr {
-		for i := range 12 {
+		for i := range 60 { // two such relays exceed the 100 circuit addresses that libp2p keeps
 			addrs = append(addrs, ma.StringCast(fmt.Sprintf("/ip4/50.0.0.%d/udp/4001/quic-v1", i+1)))
 		}
 		return addrs
@@ -179,7 +179,7 @@ func TestMembersAtHomeMeetThroughThePublicNetwork(t *testing.T) {
 
 		records := ipfs[1].announced()
 		if len(records) != len(members) {
-			t.Errorf("a server holds records under %d keys, want a key for each of %d members", len(records), len(members))
+			t.Errorf("a server holds %d keys, want a key for each of %d members", len(records), len(members))
 		}
 		for key, ids := range records {
 			if len(ids) != 1 || len(key) != 34 || key[0] != multihash.SHA2_256 {
@@ -339,14 +339,15 @@ func TestSeedThatCannotWorkIsReportedWithItsCause(t *testing.T) {
 			{[]string{ipfs[0].seed}, false, "serves only the public IPFS DHT"},
 			{own.Addrs(), true, "serves only frostfed's private DHT"},
 			{[]string{"/ip4/51.9.0.1/tcp/1/p2p/" + mute.ID().String()}, true, "serves no DHT"},
-			{[]string{"/ip4/51.1.0.1/tcp/4001" + nobody}, true, "wrong peer ID: the node there is " + ipfs[1].ID().String()},
+			{[]string{"/ip4/51.1.0.1/tcp/4001" + nobody}, true, "the node there is " + ipfs[1].ID().String()},
 			{[]string{"/ip4/51.1.0.1/udp/4001/quic-v1" + nobody}, true, "no transport"},
 			{[]string{"/ip4/51.1.0.1/udp/1/quic-v1" + nobody, "/ip4/51.1.0.1/tcp/1" + nobody}, true, "refused"},
 		} {
 			cfg := atHome(t, 0, 1, c.seeds...)
 			cfg.PublicNetwork = c.public
 			member := start(t, cfg)
-			if err := member.AwaitDHT(deadline(t)); !errors.Is(err, ErrNoDHT) || !strings.Contains(err.Error(), c.want) {
+			err := member.AwaitDHT(deadline(t))
+			if !errors.Is(err, ErrNoDHT) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("seeds %v: error %q, want ErrNoDHT with %q", c.seeds, err, c.want)
 			}
 			member.stop()

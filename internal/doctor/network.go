@@ -33,7 +33,7 @@ func ratePeering(p *pb.Peering) (checks []Check) {
 	case !p.GetPublicNetwork():
 		return checks
 	case p.DhtServerCount == 0:
-		return append(checks, warning(name, seen, "check that this machine may dial out, and see the findings on seeds"))
+		return append(checks, warning(name, seen, "check that this machine may dial out, and check the seeds"))
 	case !p.Dialable && len(p.Relays) < 2:
 		return append(checks, warning(name, seen, "wait a minute; if it stays so, add seeds or forward the port"))
 	}
@@ -136,7 +136,8 @@ func (v quorumView) describe(machine string) (subject string, isMember bool) {
 		return "member " + m.DisplayName, true
 	}
 	id := strings.TrimPrefix(machine, "members/")
-	if seed := protocols.Find(v.status.Peering.GetSeeds(), func(s *pb.Seed) bool { return s.PeerId == id }); seed != nil {
+	seeds := v.status.Peering.GetSeeds()
+	if seed := protocols.Find(seeds, func(s *pb.Seed) bool { return s.PeerId == id }); seed != nil {
 		return "seed " + seed.Address, false
 	}
 	return "relay " + id, false

@@ -21,7 +21,9 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 	}
 	forwarded := func(name string, by ...string) *pb.Member {
 		m := member(name, pb.Member_REACHABILITY_FORWARDED)
-		m.Forwarders = protocols.Map(by, func(name string) *pb.MemberRef { return &pb.MemberRef{Name: "members/" + name} })
+		for _, forwarder := range by {
+			m.Forwarders = append(m.Forwarders, &pb.MemberRef{Name: "members/" + forwarder})
+		}
 		return m
 	}
 	for name, c := range map[string]struct {
@@ -33,9 +35,11 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 		"one seed": {
 			[]string{"S"}, []*pb.Member{private("b", "S"), private("c", "S"), private("d", "S")}, []string{"seed /S"},
 		},
-		"two relays":           {[]string{"S", "R"}, []*pb.Member{private("b", "S"), private("c"), private("d")}, nil},
-		"one member at risk":   {nil, []*pb.Member{public("b"), public("c"), private("d", "R")}, nil},
-		"a stranger's relay":   {nil, []*pb.Member{public("b"), private("c", "R"), private("d", "R")}, []string{"relay R"}},
+		"two relays":         {[]string{"S", "R"}, []*pb.Member{private("b", "S"), private("c"), private("d")}, nil},
+		"one member at risk": {nil, []*pb.Member{public("b"), public("c"), private("d", "R")}, nil},
+		"a stranger's relay": {
+			nil, []*pb.Member{public("b"), private("c", "R"), private("d", "R")}, []string{"relay R"},
+		},
 		"a member that relays": {nil, []*pb.Member{public("b"), public("c"), private("d", "b")}, []string{"member b"}},
 		"punched holes only":   {nil, []*pb.Member{private("b"), private("c"), private("d")}, []string{""}},
 		"a line behind a relay": {

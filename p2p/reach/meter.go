@@ -152,7 +152,9 @@ func (u *CircuitUpgrader) Upgrade(
 }
 
 // UpgradeGatedMaListener implements transport.Upgrader.
-func (u *CircuitUpgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
+func (u *CircuitUpgrader) UpgradeGatedMaListener(
+	t transport.Transport, l transport.GatedMaListener,
+) transport.Listener {
 	u.listener = &circuitListener{
 		Listener:  u.Upgrader.UpgradeGatedMaListener(t, meterListener{l, &u.serial}),
 		transport: t, conns: make(chan transport.CapableConn), closed: make(chan struct{}),

@@ -8,12 +8,16 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
+	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
@@ -56,9 +60,9 @@ func (w *Ways) startSlots(ctx context.Context) error {
 			}
 		}
 	})
-	wanted := wantedSlots
+	wanted, node := wantedSlots, host.Host(w.cfg.Own)
 	if w.cfg.PublicRelays {
-		wanted = wantedPublicSlots
+		wanted, node = wantedPublicSlots, slotHost{w.cfg.Own}
 	}
 	opts := []autorelay.Option{
 		autorelay.WithPeerSource(w.source),
@@ -70,11 +74,45 @@ func (w *Ways) startSlots(ctx context.Context) error {
 	if reg := w.cfg.Registerer; reg != nil {
 		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
 	}
-	if w.slots, err = autorelay.NewAutoRelay(w.cfg.Own, opts...); err != nil {
+	if w.slots, err = autorelay.NewAutoRelay(node, opts...); err != nil {
 		return err
 	}
 	w.slots.Start()
 	return nil
+}
+
+// A slotHost shows libp2p few addresses of each relay. libp2p announces 100 circuit addresses in all, so a stranger's
+// relay that claims more addresses could otherwise displace this node's other relays.
+type slotHost struct{ *basichost.BasicHost }
+
+// Peerstore implements host.Host.
+func (h slotHost) Peerstore() peerstore.Peerstore {
+	return slotStore{h.BasicHost.Peerstore(), h.Network()}
+}
+
+type slotStore struct {
+	peerstore.Peerstore
+	network network.Network
+}
+
+// Addrs returns one address for each stack of protocols, and prefers an address that this node has dialed.
+func (s slotStore) Addrs(relay peer.ID) (kept []ma.Multiaddr) {
+	const most = 24
+	var dialed []ma.Multiaddr
+	for _, c := range s.network.ConnsToPeer(relay) {
+		if isDialed(c) {
+			dialed = append(dialed, c.RemoteMultiaddr())
+		}
+	}
+	for _, a := range append(dialed, s.Peerstore.Addrs(relay)...) {
+		hasSameStack := func(b ma.Multiaddr) bool {
+			return slices.EqualFunc(a, b, func(x, y ma.Component) bool { return x.Code() == y.Code() })
+		}
+		if len(kept) < most && manet.IsPublicAddr(a) && !slices.ContainsFunc(kept, hasSameStack) {
+			kept = append(kept, a)
+		}
+	}
+	return kept
 }
 
 // source returns relays on which we may keep a slot, at most num: those that did not fail,
