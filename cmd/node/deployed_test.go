@@ -79,7 +79,7 @@ func (d *deployment) command(program string, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(d.t.Context(), 2*kit.Patience)
 	d.t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = d.env
+	cmd.Env = append([]string{"FROSTFED_NO_DEFAULT_SEEDS=1"}, d.env...) // no test may reach the real public network
 	return cmd
 }
 

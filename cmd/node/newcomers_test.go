@@ -26,6 +26,7 @@ func (o newOperator) command(stdin string, args ...string) *exec.Cmd {
 	cmd := exec.Command("frostfed", args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	cmd.Env = append(os.Environ(), "FROSTFED_DIR="+o.dir, "FROSTFED_PASSPHRASE_FILE="+filepath.Dir(o.dir)+"/pass")
+	cmd.Env = append(cmd.Env, "FROSTFED_NO_DEFAULT_SEEDS=1") // no test may reach the real public network
 	return cmd
 }
 
