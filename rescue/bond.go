@@ -26,8 +26,8 @@ var (
 )
 
 // bondOutputs returns the distinct scripts that may hold the money of the bonds: the outputs of the transitions in the
-// recovery file, and each owner's refund and its deposit under every treasury key. extra lists the bond keys of owners
-// that the file may not know.
+// recovery file, and each owner's refund and its deposit under every treasury key. extra lists owners that the file
+// may not know.
 func (f *Federation) bondOutputs(extra []bond.Holder) ([]bond.Output, error) {
 	federation := f.File.BondFederation()
 	if federation == nil {
@@ -125,8 +125,8 @@ type Refunds struct {
 	// Sweep has one job for each UTXO, so that an owner who spends its own bond voids no other refund.
 	Sweep
 
-	// HasState is false if the scan has no state output. Then that output has been rescued already, or a transition that
-	// the recovery file does not know has moved the bonds.
+	// HasState is false if the scan has no state output. Then that output has been rescued already, or a transition
+	// that the recovery file does not know has moved the bonds.
 	HasState bool
 }
 

@@ -9,6 +9,9 @@
 // from it again, and returns a [Job]. The signers of a job then run the two rounds of BIP 445 through a [Folder].
 // Secret nonces exist only inside one call of [Folder.Sign], so an interrupted signer cannot use a nonce twice.
 //
+// Bonds and deposits belong to single members. [Federation.Refunds] plans to return them, and the check of a plan
+// refuses any other destination. An owner spends its refund, or its bond after the delay, with [Federation.Exits].
+//
 // As the last resort, a [Collector] reconstructs the private keys on one machine from shares that the operators
 // encrypt to it with [Folder.Share].
 //

@@ -1,0 +1,184 @@
+package rescue
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+const (
+	bondValue bitcoin.Sat = 1_000_000
+	bondDelay             = 100
+)
+
+func bondKeyOf(name string) *memberkey.HostKey { return &must(memberkey.Derive(seedOf(name), 0)).Bond }
+
+func ownerOf(name string) bond.Holder {
+	public := bondKeyOf(name).Public()
+	return bond.Holder{Name: name, BondKey: [32]byte(public[1:])}
+}
+
+// A bonded is the test federation with a transition that has locked the bonds of alice and frank.
+type bonded struct {
+	*Federation
+	state, alice, frank UTXO
+}
+
+func newBonded() bonded {
+	file := *federation().File
+	d := &bond.Descriptor{Federation: file.Federation, Key: federation().Keys[currentKey].Public, Bonds: []bond.Bond{
+		{Holder: ownerOf("alice"), Value: bondValue}, {Holder: ownerOf("frank"), Value: bondValue},
+	}}
+	file.Bonds = &recovery.Bonds{
+		Terms:  bond.Terms{Amount: bondValue, Delay: bondDelay, DepositDelay: bondDelay / 2},
+		States: []bond.State{{Descriptor: d, Reserve: 200_000}},
+	}
+	var utxos []UTXO
+	for _, output := range file.BondFederation().Outputs(&file.Bonds.States[0]) {
+		utxos = append(utxos, lockedBy(output.Lock, output.Value))
+	}
+	return bonded{must(Open(&file)), utxos[0], utxos[1], utxos[2]}
+}
+
+func lockedBy(lock bond.Lock, amount bitcoin.Sat) UTXO {
+	script := must(lock.Output()).Script
+	at := wire.OutPoint{Hash: chainhash.HashH(script), Index: uint32(amount)}
+	return UTXO{OutPoint: at, Amount: amount, Script: script, Height: tipHeight}
+}
+
+func (b bonded) deposit(name string, amount bitcoin.Sat) UTXO {
+	return lockedBy(b.File.BondFederation().DepositLock(b.Keys[currentKey].Public, ownerOf(name).BondKey), amount)
+}
+
+func (b bonded) refund(name string) UTXO {
+	return lockedBy(b.File.BondFederation().RefundLock(ownerOf(name).BondKey), bondValue)
+}
+
+func scanOf(utxos ...UTXO) *Scan { return &Scan{Height: tipHeight, UTXOs: utxos} }
+
+// spends returns the script engine's verdict on a transaction with one input.
+func spends(tx *wire.MsgTx, utxo UTXO) error {
+	return bitcoin.Verify(tx, []*wire.TxOut{wire.NewTxOut(int64(utxo.Amount), utxo.Script)})
+}
+
+// signedByTrio returns the transaction of each job.
+func signedByTrio(t *testing.T, jobs ...*Job) (txs []*wire.MsgTx) {
+	t.Helper()
+	folder := newFolder(t, jobs...)
+	signAll(t, folder, trio...)
+	for _, j := range jobs {
+		tx, _, err := folder.Finish(j)
+		if err != nil {
+			t.Fatalf("finish %s: %v", j.Name, err)
+		}
+		txs = append(txs, tx)
+	}
+	return txs
+}
+
+func TestRefundsPayAbsentOwnersAndSweepTheStateOutput(t *testing.T) {
+	b := newBonded()
+	scan := scanOf(b.state, b.alice, b.frank, b.deposit("newcomer", bondValue))
+	refunds := must(b.Refunds(scan, order(trio), ownerOf("newcomer")))
+	if len(refunds.Jobs) != len(scan.UTXOs) || !refunds.HasState {
+		t.Fatalf("the refunds are %+v, want the state output and a job for each UTXO", refunds)
+	}
+	want := [][]byte{
+		must(bitcoin.ParseAddress(bitcoin.Regtest, destination)),
+		b.refund("alice").Script, b.refund("frank").Script, b.refund("newcomer").Script,
+	}
+	for i, tx := range signedByTrio(t, refunds.Jobs...) {
+		if err := spends(tx, scan.UTXOs[i]); err != nil || !bytes.Equal(tx.TxOut[0].PkScript, want[i]) {
+			t.Errorf("transaction %d pays %x (error: %v), want %x", i, tx.TxOut[0].PkScript, err, want[i])
+		}
+	}
+}
+
+func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
+	b := newBonded()
+	thief := b.refund("alice").Script
+	treasury := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 0, 50_000)).Jobs[0].Plan.Inputs[0]
+	for name, steal := range map[string]func(*Plan){
+		"another owner's refund": func(p *Plan) { p.Outputs[0].Script = thief },
+		"a second output": func(p *Plan) {
+			p.Outputs[0].Amount -= 10_000
+			p.Outputs = append(p.Outputs, Output{thief, 10_000})
+		},
+		"behind a treasury input": func(p *Plan) {
+			p.Inputs, p.Outputs[0] = []Input{treasury, p.Inputs[0]}, Output{thief, bondValue + 45_000}
+		},
+		"as a fee": func(p *Plan) { p.Outputs[0].Amount = bondValue*9/10 - 1 },
+	} {
+		plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
+		steal(plan)
+		if _, err := b.Check(plan); !errors.Is(err, ErrPlan) || !strings.Contains(err.Error(), "owner") {
+			t.Errorf("%s: the check returns %v, want ErrPlan because of the owner", name, err)
+		}
+	}
+}
+
+func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
+	b := newBonded()
+	for name, lie := range map[string]func(*Input){
+		"the planner as the owner": func(in *Input) { in.Owner = ownerOf("alice").BondKey },
+		"no owner":                 func(in *Input) { in.Owner, in.Delay = [32]byte{}, 0 },
+	} {
+		plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
+		lie(&plan.Inputs[0])
+		plan.Outputs[0].Script = b.refund("alice").Script
+		if err := spends(signedByTrio(t, must(b.Check(plan)))[0], b.frank); !errors.Is(err, bitcoin.ErrSignature) {
+			t.Errorf("%s: spending frank's bond returns %v, want an invalid signature", name, err)
+		}
+	}
+}
+
+func TestRefundsSayWhyTheyLeaveOutAUTXO(t *testing.T) {
+	b := newBonded()
+	coinbase := b.deposit("alice", bondValue)
+	coinbase.Coinbase = true
+	for _, c := range []struct {
+		utxo      UTXO
+		operators []string
+		want      error
+	}{
+		{b.deposit("newcomer", bondValue), trio, ErrNotBond},
+		{b.refund("alice"), trio, ErrRefunded},
+		{b.deposit("alice", 1000), trio, ErrDust},
+		{b.deposit("alice", 10_000), trio, ErrRefundFee},
+		{coinbase, trio, ErrImmature},
+		{b.alice, trio[:2], ErrSigners},
+	} {
+		got := must(b.Refunds(scanOf(c.utxo), order(c.operators)))
+		if len(got.Jobs) > 0 || got.HasState || !errors.Is(got.LeftOut[0].Reason, c.want) {
+			t.Errorf("the refunds are %+v, want only a UTXO that is left out because %v", got, c.want)
+		}
+	}
+	if _, err := federation().Refunds(scanOf(), order(trio)); !errors.Is(err, ErrNoBonds) {
+		t.Errorf("refunds without bonds return %v, want ErrNoBonds", err)
+	}
+}
+
+func TestOwnerExitsOnlyWithItsOwnOutputs(t *testing.T) {
+	b := newBonded()
+	own := []UTXO{b.frank, b.deposit("frank", bondValue), b.refund("frank")}
+	scan := scanOf(append(slices.Clone(own), b.state, b.alice, b.refund("alice"), b.deposit("frank", 400))...)
+	exits, dust, err := b.Exits(scan, bondKeyOf("frank"), destination, bitcoin.PerVByte(10))
+	if err != nil || len(exits) != len(own) || len(dust) != 1 {
+		t.Fatalf("frank has %d exits and %d UTXOs of dust (error: %v), want 3 and 1", len(exits), len(dust), err)
+	}
+	for i, delay := range []bitcoin.Height{bondDelay, bondDelay / 2, 1} {
+		if err := spends(exits[i].Tx, own[i]); err != nil || exits[i].ValidFrom != tipHeight+delay {
+			t.Errorf("exit %d is valid from block %d (error: %v), want %d", i, exits[i].ValidFrom, err, tipHeight+delay)
+		}
+	}
+}
