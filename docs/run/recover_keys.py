@@ -1,0 +1,245 @@
+#!/usr/bin/env python3
+"""Recover a federation's keys without frostfed.
+
+    python3 recover_keys.py recovery.json SEED_FILE... > secret.json
+
+The output is the argument of Bitcoin Core's importdescriptors, and holds secret keys. The script follows
+if-frostfed-is-gone.md and shares no code with frostfed. Its arithmetic does not run in constant time, so use an offline
+machine.
+"""
+
+import hashlib
+import hmac
+import io
+import json
+import re
+import sys
+
+P = 2**256 - 2**32 - 977
+ORDER = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD0364141
+G = bytes.fromhex("0279be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798")
+BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
+SCAN_BEYOND = 1000  # addresses after a branch's count
+
+
+# Notation
+
+
+def number(data):
+    return int.from_bytes(data, "big")
+
+
+def u32(i):
+    return i.to_bytes(4, "big")
+
+
+def u256(i):
+    return i.to_bytes(32, "big")
+
+
+def sha256(data):
+    return hashlib.sha256(data).digest()
+
+
+def tagged_hash(tag, message):
+    return number(sha256(2 * sha256(tag.encode()) + message)) % ORDER
+
+
+def add(a, b):
+    """Add two points that are not each other's negation. None is the point at infinity."""
+    if a is None:
+        return b
+    if a == b:
+        slope = 3 * a[0] ** 2 * pow(2 * a[1], -1, P)
+    else:
+        slope = (b[1] - a[1]) * pow(b[0] - a[0], -1, P)
+    x = (slope**2 - a[0] - b[0]) % P
+    return x, (slope * (a[0] - x) - a[1]) % P
+
+
+def multiply(scalar, compressed):
+    """Multiply a compressed point by a scalar between 1 and ORDER - 1."""
+    x = number(compressed[1:])
+    y = pow(x**3 + 7, (P + 1) // 4, P)
+    if (y * y - x**3 - 7) % P:
+        sys.exit("a record holds a point that is not on the curve")
+    power, product = (x, y if y % 2 == compressed[0] % 2 else P - y), None
+    while scalar:
+        if scalar & 1:
+            product = add(product, power)
+        power, scalar = add(power, power), scalar >> 1
+    return bytes([2 + product[1] % 2]) + u256(product[0])
+
+
+def ecdh(secret, point):
+    return sha256(multiply(secret, point))
+
+
+def lagrange(i, indexes):
+    result = 1
+    for m in indexes:
+        if m != i:
+            result = result * (m + 1) * pow(m - i, -1, ORDER) % ORDER
+    return result
+
+
+# Step 2
+
+
+def host_key(seed_file):
+    with open(seed_file, encoding="ascii") as file:
+        header, seed = file.read().splitlines()
+    if header != "frostfed seed 1":
+        sys.exit(f"{seed_file} is not a seed file")
+    extracted = hmac.digest(bytes(32), bytes.fromhex(seed), "sha256")
+    return number(hmac.digest(extracted, b"frostfed/v1/seed/host/0/0\x01", "sha256"))
+
+
+# Step 3. Both functions return the threshold, and the shares of the given host keys by index.
+
+
+def take(stream, count, size):
+    return [stream.read(size) for _ in range(count)]
+
+
+def holders(secrets, hosts):
+    publics = [(multiply(h, G), h) for h in secrets]
+    return [(hosts.index(public), h) for public, h in publics if public in hosts]
+
+
+def chilldkg_shares(data, _public_key, secrets):
+    stream = io.BytesIO(data)
+    t = number(stream.read(4))
+    n = (len(data) - 4 - 33 * t) // 162
+    commitments, hosts, nonces = take(stream, t, 33), take(stream, n, 33), take(stream, n, 33)
+    encrypted = take(stream, n, 32)
+    shares = {}
+    for j, h in holders(secrets, hosts):
+        context = u32(j) + u32(t) + b"".join(hosts)
+        shares[j] = number(encrypted[j]) + tagged_hash("TapTweak", commitments[0][1:])
+        for i, nonce in enumerate(nonces):
+            if i == j:
+                shares[j] -= tagged_hash("BIP DKG/encaps_multi self_pad", u256(h) + nonce + context)
+            else:
+                shares[j] -= tagged_hash("BIP DKG/encpedpop ecdh", ecdh(h, nonce) + nonce + hosts[j] + context)
+    return t, shares
+
+
+def resharing_shares(data, public_key, secrets):
+    stream = io.BytesIO(data)
+    stream.read(6 + 32 + 4)
+    d, t, n, key_count = map(number, take(stream, 4, 4))
+    hosts, session = take(stream, n, 33), stream.read(32)
+    dealers = {number(dealer[:4]): dealer[4:] for dealer in take(stream, d, 4 + 33)}
+    blocks = [(take(stream, t, 33), take(stream, n, 32)) for _ in range(key_count)]
+    k = [points[0] for points, _ in blocks].index(public_key)
+    shares = {}
+    for j, h in holders(secrets, hosts):
+        shares[j] = number(blocks[k][1][j])
+        for i, nonce in dealers.items():
+            pad = tagged_hash("frostfed/v1/reshare pad", ecdh(h, nonce) + session + nonce + u32(i) + u32(j) + u32(k))
+            shares[j] -= lagrange(i, dealers) * pad
+    return t, shares
+
+
+# Step 4
+
+
+def secret_key(key, record, secrets):
+    """Return the secret of a key, or None if too few of its holders are present."""
+    public_key = bytes.fromhex(key["public_key"])
+    decrypt = {"chilldkg": chilldkg_shares, "resharing": resharing_shares}[record["kind"]]
+    t, shares = decrypt(bytes.fromhex(record["data"]), public_key, secrets)
+    if len(shares) < t:
+        print(f"{key['name']}: NOT recovered; it needs {t} seeds, and {len(shares)} fit", file=sys.stderr)
+        return None
+    x = sum(lagrange(j, shares) * share for j, share in shares.items()) % ORDER
+    if x == 0 or multiply(x, G) != public_key:
+        sys.exit(f"{key['name']}: the shares do not give the key, so the recovery file is damaged")
+    print(f"{key['name']}: recovered from its {record['kind']} record", file=sys.stderr)
+    return x
+
+
+# Step 5
+
+
+def base58check(payload):
+    """Encode a payload that does not begin with a zero byte."""
+    value, text = number(payload + sha256(sha256(payload))[:4]), ""
+    while value:
+        value, digit = divmod(value, 58)
+        text = BASE58[digit] + text
+    return text
+
+
+def decode_xpub(text):
+    value = 0
+    for digit in text:
+        value = value * 58 + BASE58.index(digit)
+    return value.to_bytes(82, "big")[:78]
+
+
+def with_checksum(descriptor):
+    """Append the checksum of BIP 380."""
+    charset = "0123456789()[],'/*abcdefgh@:$%{}IJKLMNOPQRSTUVWXYZ&+-.;<=>?!^_|~ijklmnopqrstuvwxyzABCDEFGH`#\"\\ "
+    symbols = []
+    for start in range(0, len(descriptor), 3):
+        positions = [charset.index(c) for c in descriptor[start : start + 3]]
+        symbols += [position & 31 for position in positions]
+        symbols.append(sum((position >> 5) * 3**i for i, position in enumerate(reversed(positions))))
+    check = 1
+    for symbol in symbols + [0] * 8:
+        top, check = check >> 35, (check & 0x7FFFFFFFF) << 5 ^ symbol
+        for bit, generator in enumerate([0xF5DEE51989, 0xA9FDCA3312, 0x1BAB10E32D, 0x3706B1677A, 0x644D626FFD]):
+            check ^= generator * (top >> bit & 1)
+    digits = [(check ^ 1) >> 5 * (7 - i) & 31 for i in range(8)]
+    return descriptor + "#" + "".join("qpzry9x8gf2tvdw0s3jn54khce6mua7l"[digit] for digit in digits)
+
+
+def public_descriptors(recovery):
+    """Yield each descriptor with its count of addresses, which is None for a single address."""
+    bonds = recovery.get("bonds", {"holders": [], "states": []})
+    for key in recovery["keys"]:
+        for branch in key.get("branches", []):
+            yield branch["descriptor"], branch["count"]
+        for holder in bonds["holders"] if key["treasury"] else []:
+            xpub = find_xpub(key["branches"][0]["descriptor"])
+            yield f"tr({xpub}/3/0,and_v(v:pk({holder['bond_key']}),older({bonds['deposit_delay']})))", None
+    for state in bonds["states"]:
+        for output in state["outputs"]:
+            if output["kind"] != "refund":
+                yield output["descriptor"], None
+
+
+def find_xpub(descriptor):
+    return re.match(r"tr\((\w+)/", descriptor)[1]
+
+
+def main(recovery_file, *seed_files):
+    with open(recovery_file, encoding="utf-8") as file:
+        recovery = json.load(file)
+    secrets = [host_key(name) for name in seed_files]
+    keys = {
+        key["public_key"]: secret_key(key, recovery["records"][key["record"]], secrets)
+        for key in recovery["keys"]
+        if key["suite"] == "bitcoin"
+    }
+    requests = []
+    for descriptor, count in dict(public_descriptors(recovery)).items():
+        xpub = find_xpub(descriptor)
+        raw = decode_xpub(xpub)
+        x = keys[raw[45:].hex()]
+        if x is not None:
+            version = bytes.fromhex("0488ade4" if raw[:4].hex() == "0488b21e" else "04358394")
+            xprv = base58check(version + raw[4:45] + b"\x00" + u256(x))
+            request = {"desc": with_checksum(descriptor.split("#")[0].replace(xpub, xprv)), "timestamp": 0}
+            requests.append(request if count is None else {**request, "range": count + SCAN_BEYOND})
+    if not requests:
+        sys.exit("no key was recovered")
+    print(json.dumps(requests))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    main(*sys.argv[1:])
