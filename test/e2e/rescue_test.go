@@ -1,0 +1,297 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+const (
+	// rescueFeeRate is in sat/vB. ownerFee is the most that one refund or exit costs at that rate.
+	rescueFeeRate             = 5
+	ownerFee      bitcoin.Sat = 120 * rescueFeeRate
+)
+
+// rescuers are a threshold of the last committee. Alice and bob made their backups before any key existed.
+var rescuers = []string{"alice", "bob", "erin"}
+
+// TestRescueRecoversEverySatoshiFromFirstBackups takes a federation of daemons with bonds and a pool through three
+// changes of members, and then deletes all data folders. What is left is the backup that each node made before its
+// first start, and one member's copy of the recovery file. All commands after that are taken from the guides.
+func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
+	long(t)
+	if _, err := kit.FindBitcoind(); err != nil {
+		t.Skip(err)
+	}
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
+	f := newFederation(t)
+	d := &drill{federation: f, books: newBooks(t, f.Node), safe: t.TempDir()}
+	d.found()
+	d.changeMembers()
+	d.fillBranches()
+	d.destroy()
+	d.Node.Mine(t, 100) // the pool's last reward matures, and no delay of a bond ends
+
+	d.recoverWithoutFrostfed()
+	d.exportKeys()
+	d.rescueTreasury()
+	d.refundBonds("frank")
+	for _, owner := range []string{"alice", "bob", "erin", "grace", "carol", "dave"} {
+		if err := d.exit(owner); err != nil {
+			t.Errorf("%s cannot take the refund: %v", owner, err)
+		}
+	}
+	for _, owner := range []string{"frank", "heidi"} {
+		if err := d.exit(owner); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
+			t.Errorf("the exit of %s before the delay returns %v, want the node to refuse it as not final", owner, err)
+		}
+	}
+	d.Node.Mine(t, drillDelay)
+	for _, owner := range []string{"frank", "heidi"} {
+		if err := d.exit(owner); err != nil {
+			t.Errorf("%s cannot exit alone after the delay: %v", owner, err)
+		}
+	}
+	d.Node.Mine(t, 1)
+	d.wantEverythingBack()
+}
+
+// backUp makes a node's only backup. The first founder also keeps a copy of the recovery file in the safe.
+func (d *drill) backUp(m *daemons.Member) {
+	if m == d.Members[0] {
+		m.Configure("recovery_copy", strconv.Quote(filepath.Join(d.safe, "recovery.json")))
+	}
+	m.Run("backup", "create", filepath.Join(d.safe, m.Name+".backup"), "--work-factor", "10")
+}
+
+// destroy kills all daemons, and deletes their data folders.
+func (d *drill) destroy() {
+	for _, m := range d.Running() {
+		m.Kill()
+	}
+	for _, m := range d.Members {
+		if err := os.RemoveAll(m.Dir); err != nil {
+			d.t.Fatal(err)
+		}
+	}
+}
+
+// guide opens a page in a new folder, which holds only the recovery file and the backups of the named nodes.
+func (d *drill) guide(page string, names ...string) *guide {
+	g := newGuide(d.t, page, d.t.TempDir(), d.Node, d.Members[0].Dir+".pass")
+	g.run(fmt.Sprintf("cp %s/recovery.json .", d.safe))
+	for _, name := range names {
+		g.run(fmt.Sprintf("cp %s/%s.backup .", d.safe, name))
+	}
+	return g
+}
+
+// recoverWithoutFrostfed shows that a Bitcoin Core wallet can spend everything after the steps of the page "If frostfed
+// is gone". It sends nothing.
+func (d *drill) recoverWithoutFrostfed() {
+	g := d.guide("if-frostfed-is-gone.md", rescuers...)
+	for _, name := range rescuers {
+		archive := d.write(name+".tar", string(d.decrypt(filepath.Join(g.dir, name+".backup"))))
+		command := strings.ReplaceAll(g.command("age --decrypt"), "alice", name)
+		g.run(strings.Replace(command, "age --decrypt "+name+".backup", "cat "+archive, 1))
+	}
+	g.run(fmt.Sprintf("cp %s .", must(filepath.Abs("../../docs/run/recover_keys.py"))))
+	report := g.run("exec 3>&1; " + g.command("^python3 recover_keys.py") + " 2>&3")
+	if strings.Count(report, "chilldkg record") != 1 || strings.Count(report, "resharing record") != 3 {
+		d.t.Errorf("the script reports:\n%swant one generated key and three reshared keys", report)
+	}
+	g.follow("createwallet")
+	g.follow("importdescriptors")
+	d.wantWalletToSpendAll(g, "recovered")
+}
+
+// exportKeys shows the same for the last resort of the guide "Rescue".
+func (d *drill) exportKeys() {
+	g := d.guide("rescue.md", rescuers...)
+	collect := g.command("^frostfed rescue key", "--signers", strings.Join(rescuers, ","))
+	collected := make(chan error, 1)
+	go func() {
+		_, err := g.try(collect + " --margin 10 2> key.log")
+		collected <- err
+	}()
+	var recipient string
+	kit.Eventually(d.t, "'rescue key' prints its recipient", func(context.Context) (err error) {
+		recipient, err = g.try("grep -Eo 'age1[0-9a-z]{58}' key.log")
+		return err
+	})
+	for _, name := range rescuers {
+		g.run(g.command("^frostfed rescue share",
+			"--backup", name+".backup", "--recipient", strings.TrimSpace(recipient)) + " --yes")
+	}
+	if err := <-collected; err != nil {
+		d.t.Fatal(err)
+	}
+	g.follow("createwallet")
+	g.follow("importdescriptors")
+	d.wantWalletToSpendAll(g, "rescue")
+}
+
+// wantWalletToSpendAll has a wallet sign away all that it holds, and compares that with the books.
+func (d *drill) wantWalletToSpendAll(g *guide, wallet string) {
+	var signed struct{ Hex string }
+	d.decode(&signed, g.run(fmt.Sprintf(`bitcoin-cli -rpcwallet=%s -named sendall recipients='["%s"]' `+
+		`fee_rate=%d add_to_wallet=false`, wallet, daemons.Payee("recovered"), rescueFeeRate)))
+	d.wantAcceptable("the transaction of the wallet "+wallet, signed.Hex)
+	var tx wire.MsgTx
+	if err := tx.Deserialize(hex.NewDecoder(strings.NewReader(signed.Hex))); err != nil {
+		d.t.Fatal(err)
+	}
+	before := d.follow()
+	for _, in := range tx.TxIn {
+		delete(before.unspent, in.PreviousOutPoint)
+	}
+	// The key cannot spend the invoice and two refunds, and the recovery file does not name heidi.
+	if got, want := before.sum(), daemons.PayeeAmount+2*drillBond+drillBond+drillEntryFee; got != want {
+		d.t.Errorf("the wallet %s leaves %d sat in %d UTXOs, want %d sat", wallet, got, len(before.unspent), want)
+	}
+	g.run("bitcoin-cli unloadwallet " + wallet)
+}
+
+// decrypt does the work of the program age, with its library.
+func (d *drill) decrypt(path string) []byte {
+	passphrase := bytes.TrimSpace(readFile(d.t, d.Members[0].Dir+".pass"))
+	sealed := armor.NewReader(bytes.NewReader(readFile(d.t, path)))
+	return must(io.ReadAll(must(age.Decrypt(sealed, must(age.NewScryptIdentity(string(passphrase)))))))
+}
+
+func (d *drill) rescueTreasury() {
+	g := d.guide("rescue.md", rescuers...)
+	g.follow("^frostfed rescue descriptors")
+	g.follow("scantxoutset .* scan.json")
+	g.run(d.planCommand(g, "^frostfed rescue plan"))
+	d.sign(g, "^frostfed rescue sign")
+	g.follow("^frostfed rescue finish")
+	g.follow("sendrawtransaction")
+	d.Node.Mine(d.t, 1)
+}
+
+// refundBonds refunds all bonds and deposits that the recovery file knows. The operators withhold one owner's refund.
+func (d *drill) refundBonds(withheld string) {
+	g := d.guide("rescue.md", rescuers...)
+	g.follow("^frostfed rescue bond descriptors")
+	g.follow("scantxoutset .* bond-scan.json")
+	var planned struct {
+		Plans []struct{ Name, Owner string }
+	}
+	d.decode(&planned, g.run(d.planCommand(g, "^frostfed rescue bond plan")+" --json"))
+	d.sign(g, "^frostfed rescue sign bonds")
+	g.follow("^frostfed rescue finish bonds")
+
+	var owners []string
+	for _, plan := range planned.Plans {
+		if owners = append(owners, plan.Owner); plan.Owner == withheld {
+			file := "bonds-1/" + plan.Name + ".tx"
+			d.wantAcceptable("the refund of "+withheld, strings.TrimSpace(g.run("cat "+file+"; rm "+file)))
+		}
+	}
+	slices.Sort(owners)
+	if want := []string{"", "alice", "bob", "erin", "frank", "grace"}; !slices.Equal(owners, want) {
+		d.t.Errorf("the plans have the owners %q, want the state output and %q", owners, want[1:])
+	}
+	g.follow("bonds-1/.*sendrawtransaction")
+	d.Node.Mine(d.t, 1)
+}
+
+func (d *drill) planCommand(g *guide, pattern string) string {
+	return g.command(pattern, "--to", daemons.Payee("treasury"), "--fee-rate", strconv.Itoa(rescueFeeRate),
+		"--signers", strings.Join(rescuers, ","))
+}
+
+// sign runs the command of each signer at the same time.
+func (d *drill) sign(g *guide, pattern string) {
+	errs := make([]error, len(rescuers))
+	var signers sync.WaitGroup
+	for i, name := range rescuers {
+		command := g.command(pattern, "--backup", name+".backup", "--to", daemons.Payee("treasury")) + " --yes"
+		signers.Go(func() { _, errs[i] = g.try(command) })
+	}
+	signers.Wait()
+	if err := errors.Join(errs...); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+// exit has an owner take its money, with no backup but its own. It returns the error of the broadcast.
+func (d *drill) exit(owner string) error {
+	g := d.guide("rescue.md", owner)
+	g.follow("^frostfed rescue bond descriptors .*--backup", "--backup", owner+".backup")
+	g.follow("scantxoutset .* own-scan.json")
+	g.follow("^frostfed rescue bond exit", "--backup", owner+".backup", "--to", daemons.Payee(owner),
+		"--fee-rate", strconv.Itoa(rescueFeeRate))
+	_, err := g.try(g.command("exits/.*sendrawtransaction"))
+	return err
+}
+
+// wantEverythingBack checks that each satoshi that has entered the federation is with its owner, or was a fee.
+func (d *drill) wantEverythingBack() {
+	end := d.follow()
+	accounted := end.fees + end.at(d.t, daemons.Payee("treasury")) + daemons.PayeeAmount
+	for _, m := range d.Members {
+		owed := drillBond
+		if m.Name == "grace" || m.Name == "heidi" { // their deposits never became bonds
+			owed += drillEntryFee
+		}
+		got := end.at(d.t, daemons.Payee(m.Name))
+		if accounted += got; got >= owed || got < owed-2*ownerFee {
+			d.t.Errorf("%s has %d sat, want %d less the fees of at most two transactions", m.Name, got, owed)
+		}
+	}
+	const mostFees = 30_000 // of the whole history
+	if accounted != end.total || end.fees > mostFees {
+		d.t.Errorf("%d sat are with their owners and %d were fees; want %d sat in all, with at most %d in fees",
+			accounted-end.fees, end.fees, end.total, mostFees)
+	}
+	d.t.Logf("%d sat have entered the federation, and all but %d sat of fees are back", end.total, end.fees)
+}
+
+func (d *drill) wantAcceptable(what, txHex string) {
+	d.t.Helper()
+	var verdicts []struct {
+		Allowed bool
+		Reason  string `json:"reject-reason"`
+	}
+	if d.call(&verdicts, "testmempoolaccept", []string{txHex}); !verdicts[0].Allowed {
+		d.t.Errorf("the node refuses %s: %s", what, verdicts[0].Reason)
+	}
+}
+
+func (d *drill) decode(value any, text string) {
+	d.t.Helper()
+	if err := json.Unmarshal([]byte(text), value); err != nil {
+		d.t.Fatalf("decode %q: %v", text, err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}

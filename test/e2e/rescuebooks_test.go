@@ -1,0 +1,126 @@
+package e2e
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+// books pay a federation from the Bitcoin node's wallet, and follow that money through the blocks. They know nothing of
+// the federation's keys, so they also find money that a rescue has overlooked.
+type books struct {
+	t    *testing.T
+	node *kit.Bitcoin
+
+	// paid holds the outputs through which money has entered the federation.
+	paid map[wire.OutPoint]bitcoin.Sat
+}
+
+func newBooks(t *testing.T, node *kit.Bitcoin) *books {
+	b := &books{t, node, make(map[wire.OutPoint]bitcoin.Sat)}
+	var address string
+	b.call(new(any), "createwallet", "payer")
+	b.call(&address, "getnewaddress")
+	b.call(new(any), "generatetoaddress", 1, address)
+	node.Mine(t, 100)
+	return b
+}
+
+func (b *books) call(result any, method string, params ...any) {
+	b.t.Helper()
+	if err := b.node.Call(b.t.Context(), result, method, params...); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *books) height() (height int) {
+	b.call(&height, "getblockcount")
+	return height
+}
+
+// pay sends a payment to the mempool, and returns its outpoint.
+func (b *books) pay(address string, amount bitcoin.Sat) wire.OutPoint {
+	b.t.Helper()
+	var sent struct{ TxID string }
+	b.call(&sent, "send", map[string]float64{address: float64(amount) / 1e8}, nil, "unset", 2,
+		map[string]int{"change_position": 1})
+	at, err := wire.NewOutPointFromString(sent.TxID + ":0")
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.paid[*at] = amount
+	return *at
+}
+
+// reward mines a block that pays an address, and returns the block's hash.
+func (b *books) reward(address string) string {
+	b.t.Helper()
+	var hashes []string
+	b.call(&hashes, "generatetoaddress", 1, address)
+	coinbase := b.node.Block(b.t, hashes[0]).Transactions[0]
+	b.paid[wire.OutPoint{Hash: coinbase.TxHash()}] = bitcoin.Sat(coinbase.TxOut[0].Value)
+	return hashes[0]
+}
+
+// A balance tells where the money is that has entered the federation. total is the sum of fees and unspent.
+type balance struct {
+	total, fees bitcoin.Sat
+	unspent     map[wire.OutPoint]*wire.TxOut
+}
+
+// follow reads all blocks, and returns where the money is now.
+func (b *books) follow() balance {
+	b.t.Helper()
+	result := balance{unspent: make(map[wire.OutPoint]*wire.TxOut)}
+	for height := range b.height() {
+		var hash string
+		b.call(&hash, "getblockhash", height+1)
+		for _, tx := range b.node.Block(b.t, hash).Transactions {
+			isOurs := false
+			for _, in := range tx.TxIn {
+				if spent, ok := result.unspent[in.PreviousOutPoint]; ok {
+					result.fees, isOurs = result.fees+bitcoin.Sat(spent.Value), true
+					delete(result.unspent, in.PreviousOutPoint)
+				}
+			}
+			for i, out := range tx.TxOut {
+				at := wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}
+				if isOurs {
+					result.fees, result.unspent[at] = result.fees-bitcoin.Sat(out.Value), out
+				} else if _, ok := b.paid[at]; ok {
+					result.unspent[at] = out
+				}
+			}
+		}
+	}
+	for _, amount := range b.paid {
+		result.total += amount
+	}
+	return result
+}
+
+func (b balance) sum() (sum bitcoin.Sat) {
+	for _, out := range b.unspent {
+		sum += bitcoin.Sat(out.Value)
+	}
+	return sum
+}
+
+// at returns the money that an address holds.
+func (b balance) at(t *testing.T, address string) (sum bitcoin.Sat) {
+	t.Helper()
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, out := range b.unspent {
+		if bytes.Equal(out.PkScript, script) {
+			sum += bitcoin.Sat(out.Value)
+		}
+	}
+	return sum
+}

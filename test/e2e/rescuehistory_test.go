@@ -1,0 +1,206 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+// The terms of the drill's bonds. The delays are longer than the federation's history, so no renewal is due.
+const (
+	drillBond     bitcoin.Sat = 1_000_000
+	drillEntryFee bitcoin.Sat = 50_000
+	drillDelay                = 300 // in blocks, for bonds and for deposits
+)
+
+var regtestAddress = regexp.MustCompile(`bcrt1p\w+`)
+
+// A drill is a federation of daemons with bonds and a pool, which is about to lose everything except its backups.
+type drill struct {
+	*federation
+	*books
+
+	// safe is the folder that survives the disaster.
+	safe string
+
+	// firstAddress is a receiving address of the first key.
+	firstAddress string
+
+	// bondedKey is the treasury key that held the bonds when awaitBonds last returned.
+	bondedKey string
+}
+
+func (d *drill) member(name string) *daemons.Member {
+	return d.Members[slices.IndexFunc(d.Members, func(m *daemons.Member) bool { return m.Name == name })]
+}
+
+// enrol makes the data folder of a further node, which reads the pool's weights from the drill's folder.
+func (d *drill) enrol(name string) *daemons.Member {
+	d.add(name)
+	m := d.member(name)
+	m.Configure("source", `"file"`)
+	m.Configure("folder", strconv.Quote(d.dir))
+	return m
+}
+
+// found founds the federation, and locks the founders' bonds.
+func (d *drill) found() {
+	for _, name := range []string{"alice", "bob", "carol", "dave"} {
+		d.enrol(name)
+	}
+	delay := strconv.Itoa(drillDelay)
+	d.FoundByFiles("--pool", "--bonds", fmt.Sprintf("%dsat", drillBond),
+		"--entry-fee", fmt.Sprintf("%dsat", drillEntryFee), "--exit-delay", delay, "--deposit-delay", delay,
+		"--bond-renewal", strconv.Itoa(drillDelay-10))
+	for _, m := range d.Members {
+		d.backUp(m)
+	}
+	d.Start()
+	for _, m := range d.Members {
+		d.deposit(m)
+	}
+	d.awaitBonds("alice", "bob", "carol", "dave")
+	d.firstAddress = d.address("wallet", "address")
+	d.pay(d.firstAddress, 50_000_000)
+	d.findBlock()
+}
+
+// address returns the first address that a command prints at the first founder.
+func (d *drill) address(args ...string) string {
+	return d.Members[0].Await(regtestAddress.String(), args...)[0]
+}
+
+// deposit pays the deposit of a running node, and returns its outpoint.
+func (d *drill) deposit(m *daemons.Member) string {
+	return d.pay(m.Await(regtestAddress.String(), "member", "deposit")[0], drillBond+drillEntryFee).String()
+}
+
+// invite starts a newcomer, and returns the file with its card.
+func (d *drill) invite(name string) (m *daemons.Member, card string) {
+	m = d.enrol(name)
+	m.Run("join", strings.TrimSpace(d.Members[0].Run("member", "invite")))
+	d.backUp(m)
+	m.Start()
+	return m, d.write(name+".card", m.Run("admin", "card"))
+}
+
+// admit has a newcomer pay its deposit, and the voters admit it.
+func (d *drill) admit(name string, voters []string, flags ...string) {
+	m, card := d.invite(name)
+	outpoint := d.deposit(m)
+	d.Node.Mine(d.t, bond.Confirmations)
+	for _, voter := range voters {
+		d.member(voter).Await("", append([]string{"member", "admit", card, "--deposit", outpoint}, flags...)...)
+	}
+}
+
+// awaitBonds mines until a transition has moved the bonds of exactly the named nodes to a new committee's key.
+func (d *drill) awaitBonds(names ...string) {
+	d.t.Helper()
+	kit.Eventually(d.t, fmt.Sprintf("%v are the bonded members", names), func(context.Context) error {
+		d.advance()
+		var shown struct {
+			History struct {
+				Transitions []struct {
+					TreasuryKey string
+					Bonds       []struct{ DisplayName string }
+				}
+			}
+		}
+		text, err := d.Members[0].Try("member", "bonds", "--json")
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal([]byte(text), &shown); err != nil {
+			return err
+		}
+		if all := shown.History.Transitions; len(all) > 0 {
+			last := all[len(all)-1]
+			var owners []string
+			for _, b := range last.Bonds {
+				owners = append(owners, b.DisplayName)
+			}
+			if slices.Sort(owners); slices.Equal(owners, names) && last.TreasuryKey != d.bondedKey {
+				d.bondedKey = last.TreasuryKey
+				return nil
+			}
+		}
+		return fmt.Errorf("the bonds are %s", text)
+	})
+	d.t.Logf("block %d: the members are %v", d.height(), names)
+}
+
+// advance mines until every transaction has the confirmations that a transition needs. It mines no further block, so
+// the height hardly depends on the speed of the machine.
+func (d *drill) advance() {
+	for !d.isSettled() {
+		d.Node.Mine(d.t, 1)
+	}
+}
+
+func (d *drill) isSettled() bool {
+	var mempool []string
+	var recent struct {
+		Transactions int `json:"window_tx_count"`
+	}
+	const shallow = bond.Confirmations - 1 // blocks, each of which has a coinbase
+	d.call(&mempool, "getrawmempool")
+	d.call(&recent, "getchaintxstats", shallow)
+	return len(mempool) == 0 && recent.Transactions == shallow
+}
+
+// findBlock mines a block for the pool, and waits until the members have agreed on its owners.
+func (d *drill) findBlock() {
+	hash := d.reward(d.address("pool", "address"))
+	weights := d.write(hash+".tmp", fmt.Sprintf("address,weight\n%s,1\n", daemons.Payee("miner")))
+	if err := os.Rename(weights, filepath.Join(d.dir, hash+".csv")); err != nil {
+		d.t.Fatal(err)
+	}
+	d.Mine(1)
+	d.Members[0].Await(`^undecided +0\.00000000 BTC`, "pool", "status")
+}
+
+// changeMembers takes the federation through a join, a departure and a replacement.
+func (d *drill) changeMembers() {
+	d.admit("erin", []string{"alice", "bob", "carol"})
+	d.awaitBonds("alice", "bob", "carol", "dave", "erin")
+
+	d.member("dave").Run("member", "leave", "--yes")
+	d.awaitBonds("alice", "bob", "carol", "erin")
+	d.member("dave").Kill()
+
+	d.admit("frank", []string{"alice", "bob", "erin"}, "--replace", "carol")
+	d.awaitBonds("alice", "bob", "erin", "frank")
+	d.member("carol").Kill()
+}
+
+// fillBranches leaves money on every branch of the newest key, and on the first key. It also leaves the deposit of an
+// applicant, and the deposit of a newcomer that the members have never heard of.
+func (d *drill) fillBranches() {
+	d.payByInbox("invoice", d.Running()[:3]) // leaves change
+	d.findBlock()
+
+	grace, card := d.invite("grace")
+	for _, voter := range []string{"alice", "bob", "erin"} {
+		d.member(voter).Run("member", "admit", card)
+	}
+	d.Members[0].Await(`^grace +missing`, "member", "bonds")
+	d.deposit(grace)
+	heidi, _ := d.invite("heidi")
+	d.deposit(heidi)
+
+	d.pay(d.address("wallet", "address"), 20_000_000)
+	d.pay(d.firstAddress, 3_000_000)
+	d.pay(d.address("member", "bonds"), 400_000) // a donation to the fee reserve
+}
