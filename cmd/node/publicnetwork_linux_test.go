@@ -11,7 +11,7 @@ import (
 
 func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 	dir := t.TempDir()
-	const written = "# the operator's comment\nnetwork = \"regtest\"\n[chain]\nuser = \"alice\"\n"
+	const written = "# the operator's comment\nnetwork = \"regtest\"\n[chain]\npoll_seconds = 7\n"
 	if err := os.WriteFile(config.Path(dir), []byte(written), 0o600); err != nil {
 		t.Fatal(err)
 	}
