@@ -220,7 +220,7 @@ func (f *Federation) checkRefund(j *Job) error {
 	switch {
 	case err != nil:
 		return err
-	case len(p.Inputs) != 1 || len(p.Outputs) != 1 || !bytes.Equal(p.Outputs[0].Script, refund):
+	case len(p.Inputs) != 1 || !bytes.Equal(p.Outputs[0].Script, refund):
 		return fmt.Errorf("it spends the bond or the deposit of %s, and is not a refund to that owner", j.Owner)
 	case j.Fee > maxRefundFee(j.Total):
 		return ErrRefundFee

@@ -119,8 +119,9 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 			return fmt.Errorf("input %d has an impossible amount", i)
 		}
 	}
-	if len(p.Outputs) == 0 {
-		return errors.New("it has no output")
+	// Further outputs would let a planner inflate the weight, and so burn funds at an inconspicuous fee rate.
+	if len(p.Outputs) != 1 {
+		return fmt.Errorf("it has %d outputs, and needs 1", len(p.Outputs))
 	}
 	j.Fee = j.Total
 	for i, out := range p.Outputs {

@@ -87,3 +87,12 @@ func TestAFalseAmountOnlySpoilsTheSignatures(t *testing.T) {
 		t.Errorf("spend of an output that holds more than the plan says: got %v, want %v", err, bitcoin.ErrSignature)
 	}
 }
+
+// This tests rule X3. Every output pays the agreed address, and the fee rate is not high.
+func TestAPlannerCannotBurnFundsWithFurtherOutputs(t *testing.T) {
+	p := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 0, 1e9)).Jobs[0].Plan
+	p.Outputs = slices.Repeat([]Output{{p.Outputs[0].Script, 320_000}}, 3000)
+	if job, err := federation().Check(p); err == nil {
+		t.Errorf("a plan with a fee of %v is accepted, and CheckFees returns %v", job.Fee, CheckFees([]*Job{job}))
+	}
+}
