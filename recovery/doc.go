@@ -13,5 +13,5 @@
 // Every holder of a key has signed the key's record, but nobody signs the file as a whole. A forger can therefore
 // rename keys, narrow the ranges of addresses, leave out bonds, or invent a federation of its own. That can hide coins
 // from a scan until somebody brings a genuine file. It cannot redirect coins or expose a share, because a member's seed
-// opens only records that the member has signed. Compare [File.Checksum] with another operator's if you are in doubt.
+// opens only records that the member has signed. Compare a file with your own by [File.Covers] before you use it.
 package recovery

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
@@ -97,7 +99,7 @@ type Bonds struct {
 }
 
 // Compare orders two files of one federation by age. The result is negative if f is older than other, positive if f
-// is newer, and 0 if they have the same age. A newer file covers all coins that an older file covers.
+// is newer, and 0 if they have the same age. Nobody has signed the age, so see also [File.Covers].
 func (f *File) Compare(other *File) int {
 	return cmp.Or(cmp.Compare(f.Committee, other.Committee), cmp.Compare(f.Serial, other.Serial))
 }
@@ -127,12 +129,18 @@ func (f *File) Key(public []byte) (Key, bool) {
 	return f.Keys[i], true
 }
 
-// MemberName returns the name of the current member with a host key. For a former member it returns the beginning of
-// the host key in hexadecimal.
+// hostKeyName matches the names that MemberName makes from host keys.
+var hostKeyName = regexp.MustCompile(`^(?i)0[23][0-9a-f]{14}$`)
+
+// MemberName returns a name that no other host key has, even on a file system that ignores case. That is the name of
+// the current member with the host key. For a former member, and for a member whose name could be taken for another
+// member's name, it is the beginning of the host key in hexadecimal.
 func (f *File) MemberName(hostKey [33]byte) string {
-	for _, member := range f.Members {
-		if member.HostKey == hostKey {
-			return member.Name
+	if i := slices.IndexFunc(f.Members, func(m Member) bool { return m.HostKey == hostKey }); i >= 0 {
+		name := f.Members[i].Name
+		isAlike := func(m Member) bool { return m.HostKey != hostKey && strings.EqualFold(m.Name, name) }
+		if !hostKeyName.MatchString(name) && !slices.ContainsFunc(f.Members, isAlike) {
+			return name
 		}
 	}
 	return fmt.Sprintf("%x", hostKey[:8])

@@ -3,18 +3,29 @@ package recovery
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 )
 
-// A Summary identifies a recovery file and tells its age.
+// MaxRetiredSigners is the number of retired signer keys that a file lists. A further retirement drops the oldest.
+const MaxRetiredSigners = 64
+
+// ErrNotCovered is wrapped by the errors of [File.Covers] and [Summary.Covers].
+var ErrNotCovered = errors.New("the recovery file is not a later version of the other recovery file")
+
+// A Summary identifies a recovery file, and tells its age and what it covers.
 type Summary struct {
 	Checksum  string
 	Committee uint32
 	Serial    uint64
 
 	federation []byte
-	treasury   []keyJSON
+	network    string
+	keys       []keyJSON
+
+	// delays holds the terms on which the scripts of bonds and deposits depend. It is zero without bonds.
+	delays [2]uint16
 }
 
 // Summarize reads a recovery file and verifies only its checksum, which is much faster than [Parse]. An error wraps
@@ -24,8 +35,18 @@ func Summarize(text []byte) (Summary, error) {
 	if err != nil {
 		return Summary{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	treasury := slices.DeleteFunc(j.Keys, func(key keyJSON) bool { return !key.Treasury })
-	return Summary{j.Checksum, j.Committee, j.Serial, j.Federation, treasury}, nil
+	return j.summary(), nil
+}
+
+func (j fileJSON) summary() Summary {
+	s := Summary{
+		Checksum: j.Checksum, Committee: j.Committee, Serial: j.Serial,
+		federation: j.Federation, network: j.Network, keys: j.Keys,
+	}
+	if j.Bonds != nil {
+		s.delays = [2]uint16{j.Bonds.Delay, j.Bonds.DepositDelay}
+	}
+	return s
 }
 
 // Compare is [File.Compare].
@@ -33,13 +54,52 @@ func (s Summary) Compare(other Summary) int {
 	return cmp.Or(cmp.Compare(s.Committee, other.Committee), cmp.Compare(s.Serial, other.Serial))
 }
 
-// SameHistory reports whether two files are versions of each other. They are not if they belong to different
-// federations, or if the founders have lost all databases and generated other keys under the same charter.
-func (s Summary) SameHistory(other Summary) bool {
-	keys := make(map[string][]byte)
-	for _, key := range s.treasury {
-		keys[key.Name] = key.Public
+// Covers returns an error unless f has all keys and address ranges of an older file, and the same delays for bonds.
+// Every genuine later version has them. A forger can claim any age, so call Covers before f takes the older file's
+// place. Covers does not compare the transitions of the bonds, because a genuine later version drops them too.
+func (f *File) Covers(older *File) error {
+	newer, err := f.toJSON()
+	if err != nil {
+		return err
 	}
-	differs := func(key keyJSON) bool { return keys[key.Name] != nil && !bytes.Equal(keys[key.Name], key.Public) }
-	return bytes.Equal(s.federation, other.federation) && !slices.ContainsFunc(other.treasury, differs)
+	old, err := older.toJSON()
+	if err != nil {
+		return err
+	}
+	return newer.summary().Covers(old.summary())
+}
+
+// Covers is [File.Covers].
+func (s Summary) Covers(older Summary) error {
+	switch {
+	case !bytes.Equal(s.federation, older.federation) || s.network != older.network:
+		return fmt.Errorf("%w: it belongs to another federation", ErrNotCovered)
+	case s.delays != older.delays:
+		return fmt.Errorf("%w: it lacks the bonds, or has other terms for them", ErrNotCovered)
+	}
+	keys := make(map[string]keyJSON)
+	retiredSigners := 0
+	for _, key := range s.keys {
+		keys[string(key.Public)] = key
+		if key.Retired && !key.Treasury {
+			retiredSigners++
+		}
+	}
+	for _, old := range older.keys {
+		key, ok := keys[string(old.Public)]
+		switch {
+		case !ok && !old.Treasury && retiredSigners >= MaxRetiredSigners:
+		case !ok || key.Treasury != old.Treasury:
+			return fmt.Errorf("%w: it lacks the key %.64q", ErrNotCovered, old.Name)
+		case slices.ContainsFunc(old.Branches, key.lacks):
+			return fmt.Errorf("%w: it lacks addresses of the key %.64q", ErrNotCovered, old.Name)
+		}
+	}
+	return nil
+}
+
+// lacks reports whether a branch has an address that the key does not list.
+func (k keyJSON) lacks(branch branchJSON) bool {
+	i := slices.IndexFunc(k.Branches, func(b branchJSON) bool { return b.Number == branch.Number })
+	return i < 0 || k.Branches[i].Count < branch.Count
 }

@@ -37,7 +37,7 @@ type Key struct {
 
 // A Holder is a member with a share of a key.
 type Holder struct {
-	Name        string // for a former member, the beginning of the host key
+	Name        string // see [recovery.File.MemberName]
 	HostKey     [33]byte
 	PublicShare [33]byte
 }

@@ -162,6 +162,7 @@ var knownErrors = []struct {
 	{backup.ErrNotMember, exitError, "give a recovery file from the time of its membership with --recovery"},
 	{backup.ErrMixed, exitError, "give the recovery file of this member's federation"},
 	{backup.ErrStale, exitError, "give the newest recovery file, or leave out --recovery"},
+	{recovery.ErrNotCovered, exitError, "one of the two files is forged; get the recovery file from another member"},
 	{recovery.ErrInvalid, exitError, "get the recovery file from another member; all members have the same file"},
 	{config.ErrInvalid, exitConfig, "correct it, and run 'frostfed admin config check'"},
 	{node.ErrNotFounder, exitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},

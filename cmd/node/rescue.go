@@ -22,6 +22,7 @@ type rescuer struct {
 	*app
 	recoveryFile, backupFile string
 	phrase                   phraseFlags
+	seedOnly                 bool
 }
 
 func rescueCmd(a *app) *cobra.Command {
@@ -54,6 +55,8 @@ func (r *rescuer) command(cmd *cobra.Command, run func(ctx context.Context, args
 func (r *rescuer) withBackup(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.backupFile, "backup", "", "your own backup `FILE`")
 	require(cmd, "backup")
+	cmd.Flags().BoolVar(&r.seedOnly, "seed-only", false,
+		"ignore the recovery file inside the backup, if that file is the wrong one")
 	r.phrase.add(cmd)
 }
 
@@ -65,15 +68,23 @@ func require(cmd *cobra.Command, flags ...string) {
 
 // federation reads the recovery file.
 func (r *rescuer) federation() (*rescue.Federation, error) {
-	text, err := durable.Read(r.recoveryFile, recovery.MaxSize)
+	file, err := parseRecoveryFile(r.recoveryFile)
+	if err != nil {
+		return nil, err
+	}
+	return rescue.Open(file)
+}
+
+func parseRecoveryFile(path string) (*recovery.File, error) {
+	text, err := durable.Read(path, recovery.MaxSize)
 	if err != nil {
 		return nil, fmt.Errorf("read the recovery file: %w", err)
 	}
 	file, err := recovery.Parse(text)
 	if err != nil {
-		return nil, hinted(fmt.Errorf("%s: %w", r.recoveryFile, err), "take another operator's copy")
+		return nil, hinted(fmt.Errorf("%s: %w", path, err), "take another operator's copy")
 	}
-	return rescue.Open(file)
+	return file, nil
 }
 
 // openBackup opens the backup, and gives it the recovery file if that belongs to it. The caller wipes the backup.
@@ -86,6 +97,9 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 	b, err := backup.Open(r.backupFile, phrase)
 	if err != nil {
 		return nil, err
+	}
+	if r.seedOnly {
+		b.Recovery = nil
 	}
 	if err := b.Update(r.recoveryFile); err != nil {
 		b.Wipe()
@@ -220,6 +234,7 @@ func printRecoveryFile(w io.Writer, file *recovery.File) {
 	fields(w, [][2]string{
 		{"federation", fmt.Sprintf("%s (%x) on %v", file.Name, file.Federation[:8], file.Network)},
 		{"recovery file", fmt.Sprintf("committee %d, serial number %d", file.Committee, file.Serial)},
+		{"checksum", fmt.Sprintf("%.32s", file.Checksum())},
 	})
 }
 

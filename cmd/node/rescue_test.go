@@ -213,3 +213,21 @@ func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
 		t.Errorf("the request for the pool's branch is %+v, want its private descriptor since January 31", r)
 	}
 }
+
+func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
+	w, _ := newWreck(t)
+	w.run("", "descriptors --own @recovery.json").want(t, exitOK, `^checksum +\w{32}`)
+	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, exitOK)
+
+	file, err := parseRecoveryFile(w.path("recovery.json"))
+	w.must(err)
+	w.must(os.Rename(w.path("recovery.json"), w.path("own.json")))
+	file.Serial, file.Keys[0].Branches = file.Serial+1, nil
+	text, err := file.Encode()
+	w.must(err)
+	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
+
+	w.run("", "descriptors --own @own.json").want(t, exitError, "lacks addresses")
+	w.run("n\n", "sign @plans --backup @alice").want(t, exitError, "lacks addresses")
+	w.run("n\n", "sign @plans --backup @alice --seed-only").want(t, exitError, "not confirmed")
+}

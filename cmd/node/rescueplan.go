@@ -26,19 +26,32 @@ func marginFlag(cmd *cobra.Command, margin *uint32) {
 func rescueDescriptorsCmd(a *app) *cobra.Command {
 	r := &rescuer{app: a}
 	var margin uint32
+	var own string
 	cmd := &cobra.Command{
 		Use:   "descriptors",
 		Short: "Print the descriptors with which a Bitcoin node finds all funds",
 		Long: `Print the argument of 'bitcoin-cli scantxoutset start' as one line of JSON. It covers every branch of
-every Bitcoin key, including retired keys, and holds no secret. It does not cover bonds.`,
+every Bitcoin key, including retired keys, and holds no secret. It does not cover bonds.
+
+Anybody can make a recovery file look newer. So check another operator's file with --own.`,
 		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
 	}
 	marginFlag(cmd, &margin)
+	cmd.Flags().StringVar(&own, "own", "", "your own recovery `FILE`, of which --recovery must be a later version")
 	return r.command(cmd, func(context.Context, []string) error {
 		federation, err := r.federation()
 		if err != nil {
 			return err
+		}
+		if own != "" {
+			older, err := parseRecoveryFile(own)
+			if err != nil {
+				return err
+			}
+			if err := federation.File.Covers(older); err != nil {
+				return hinted(fmt.Errorf("%s: %w", r.recoveryFile, err), "do not use it; it is older, or forged")
+			}
 		}
 		printRecoveryFile(r.err, federation.File)
 		printKeyHolders(r.err, federation.Keys)

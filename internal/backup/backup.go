@@ -171,7 +171,7 @@ func (b *Backup) verify() (err error) {
 }
 
 // Update replaces b.Recovery by the recovery file at a path. It returns [ErrMixed], [ErrStale], or the error of
-// recovery.Parse or of the file system, and then changes nothing.
+// recovery.Parse, of recovery.File.Covers or of the file system, and then changes nothing.
 func (b *Backup) Update(path string) error {
 	text, err := durable.Read(path, recovery.MaxSize)
 	if err != nil {
@@ -190,6 +190,10 @@ func (b *Backup) update(text []byte) error {
 	case b.Recovery != nil && file.Compare(b.Recovery) < 0:
 		return fmt.Errorf("%w: it has serial number %d, and the backup has %d",
 			ErrStale, file.Serial, b.Recovery.Serial)
+	case b.Recovery != nil:
+		if err := file.Covers(b.Recovery); err != nil {
+			return err
+		}
 	}
 	b.Recovery, b.files[recoveryFile] = file, text
 	return nil

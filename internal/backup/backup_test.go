@@ -105,3 +105,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestNewerRecoveryFileThatHidesAddressesIsRefused(t *testing.T) {
+	forged := open(t).Recovery
+	forged.Serial++
+	forged.Keys[0].Branches = nil
+	text, err := forged.Encode()
+	must(t, err)
+	if err := open(t).update(text); !errors.Is(err, recovery.ErrNotCovered) {
+		t.Errorf("update = %v, want %v", err, recovery.ErrNotCovered)
+	}
+}

@@ -32,6 +32,10 @@ func (e *exam) checkRecovery(ctx context.Context) []Check {
 		seen := fmt.Sprintf("it has serial number %d, but the daemon has written %d", file.Serial, serial)
 		return []Check{problem(name, seen, rewrite)}
 	}
+	if recoveryfile.IsBehind(e.Dir) {
+		const advice = "let the daemon catch up; if it has, move the file and its copy away, and restart the daemon"
+		return []Check{problem(name, "it is newer than this member's log, or forged", advice)}
+	}
 	return []Check{
 		ok(name, "it verifies, with serial number %d and checksum %.16s", file.Serial, file.Checksum()),
 		e.checkRecoveryCopy(ctx),

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/frostfed/frostfed/internal/durable"
@@ -42,4 +43,10 @@ func CheckCopy(dir, path string) error {
 		return err
 	}
 	return ErrOlder
+}
+
+// IsBehind reports whether the recovery file of a data folder claims to be newer than the member's log.
+func IsBehind(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, BehindName))
+	return err == nil
 }

@@ -24,6 +24,10 @@ import (
 // Name is the name of the recovery file in a data folder.
 const Name = "recovery.json"
 
+// BehindName is the name of the recovery file that follows from the member's log. That file exists only while the file
+// [Name] claims to be newer. The claim is true while a restored member catches up, but it may also be forged.
+const BehindName = "recovery-behind.json"
+
 const (
 	// patience is how long the member waits for the second place, which may be a network drive that hangs.
 	patience = 2 * time.Second
@@ -94,8 +98,8 @@ func (w *Writer) Status() Status {
 	return w.status
 }
 
-// Save returns once the data folder durably holds the file or a newer version. It also waits for the copy, but only
-// briefly, and a failed copy is not an error: it shows in Status, and is tried again.
+// Save returns once the data folder durably holds the file, under Name or BehindName. It also waits for the copy, but
+// only briefly, and a failed copy is not an error: it shows in Status, and is tried again.
 func (w *Writer) Save(file *recovery.File) error {
 	text, err := file.Encode()
 	if err != nil {
@@ -103,11 +107,16 @@ func (w *Writer) Save(file *recovery.File) error {
 	}
 	path := filepath.Join(w.dir, Name)
 	stored, err := update(path, text)
-	switch {
-	case errors.Is(err, ErrNewer):
-		text, err = stored, nil
-	case errors.Is(err, ErrForeign):
+	if errors.Is(err, ErrForeign) {
 		err = w.replaceForeign(path, stored, text)
+	}
+	switch behind := filepath.Join(w.dir, BehindName); {
+	case errors.Is(err, ErrNewer):
+		text, err = stored, durable.Replace(behind, text, 0o600)
+	case err == nil:
+		if err = os.Remove(behind); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("write the recovery file: %w", err)
@@ -235,12 +244,13 @@ func checkSupersedes(text, stored []byte) error {
 	}
 	theirs, err := recovery.Summarize(stored)
 	switch {
-	case err != nil || !ours.SameHistory(theirs):
-		return ErrForeign
-	case ours.Compare(theirs) < 0:
+	case err != nil:
+	case ours.Compare(theirs) >= 0 && ours.Covers(theirs) == nil:
+		return nil
+	case ours.Compare(theirs) < 0 && theirs.Covers(ours) == nil:
 		return ErrNewer
 	}
-	return nil
+	return ErrForeign
 }
 
 // checkOutside returns ErrInside if a path lies in the data folder, so that it would be lost together with the folder.

@@ -127,3 +127,30 @@ func TestHangingSecondPlaceDoesNotBlockTheMember(t *testing.T) {
 		t.Error("the status shows a current copy, want a failure")
 	}
 }
+
+// An operator has restored its member with a recovery file from a faulty member.
+func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
+	text, genuine := load(t, "recovery.json")
+	for original, name := range map[string]string{"older.json": Name, "recovery.json": BehindName} {
+		dir, place := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+		_, forged := load(t, original)
+		forged.Committee, forged.Serial, forged.Bonds.States = 1000, 1000, nil
+		save(t, dir, place, forged)
+		save(t, dir, place, genuine)
+		wantContent(t, filepath.Join(dir, name), text, "the genuine file")
+		if got, want := IsBehind(dir), name == BehindName; got != want {
+			t.Errorf("after a forgery of %s: IsBehind = %t, want %t", original, got, want)
+		}
+	}
+}
+
+func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
+	dir, place := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	_, older := load(t, "older.json")
+	_, newer := load(t, "recovery.json")
+	for i, file := range []*recovery.File{newer, older, newer} {
+		if save(t, dir, place, file); IsBehind(dir) != (file == older) {
+			t.Errorf("after save %d: IsBehind = %t, want the opposite", i, IsBehind(dir))
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
+	genuine := mustParse(t, "recovery.json")
+	if err := genuine.Covers(mustParse(t, "older.json")); err != nil {
+		t.Errorf("a genuine later version: Covers = %v, want nil", err)
+	}
+	for name, change := range map[string]func(*File){
+		"a signer key in place of a treasury key": func(f *File) {
+			f.Keys[3].Treasury, f.Bonds.States = true, nil
+			f.Keys = slices.Delete(f.Keys, 1, 2)
+		},
+		"no signer key":   func(f *File) { f.Keys = f.Keys[:3] },
+		"fewer addresses": func(f *File) { f.Keys[1].Branches[0].Count = 1 },
+		"fewer branches":  func(f *File) { f.Keys[1].Branches = f.Keys[1].Branches[1:] },
+		"no bonds":        func(f *File) { f.Bonds = nil },
+		"a branch twice": func(f *File) {
+			f.Keys[1].Branches = slices.Insert(f.Keys[1].Branches, 0, Branch{Count: 1})
+		},
+	} {
+		f := mustParse(t, "recovery.json")
+		f.Serial++
+		change(f)
+		text, err := f.Encode()
+		if err == nil {
+			f, err = Parse(text)
+		}
+		if err != nil {
+			t.Fatalf("%s: the forgery does not parse: %v", name, err)
+		}
+		if err := f.Covers(genuine); !errors.Is(err, ErrNotCovered) {
+			t.Errorf("%s: Covers = %v, want %v", name, err, ErrNotCovered)
+		}
+	}
+}
+
+func TestFullListOfRetiredKeysMayDropOnlyASignerKey(t *testing.T) {
+	var full Summary
+	for i := range MaxRetiredSigners {
+		full.keys = append(full.keys, keyJSON{Retired: true, Public: []byte{byte(i)}})
+	}
+	for isTreasury, want := range map[bool]error{false: nil, true: ErrNotCovered} {
+		older := Summary{keys: []keyJSON{{Treasury: isTreasury, Public: []byte("dropped")}}}
+		if err := full.Covers(older); !errors.Is(err, want) {
+			t.Errorf("dropping a key with Treasury = %t: Covers = %v, want %v", isTreasury, err, want)
+		}
+	}
+}
+
+func TestMemberCannotTakeTheNameOfAnotherHolder(t *testing.T) {
+	former := [33]byte{2, 0xab}
+	f := &File{Members: []Member{
+		{"alice", [33]byte{2, 1}}, {"Alice", [33]byte{2, 2}}, {fmt.Sprintf("%x", former[:8]), [33]byte{2, 3}},
+	}}
+	names := map[string]bool{f.MemberName(former): true}
+	for _, member := range f.Members {
+		names[strings.ToLower(f.MemberName(member.HostKey))] = true
+	}
+	if len(names) != 4 {
+		t.Errorf("four holders have the names %v, want four names", names)
+	}
+}
