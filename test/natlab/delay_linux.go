@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,6 +15,26 @@ import (
 type delay struct {
 	tun *os.File
 	wg  sync.WaitGroup
+
+	// Both arrays are indexed by sitesOf.
+	sent  [256]atomic.Int64 // bytes that a site has sent to other sites
+	extra [256]atomic.Int64 // nanoseconds that are added to each packet from or to a site
+}
+
+// Sent returns how many bytes a site has sent to other sites, with the headers of IP and TCP.
+func (l *Lab) Sent(name string) int64 { return l.delay.sent[l.site(name).index].Load() }
+
+// Slow adds a delay to each packet from or to a site. The delay 0 ends that.
+func (l *Lab) Slow(name string, oneWay time.Duration) {
+	l.delay.extra[l.site(name).index].Store(int64(oneWay))
+}
+
+// sitesOf returns the indexes of the sites at both ends of an IP packet, which are part of their addresses.
+func sitesOf(packet []byte) (from, to byte) {
+	if packet[0]>>4 == 6 {
+		return packet[8+5], packet[24+5]
+	}
+	return packet[12+1], packet[16+1]
 }
 
 // A packet that has come out at time due.
@@ -35,7 +56,10 @@ func newDelay(backbone *Node, oneWay time.Duration, sites int) (*delay, error) {
 	}); err != nil {
 		return nil, err
 	}
-	lines := []string{"link set tun0 up", fmt.Sprintf("route add default dev tun0 table %d", delayTable)}
+	lines := []string{
+		fmt.Sprintf("link set tun0 up txqueuelen %d", maxHeld), // the default of 500 loses packets on a busy machine
+		fmt.Sprintf("route add default dev tun0 table %d", delayTable),
+	}
 	for i := range sites {
 		lines = append(lines, fmt.Sprintf("rule add iif w%d lookup %d pref 200", i+1, delayTable))
 	}
@@ -45,9 +69,7 @@ func newDelay(backbone *Node, oneWay time.Duration, sites int) (*delay, error) {
 			return nil, err
 		}
 	}
-	held := make(chan packet, maxHeld)
-	d.wg.Go(func() { d.take(held, oneWay) })
-	d.wg.Go(func() { d.give(held) })
+	d.wg.Go(func() { d.take(oneWay) })
 	return d, nil
 }
 
@@ -68,16 +90,30 @@ func openTun(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "/dev/net/tun"), nil
 }
 
-func (d *delay) take(held chan<- packet, oneWay time.Duration) {
-	defer close(held)
+func (d *delay) take(oneWay time.Duration) {
+	lines := make(map[time.Duration]chan packet) // one for each delay, so that slow packets hold up no others
+	defer func() {
+		for _, held := range lines {
+			close(held)
+		}
+	}()
 	buffer := make([]byte, 1<<16)
 	for {
 		n, err := d.tun.Read(buffer)
 		if err != nil {
 			return
 		}
+		from, to := sitesOf(buffer)
+		d.sent[from].Add(int64(n))
+		wait := oneWay + time.Duration(max(d.extra[from].Load(), d.extra[to].Load()))
+		held := lines[wait]
+		if held == nil {
+			held = make(chan packet, maxHeld)
+			lines[wait] = held
+			d.wg.Go(func() { d.give(held) })
+		}
 		select {
-		case held <- packet{append([]byte(nil), buffer[:n]...), time.Now().Add(oneWay)}:
+		case held <- packet{append([]byte(nil), buffer[:n]...), time.Now().Add(wait)}:
 		default:
 		}
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -59,7 +57,7 @@ func newFederation(t *testing.T, name string, v6 bool, access map[string]Access)
 	f.Node.Prepare(t)
 	f.StartNode()
 	f.rpc = netip.AddrPortFrom(backbone.addr(v6), 18443).String()
-	forward(t, backbone, f.rpc, f.Node.Addr)
+	backbone.Forward(t, f.rpc, f.Node.Addr)
 	for _, name := range names {
 		m := daemons.NewMember(t, frostfed(t), name, filepath.Join(scratch, name))
 		if m.StartBy = f.lab.Host(name).Start; name == relaySite {
@@ -159,39 +157,4 @@ func (f *federation) isBest(l link) bool {
 		return claims[slices.IndexFunc(claims, func(c claim) bool { return c.access == access })].is
 	}
 	return l.isUp() && (!l.isRelayed() || !punchable(behaviour(l.from), behaviour(l.to)))
-}
-
-// forward passes connections from one address of a node to another, because btcd serves RPC without TLS only on
-// loopback.
-func forward(t *testing.T, n *Node, from, to string) {
-	t.Helper()
-	var listener net.Listener
-	if err := n.Do(func() (err error) {
-		listener, err = net.Listen("tcp", from)
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			in, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer in.Close()
-				out, err := n.DialContext(context.Background(), "tcp", to)
-				if err != nil {
-					return
-				}
-				defer out.Close()
-				go func() {
-					io.Copy(out, in)
-					out.(*net.TCPConn).CloseWrite()
-				}()
-				io.Copy(in, out)
-			}()
-		}
-	}()
 }
