@@ -3,7 +3,7 @@ SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
 
-.PHONY: help check test race sim exhaust model lab timing fuzz e2e demo bench cover gen release ci
+.PHONY: help check test race sim exhaust model lab timing fuzz e2e wan demo bench cover gen release ci
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
@@ -43,6 +43,9 @@ fuzz: ## every fuzz target for TIME
 
 e2e: ## whole federations beside a real Bitcoin node: daemons, crashes, fees, bonds and a pool
 	go test ./test/e2e -timeout=30m -full -count=1 -v
+
+wan: ## real daemons with round trips of 100 ms: the table of docs/trust/performance.md; Linux, 7 minutes
+	cd test/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
 demo: ## the main job in one process
 	go run ./cmd/node demo
