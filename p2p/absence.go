@@ -28,18 +28,16 @@ func (a *absence) dialIsDue(now time.Time, t timing, hasQuorum bool) bool {
 }
 
 // lookupIsDue reports whether to ask the DHT if a dial fails now. A searcher passes on the card of a member that it
-// finds. The other members look up rarely, and only so that faulty searchers cannot hide a member for ever.
+// finds. The other members look up rarely, and only so that faulty searchers cannot hide a member for ever. A member
+// without a quorum relies on no searcher, because faulty searchers could then prolong an outage.
 func (a *absence) lookupIsDue(now time.Time, t timing, hasQuorum, isSearcher bool) bool {
 	last := a.lookedUp
 	if last.IsZero() {
 		last = a.since
 	}
-	pause := t.search
-	switch {
-	case isSearcher:
+	pause := t.backupSearch
+	if isSearcher || !hasQuorum {
 		pause = min(last.Sub(a.since)/2, t.search)
-	case hasQuorum:
-		pause = t.backupSearch
 	}
 	return now.Sub(last) >= pause
 }

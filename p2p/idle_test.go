@@ -138,6 +138,13 @@ func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 	})
 }
 
+func TestMemberWithoutQuorumDoesNotWaitForSearchers(t *testing.T) {
+	away := absence{since: time.Unix(1e9, 0)}
+	if !away.lookupIsDue(away.since.Add(time.Second), defaultTiming, false, false) {
+		t.Error("no look-up is due after the first failed dial without a quorum, want a look-up")
+	}
+}
+
 func TestAbsenceIsPaced(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	last := start.Add(24 * time.Hour)
