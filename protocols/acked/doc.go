@@ -56,7 +56,7 @@
 // minute. The first wait follows the measured round trips (protocols.Estimate), and is at
 // least a second. Any new acknowledgement ends the doubling, and so does PeerUp, which also
 // resends at once. A frame is also sent again, once, when the peer holds three later
-// ones of its lane. After 15 seconds without an answer Stalled is reported,
+// ones of its lane. After 15 seconds without an answer, or up to 30 on a slow path, Stalled is reported,
 // once, and Recovered when an answer comes. Stats.Attempts counts the time-outs, for
 // whoever chooses between several roads to a peer.
 //

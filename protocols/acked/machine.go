@@ -41,8 +41,8 @@ const (
 
 // Durations in milliseconds. resendMin and resendMax are the floor and the cap of the wait for an acknowledgement. The
 // floor is that of RFC 6298: a time-out repeats a whole window, which would congest a thin line if it came too early.
-// stallAfter is the silence after which Stalled is reported, and resumeMin the least time between two Resumed that
-// follow an overflow.
+// stallAfter is the least silence after which Stalled is reported, and resumeMin the least time between two Resumed
+// that follow an overflow.
 const (
 	resendMin  = 1_000
 	resendMax  = 30_000
@@ -91,7 +91,7 @@ type Received struct {
 // may or may not have arrived; repeat what still matters.
 type Resumed struct{ Peer protocols.NodeID }
 
-// Stalled says that Peer has not acknowledged anything for 15 seconds
+// Stalled says that Peer has not acknowledged anything for 15 seconds, or up to 30 on a slow path,
 // although messages wait for it. Sending to it stays possible.
 type Stalled struct{ Peer protocols.NodeID }
 

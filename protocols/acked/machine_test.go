@@ -492,6 +492,31 @@ func TestLongRoundTripIsMeasured(t *testing.T) {
 	}
 }
 
+// TestSlowForwarderCannotMakeAPeerLookSilent checks rule E4. A forwarder delays frames, then drops their first copies,
+// and then drops everything. The caller tries better routes with each time-out, so three must precede Stalled.
+func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
+	for _, rtt := range []protocols.Time{10, 500, 900, 1_700, 3_900} {
+		m := mustNew(t, "alice", 1, "bob")
+		m.PeerUp(0, "bob")
+		m.Tick(0)
+		greet(m, "bob", 2)
+		m.peers["bob"].measure(rtt)
+		for seq := range uint64(10) {
+			m.Send(m.now, "bob", protocols.Sign, []byte("x"))
+			want := 1
+			if seq == 9 {
+				want = 3
+			}
+			for s, _ := m.Stats("bob"); s.Attempts < want; s, _ = m.Stats("bob") {
+				if e := m.Tick(max(m.now, m.Deadline())); len(e.Out) > 0 {
+					t.Fatalf("round trip of %d ms: %T after %d time-outs, want %d", rtt, e.Out[0], s.Attempts, want)
+				}
+			}
+			m.Step(m.now, "bob", protocols.Sign, frame{kind: kindAck, boots: bootsOf(2, 1), ack: seq + 1}.encode())
+		}
+	}
+}
+
 // greedy does all it can to be sent much, for some time: it acknowledges nothing, comes back twice
 // a second, once as a new process, and there is always more to say to it. It returns the bytes sent.
 func greedy(t testing.TB, seconds protocols.Time) (bytes int) {

@@ -189,22 +189,26 @@ func (p *peer) measure(rtt protocols.Time) {
 	p.late = 0
 }
 
-// resendAfter returns the retransmission time-out, as in RFC 6298.
+// resendAfter returns the retransmission time-out (E4). Only its floor doubles with each time-out. A forwarder can
+// inflate the estimate, and doubling the estimate would let that forwarder delay the search for a better route.
 //
 // A repeated frame gives no measurement, so a round trip above the time-out would never be measured. The wait for a
 // first copy therefore doubles after every three late answers, up to twice. TCP doubles it at once, but here a late
 // answer more often means that a forwarder has dropped the frame, and then other routes should be tried soon.
 func (p *peer) resendAfter() protocols.Time {
-	doublings := min(p.attempts, 5)
+	bound := p.estimate.Bound()
 	if p.attempts == 0 {
-		doublings = min(p.late/3, 2)
+		return min(max(bound, resendMin)<<min(p.late/3, 2), protocols.MaxBound)
 	}
-	return min(max(p.estimate.Bound(), resendMin)<<doublings, resendMax)
+	return min(max(bound, resendMin<<min(p.attempts, 5)), resendMax)
 }
+
+// stallAt returns when Stalled is due if the peer stays silent. At least three time-outs come before it (E4).
+func (p *peer) stallAt() protocols.Time { return p.since + max(6*p.estimate.Bound(), stallAfter) }
 
 func (p *peer) tick(now protocols.Time, e *Effects) {
 	p.now = now
-	if !p.stalled && now >= p.since+stallAfter && p.waiting() {
+	if !p.stalled && now >= p.stallAt() && p.waiting() {
 		p.stalled = true
 		e.Out = append(e.Out, Stalled{p.id})
 	}
@@ -266,7 +270,7 @@ func (p *peer) mayAfford() bool {
 func (p *peer) deadline(now protocols.Time) protocols.Time {
 	d := protocols.Never
 	if !p.stalled && p.waiting() {
-		d = p.since + stallAfter
+		d = p.stallAt()
 	}
 	if !p.up {
 		return d

@@ -80,3 +80,30 @@ func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
 		}
 	}
 }
+
+// TestArbitraryEstimatesDoNotStopTheLog checks rules A6 and A7 while f members are silent, so that every round needs
+// all honest members. The members disagree about whom to skip, and the network is slower than most estimates.
+func TestArbitraryEstimatesDoNotStopTheLog(t *testing.T) {
+	for seed := range uint64(40) {
+		n := []int{4, 7}[seed%2]
+		w := newWorld(t, seed, n)
+		w.maxDelay = []int{5, 200, 3_000}[seed%3]
+		estimates := make([]protocols.Estimate, n*n)
+		for _, x := range w.nodes {
+			x.estimate = func(id protocols.NodeID) protocols.Estimate { return estimates[x.i*n+w.Index(id)] }
+		}
+		w.start().Run(10_000)
+		for _, i := range w.Rand.Perm(n)[:(n-1)/3] {
+			w.nodes[i].stop()
+		}
+		for range 3 * n {
+			for i := range estimates {
+				estimates[i] = protocols.Estimate{
+					Measured: true, RTT: []protocols.Time{1, 1, 1, 1_000}[w.Rand.IntN(4)],
+					Owes: w.Rand.IntN(8) == 0, OwesSince: w.Now,
+				}
+			}
+			w.timeToDecide()
+		}
+	}
+}
