@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -82,9 +81,18 @@ func (s *soak) restoreCopy() {
 // restoreBackup deletes a member's folder, and restores the member from a backup, which has no database.
 func (s *soak) restoreBackup() {
 	m := s.choose(1)[0]
+	backup := m.Dir + ".backup"
+	if _, err := os.Stat(backup); err != nil { // A backup is made once, and grows old.
+		m.Run("backup", "create", backup)
+	}
 	m.Kill()
-	s.check("delete the database", os.RemoveAll(filepath.Join(m.Dir, "state")))
-	m.Start("--restored")
+	s.check("delete the folder", os.RemoveAll(m.Dir))
+	m.Run("backup", "restore", backup)
+	var seeds []string // The members on the backup's charter may all have left.
+	for _, other := range s.Running() {
+		seeds = append(seeds, "--seed", other.Card().Addrs[0]+"/p2p/"+other.PeerID().String())
+	}
+	m.Start(seeds...)
 }
 
 // partition splits the members into two groups, of which the larger may or may not have a quorum. A member applies its

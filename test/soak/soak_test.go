@@ -110,7 +110,7 @@ func found(t *testing.T) *soak {
 func (s *soak) check(action string, err error) {
 	s.t.Helper()
 	if err != nil {
-		s.t.Fatalf("%s: %v", action, err)
+		s.t.Fatalf("cannot %s: %v", action, err)
 	}
 }
 
