@@ -27,7 +27,7 @@ import (
 const approveAll = `s/.*"request":"([^"]+)".*/{"request":"\1","allow":true}/`
 
 // pollEvery is the resolution of the times that end with a state for which the API has no event.
-const pollEvery = 5 * time.Millisecond
+const pollEvery = 10 * time.Millisecond
 
 // A federation is daemons with public addresses and default network settings.
 type federation struct {
