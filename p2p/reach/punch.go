@@ -72,6 +72,25 @@ type Upkeep struct {
 	slow         int // heartbeats in a row that took too long through a relay
 	attempts     int // to make the link direct
 	upgrading    atomic.Bool
+	circuit      *meter // at the last heartbeat; nil if the link was not relayed
+	moved        int64  // bytes that circuit had carried by then
+}
+
+// busyBytes is the traffic between two heartbeats above which a heartbeat may have waited behind the members' own
+// frames. Its round trip then says nothing about the relay, and leaving the relay would only add retransmissions.
+const busyBytes = 16 << 10
+
+// wasBusy reports whether a circuit has carried more than busyBytes, or was renewed, since the last call.
+func (u *Upkeep) wasBusy(c network.Conn) bool {
+	m, last, before := meterOf(c), u.circuit, u.moved
+	if u.circuit = m; m == nil {
+		return false
+	}
+	u.moved = m.sent.Load() + m.received.Load()
+	if m != last {
+		return m.follows.Load() || u.moved > busyBytes
+	}
+	return u.moved-before > busyBytes
 }
 
 // Improve looks after the way to a connected member, at each heartbeat: rtt is how long it
@@ -82,7 +101,7 @@ func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 		return
 	}
 	c, relay, _ := w.Path(member)
-	if relay == "" || rtt <= w.cfg.Timing.Slow {
+	if wasBusy := u.wasBusy(c); relay == "" || rtt <= w.cfg.Timing.Slow || wasBusy {
 		u.slow = 0
 	} else if u.slow++; u.slow >= enoughFaults {
 		u.slow = 0
