@@ -98,10 +98,15 @@ func (m *Member) Await(pattern string, args ...string) (match []string) {
 // Init makes the data folder, for a Bitcoin node whose RPC the member reaches at a host and port.
 func (m *Member) Init(node *kit.Bitcoin, rpc string, args ...string) {
 	m.t.Helper()
-	m.Run(append([]string{
+	m.Run(m.InitArgs(node, rpc, args...)...)
+}
+
+// InitArgs returns the arguments with which Init runs the program.
+func (m *Member) InitArgs(node *kit.Bitcoin, rpc string, args ...string) []string {
+	return append([]string{
 		"init", "--name", m.Name, "--network", "regtest", "--work-factor", "10", "--chain-url", "http://" + rpc,
 		"--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile(),
-	}, args...)...)
+	}, args...)
 }
 
 // Card returns the member's card.

@@ -20,19 +20,22 @@ import (
 
 const (
 	oneWay    = 20 * time.Millisecond
+	rpcPort   = 18443
 	relaySite = "relay" // the site of a relay that is no member
 )
 
 // A federation is daemons at the sites of one laboratory. Their Bitcoin node is on the backbone.
 type federation struct {
 	*daemons.Federation
-	lab   *Lab
-	v6    bool
-	rpc   string          // where members reach the Bitcoin node
-	relay *daemons.Member // nil if there is no relaySite
+	lab     *Lab
+	v6      bool
+	rpc     string          // where members reach the Bitcoin node
+	scratch string          // the folder for all data and logs
+	relay   *daemons.Member // nil if there is no relaySite
 }
 
-func newFederation(t *testing.T, name string, v6 bool, access map[string]Access) *federation {
+// newFederation makes a member at each site of access. The servers are further sites, with public IPv4 addresses.
+func newFederation(t *testing.T, name string, v6 bool, access map[string]Access, servers ...string) *federation {
 	t.Helper()
 	if !*full {
 		t.Skip("needs -full")
@@ -46,12 +49,16 @@ func newFederation(t *testing.T, name string, v6 bool, access map[string]Access)
 			sites = append(sites, Site{Name: name, V4: access[name]})
 		}
 	}
+	for _, name := range servers {
+		sites = append(sites, Site{Name: name, V4: Public})
+	}
 	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
 	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) // it is kept after a failure
 	f.must(err)
+	f.scratch = scratch
 	backbone := f.lab.Backbone
 	f.Node = &kit.Bitcoin{
-		Binary: os.Getenv(btcdEnv), Dir: filepath.Join(scratch, "btcd"), Addr: "127.0.0.1:18443",
+		Binary: os.Getenv(bitcoinEnv), Dir: filepath.Join(scratch, "bitcoin"), Addr: "127.0.0.1:18443",
 		StartBy: backbone.Start, Dial: backbone.DialContext,
 	}
 	f.Node.Prepare(t)
@@ -116,6 +123,23 @@ func (f *federation) init(seeds ...string) {
 			seeds = append(seeds, listen+"/p2p/"+m.PeerID().String())
 		}
 	}
+}
+
+// initInside makes a data folder on the member's own machine, so that the card gets the addresses of that machine.
+func (f *federation) initInside(m *daemons.Member, args ...string) {
+	f.T.Helper()
+	m.Launch(m.Command(m.InitArgs(f.Node, f.rpc, args...)...))
+	if exit, log := m.Ended(); exit != 0 {
+		f.T.Fatalf("%s: init has exit code %d, want 0:\n%s", m.Name, exit, log)
+	}
+}
+
+// step runs a part of a test, and logs how long it took.
+func (f *federation) step(what string, run func()) {
+	f.T.Helper()
+	begin := time.Now()
+	run()
+	f.T.Logf("%5.1f s  %s", time.Since(begin).Seconds(), what)
 }
 
 // A link is the connection from one member to another, as the first member sees it.

@@ -1,7 +1,6 @@
 package natlab
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -258,20 +257,7 @@ func (l *Lab) Lossy(name string, oneIn int) error {
 }
 
 // Lost is how many packets were lost since Lossy.
-func (l *Lab) Lost() (n int, err error) {
-	cmd := exec.Command("nft", "list", "counter", "inet", "loss", "lost")
-	var out bytes.Buffer
-	cmd.Stdout = &out
-	if err := l.Backbone.Start(cmd); err != nil {
-		return 0, err
-	}
-	if err := cmd.Wait(); err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(out.String(), "packets ")
-	_, err = fmt.Sscan(rest, &n)
-	return n, err
-}
+func (l *Lab) Lost() (int, error) { return l.Backbone.counter("loss", "lost") }
 
 // cut is a direction in which packets are lost.
 type cut struct {

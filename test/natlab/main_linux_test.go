@@ -21,7 +21,7 @@ var missing error
 // What the sandbox, which has no network to fetch modules from, is given.
 const (
 	scratchEnv = "FROSTFED_NATLAB_SCRATCH" // folder with the program frostfed, a list of its sources, and data
-	btcdEnv    = "FROSTFED_NATLAB_BTCD"    // program
+	bitcoinEnv = "FROSTFED_NATLAB_BITCOIN" // the program bitcoind, or else btcd
 )
 
 func TestMain(m *testing.M) {
@@ -74,11 +74,14 @@ func outside() (code int, err error) {
 	if err := os.WriteFile(filepath.Join(scratch, "sources"), []byte(strings.Join(sources, "\n")), 0o600); err != nil {
 		return 1, err
 	}
-	btcd, err := kit.FindBtcd()
+	bitcoin, err := kit.FindBitcoind()
+	if err != nil {
+		bitcoin, err = kit.FindBtcd()
+	}
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
-	return Sandbox(scratchEnv+"="+scratch, btcdEnv+"="+btcd)
+	return Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
 }
 
 // frostfed is the program.
