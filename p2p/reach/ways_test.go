@@ -16,7 +16,7 @@ func TestDialErrorIsAboutTheOther(t *testing.T) {
 		"dial /ip4/192.168.0.7/tcp/9470: connection refused":            {bridge, other},
 		"dial /ip4/172.17.0.1/tcp/9470: this node has the same address": {bridge},
 	} {
-		if got := newDialError(&swarm.DialError{DialErrors: errs}).Error(); got != want {
+		if got := ExplainDial(&swarm.DialError{DialErrors: errs}).Error(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
