@@ -28,7 +28,10 @@ func TestDeriveAgreesWithAnotherImplementation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := Path{Branch(rapid.Uint32Range(0, Branches-1).Draw(t, "branch")), rapid.Uint32Range(0, hardened-1).Draw(t, "index")}
+		path := Path{
+			Branch(rapid.Uint32Range(0, Branches-1).Draw(t, "branch")),
+			rapid.Uint32Range(0, hardened-1).Draw(t, "index"),
+		}
 		d, err := key.Derive(path)
 		if err != nil {
 			t.Fatal(err)

@@ -8,13 +8,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// searchers is the number of members that look up one absent member at the full rate.
+// searchers is the number of members that look up an absent member in the DHT often. All other members do so rarely.
 const searchers = 2
 
-// An absence paces the attempts to reach a member that is not connected. Only that member's keeper uses it.
+// An absence paces the attempts to reach a member that is not connected. Only the goroutine that keeps that member
+// connected (keeper.go) uses it.
 //
-// Attempts can be rare, because a member that returns dials all others itself. They only repair what nobody noticed,
-// such as the end of a network failure between two running members.
+// Attempts can be rare, because a member that returns dials all others itself. They matter only after an event that
+// neither end notices, such as the end of a network failure between two running members.
 type absence struct {
 	since    time.Time // when the connection was lost, or when the keeper started
 	dialed   time.Time // end of the last attempt; zero before the first

@@ -179,7 +179,7 @@ type timing struct {
 	heartbeat time.Duration // between heartbeats while frames are sent
 	idle      time.Duration // between heartbeats otherwise
 
-	// Host.timeout adds a member's round trips to these three.
+	// Host.timeout adds a member's round trips to the next three durations.
 	answer time.Duration // within which a heartbeat must be answered; the second try gets twice as long
 	write  time.Duration // of one write, or of opening a stream
 	body   time.Duration // from the header of a frame to its last byte

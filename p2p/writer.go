@@ -146,7 +146,7 @@ func (o *outbound) send(ctx context.Context, b []byte) error {
 }
 
 func (o *outbound) try(ctx context.Context, b []byte) error {
-	for o.s == nil || !o.h.ways.Book(ctx, o.s.Conn(), len(b)) {
+	for o.s == nil || !o.h.ways.AwaitCapacity(ctx, o.s.Conn(), len(b)) {
 		if o.move(); o.s != nil {
 			continue
 		}

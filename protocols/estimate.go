@@ -22,8 +22,8 @@ type Estimate struct {
 	// Measured is true if the peer is reachable and has acknowledged a message on its present path.
 	Measured bool
 
-	// RTT is the smoothed round-trip time in milliseconds, and Deviation its mean deviation. An acknowledgement leaves
-	// after the receiver's commit, so both include the peer's disk and load.
+	// RTT is the smoothed round-trip time in milliseconds, and Deviation its mean deviation. The receiver acknowledges
+	// a message only after its database has committed it, so both include the peer's disk and load.
 	RTT, Deviation Time
 
 	// Owes is true while a message waits for the peer's acknowledgement. The peer has then acknowledged nothing new

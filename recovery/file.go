@@ -50,10 +50,11 @@ type Key struct {
 	// Name is unique among the live keys. A retired signer key may have the name of another key.
 	Name string
 
-	// Treasury is true for a key that holds the federation's coins, and false for a signer key.
+	// Treasury is true for a key that holds the federation's funds, and false for a signer key.
 	Treasury bool
 
-	// Retired is true if the key is no longer handed on. Its holders are those of the time of its retirement.
+	// Retired is true if the key is no longer reshared to new committees. Its holders are the committee that retired
+	// it.
 	Retired bool
 
 	// Suite is reshare.Bitcoin or a ciphersuite of RFC 9591. Public has the encoding of the suite, which for Bitcoin is
@@ -99,7 +100,8 @@ type Bonds struct {
 }
 
 // Compare orders two files of one federation by age. The result is negative if f is older than other, positive if f
-// is newer, and 0 if they have the same age. Nobody has signed the age, so see also [File.Covers].
+// is newer, and 0 if they have the same age. The age is the pair of Committee and Serial. Nobody has signed it, so see
+// also [File.Covers].
 func (f *File) Compare(other *File) int {
 	return cmp.Or(cmp.Compare(f.Committee, other.Committee), cmp.Compare(f.Serial, other.Serial))
 }
@@ -120,7 +122,7 @@ func (f *File) Root(key Key) (bitcoin.Key, error) {
 	return bitcoin.NewKey(f.Network, [33]byte(key.Public), f.ChainCode(key))
 }
 
-// Key returns the key with a public key.
+// Key returns the key whose public key is public.
 func (f *File) Key(public []byte) (Key, bool) {
 	i := slices.IndexFunc(f.Keys, func(key Key) bool { return bytes.Equal(key.Public, public) })
 	if i < 0 {

@@ -53,9 +53,9 @@ func Wipe(shares []Share) {
 	}
 }
 
-// Shares returns the shares of the member with a seed, in the order of f.Keys. It leaves out the keys that the member
-// does not hold, and returns [ErrNoShares] if that leaves none. The file must come from [Parse]. The caller passes the
-// result to [Wipe].
+// Shares returns the shares of the member that owns seed, in the order of f.Keys. It leaves out the keys that the
+// member does not hold, and returns [ErrNoShares] if that leaves none. The file must come from [Parse]. The caller
+// passes the result to [Wipe].
 func (f *File) Shares(seed []byte) ([]Share, error) {
 	host, err := memberkey.DeriveHost(seed)
 	if err != nil {

@@ -14,7 +14,7 @@ const MaxRetiredSigners = 64
 // ErrNotCovered is wrapped by the errors of [File.Covers] and [Summary.Covers].
 var ErrNotCovered = errors.New("the recovery file is not a later version of the other recovery file")
 
-// A Summary identifies a recovery file, and tells its age and what it covers.
+// A Summary identifies a recovery file, and gives its serial number and the keys and addresses that it lists.
 type Summary struct {
 	Checksum  string
 	Committee uint32
@@ -55,8 +55,9 @@ func (s Summary) Compare(other Summary) int {
 }
 
 // Covers returns an error unless f has all keys and address ranges of an older file, and the same delays for bonds.
-// Every genuine later version has them. A forger can claim any age, so call Covers before f takes the older file's
-// place. Covers does not compare the transitions of the bonds, because a genuine later version drops them too.
+// Every genuine later version has them. A forger can claim any serial number, so call Covers before f takes the older
+// file's place. Covers does not compare the transitions of the bonds, because a genuine later version omits old
+// transitions.
 func (f *File) Covers(older *File) error {
 	newer, err := f.toJSON()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// A Federation is a recovery file with its Bitcoin keys. Keys of other suites hold no coins, so a rescue ignores them.
+// A Federation is a recovery file with its Bitcoin keys. Keys of other suites hold no funds, so a rescue ignores them.
 type Federation struct {
 	File *recovery.File
 
@@ -26,8 +26,8 @@ type Key struct {
 	Public    [33]byte
 	ChainCode [32]byte // of the key's ordinary addresses
 
-	// Holders is the committee that holds the key, by participant id. For a retired key, that is the committee of the
-	// time of its retirement.
+	// Holders is the committee that holds the key, by participant id. For a retired key, that is the committee that
+	// retired it.
 	Holders   []Holder
 	Threshold int
 
@@ -69,7 +69,7 @@ func Open(file *recovery.File) (*Federation, error) {
 	return f, nil
 }
 
-// Key returns the key with a public key, or nil.
+// Key returns the key whose public key is public, or nil.
 func (f *Federation) Key(public [33]byte) *Key {
 	for _, key := range f.Keys {
 		if key.Public == public {
@@ -154,8 +154,8 @@ type Operator struct {
 	shares map[[33]byte][]byte // by public key
 }
 
-// Operator opens the shares of the member with a seed. It returns [recovery.ErrNoShares] for the seed of anybody else.
-// The caller wipes the result.
+// Operator opens the shares of the member that owns seed. It returns [recovery.ErrNoShares] for the seed of anybody
+// else. The caller wipes the result.
 func (f *Federation) Operator(seed []byte) (*Operator, error) {
 	shares, err := f.File.Shares(seed)
 	if err != nil {

@@ -66,8 +66,8 @@ func (k *Key) rangeOf(branch bitcoin.Branch, margin uint32) uint32 {
 	return uint32(min(uint64(listed)+uint64(margin), addressLimit))
 }
 
-// A Scan is the result of scantxoutset. It is not trusted: a wrong scan can hide coins or make a transaction invalid,
-// but cannot redirect coins.
+// A Scan is the result of scantxoutset. It is not trusted: a wrong scan can hide funds or make a transaction invalid,
+// but cannot redirect funds.
 type Scan struct {
 	Height bitcoin.Height // of the node's last block
 	UTXOs  []UTXO

@@ -180,7 +180,7 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 		return b.show(view, func(w io.Writer) {
 			view.print(w)
 			fmt.Fprintln(w, "\nThe backup is good. This recovery file is the newest only if 'frostfed status'")
-			fmt.Fprintln(w, "shows the same checksum. An older file may lack the key that now holds the coins.")
+			fmt.Fprintln(w, "shows the same checksum. An older file may lack the key that now holds the funds.")
 		})
 	})
 }

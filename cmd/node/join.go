@@ -31,7 +31,7 @@ INVITATION is the line that 'frostfed member invite' prints, or a file that hold
 Without the argument, the command asks for the line. Get the invitation from a member
 that you trust, over a channel on which you know that it is theirs.
 
-If no member has a public address and you have no seeds, the command asks once whether
+If no member has a public address and you have no seed nodes, the command asks once whether
 to use the public IPFS network. Scripts answer with --public-network.
 
 Afterwards start 'frostfed run'. The member enters when enough members have run

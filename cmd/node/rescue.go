@@ -248,7 +248,8 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 			{"spends", fmt.Sprintf("%s in %d UTXOs", amount(int64(p.TotalSat)), p.Inputs)},
 		}
 		if p.Owner != "" {
-			rows = append(rows, [2]string{"refunds", p.Owner + "; only the key that owns this UTXO can spend the refund"})
+			rows = append(rows,
+				[2]string{"refunds", p.Owner + "; only the key that owns this UTXO can spend the refund"})
 		}
 		for _, out := range p.Outputs {
 			rows = append(rows, [2]string{"pays", amount(int64(out.AmountSat)) + " to " + out.Address})

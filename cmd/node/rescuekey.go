@@ -143,7 +143,7 @@ func rescueShareCmd(a *app) *cobra.Command {
 		Short: "Last resort: encrypt your shares for 'frostfed rescue key'",
 		Long: `Encrypt your shares of all Bitcoin keys to the recipient that 'frostfed rescue key' has printed, and
 write them into FOLDER. THE OWNER OF THE RECIPIENT CAN TAKE ALL FUNDS once t operators have done this.
-A thief would ask you to do exactly this. So hear the recipient from a voice that you know, and
+A thief would ask you to do exactly this. So have a person whom you know read it to you, and
 check with the other operators that all of them want it.
 
 JSON: file.`,

@@ -90,7 +90,7 @@ func rescuePlanCmd(a *app) *cobra.Command {
 		Long: `Write the plans of a rescue into a new FOLDER, for the signers. It needs no secret, and sends nothing.
 
 A plan is one transaction with at most 1,000 inputs. Keys that different committees hold need
-different plans: a retired key stays with the committee of its time. Each plan takes its signers
+different plans: only the committee that retired a key can sign with it. Each plan takes its signers
 from --signers, in that order. The command lists the UTXOs that it leaves out, with the reason.
 
 JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs), leftOut (outpoint,

@@ -55,8 +55,9 @@ type output struct {
 	Sat     uint64 `json:"sat"`
 }
 
-// coinbase returns the outputs of a coinbase transaction, and the answer that explains them to the members. The pool
-// takes its fee, the miners with the most work get their share directly, and the rest goes to the federation.
+// coinbase returns the outputs of a coinbase transaction, and the weights and fees from which they were computed, as
+// the answer to a member's request for the weights. The pool takes its fee, the miners with the most work get their
+// part directly, and the rest goes to the federation.
 func (r payoutRule) coinbase(
 	network bitcoin.Network, weights map[string]uint64, value uint64, federation string,
 ) ([]output, answer, error) {
@@ -72,7 +73,8 @@ func (r payoutRule) coinbase(
 	// Members check the weights against the miners' outputs. Without such an output they could check nothing.
 	room := r.outputs - len(fees) - 1
 	if room < 1 {
-		return nil, answer{}, fmt.Errorf("-outputs must be at least %d, so that one miner is paid directly", len(fees)+2)
+		return nil, answer{}, fmt.Errorf("-outputs must be at least %d, so that one miner is paid directly",
+			len(fees)+2)
 	}
 
 	var total uint64

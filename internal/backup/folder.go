@@ -15,7 +15,8 @@ import (
 const (
 	keysDir = "keys"
 
-	// RestoredFile marks a data folder that Restore has made. The member starts as restored while this file exists.
+	// RestoredFile marks a data folder that Restore has made. While this file exists, the member starts as with the
+	// flag --restored.
 	RestoredFile = "restored.txt"
 	restoredText = "This folder comes from a backup, so the member has forgotten its votes. Do not delete this file.\n"
 )

@@ -164,7 +164,8 @@ func (l *layers) connectAll() error {
 	ctx := network.WithForceDirectDial(l.ctx, "skip the back-off")
 	return l.await(func() error {
 		for _, from := range l.names {
-			for _, to := range slices.DeleteFunc(slices.Clone(l.names), func(name string) bool { return name == from }) {
+			others := slices.DeleteFunc(slices.Clone(l.names), func(name string) bool { return name == from })
+			for _, to := range others {
 				target := l.hosts.byName[to]
 				err := l.hosts.byName[from].Connect(ctx, peer.AddrInfo{ID: target.ID(), Addrs: target.Addrs()})
 				if err != nil {

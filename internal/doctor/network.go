@@ -61,8 +61,8 @@ func newQuorumView(s *pb.Status, all []*pb.Member) quorumView {
 	return v
 }
 
-// needs returns the machines of which each is necessary to reach a member again after a restart. The result isStranded
-// says that no machine would help, although the present connection works.
+// needs returns the machines whose loss, one at a time, would make a member unreachable after a restart. The result
+// isStranded says that no machine would help, although the present connection works.
 func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
 	if m.Reachability == pb.Member_REACHABILITY_FORWARDED {
 		machines = protocols.Map(m.Forwarders, (*pb.MemberRef).GetName)
@@ -130,7 +130,7 @@ func (v quorumView) rateDependence() (checks []Check) {
 
 const moreRelays = "give all members a further seed that runs 'frostfed relay', or set public_network in config.toml"
 
-// describe returns how an operator knows a machine, and whether it is one of the members that answer.
+// describe returns the name by which an operator knows a machine, and whether it is one of the members that answer.
 func (v quorumView) describe(machine string) (subject string, isMember bool) {
 	if m := protocols.Find(v.reached, func(m *pb.Member) bool { return m.Name == machine }); m != nil {
 		return "member " + m.DisplayName, true

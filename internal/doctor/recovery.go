@@ -59,7 +59,7 @@ func (e *exam) checkRecoveryCopy(ctx context.Context) Check {
 	case errors.Is(err, recoveryfile.ErrUnset) && !e.holdsMoney(ctx):
 		return warning(name, "no second place is set, so the keys are lost if all members lose their disks", setPlace)
 	case errors.Is(err, recoveryfile.ErrUnset):
-		return problem(name, "no second place is set, so the coins are lost if all members lose their disks", setPlace)
+		return problem(name, "no second place is set, so the funds are lost if all members lose their disks", setPlace)
 	}
 
 	seen := fmt.Sprintf("%s is stale: %s", path, oneLine(err))

@@ -1,8 +1,8 @@
 // Package recoveryfile keeps a member's recovery file on disk: in the data folder, and in a second place that the
 // operator names.
 //
-// No write ever destroys a recovery file that the new file does not supersede. A restored member passes through old
-// states while it catches up, and the file that it finds may be the last copy in the world.
+// No write ever destroys a recovery file that the new file does not supersede. A restored member replays old states of
+// the log while it catches up, and the file that it finds may be the last copy.
 package recoveryfile
 
 import (

@@ -37,8 +37,9 @@ const (
 	// a second.
 	cardBurst = 2 * protocols.MaxMembers
 
-	// New cards of one member that are passed on at once, and then one a minute: everybody tells each of them to
-	// everybody. A member tells its own card to whom it meets.
+	// newsBurst is how many new cards of one member are passed on at once. After that the limit is one a minute,
+	// because every member sends each new card to every other member. A member sends its own card to each member that
+	// it connects to.
 	newsBurst = 8
 )
 
@@ -151,7 +152,7 @@ func (f *Finder) startCards(ctx context.Context) error {
 	return nil
 }
 
-// gossip tells everything to the members that are due, and only the new cards to the other members.
+// gossip sends all addresses and cards to the members in cards.due, and only the new cards to the other members.
 func (f *Finder) gossip() {
 	c := &f.cards
 	c.mu.Lock()
@@ -168,7 +169,7 @@ func (f *Finder) gossip() {
 	}
 }
 
-// passOn has all members be told a new card soon.
+// passOn queues a new card for the next gossip to all members.
 func (c *cards) passOn(fresh card) {
 	c.mu.Lock()
 	c.fresh[fresh.of] = fresh.text

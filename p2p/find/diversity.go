@@ -7,7 +7,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// namesAsOneNetwork is a diversity filter for which all servers that are connected by name are in one network. A node
+// namesAsOneNetwork is a diversity filter that counts all servers that were dialed by host name as one network. A node
 // with a proxy never learns the IP address behind a name, and the DHT's own filter would refuse such a server.
 type namesAsOneNetwork struct {
 	peerdiversity.PeerIPGroupFilter

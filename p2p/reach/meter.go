@@ -30,7 +30,7 @@ type meter struct {
 	dialed    bool         // this node has dialed it
 	sent      atomic.Int64 // bytes
 	received  atomic.Int64 // bytes
-	booked    atomic.Int64 // bytes that writers have announced with Ways.Book
+	booked    atomic.Int64 // bytes that writers have announced with Ways.AwaitCapacity
 	spent     atomic.Bool  // so many bytes are used that a renewal is due
 	follows   atomic.Bool  // it has replaced another circuit
 	successor atomic.Pointer[network.Conn]
@@ -52,8 +52,8 @@ func meterOf(c any) *meter {
 	return m
 }
 
-// Smaller limits are ignored, so that a relay cannot make this node shake hands all the time. Such circuits break, and
-// the relay is then avoided.
+// A relay's limit below these values causes no renewal, so that a relay cannot force constant handshakes. Such circuits
+// break, and the relay is then avoided.
 const (
 	minCircuitBytes = 32 << 10
 	minCircuitTime  = 10 * time.Second

@@ -18,7 +18,7 @@ import (
 // A public relay ends each circuit after two minutes or 128 KiB. Members therefore open the next circuit while the old
 // circuit still works, and the link between them stays up. The rules need no messages:
 //
-//   - The end that has dialed a circuit renews it. The other end steps in if that has not happened in time.
+//   - The end that has dialed a circuit renews it. The other end renews it if the dialer is late.
 //   - Each end sends on the newest circuit that it knows.
 //   - The end with the lower peer ID closes the older circuits once they are quiet. The ends may disagree on which
 //     circuit is the newest, so if both closed circuits, none might remain.
@@ -153,10 +153,10 @@ func (w *Ways) Replaced(c network.Conn) bool {
 	return isCircuit && (c.IsClosed() || w.Direct(c.RemotePeer()) != nil)
 }
 
-// Book announces that size bytes are about to be written on a connection. If that would make a relay cut the circuit,
-// Book waits for the next circuit, for at most Timing.Dial.
-// It returns false if the caller must move its stream and book again.
-func (w *Ways) Book(ctx context.Context, c network.Conn, size int) bool {
+// AwaitCapacity books size bytes that are about to be written against the byte limit of a circuit. If they would make
+// the relay cut the circuit, it waits for the next circuit, for at most Timing.Dial. It returns false if the caller
+// must move its stream to the next circuit and call AwaitCapacity again.
+func (w *Ways) AwaitCapacity(ctx context.Context, c network.Conn, size int) bool {
 	const (
 		unbooked = 8 << 10 // bytes for the handshake, identify and heartbeats
 		poll     = 10 * time.Millisecond

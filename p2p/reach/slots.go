@@ -22,7 +22,8 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// A private node keeps so many slots. Public relays come and go without notice, so it keeps one more among them.
+// These are the numbers of relay reservations that a private node keeps. Public relays come and go without notice, so a
+// node in the public network keeps an extra reservation.
 const (
 	wantedSlots       = 2
 	wantedPublicSlots = 3

@@ -283,9 +283,9 @@ type dialError struct {
 	all   *swarm.DialError
 }
 
-// ExplainDial returns an error that names one address of a failed dial, which has tried at least one. An address that
-// was really dialed says most. libp2p lists the addresses that it has skipped first: those without a transport, those
-// that the gater refuses, and those of this node, which two machines with a bridge for containers may share.
+// ExplainDial returns an error that names one address of a failed dial, which has tried at least one. It prefers an
+// address that was really dialed. libp2p lists the addresses that it has skipped first: those without a transport,
+// those that the gater refuses, and those of this node, which two machines with a bridge for containers may share.
 func ExplainDial(all *swarm.DialError) error {
 	dialed := slices.IndexFunc(all.DialErrors, func(e swarm.TransportError) bool {
 		return !errors.Is(e.Cause, swarm.ErrDialToSelf) && !errors.Is(e.Cause, swarm.ErrNoTransport) &&

@@ -63,7 +63,7 @@ func (f Folder) receipted() (id pool.Hash) {
 
 // Unfetched describes the wills of a folder's newest statement for which no keeper has sent a receipt.
 type Unfetched struct {
-	// Wills is their number, and Total is the number of all wills in the statement.
+	// Wills is the number of wills without a receipt, and Total is the number of all wills in the statement.
 	Wills, Total int
 
 	// Age is the time since the oldest unfetched will was published, or 0.

@@ -192,9 +192,10 @@ func (p *peer) measure(rtt protocols.Time) {
 // resendAfter returns the retransmission time-out (E4). Only its floor doubles with each time-out. A forwarder can
 // inflate the estimate, and doubling the estimate would let that forwarder delay the search for a better route.
 //
-// A repeated frame gives no measurement, so a round trip above the time-out would never be measured. The wait for a
-// first copy therefore doubles after every three late answers, up to twice. TCP doubles it at once, but here a late
-// answer more often means that a forwarder has dropped the frame, and then other routes should be tried soon.
+// A repeated frame gives no measurement, so a round trip above the time-out would never be measured. The time-out of a
+// frame's first transmission therefore doubles after three acknowledgements that came only after a repetition, and
+// again after six. TCP doubles it at once, but here a late answer more often means that a forwarder has dropped the
+// frame, and then other routes should be tried soon.
 func (p *peer) resendAfter() protocols.Time {
 	bound := p.estimate.Bound()
 	if p.attempts == 0 {

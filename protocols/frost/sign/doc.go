@@ -55,7 +55,7 @@
 // A signer sends READY to the first coordinator, and to one more coordinator after each turn. A turn lasts four times
 // the bound on a quorum's round trip (protocols.Pace). So an honest member that has approved eventually learns of all
 // other approvals, and can coordinate. A signer does not wait for a coordinator that is unreachable, lags behind the
-// quorum or is a known liar. Several coordinators can safely work at once, because each has its own nonces.
+// quorum or is known to be faulty. Several coordinators can safely work at once, because each has its own nonces.
 //
 // A seat goes through these states:
 //
@@ -74,7 +74,8 @@
 //   - While a session may still complete, the coordinator waits for that bound before it opens the next session.
 //   - Signers do not send new nonces with each answer, because most requests would never use them. The coordinator asks
 //     for nonces after a session has failed, which costs one more round trip.
-//   - A known liar or an unreachable member is chosen only if no t other members are ready within that bound.
+//   - A member that is known to be faulty or is unreachable is chosen only if no t other members are ready within that
+//     bound.
 //
 // # Proof of a bad partial signature
 //
