@@ -185,7 +185,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 		return l.isUp() && l.seenAfter(lost.Add(time.Second))
 	})
 
-	// Nothing that the members know of each other's addresses holds any more for alice.
+	// Nothing that the members know of each other's addresses holds now for alice.
 	for _, m := range f.Members {
 		m.Kill()
 	}
