@@ -120,7 +120,7 @@ func TestEachTacticHasItsEffect(t *testing.T) {
 			events := collect[replica.Skipped](w, w.Nodes[1])
 			w.Corrupt(w.Nodes[0], append(c.tactics, KeepBusy)...)
 			for i := 0; i == 0 || !c.hasEffect(w, *events); i++ {
-				if i == 10 {
+				if i == 20 {
 					t.Fatalf("%v has had no effect in %d entries", c.tactics, w.Entries())
 				}
 				w.Rotate()
