@@ -68,11 +68,21 @@ func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[
 				return
 			}
 		}
-		search, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
-		defer cancel()
-		for _, r := range f.meet(search, key) {
-			if !offer(r.id, r.best(), r.servers) {
+		searches := []func(context.Context, cid.Cid) []*rumor{f.meet}
+		if f.cfg.Public { // the second search happens only if the caller has no use for the result of the first
+			searches = append(searches, f.meetPatiently)
+		}
+		for _, meet := range searches {
+			search, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
+			rumors := meet(search, key)
+			cancel()
+			if len(rumors) == 0 {
 				return
+			}
+			for _, r := range rumors {
+				if !offer(r.id, r.best(), r.servers) {
+					return
+				}
 			}
 		}
 	}

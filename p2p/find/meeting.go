@@ -67,12 +67,20 @@ type rumor struct {
 	addrs   map[string]int // in bytes, and how many servers name each
 }
 
+// drawnAddrs is the number of places that rumor.best fills by chance.
+const drawnAddrs = 2
+
 // best returns the addresses that most servers name, so that one that lies about a
-// member does not hide it.
+// member does not hide it. The last places go to random other addresses, so that liars who outnumber the honest servers
+// do not hide the member in every search.
 func (r *rumor) best() (out []ma.Multiaddr) {
 	addrs := slices.SortedFunc(maps.Keys(r.addrs), func(a, b string) int {
 		return cmp.Or(r.addrs[b]-r.addrs[a], cmp.Compare(a, b))
 	})
+	if len(addrs) > maxFound {
+		rest := addrs[maxFound-drawnAddrs:]
+		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	}
 	for _, a := range addrs[:min(len(addrs), maxFound)] {
 		if m, err := ma.NewMultiaddrBytes([]byte(a)); err == nil { // they were read before
 			out = append(out, m)
@@ -85,6 +93,17 @@ func (r *rumor) best() (out []ma.Multiaddr) {
 // search is complete or the first answer is so old that those still to come are not
 // worth waiting for. Members that most servers name come first.
 func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
+	return f.search(ctx, key, f.cfg.Timing.Settled)
+}
+
+// meetPatiently is meet, but an answer does not shorten the search. In the public DHT the honest servers are several
+// steps away, so one liar that answers at once would end every search before they are asked.
+func (f *Finder) meetPatiently(ctx context.Context, key cid.Cid) []*rumor {
+	return f.search(ctx, key, f.cfg.Timing.Lookup)
+}
+
+// search ends when it is complete, or after twice the time of the first answer plus settled.
+func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration) []*rumor {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
@@ -97,7 +116,7 @@ func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
 			return
 		}
 		if heard[server] = true; len(heard) == 1 {
-			time.AfterFunc(time.Since(begin)+f.cfg.Timing.Settled, cancel)
+			time.AfterFunc(time.Since(begin)+settled, cancel)
 		}
 		for _, i := range named {
 			r := rumors[i.ID]
