@@ -32,7 +32,7 @@ func (g gater) admits(id peer.ID) bool {
 }
 
 // acceptsKey reports whether a peer's type of key is accepted. The bootstrap peers of IPFS and its older nodes have RSA
-// keys. Only peers that this node dials may have such a key, so no stranger decides how often one is verified.
+// keys. Only peers that this node dials may have such a key. Any other such peer is dropped after its handshake.
 func (g gater) acceptsKey(dir network.Direction, id peer.ID) bool {
 	if peers.IsEd25519(id) {
 		return true
@@ -56,13 +56,15 @@ func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 	return false
 }
 
-// InterceptAddrDial sees addresses after names were resolved. A circuit is a
-// stream to its relay, which is dialed, and judged, by itself.
+// InterceptAddrDial sees addresses after names were resolved. A name that is left goes to the proxy, and may stand for
+// a private address there. A circuit is a stream to its relay, which is dialed, and judged, by itself.
 func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
-	if _, circuit := peers.RelayOf(a); g.local || circuit || manet.IsPublicAddr(a) {
+	_, err := manet.ToIP(a)
+	isName := err != nil
+	if _, circuit := peers.RelayOf(a); g.local || circuit || !isName && manet.IsPublicAddr(a) {
 		return true
 	}
-	ok := g.h.find.Vouched(id, a)
+	ok := g.h.find.Vouched(id, a) || isName && manet.IsPublicAddr(a) && g.h.find.NamesRelay(id, a)
 	if !ok {
 		g.h.metrics.limited.WithLabelValues("private_address").Inc()
 	}

@@ -143,9 +143,18 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	case h.ways.Connected(l.id):
 		return nil
 	case len(fresh) > 0:
-		return h.ways.Dial(ctx, peer.AddrInfo{ID: l.id, Addrs: fresh})
+		return h.dialHints(ctx, l.id, fresh)
 	case len(known) == 0 && lookupErr != nil:
 		return fmt.Errorf("find address: %w", lookupErr)
+	}
+	return err
+}
+
+// dialHints dials addresses that the DHT has named, best first.
+func (h *Host) dialHints(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
+	err := h.ways.Dial(ctx, peer.AddrInfo{ID: id, Addrs: addrs})
+	if err != nil && ctx.Err() == nil && h.ways.DialApart(ctx, id, addrs) == nil {
+		return nil
 	}
 	return err
 }

@@ -28,6 +28,9 @@ func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.
 		if err == nil {
 			err = h.connectAdmitted(ctx, hint.ID, addrs)
 		}
+		if err != nil && hint.Servers > 1 && h.ways.DialApart(ctx, peer.ID(hint.ID), addrs) == nil {
+			err = nil
+		}
 		if err == nil {
 			return hint.ID, addrs, nil
 		}

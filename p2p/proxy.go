@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	gorilla "github.com/gorilla/websocket"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
@@ -169,40 +170,45 @@ func (*proxyTransport) Listen(ma.Multiaddr) (transport.Listener, error) {
 
 // Dial implements transport.Transport.
 func (t *proxyTransport) Dial(ctx context.Context, to ma.Multiaddr, id peer.ID) (transport.CapableConn, error) {
-	scope, err := t.limits.OpenConnection(network.DirOutbound, true, to)
+	return dialAndUpgrade(ctx, t, t.upgrader, t.limits, to, id, func() (net.Conn, error) { return t.connect(ctx, to) })
+}
+
+func (t *proxyTransport) connect(ctx context.Context, to ma.Multiaddr) (net.Conn, error) {
+	if IsWebSocket(to) {
+		return dialWebSocket(ctx, gorilla.Dialer{NetDialContext: t.socks.DialContext}, to)
+	}
+	_, hostPort, err := manet.DialArgs(to)
+	if err != nil {
+		return nil, err
+	}
+	return t.socks.DialContext(ctx, "tcp", hostPort)
+}
+
+// dialAndUpgrade is the method Dial of a transport whose sockets come from connect.
+func dialAndUpgrade(
+	ctx context.Context, t transport.Transport, up transport.Upgrader, limits network.ResourceManager,
+	to ma.Multiaddr, id peer.ID, connect func() (net.Conn, error),
+) (transport.CapableConn, error) {
+	scope, err := limits.OpenConnection(network.DirOutbound, true, to)
 	if err != nil {
 		return nil, err
 	}
 	var conn net.Conn
 	if err = scope.SetPeer(id); err == nil {
-		conn, err = t.connect(ctx, to)
+		conn, err = connect()
 	}
 	if err != nil {
 		scope.Done()
 		return nil, err
 	}
-	return t.upgrader.Upgrade(ctx, t, proxiedConn{conn, to}, network.DirOutbound, id, scope)
+	return up.Upgrade(ctx, t, dialedConn{conn, to}, network.DirOutbound, id, scope)
 }
 
-func (t *proxyTransport) connect(ctx context.Context, to ma.Multiaddr) (net.Conn, error) {
-	_, hostPort, err := manet.DialArgs(to)
-	if err != nil {
-		return nil, err
-	}
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return t.socks.DialContext(ctx, "tcp", hostPort)
-	}
-	if IsWebSocket(to) {
-		return dialWebSocket(ctx, to, hostPort, dial)
-	}
-	return dial(ctx, "", "")
-}
-
-// A proxiedConn shows libp2p the address of the peer in place of the proxy's address, and no local address.
-type proxiedConn struct {
+// A dialedConn shows libp2p the address of the peer in place of a proxy's address, and no local address.
+type dialedConn struct {
 	net.Conn
 	remote ma.Multiaddr
 }
 
-func (proxiedConn) LocalMultiaddr() ma.Multiaddr    { return ma.StringCast("/ip4/0.0.0.0/tcp/0") }
-func (c proxiedConn) RemoteMultiaddr() ma.Multiaddr { return c.remote }
+func (dialedConn) LocalMultiaddr() ma.Multiaddr    { return ma.StringCast("/ip4/0.0.0.0/tcp/0") }
+func (c dialedConn) RemoteMultiaddr() ma.Multiaddr { return c.remote }

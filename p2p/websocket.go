@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,10 +14,12 @@ import (
 
 	gorilla "github.com/gorilla/websocket"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/hint"
 )
@@ -28,6 +31,10 @@ import (
 const (
 	maxHTTPHeader = 8 << 10          // bytes of a request to upgrade; net/http would let a stranger send 1 MiB
 	httpTimeout   = 15 * time.Second // for a request that is no upgrade
+
+	// maxUpgradeAnswer bounds what a server may send until the WebSocket is open, in bytes. That includes its
+	// certificates.
+	maxUpgradeAnswer = 128 << 10
 
 	// webSocketDelay is the head start of a peer's other addresses. A peer that is dialed over WebSocket sees no port
 	// of ours at which a hole could be punched.
@@ -91,7 +98,6 @@ func (c Certificate) serverConfig(maxAge time.Duration) (*tls.Config, error) {
 
 func (cfg Config) newWebSocket(up transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
 	opts := []websocket.Option{
-		websocket.WithTLSClientConfig(&tls.Config{RootCAs: cfg.roots}),
 		websocket.WithHTTPHandler(http.NotFoundHandler()), // libp2p applies the next option only with a handler
 		websocket.WithHTTPServerConfig(func(s *http.Server) {
 			s.MaxHeaderBytes, s.ReadTimeout, s.WriteTimeout = maxHTTPHeader, httpTimeout, httpTimeout
@@ -106,7 +112,44 @@ func (cfg Config) newWebSocket(up transport.Upgrader, limits network.ResourceMan
 		}
 		opts = append(opts, websocket.WithTLSConfig(server))
 	}
-	return websocket.New(up, limits, nil, opts...)
+	listening, err := websocket.New(up, limits, nil, opts...)
+	if err != nil {
+		return nil, err
+	}
+	dialer := gorilla.Dialer{
+		NetDialContext: new(net.Dialer).DialContext, Proxy: http.ProxyFromEnvironment,
+		TLSClientConfig: &tls.Config{RootCAs: cfg.roots},
+	}
+	return &webSocketTransport{listening, dialer, up, limits}, nil
+}
+
+// webSocketTransport is libp2p's transport, but dials with dialWebSocket. libp2p would hold an HTTP answer of any size
+// in memory, and any server of the DHT can name a WebSocket address.
+type webSocketTransport struct {
+	*websocket.WebsocketTransport
+	dialer   gorilla.Dialer
+	upgrader transport.Upgrader
+	limits   network.ResourceManager
+}
+
+// Dial implements transport.Transport.
+func (t *webSocketTransport) Dial(ctx context.Context, to ma.Multiaddr, id peer.ID) (transport.CapableConn, error) {
+	connect := func() (net.Conn, error) { return dialWebSocket(ctx, t.dialer, to) }
+	conn, err := dialAndUpgrade(ctx, t, t.upgrader, t.limits, to, id, connect)
+	if err != nil {
+		return nil, err
+	}
+	return overWebSocket{conn}, nil
+}
+
+// overWebSocket names its transport for libp2p's metrics, as libp2p's own WebSocket connections do.
+type overWebSocket struct{ transport.CapableConn }
+
+// ConnState implements network.ConnSecurity.
+func (c overWebSocket) ConnState() network.ConnectionState {
+	state := c.CapableConn.ConnState()
+	state.Transport = "websocket"
+	return state
 }
 
 // rankDials is libp2p's order of dials, but with WebSocket last. libp2p prefers low ports, and so port 443.
@@ -122,10 +165,12 @@ func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-// dialWebSocket opens a WebSocket to the address to, whose host and port are hostPort, over a connection from dial.
-func dialWebSocket(
-	ctx context.Context, to ma.Multiaddr, hostPort string, dial func(context.Context, string, string) (net.Conn, error),
-) (net.Conn, error) {
+// dialWebSocket opens a WebSocket to the address to. The dialer must have NetDialContext.
+func dialWebSocket(ctx context.Context, dialer gorilla.Dialer, to ma.Multiaddr) (net.Conn, error) {
+	_, hostPort, err := manet.DialArgs(to)
+	if err != nil {
+		return nil, err
+	}
 	target := url.URL{Scheme: "ws", Host: hostPort}
 	if kindOf(to) == kindWSS {
 		target.Scheme = "wss"
@@ -133,11 +178,43 @@ func dialWebSocket(
 	if name, err := to.ValueForProtocol(ma.P_SNI); err == nil {
 		target.Host = net.JoinHostPort(name, target.Port())
 	}
-	raw, _, err := (&gorilla.Dialer{NetDialContext: dial}).DialContext(ctx, target.String(), nil)
+	socket, dial := &upgradingConn{left: maxUpgradeAnswer}, dialer.NetDialContext
+	dialer.NetDialContext = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		if address == target.Host { // any other address is that of an HTTP proxy
+			address = hostPort
+		}
+		if socket.Conn, err = dial(ctx, network, address); err != nil {
+			return nil, err
+		}
+		return socket, nil
+	}
+	raw, _, err := dialer.DialContext(ctx, target.String(), nil)
 	if err != nil {
 		return nil, err
 	}
+	socket.isUpgraded = true
 	return webSocketConn{&websocket.Conn{Conn: raw, DefaultMessageType: gorilla.BinaryMessage}}, nil
+}
+
+var errUpgradeAnswer = errors.New("the answer to the request for a WebSocket is too long")
+
+// An upgradingConn fails once it has read a number of bytes, unless it is upgraded by then.
+type upgradingConn struct {
+	net.Conn
+	left       int // bytes
+	isUpgraded bool
+}
+
+func (c *upgradingConn) Read(b []byte) (int, error) {
+	if c.isUpgraded {
+		return c.Conn.Read(b)
+	}
+	if c.left == 0 {
+		return 0, errUpgradeAnswer
+	}
+	n, err := c.Conn.Read(b[:min(len(b), c.left)])
+	c.left -= n
+	return n, err
 }
 
 // webSocketConn is libp2p's stream of bytes over WebSocket messages. Its own Close works only for connections that

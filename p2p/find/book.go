@@ -159,6 +159,17 @@ func (f *Finder) Vouched(id peer.ID, a ma.Multiaddr) bool {
 	return slices.ContainsFunc(given, named) || ma.Contains(slices.Concat(given, b.learned[id], b.carded[id].addrs, b.told[id]), a)
 }
 
+// NamesRelay reports whether the operator or a member has given a circuit address that leads through a relay at a.
+func (f *Finder) NamesRelay(relay peer.ID, a ma.Multiaddr) bool {
+	leadsThrough := func(circuit ma.Multiaddr) bool {
+		by, _ := peers.RelayOf(circuit)
+		return by == relay && len(circuit) > len(a) && circuit[:len(a)].Equal(a)
+	}
+	return slices.ContainsFunc(slices.Concat(f.cfg.Members(), f.cfg.Guests), func(id peer.ID) bool {
+		return slices.ContainsFunc(f.Addrs(id), leadsThrough)
+	})
+}
+
 // Home reports whether a member or a seed was at this address before, or is said to be.
 // Of IPv6 the /56 counts, since machines change the rest.
 func (f *Finder) Home(remote ma.Multiaddr) bool {

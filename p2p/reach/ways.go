@@ -252,6 +252,25 @@ func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 	return nil
 }
 
+// DialApart dials the first of addrs alone, and then a random other address alone. It is for addresses from several
+// strangers, after Dial has failed with all of them. libp2p dials eight addresses and one circuit of a peer at a time,
+// so one liar's addresses that never answer keep a true address from being tried.
+func (w *Ways) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
+	if len(addrs) > 2 {
+		addrs = []ma.Multiaddr{addrs[0], addrs[1+rand.N(len(addrs)-1)]}
+	}
+	err := network.ErrNoRemoteAddrs
+	for _, a := range addrs {
+		if w.cfg.Own != nil && !w.Connected(id) {
+			w.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every stranger's word there
+		}
+		if err = w.Dial(ctx, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{a}}); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
 // forgetBackoff has libp2p dial at once. It has a back-off of its own, per address and up
 // to 5 minutes; ours is the one that counts, and the error must be the real one.
 func (w *Ways) forgetBackoff(id peer.ID) {

@@ -1,0 +1,136 @@
+package p2p
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+
+	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-msgio/pbio"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/p2p/find"
+)
+
+// silentListener returns a socket at which connections open and get no answer, and its address.
+func silentListener(t *testing.T) (net.Listener, ma.Multiaddr) {
+	t.Helper()
+	listener, err := manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	return manet.NetListener(listener), listener.Multiaddr()
+}
+
+func TestEndlessAnswerOfAWebSocketServerIsNotKeptInMemory(t *testing.T) {
+	for name, proxy := range map[string]Proxy{"direct": {}, "proxied": startProxy(t).Proxy} {
+		listener, addr := silentListener(t)
+		const enough = 64 // MiB, which is more than the buffers of the sockets hold
+		sent := make(chan int, 1)
+		go func() {
+			count := 0
+			defer func() { sent <- count }()
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			defer conn.Close()
+			_, _ = http.ReadRequest(bufio.NewReader(conn)) // any request will do
+			_, err = fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\nEndless: ")
+			for chunk := bytes.Repeat([]byte{'a'}, 1<<20); err == nil && count < enough; count++ {
+				_, err = conn.Write(chunk)
+			}
+		}()
+		prober, err := NewProber("test", false, proxy)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = prober.Dial(deadline(t), start(t, config(t, "bob", nil)).ID(), []string{addr.String() + "/ws"})
+		_, _ = prober.Close(), listener.Close()
+		if got := <-sent; err == nil || got == 0 || got == enough {
+			t.Errorf("%s: the server has sent a header of %d MiB (error: %v), want an early end", name, got, err)
+		}
+	}
+}
+
+func TestProxyGetsNoNameOnAStrangersWord(t *testing.T) {
+	_, ids := roster(t, 2)
+	relay, nobody := numbered(t, 100), numbered(t, 101)
+	cfg := proxied(t, Proxy{Address: "127.0.0.1:1"}, "alice", ids)
+	cfg.AllowLoopback = false
+	cfg.MemberAddrs = map[peer.ID][]string{ids[1]: {
+		"/dns4/bob.example.org/tcp/1", "/dns4/relay.example.org/tcp/1/p2p/" + relay.String() + "/p2p-circuit",
+	}}
+	alice := start(t, cfg)
+	for _, c := range []struct {
+		id   peer.ID
+		addr string
+		want bool
+	}{
+		{nobody, "/dns4/192.168.0.1/tcp/80", false},
+		{nobody, "/dns4/router.example.org/tcp/80/ws", false},
+		{relay, "/dns4/192.168.0.1/tcp/80", false},
+		{nobody, "/ip4/51.0.0.1/tcp/4001", true},
+		{ids[1], "/dns4/bob.example.org/tcp/1", true},
+		{relay, "/dns4/relay.example.org/tcp/1", true},
+	} {
+		if got := alice.gate.InterceptAddrDial(c.id, ma.StringCast(c.addr)); got != c.want {
+			t.Errorf("may dial %s at %s = %v, want %v", c.id, c.addr, got, c.want)
+		}
+	}
+}
+
+func TestSilentAddressesOfALiarDoNotCrowdOutTheTrueAddress(t *testing.T) {
+	bobs := config(t, "bob", nil)
+	bobs.Listen[0] += "/ws" // which is dialed last
+	bob, alice := start(t, bobs), start(t, config(t, "alice", nil))
+	addrs := info(t, bob).Addrs
+	for range 40 {
+		_, addr := silentListener(t)
+		addrs = append(addrs, addr)
+	}
+	if err := alice.dialHints(t.Context(), bob.self, addrs); err != nil {
+		t.Errorf("dial the true address and 40 silent addresses: %v", err)
+	}
+}
+
+// answerProviders makes a server of the public DHT name a provider for every key, after a delay.
+func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.Multiaddr) {
+	server.SetStreamHandler(find.PublicProtocol, func(s network.Stream) {
+		defer s.Close()
+		var m kadpb.Message
+		if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) != nil {
+			return
+		}
+		if m.GetType() == kadpb.Message_GET_PROVIDERS {
+			pass(delay)
+			m.ProviderPeers = []*kadpb.Message_Peer{{Id: []byte(id), Addrs: [][]byte{addr.Bytes()}}}
+		}
+		_ = pbio.NewDelimitedWriter(s).WriteMsg(&m) // the asker may have gone
+	})
+}
+
+func TestQuickLiarDoesNotEndASearchInThePublicNetwork(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 2)
+		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
+		eventually(t, "both servers are known", func() bool { return alice.find.Servers() == 2 })
+		sought, honest := numbered(t, 100), ma.StringCast("/ip4/52.1.0.1/tcp/9470")
+		answerProviders(ipfs[0], 0, sought, ma.StringCast("/ip4/52.2.0.1/tcp/1"))
+		answerProviders(ipfs[1], 1500*time.Millisecond, sought, honest)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if found, err := alice.find.Lookup(ctx, sought); !ma.Contains(found, honest) {
+			t.Errorf("Lookup = %v, %v; want the honest server's %s among them", found, err, honest)
+		}
+	})
+}
