@@ -39,6 +39,7 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 		Network: node.Network{
 			Listen: f.Listen, Announce: f.Announce, Seeds: f.Seeds, QUIC: f.QUIC, NoRelay: !f.Relay,
 			Certificate: p2p.Certificate(f.WebSocket),
+			Proxy:       p2p.Proxy(f.Proxy), // package p2p refuses it; to ignore it would show the hidden address
 		},
 	})
 	if err != nil {
