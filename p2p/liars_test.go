@@ -90,17 +90,21 @@ func TestProxyGetsNoNameOnAStrangersWord(t *testing.T) {
 }
 
 func TestSilentAddressesOfALiarDoNotCrowdOutTheTrueAddress(t *testing.T) {
-	bobs := config(t, "bob", nil)
-	bobs.Listen[0] += "/ws" // which is dialed last
-	bob, alice := start(t, bobs), start(t, config(t, "alice", nil))
-	addrs := info(t, bob).Addrs
-	for range 40 {
-		_, addr := silentListener(t)
-		addrs = append(addrs, addr)
-	}
-	if err := alice.dialHints(t.Context(), bob.self, addrs); err != nil {
-		t.Errorf("dial the true address and 40 silent addresses: %v", err)
-	}
+	virtually(t, func(t *testing.T) {
+		closeRouters(t)
+		bobs := atHome(t, 1, 2)
+		bobs.Members, bobs.Listen, bobs.PublicNetwork = nil, []string{"/ip4/51.1.0.1/tcp/9470"}, false
+		alices := atHome(t, 0, 2)
+		alices.Members, alices.PublicNetwork = nil, false
+		bob, alice := start(t, bobs), start(t, alices)
+		addrs := []ma.Multiaddr{ma.StringCast(bobs.Listen[0])}
+		for i := range 40 { // libp2p dials low ports first
+			addrs = append(addrs, ma.StringCast(fmt.Sprintf("/ip4/52.9.0.%d/tcp/1", i+1)))
+		}
+		if err := alice.dialHints(t.Context(), bob.self, addrs); err != nil {
+			t.Errorf("dial the true address and 40 silent addresses: %v", err)
+		}
+	})
 }
 
 // answerProviders makes a server of the public DHT name a provider for every key, after a delay.

@@ -32,6 +32,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
+	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
@@ -261,6 +262,10 @@ func (w *Ways) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) 
 	}
 	err := network.ErrNoRemoteAddrs
 	for _, a := range addrs {
+		// libp2p clears up a failed dial in the background, and would drop a new dial that is waiting by then.
+		if !repeat.Pause(ctx, w.cfg.Timing.MinRedial) {
+			return ctx.Err()
+		}
 		if w.cfg.Own != nil && !w.Connected(id) {
 			w.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every stranger's word there
 		}
