@@ -343,9 +343,26 @@ func payoutStateText(p *pb.Payout) string {
 	return state
 }
 
+// payoutAmount formats the amount of a payout. The amount of a row "rest" is known only once a transaction pays it.
+func payoutAmount(p *pb.Payout, format func(sat int64) string) string {
+	total := p.QueuedSat
+	for _, part := range p.Parts {
+		total += part.AmountSat
+	}
+	switch {
+	case total > p.AmountSat:
+		return format(total)
+	case p.AmountSat == 0 && !p.FromPsbt: // only a rest has no amount; the order is not always present
+		return "the rest"
+	case p.Order.GetRestAddress() != "":
+		return format(p.AmountSat) + " and the rest"
+	}
+	return format(p.AmountSat)
+}
+
 func printPayout(w io.Writer, p *pb.Payout) {
 	rows := [][2]string{
-		{"reference", idOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", amount(p.AmountSat)},
+		{"reference", idOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", payoutAmount(p, amount)},
 		{"rows", count(p.RowCount)}, {"queued", unlessZero(p.QueuedSat, amount)},
 		{"proposal", idOf(p.Proposal) + " from " + p.Author.GetDisplayName()},
 	}

@@ -87,7 +87,7 @@ func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
 			txid += fmt.Sprintf(" and %d more", len(p.Parts)-1)
 		}
 		rows = append(rows,
-			[]string{idOf(p.Name), payoutStateText(p), count(p.RowCount), btc(p.AmountSat), block, txid})
+			[]string{idOf(p.Name), payoutStateText(p), count(p.RowCount), payoutAmount(p, btc), block, txid})
 	}
 	table(w, "REFERENCE STATE ROWS BTC BLOCK TXID", rows)
 }
