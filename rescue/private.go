@@ -36,6 +36,7 @@ func (p *PrivateKey) Xprv(chainCode [32]byte) string {
 
 // Descriptors returns the private descriptor of each branch, with the ranges of [Federation.Descriptors]. A wallet
 // holds one range for each descriptor, so a range ends after the most addresses that Bitcoin Core imports at once.
+// [Key.BeyondImport] names the addresses that are then missing.
 func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
 	xprv := p.Xprv(p.Key.ChainCode)
 	var descriptors []Descriptor
@@ -46,6 +47,18 @@ func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
 		descriptors = append(descriptors, Descriptor{text, [2]uint32{0, last}})
 	}
 	return descriptors
+}
+
+// BeyondImport returns an error for each branch of which [PrivateKey.Descriptors] leaves out addresses.
+func (k *Key) BeyondImport(margin uint32) []error {
+	var left []error
+	for branch := range bitcoin.Branch(branchCount) {
+		if count := k.rangeOf(branch, margin); count > maxRange {
+			left = append(left, fmt.Errorf("addresses %d to %d on branch %d of %s: Bitcoin Core imports at most %d "+
+				"addresses of a branch at once", maxRange, count-1, branch, k.Name, maxRange))
+		}
+	}
+	return left
 }
 
 // ImportRequest returns the argument of importdescriptors, as one line of JSON. The wallet rescans the blocks from

@@ -69,6 +69,11 @@ JSON: file, keys (their names).`,
 		for _, reason := range collector.LeftOut {
 			fmt.Fprintln(r.err, "LEFT OUT:", clean(reason.Error()))
 		}
+		for _, key := range federation.Keys {
+			for _, reason := range key.BeyondImport(margin) {
+				fmt.Fprintf(r.err, "LEFT OUT: %s; see docs/run/rescue.md\n", clean(reason.Error()))
+			}
+		}
 		fmt.Fprintf(r.err, "\nKeep this command running. Read this recipient aloud to each operator:\n\n  %v\n",
 			collector.Recipient())
 		keys, err := collector.Collect(ctx, rescue.Folder(args[0]), r.progress)
