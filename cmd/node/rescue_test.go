@@ -136,7 +136,7 @@ func newWreck(t *testing.T) (wreck, *wire.TxOut) {
 
 func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	w, prevout := newWreck(t)
-	w.run("", "descriptors").want(t, exitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `)
+	w.run("", "descriptors").want(t, exitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
 
 	plan := func(folder, flags string) outcome {
 		const order = " --scan @scan.json --signers alice,bob --fee-rate 10 --to " + rescueAddress
@@ -145,7 +145,9 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	plan("@first", " --fee-rate 501").want(t, exitError, "above 500 sat/vB", "--allow-high-fee")
 	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, exitOK)
 	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, exitError, "is for mainnet")
-	plan("@first", " --leave-pool").want(t, exitError, `^1 +1\.00000000 +left to the miners`)
+	plan("@first", " --leave-pool").want(t, exitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
+	w.run("", "plan @first --scan @scan.json --signers alice --fee-rate 10 --to "+rescueAddress).
+		want(t, exitError, "wrong signers", "give --signers as many")
 	plan("@first", "").want(t, exitOK, "voids the miners'")
 	plan("@first", "").want(t, exitError, "use a new folder")
 

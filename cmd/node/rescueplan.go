@@ -55,6 +55,8 @@ Anybody can make a recovery file look newer. So check another operator's file wi
 		}
 		printRecoveryFile(r.err, federation.File)
 		printKeyHolders(r.err, federation.Keys)
+		fmt.Fprintln(r.err, "\nCompare the checksum with the other operators. With an old recovery file the scan")
+		fmt.Fprintln(r.err, "misses the funds of newer keys, and reports no error.")
 		return json.NewEncoder(r.out).Encode(federation.Descriptors(margin))
 	})
 }
@@ -149,8 +151,16 @@ func (r *rescuer) scan(name string) (*rescue.Scan, error) {
 func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep, highFee bool, folder string) error {
 	if len(sweep.Jobs) == 0 {
 		printLeftOut(r.err, sweep.LeftOut)
-		return hinted(errors.New("the scan has no UTXO that these signers can spend now"),
-			"if you expect funds, check the node's network and the recovery file, and scan again")
+		empty := errors.New("the scan has no UTXO that these signers can spend now")
+		for _, u := range sweep.LeftOut {
+			if errors.Is(u.Reason, rescue.ErrSigners) {
+				return hinted(empty, "give --signers as many of the listed members as a key needs")
+			}
+		}
+		if len(sweep.LeftOut) > 0 {
+			return hinted(empty, "docs/run/rescue.md says what to do for each reason in the list LEFT OUT")
+		}
+		return hinted(empty, "if you expect funds, check the node's network and the recovery file, and scan again")
 	}
 	if err := checkRescueFees(sweep.Jobs, highFee); err != nil {
 		return err
