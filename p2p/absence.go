@@ -3,6 +3,7 @@ package p2p
 import (
 	"bytes"
 	"crypto/sha256"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -43,16 +44,40 @@ func (a *absence) lookupIsDue(now time.Time, t timing, hasQuorum, isSearcher boo
 	return now.Sub(last) >= pause
 }
 
-// hasQuorum reports whether more than two thirds of the members are up, this node included.
-func (h *Host) hasQuorum() bool {
-	members, up := h.members(), 1
-	for _, l := range members {
+// A spacer keeps apart the attempts that cost other members work: look-ups, and dials that guess at relays.
+//
+// An absence paces only the attempts for one member. While a federation starts, each running member would still ask
+// each running member about each absent member, and that load would keep the members from connecting. So the pause
+// after an attempt grows with the number of members that are up. Then each member receives such requests at a bounded
+// rate, however large the federation is and however many members are absent.
+type spacer struct {
+	mu   sync.Mutex
+	last time.Time // of the last attempt that allow has permitted
+}
+
+// allow reports whether an attempt may begin now, and if so notes the attempt.
+func (s *spacer) allow(now time.Time, pause time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now.Sub(s.last) < pause {
+		return false
+	}
+	s.last = now
+	return true
+}
+
+// countUp returns the number of other members that are up.
+func (h *Host) countUp() (up int) {
+	for _, l := range h.members() {
 		if l.isUp() {
 			up++
 		}
 	}
-	return 3*up > 2*(len(members)+1)
+	return up
 }
+
+// hasQuorum reports whether more than two thirds of the members are up, this node included.
+func (h *Host) hasQuorum() bool { return 3*(h.countUp()+1) > 2*(len(h.members())+1) }
 
 // isSearcher reports whether this node is among the searchers for an absent member. The members that are up choose
 // them by rendezvous hashing, which needs no messages and spreads the absent members evenly.

@@ -191,6 +191,10 @@ type timing struct {
 	search       time.Duration // between look-ups by a searcher, and by every member while there is no quorum
 	backupSearch time.Duration // between look-ups by the other members
 
+	// These are the least pauses between two attempts for any absent members, for each member that is up.
+	searchSpacing time.Duration // between look-ups
+	guessSpacing  time.Duration // between dials that guess at relays
+
 	question time.Duration // until the last byte of a stranger's question
 	yield    time.Duration // the member with the higher ID lets the other dial first
 	forget   time.Duration // between two looks at which strangers have left
@@ -215,6 +219,9 @@ var defaultTiming = timing{
 	redial:       10 * time.Minute,
 	search:       15 * time.Minute,
 	backupSearch: 6 * time.Hour,
+
+	searchSpacing: time.Second,
+	guessSpacing:  time.Second / 4,
 
 	find:  find.DefaultTiming,
 	reach: reach.DefaultTiming,

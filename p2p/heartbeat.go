@@ -32,7 +32,10 @@ const (
 	statusOK     = 0
 	statusCloned = 1
 
-	maxMisses = 2 // unanswered heartbeats until the connection is given up
+	// A connection is given up after maxMisses unanswered heartbeats. If frames of the member keep arriving, the member
+	// is probably overloaded, and a new connection would add to its load. It then gets maxBusyMisses.
+	maxMisses     = 2
+	maxBusyMisses = 4
 )
 
 var errHeartbeat = errors.New("malformed heartbeat")
@@ -48,6 +51,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	misses, failures := 0, 0
 	for seq := uint64(1); ; seq++ {
 		l.busy.Store(false)
+		sent := time.Now()
 		err := h.beat(ctx, l, &out, seq, h.timeout(l, h.timing.answer)<<misses)
 		wait := h.timing.heartbeat
 		if err == nil {
@@ -61,7 +65,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			// A fast error (refused, unknown protocol) is an answer of a kind: the
 			// path works. Only silence is a miss, and is tried again at once.
 			if peers.IsTimeout(err) {
-				if misses++; misses == maxMisses {
+				if misses++; misses == maxBusyMisses || misses >= maxMisses && !l.seenSince(sent) {
 					h.log.Warn("member does not answer", "member", l.id)
 					h.ways.GiveUp(l.id)
 					return answered

@@ -51,6 +51,8 @@ type Host struct {
 	capacity  int                     // most members, which limits are made for
 	running   context.Context         // of our goroutines
 
+	searches, guesses spacer // shared by the keepers of all absent members
+
 	events chan Event
 	wake   chan struct{} // an inbox is no longer empty
 

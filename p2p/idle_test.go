@@ -3,11 +3,13 @@ package p2p
 import (
 	"flag"
 	"fmt"
+	"io"
 	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -138,6 +140,24 @@ func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 	})
 }
 
+func TestManyAbsentMembersCauseNoMoreLookupsThanOne(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		const members, running, span = 12, 6, 2 * time.Minute
+		w := newWideArea(t, members)
+		for i := running; i < members; i++ {
+			w.switchOff(i)
+		}
+		w.idle(30 * time.Second) // until the members have noticed
+		// Each running member sees running-1 members up, and so pauses that many seconds between two look-ups.
+		most := running * (1 + int(span/((running-1)*defaultTiming.searchSpacing)))
+		if _, got := w.idle(span); got == 0 || got > most {
+			t.Errorf("%d look-ups in %v, want 1 to %d", got, span, most)
+		} else {
+			t.Logf("%d look-ups in %v, of at most %d", got, span, most)
+		}
+	})
+}
+
 func TestMemberWithoutQuorumDoesNotWaitForSearchers(t *testing.T) {
 	away := absence{since: time.Unix(1e9, 0)}
 	if !away.lookupIsDue(away.since.Add(time.Second), defaultTiming, false, false) {
@@ -189,6 +209,37 @@ func TestLostPathIsNoticedSoonerWithWork(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMemberThatSendsButAnswersLateKeepsItsConnectionLonger(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		w := newWideArea(t, 2)
+		alice, bob := w.nodes[0], w.nodes[1]
+		bob.host.SetStreamHandler(heartbeatID, func(s network.Stream) {
+			_, _ = io.Copy(io.Discard, s)
+			s.Reset()
+		})
+		conn := bob.host.Network().ConnsToPeer(w.ids[0])[0]
+		for _, conn := range bob.host.Network().ConnsToPeer(w.ids[0]) {
+			for _, s := range conn.GetStreams() {
+				if s.Protocol() == heartbeatID && s.Stat().Direction == network.DirInbound {
+					s.Reset()
+				}
+			}
+		}
+		sendFor := func(seconds int) {
+			for range seconds {
+				bob.Send(alice.ID(), protocols.Sign, []byte("work"))
+				<-time.After(time.Second)
+			}
+		}
+		if sendFor(40); conn.IsClosed() {
+			t.Error("alice has closed the connection within 40 s, although bob's frames arrive")
+		}
+		if sendFor(40); !conn.IsClosed() {
+			t.Error("the connection is open after 80 s without an answer, want it closed")
+		}
+	})
 }
 
 func TestTimeoutsFollowTheRoundTrip(t *testing.T) {

@@ -126,10 +126,16 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	defer func() { away.dialed = time.Now() }()
 	known, guesses := h.find.Addrs(l.id), h.ways.Circuits(l.id)
 	isSearcher := len(known) == 0 || h.isSearcher(l.id)
-	mayLookUp := away.lookupIsDue(time.Now(), h.timing, h.hasQuorum(), isSearcher)
-	if !mayLookUp && len(guesses) > guessedRelays {
+	now, up := time.Now(), time.Duration(h.countUp())
+	mayLookUp := away.lookupIsDue(now, h.timing, h.hasQuorum(), isSearcher) &&
+		h.searches.allow(now, up*h.timing.searchSpacing)
+	switch {
+	case mayLookUp:
+	case h.guesses.allow(now, up*h.timing.guessSpacing):
 		rand.Shuffle(len(guesses), func(i, j int) { guesses[i], guesses[j] = guesses[j], guesses[i] })
-		guesses = guesses[:guessedRelays]
+		guesses = guesses[:min(len(guesses), guessedRelays)]
+	default:
+		guesses = nil
 	}
 	known = append(known, guesses...) // libp2p tries circuits last
 	err := h.ways.Connect(ctx, l.id, known)

@@ -138,6 +138,13 @@ func (h *Host) timeout(l *link, slack time.Duration) time.Duration {
 	return slack + 4*min(cmp.Or(l.rtt, h.timing.roundTrip), maxRoundTrip)
 }
 
+// seenSince reports whether a frame or a heartbeat of the member has arrived after t.
+func (l *link) seenSince(t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastSeen.After(t)
+}
+
 func (l *link) noteError(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
