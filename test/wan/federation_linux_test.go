@@ -76,6 +76,11 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 		})
 	}
 	f.awaitConnections()
+	f.poll("the first member is healthy", func(ctx context.Context) (bool, error) {
+		f.rest() // asking often would add to the load
+		health, err := f.Members[0].API.CheckHealth(ctx, new(pb.CheckHealthRequest))
+		return health.GetHealthy(), err
+	})
 	f.AwaitHealth()
 
 	status, err := f.Members[0].API.GetStatus(t.Context(), new(pb.GetStatusRequest))
@@ -109,9 +114,14 @@ func (f *federation) must(err error) {
 	}
 }
 
+// patience limits one operation. It grows with the federation, because all daemons share this machine's processors.
+func (f *federation) patience() time.Duration {
+	return kit.Patience * time.Duration(1+len(f.Members)/6)
+}
+
 // context limits one operation.
 func (f *federation) context() context.Context {
-	ctx, cancel := context.WithTimeout(f.T.Context(), kit.Patience)
+	ctx, cancel := context.WithTimeout(f.T.Context(), f.patience())
 	f.T.Cleanup(cancel)
 	return ctx
 }
@@ -153,7 +163,7 @@ func (f *federation) poll(what string, holds func(context.Context) (bool, error)
 		if ok, err := holds(ctx); ok {
 			return time.Now()
 		} else if ctx.Err() != nil {
-			f.T.Fatalf("waited %v in vain until %s: %v", kit.Patience, what, err)
+			f.T.Fatalf("waited %v in vain until %s: %v", f.patience(), what, err)
 		}
 		<-tick
 	}

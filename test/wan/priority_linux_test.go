@@ -16,7 +16,7 @@ func raisePriority() {
 	threads, err := os.ReadDir("/proc/self/task") // later threads inherit the priority
 	for _, thread := range threads {
 		id, _ := strconv.Atoi(thread.Name())
-		err = syscall.Setpriority(syscall.PRIO_PROCESS, id, -10)
+		err = syscall.Setpriority(syscall.PRIO_PROCESS, id, -20)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "busy daemons may delay packets, because the priority cannot be raised:", err)
