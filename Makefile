@@ -44,7 +44,7 @@ fuzz: ## every fuzz target for TIME
 e2e: ## whole federations beside a real Bitcoin node: daemons, crashes, fees, bonds and a pool
 	go test ./test/e2e -timeout=30m -full -count=1 -v
 
-wan: ## real daemons with round trips of 100 ms: the table of docs/trust/performance.md; Linux, 7 minutes
+wan: ## real daemons with round trips of 100 ms: the table of docs/trust/performance.md; Linux, about 15 minutes
 	cd test/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
 demo: ## the main job in one process
