@@ -50,7 +50,7 @@ After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup c
 
 JSON: dir, config, name, network, card.`,
 		Example: `  frostfed init --name alice --network signet --announce /dns4/alice.example.org/tcp/9470
-  frostfed init --name bob --network regtest --dir bob --port 9471 \
+  frostfed init --name bob --network regtest --dir bob --port 9501 \
       --chain-url http://127.0.0.1:18443 --chain-cookie-file ~/.bitcoin/regtest/.cookie`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.initMember(cmd, f) },
 	}
