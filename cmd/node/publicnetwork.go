@@ -68,7 +68,7 @@ func (c publicNetworkChoice) settle(ctx context.Context, file *config.File, lack
 }
 
 func (c publicNetworkChoice) ask(ctx context.Context) (config.Consent, error) {
-	fmt.Fprintln(c.app.err, publicNetworkText)
+	fmt.Fprintf(c.app.err, "%s\n", publicNetworkText)
 	input := bufio.NewScanner(c.app.in) // a terminal yields one line at a time, so no later input is consumed
 	for {
 		answer, err := c.app.promptLine(ctx, input, "Use the public network? [yes/no] ")
