@@ -132,7 +132,7 @@ func networkLine(p *pb.Peering) string {
 	if !p.GetPublicNetwork() {
 		return ""
 	}
-	return fmt.Sprintf("%d DHT servers known, reservations at %d relays", p.DhtServerCount, len(p.Relays))
+	return fmt.Sprintf("known DHT servers: %d; relays with a reservation: %d", p.DhtServerCount, len(p.Relays))
 }
 
 func (o *overview) print(w io.Writer, verdict string) {

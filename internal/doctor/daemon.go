@@ -26,7 +26,8 @@ func names(members []*pb.MemberRef) string {
 // askMembers reports how the daemon reaches the other members.
 func (e *exam) askMembers(ctx context.Context) []Check {
 	if role := e.status.Role; role == pb.Role_ROLE_DEPARTED || role == pb.Role_ROLE_OUTSIDER {
-		return []Check{skipped("members", "this node is not in the federation; its role is "+words(role, "ROLE_"))}
+		seen := "this node is not in the federation; its role is " + words(role, "ROLE_")
+		return append(ratePeering(e.status.Peering), skipped("members", seen))
 	}
 	list, err := e.Member.ListMembers(ctx, &pb.ListMembersRequest{PageSize: maxPage})
 	if err != nil {

@@ -108,14 +108,14 @@ func (v quorumView) rateDependence() (checks []Check) {
 	}
 	if spare -= len(stranded); spare < 0 {
 		seen := "no relay is left, so after a restart this member could not reach " + someNames(stranded)
-		return []Check{warning(name, seen, moreRelays)}
+		return []Check{warning(name, seen, v.moreRelays())}
 	}
 	for _, machine := range slices.Sorted(maps.Keys(behind)) {
 		subject, isMember := v.describe(machine)
-		lost, action := len(behind[machine]), moreRelays
+		lost, action := len(behind[machine]), v.moreRelays()
 		if isMember {
 			lost++
-			action = "have one more member open its port and set announce, or " + moreRelays
+			action = "have one more member open its port and set announce, or " + action
 		}
 		if lost > spare {
 			seen := "the quorum depends on this machine: only it leads to " + someNames(behind[machine])
@@ -128,7 +128,13 @@ func (v quorumView) rateDependence() (checks []Check) {
 	return checks
 }
 
-const moreRelays = "give all members a further seed that runs 'frostfed relay', or set public_network in config.toml"
+// moreRelays says how this member gets further relays.
+func (v quorumView) moreRelays() string {
+	if v.status.Peering.GetPublicNetwork() {
+		return "give all members a further seed that is an IPFS node or runs 'frostfed relay'"
+	}
+	return "give all members a further seed that runs 'frostfed relay', or set public_network in config.toml"
+}
 
 // describe returns the name by which an operator knows a machine, and whether it is one of the members that answer.
 func (v quorumView) describe(machine string) (subject string, isMember bool) {
