@@ -21,6 +21,7 @@ const publicNetworkText = `Members behind home routers need help to reach each o
 In the public network, strangers learn this member's IP address and peer ID, and that it
 runs frostfed. They can see which members it looks for and talks to, when, and how much.
 They can delay a connection. They cannot read or change messages, or pose as a member.
+If you say no and other members say yes, their public relays still see your address.
 See docs/run/network.md.
 `
 
