@@ -106,7 +106,7 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 func withinPaydayLimits(payees []Account) []Account {
 	var size int64
 	for i, a := range payees {
-		if size += int64(a.ID.outputSize()); i == MaxPaydayPayees || size > MaxPaydayOutputSize {
+		if size += a.ID.outputSize(); i == MaxPaydayPayees || size > MaxPaydayOutputSize {
 			return payees[:i]
 		}
 	}

@@ -16,10 +16,9 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-const (
-	bondValue bitcoin.Sat = 1_000_000
-	bondDelay             = 100
-)
+const bondValue bitcoin.Sat = 1_000_000
+
+const bondDelay = 100
 
 func bondKeyOf(name string) *memberkey.HostKey { return &must(memberkey.Derive(seedOf(name), 0)).Bond }
 

@@ -64,7 +64,7 @@ func TestSkippedRoundsDoNotLengthenTheTimeout(t *testing.T) {
 	}
 	w.nodes[4].stop()
 	// The next leader waits a quarter of its time-out for the silent member's ROUND-CHANGE.
-	if got, most := w.timeToDecide(), protocols.Time(baseTimeout+2*baseTimeout/4+6*oneWay); got > most {
+	if got, most := w.timeToDecide(), baseTimeout+2*baseTimeout/4+6*oneWay; got > most {
 		t.Errorf("the slot took %d ms, want at most %d ms", got, most)
 	}
 }

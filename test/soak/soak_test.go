@@ -76,7 +76,7 @@ func TestNoMoneyIsLostWhileThingsKeepGoingWrong(t *testing.T) {
 
 // found starts the node and the founders, and funds the federation. The folders are kept if the test fails.
 func found(t *testing.T) *soak {
-	dir, err := os.MkdirTemp("", "soak") //nolint:usetesting // t.TempDir would delete the logs of a failed run
+	dir, err := os.MkdirTemp("", "soak") // t.TempDir would delete the logs of a failed run
 	if err != nil {
 		t.Fatal(err)
 	}
