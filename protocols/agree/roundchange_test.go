@@ -69,10 +69,11 @@ func TestSkippedRoundsDoNotLengthenTheTimeout(t *testing.T) {
 	}
 }
 
-// TestTimeoutGrowsUntilMessagesArriveInTime checks rule A7 on a network that is far too slow for the first time-out.
+// TestTimeoutGrowsUntilMessagesArriveInTime checks rule A7 on a network that is far too slow for the first time-out,
+// even after all doublings of the backoff.
 func TestTimeoutGrowsUntilMessagesArriveInTime(t *testing.T) {
 	w := newTimedWorld(t, 4)
-	w.Delay = func(int, int) protocols.Time { return 2 * baseTimeout }
+	w.Delay = func(int, int) protocols.Time { return baseTimeout << maxDoublings }
 	w.timeToDecide()
 }
 
