@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/echo"
@@ -185,4 +186,10 @@ func (m *Module) worse(a, b bond.Offence) bond.Offence {
 		return lesser
 	}
 	return graver
+}
+
+// isFinal reports whether a node's bond is unspent, and no reorganisation can turn it back into a deposit.
+func (m *Module) isFinal(a *account) bool {
+	final := m.lastAtDepth(chain.FinalDepth)
+	return final != nil && slices.ContainsFunc(final.Descriptor.Bonds, a.owns) && m.hasBond(a)
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAddresses is the number of deposit addresses that are watched for a node whose bond is locked. Each treasury key
-// gives a node a new address. Any other node keeps all its addresses, because its deposit may be on the way to any.
+// maxAddresses is the number of deposit addresses that are watched for a node whose bond is final. Each treasury key
+// gives a node a new address. Any other node keeps all its addresses, because its deposit may be on the way to any of
+// them, or a reorganisation may move the deposit to another block.
 const maxAddresses = 4
 
 // Errors about deposits.
@@ -119,7 +120,7 @@ func (m *Module) watchDeposits(a *account, key [33]byte) (chain.Watch, bool) {
 		m.chain.WatchScript(watch)
 		a.addresses = append(a.addresses, watch.Script)
 	}
-	for len(a.addresses) > maxAddresses && m.isLocked(a) {
+	for len(a.addresses) > maxAddresses && m.isFinal(a) {
 		m.chain.UnwatchScript(a.addresses[0])
 		a.addresses = a.addresses[1:]
 	}

@@ -43,9 +43,12 @@ func (m *Module) record(number int) *record {
 func (m *Module) last() *record { return m.record(m.history.Len() - 1) }
 
 // lastDeep returns the newest transition that has enough confirmations, or nil.
-func (m *Module) lastDeep() *record {
+func (m *Module) lastDeep() *record { return m.lastAtDepth(bond.Confirmations) }
+
+// lastAtDepth returns the newest transition that is at least depth blocks deep, or nil.
+func (m *Module) lastAtDepth(depth int) *record {
 	r := m.last()
-	for r != nil && m.chain.Depth(r.Height) < bond.Confirmations {
+	for r != nil && m.chain.Depth(r.Height) < depth {
 		r = m.record(int(r.Descriptor.Number) - 1)
 	}
 	return r

@@ -256,3 +256,21 @@ func TestOnlyAMissingDepositTimesOut(t *testing.T) {
 	w.mine(5)
 	w.wantMember(payer, true, "after slow blocks")
 }
+
+// TestDepositIsFoundAgainAfterADeepReorganisation checks rule B1. Four treasury keys follow the key of a deposit before
+// a reorganisation moves that deposit to another block. The member must not have to pay twice.
+func TestDepositIsFoundAgainAfterADeepReorganisation(t *testing.T) {
+	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay, p.DepositDelay = 200, 300, 300 })
+	fork := w.market.Height()
+	newcomer, deposit := w.apply()
+	w.mine(6)
+	w.wantMember(newcomer, true, "after six confirmations")
+	for range 4 {
+		w.mine(6)
+		w.Rotate()
+	}
+	payment := w.market.Tx(deposit.OutPoint.Hash)
+	w.reorg(int(w.market.Height() - fork))
+	w.mineTx(payment)
+	w.wantWait(bonds.WaitDeposit, false, "when the deposit is in a block again")
+}
