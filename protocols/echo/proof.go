@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// ErrProof is returned for a proof that proves nothing.
+// ErrProof is wrapped by the errors that [VerifyEquivocation] returns for an invalid proof.
 var ErrProof = errors.New("invalid equivocation proof")
 
 // Equivocation is the statement of a proof: Sender signed two payloads for one topic.

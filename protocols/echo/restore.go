@@ -19,7 +19,7 @@ import (
 //
 // set says what follows, in this order: 1 own ECHO, 2 own READY, 4 what was
 // delivered. The payload is the one delivered, or before that the one of own ECHO.
-// The records are apart so that a vote does not write a MiB again.
+// The records are separate so that saving a vote does not rewrite the payload.
 const (
 	recordVotes   = "v/"
 	recordPayload = "p/"
@@ -106,7 +106,8 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	return m, e, nil
 }
 
-// restoreInstance takes the records of an instance. That of the payload may be missing.
+// restoreInstance rebuilds one instance from its vote record and its payload record. stored is nil if there is no
+// payload record.
 func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) error {
 	k, own, err := decodeVotes(votes)
 	if err != nil {

@@ -16,8 +16,8 @@ const (
 	replayEvery     = 100 // milliseconds
 )
 
-// replay is the progress of saying own votes again to one member: in the order of
-// keys, so that what is new in the meantime is either ahead or was sent when new.
+// replay tracks the resending of this member's votes to one peer. Instances are resent in key order. A vote that is
+// cast during the replay is not missed, because every vote is also sent when it is cast.
 type replay struct {
 	at    protocols.Time // Never: nothing to do
 	after key            // the last instance done

@@ -64,8 +64,8 @@ const (
 // HashPayload returns the hash that a sender signs for a payload.
 func HashPayload(payload []byte) Hash { return memberkey.Hash(tagPayload, payload) }
 
-// preimage returns the bytes that a sender signs. They bind the federation and the instance, so that a signature means
-// nothing anywhere else.
+// preimage returns the bytes that a sender signs. They include the federation, the sender and the topic, so the
+// signature is not valid for any other broadcast.
 func preimage(federation [32]byte, sender protocols.NodeID, topic string, hash Hash) []byte {
 	tag := tagSend
 	return codec.Write(func(c *codec.Codec) {
@@ -76,7 +76,7 @@ func preimage(federation [32]byte, sender protocols.NodeID, topic string, hash H
 	})
 }
 
-// formInstance is what names a broadcast: sender u8+bytes | topic u8+bytes.
+// formInstance encodes or decodes the identifier of a broadcast: sender u8+bytes | topic u8+bytes.
 func formInstance(c *codec.Codec, sender *protocols.NodeID, topic *string) {
 	codec.Bytes(c, 1, sender)
 	codec.Bytes(c, 1, topic)

@@ -9,7 +9,7 @@
 //   - conflicting votes in two slots of the log (package agree);
 //   - a bad share in a resharing (package reshare).
 //
-// Silence leaves no evidence, and neither does a fault in a message that its sender has not signed.
+// There is no evidence against a member that fails to respond, or that sends an invalid message without signing it.
 //
 // # Why an honest member cannot be framed
 //

@@ -18,7 +18,7 @@ const tagOffence = "frostfed/v1/evidence/offence"
 // ErrProof is wrapped by the errors of [Evidence.Verify].
 var ErrProof = errors.New("the evidence proves nothing")
 
-// A Verdict is what evidence proves.
+// A Verdict identifies the culprit and the offence that valid evidence proves.
 type Verdict struct {
 	// ID is the hash of the scope, the culprit and the kind. Members may hold different proofs of one offence, and a
 	// culprit may repeat the offence, but within one committee, ceremony or session all those proofs have the same ID.
