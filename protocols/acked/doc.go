@@ -58,24 +58,23 @@
 // resends at once. A frame is also sent again, once, when the peer holds three later
 // ones of its lane. After 15 seconds without an answer, or up to 30 on a slow path, Stalled is reported,
 // once, and Recovered when an answer comes. Stats.Attempts counts the time-outs, for
-// whoever chooses between several roads to a peer.
+// a caller that chooses between several routes to a peer.
 //
-// # What is persisted, and why nothing
+// # Persistence
 //
-// Nothing. An acknowledgement leaves no earlier than the effects that the message
-// caused were committed, so a receiver that crashes has either made a message
-// durable, in the form its own machine chose, or not acknowledged it. A sender that
-// crashes restores the machines above, which repeat what is unfinished from
-// their own records. A log of messages here would store everything a second time.
+// The package persists nothing. An acknowledgement is sent only after the effects of the message are committed, so a
+// receiver that crashes has either made a message durable, in the form its own machine chose, or not acknowledged it. A
+// sender that crashes restores the machines above, which repeat what is unfinished from their own records. A log of
+// messages here would store everything a second time.
 //
 // One case remains: a fragment is acknowledged when it is held in memory, before
 // its message is complete. If the receiver then crashes, its new boot gives Resumed.
 //
 // # What is not guaranteed
 //
-// Order between lanes. Delivery of anything sent before Resumed. That two boots are
-// different: they are 64 random bits. That a message reaches a peer which is up but
-// never acknowledges; Stalled makes that visible.
+// Messages in different lanes are not ordered. A message sent before Resumed may be lost. Two runs of a node may get
+// the same identifier, which is 64 random bits. A message may not reach a peer that is up but never acknowledges;
+// Stalled reports that case.
 //
 // The window with cumulative and selective acknowledgements follows TCP (RFC 9293
 // section 3.8, RFC 2018), the exchange of boots the three-way handshake with its

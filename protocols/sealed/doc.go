@@ -55,17 +55,15 @@
 // A member that restarted answers a packet of a session it does not know with a
 // handshake of its own. There is no message that ends a session: it could be forged.
 //
-// # What is persisted, and why nothing
+// # Persistence
 //
-// Nothing. Sessions die with the process, and with them what they carried; package
-// acked sends it again. Boot orders the handshakes of one member across its restarts:
-// the caller persists it.
+// The package persists nothing. Sessions end with the process, and package acked resends the messages that were lost.
+// Boot orders the handshakes of one member across its restarts: the caller persists it.
 //
 // # What is not guaranteed
 //
-// Delivery. Order. That a forwarder does not see who speaks to whom, when, how much.
-// Confidentiality of a message against a thief who holds an overlay key while the
-// session lives in memory.
+// Messages may be lost or reordered. A forwarder sees their sender, recipient, timing and size. Confidentiality is not
+// guaranteed against an attacker that holds an overlay key while the session is in memory.
 //
 // Sources: T. Perrin, The Noise Protocol Framework, revision 34, 2018, pattern KK;
 // J. Donenfeld, WireGuard, NDSS 2017, for indices, confirmation and the refusal of old
