@@ -12,7 +12,7 @@
 // from its own Group, the message and the tweaks from the transaction it
 // approved, and only the ids and the aggregate nonce from the coordinator.
 //
-// What can be done once is a type of its own: a Group is a validated key, a
+// Each reusable computation has its own type: a Group is a validated key, a
 // SignerSet the Lagrange coefficients of one choice of signers, a TweakCtx one
 // derived address, a PubNonce a decoded pair of points. Signing another message
 // with the same set costs one multiplication, whatever the number of signers.
@@ -23,14 +23,14 @@
 // contributions were authenticated and the nonces aggregated by the party that
 // blames.
 //
-// Not offered: DeterministicSign of the BIP, which is safe only for the last
-// signer to contribute a nonce, a condition that a coordinator can fake.
+// The package omits the BIP's DeterministicSign, which is safe only for the last signer to contribute a nonce. A
+// coordinator can falsely claim that a signer is the last.
 //
 // The package is pure: randomness is an argument, and nothing is stored.
 package bip445
 
 // Version is the draft implemented. Hash inputs changed between drafts, so
-// signers of different drafts cannot sign together: the version belongs into the
+// signers of different drafts cannot sign together: the version belongs in the
 // identifier of any protocol that uses this package. Keys and final signatures
 // do not depend on it.
 const Version = "0.12.1"

@@ -21,7 +21,7 @@
 // are n such signatures, the certificate, and not before. With them comes
 // recovery data: public, self-verifying, and enough, together with a host
 // secret key, to compute the secret share again (Recover). Host secret keys are
-// therefore permanent: whoever has one has all shares ever encrypted to it.
+// therefore permanent: an attacker who obtains a host secret key can decrypt every share ever encrypted to that key.
 //
 // A failure is an error type of the draft's taxonomy that says who can have
 // caused it. The coordinator's part is in draft_test.go, for the draft's vectors.
@@ -37,10 +37,9 @@
 //	Round1.Step2 -- CertEq signature to all -->
 //	ParticipantState2.AddCertSig for each, Finish when all n are there
 //
-// If the dealings are well formed but a share is bad, Step2 returns
-// *BadSharesError, the participant broadcasts a complaint (Round1.Complain)
-// instead of a signature, and Judge tells everybody, with the same result, who
-// is guilty.
+// If the dealings are well formed but a share is bad, Step2 returns *BadSharesError, the participant broadcasts a
+// complaint (Round1.Complain) instead of a signature, and every participant calls Judge, which identifies the same
+// faulty participant for all of them.
 //
 // # Duties of the caller
 //
@@ -51,11 +50,9 @@
 //
 // # What is not guaranteed
 //
-// A participant that falls silent stops the session; silence is not
-// evidence that others can check. The nonce proof, complaints and session ids
-// are this project's and not covered by the draft's security proof. The
-// broadcast must be reliable for blame and progress only: agreement on the key
-// rests on the certificate alone.
+// An unresponsive participant stalls the session, and the other participants cannot prove that it failed to respond.
+// The nonce proof, complaints and session ids are this project's and not covered by the draft's security proof. The
+// broadcast must be reliable for blame and progress only: agreement on the key rests on the certificate alone.
 //
 // # Sources
 //
