@@ -55,6 +55,9 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 	}
 	out.Out = append(out.Out, x.events...)
 	r.isUpgraded = x.upgraded
+	if x.upgraded {
+		r.state.saveVersions(out)
+	}
 	for i, cmd := range entry.Commands {
 		r.mempool.markApplied(now, &cmd)
 		r.observe(now, committee.Members[cmd.Author], &cmd, x.receipts[i], out)
@@ -87,7 +90,7 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 	if d == nil || d.slot <= r.state.slot || r.stopped != nil {
 		return
 	}
-	before := r.state.logState
+	before, versionsBefore := r.state.logState, r.state.versions.inForce
 	err := r.state.restore(d.root, d.blobs)
 	if isOutdated(err) {
 		return // The peer is behind or faulty.
@@ -98,6 +101,9 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 		return
 	}
 	r.history.restart(d.slot, d.proof, r.cfg.Date(), d.blobs, out)
+	if !slices.Equal(r.state.versions.inForce, versionsBefore) {
+		r.state.saveVersions(out)
+	}
 	r.queueEntries()
 	r.downloader.isNeeded = false
 	r.follower.missing = nil

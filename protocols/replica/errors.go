@@ -52,9 +52,19 @@ type VersionError struct {
 	Oldest, Newest uint32 // what this release runs; 0 if it lacks the module
 }
 
+// ErrVersion matches every [*VersionError].
+var ErrVersion = errors.New("this program cannot run a module version that is in force")
+
+// Is reports whether target is [ErrVersion].
+func (e *VersionError) Is(target error) bool { return target == ErrVersion }
+
 func (e *VersionError) Error() string {
 	if e.Newest == 0 {
 		return fmt.Sprintf("the federation runs module %q, which this program lacks", e.Name)
+	}
+	if e.Oldest == e.Newest {
+		return fmt.Sprintf("the federation runs version %d of module %q, and this program runs only version %d",
+			e.Version, e.Name, e.Newest)
 	}
 	return fmt.Sprintf("the federation runs version %d of module %q, and this program runs versions %d to %d",
 		e.Version, e.Name, e.Oldest, e.Newest)

@@ -49,6 +49,9 @@ func (r *Replica) load(records []protocols.Record) error {
 
 // loadRecord reports whether a record is well formed.
 func (r *Replica) loadRecord(record protocols.Record) bool {
+	if record.Key == versionsKey {
+		return true // checkStoredVersions has read it.
+	}
 	if record.Key == restoredKey {
 		r.isRestored = true
 		return true

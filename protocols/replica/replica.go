@@ -120,6 +120,9 @@ func assemble(cfg Config) (*Replica, error) {
 
 // resume loads the records, and sets the state to the newest snapshot or to the beginning of the log.
 func (r *Replica) resume(records []protocols.Record) error {
+	if err := r.state.checkStoredVersions(records); err != nil {
+		return err
+	}
 	if err := r.load(records); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ const (
 	WaitBudget   = "command_budget" // this member's command exceeds its rate limit
 	WaitClosing  = "closing_entry"  // the next committee is ready
 	WaitVotes    = "votes"          // requests are open
-	WaitUpgrade  = "upgrade"        // this release has a newer version of a module than some members
+	WaitUpgrade  = "upgrade"        // some members run a release with a newer version of a module
 	WaitProblem  = "local_problem"  // see Failed
 	WaitRelease  = "release"        // this node has departed and may not switch off yet
 )

@@ -261,13 +261,20 @@ func (r *versionReactor) Desired(local module.Local) (statements, findings [][]b
 // Review leaves an early upgrade to the operator, because it stops the members that lack the version.
 func (r *versionReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
 
+// Waits reports each next version that this release runs or that any member has announced. A member on the older
+// release thus learns that the upgrade waits for it, and whether it is the last member to upgrade.
 func (r *versionReactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
-	for _, v := range r.available() {
+	for _, current := range r.table.inForce {
+		v := ModuleVersion{Name: current.Name, Version: current.Version + 1}
+		lacking := r.table.lacking(local.Committee(), v)
+		if len(lacking) == len(local.Committee().Members) && !slices.Contains(r.available(), v) {
+			continue
+		}
 		waits = append(waits, module.Wait{
 			Reason:  WaitUpgrade,
 			Until:   fmt.Sprintf("all members run a release with version %d of module %q", v.Version, v.Name),
-			Members: r.table.lacking(local.Committee(), v),
+			Members: lacking,
 		})
 	}
 	return waits
