@@ -11,6 +11,7 @@ func (a *app) adminCmd() *cobra.Command {
 		a.stopCmd(),
 		a.reloadCmd(),
 		a.adminConfigCmd(),
+		upgradeCmd(a),
 		a.adminPassphraseCmd(),
 		a.adminCharterCmd(),
 		a.adminCardCmd(),

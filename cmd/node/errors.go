@@ -20,8 +20,10 @@ import (
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
+	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -142,6 +144,8 @@ var knownErrors = []struct {
 	code int
 	hint string
 }{
+	{replica.ErrVersion, exitConfig, "keep the data folder, and run the other members' release: see docs/run/upgrade.md"},
+	{store.ErrSchema, exitConfig, "keep the data folder, and run the release that wrote it: see docs/run/upgrade.md"},
 	{frostfed.ErrDisk, exitHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
 	{frostfed.ErrCloned, exitHalted, "stop the other process first: see Moving a member in docs/run/recover.md"},
 	{frostfed.ErrHalted, exitHalted, "keep the data folder and the log, and report the error"},

@@ -147,6 +147,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 		{"next members", refNames(committee.GetNextMembers())},
 		{"public network", networkLine(s.Peering)},
 		{"log", fmt.Sprintf("%d entries, state %s", s.Log.GetAppliedCount(), short(s.Log.GetStateHash()))},
+		{"version", versionsLine(s)},
 		{"recovery file", recoveryLine(s.Recovery)},
 	}
 	if o.balance != nil {
@@ -192,6 +193,7 @@ var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
 	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",
 	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",
+	pb.Wait_REASON_UPGRADE:         "frostfed admin upgrade check --help",
 	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
 	pb.Wait_REASON_AT_LIMIT:        "frostfed payout bump --help",
 	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",

@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"runtime/debug"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -12,6 +10,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/recoveryfile"
+	"github.com/frostfed/frostfed/internal/release"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -32,7 +31,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Committee:             newCommittee(r, report.Status),
 		Log:                   newLog(report),
 		Waits:                 protocols.Map(report.Waits, func(w daemon.Wait) *pb.Wait { return r.wait(w.Wait) }),
-		LibraryVersion:        libraryVersion(),
+		LibraryVersion:        release.Version,
 		Modules:               protocols.Map(report.Log.Versions, newModuleVersion),
 		Usage:                 protocols.Map(report.Usage, newUsage),
 		Healthy:               report.HealthWait.Reason == "",
@@ -98,15 +97,3 @@ func newModuleVersion(v replica.VersionStatus) *pb.ModuleVersion {
 func newUsage(u daemon.Usage) *pb.Usage {
 	return &pb.Usage{Bound: enumOf[pb.Usage_Bound]("BOUND_", u.Bound), Used: u.Used, Limit: u.Limit}
 }
-
-// libraryVersion returns the version of this Go module, whether it is the program or one of its dependencies.
-var libraryVersion = sync.OnceValue(func() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, m := range append(info.Deps, &info.Main) {
-			if m.Path == "github.com/frostfed/frostfed" && m.Replace == nil && m.Version != "" {
-				return m.Version
-			}
-		}
-	}
-	return "(devel)"
-})

@@ -47,7 +47,7 @@ var remedies = []remedy{
 		pb.Wait_REASON_ADMISSION),
 	when(Warning, "wait; only if the log cannot move and no copy of this member runs, use 'frostfed admin vouch'",
 		pb.Wait_REASON_NOT_VOTING),
-	when(Warning, "agree on one version with the other operators", pb.Wait_REASON_UPGRADE),
+	when(Warning, "agree on one release with the other operators; see docs/run/upgrade.md", pb.Wait_REASON_UPGRADE),
 	when(Warning, "keep the daemon running", pb.Wait_REASON_RELEASE),
 	when(Warning, "if these members are offline, vote them out with 'frostfed member remove'",
 		pb.Wait_REASON_REPLACED_MEMBER_NEEDED),
