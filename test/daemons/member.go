@@ -47,6 +47,13 @@ func NewMember(t testing.TB, program, name, dir string) *Member {
 	return &Member{Name: name, Dir: dir, API: client.New(dir), t: t, program: program}
 }
 
+// Using returns the same member with another frostfed binary. The result shares the present Process.
+func (m *Member) Using(program string) *Member {
+	other := *m
+	other.program = program
+	return &other
+}
+
 // Command returns a command on the member's data folder. It inherits nothing from the environment of the test.
 func (m *Member) Command(args ...string) *exec.Cmd {
 	cmd := exec.Command(m.program, args...)

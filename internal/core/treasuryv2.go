@@ -1,0 +1,90 @@
+//go:build treasuryv2 && !release
+
+package core
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file is a version 2 of the treasury that exists only for the upgrade test in test/e2e. It is also the worked
+// example of docs/change/releasing.md. A real version 2 would make the same changes inside its module's package.
+
+func treasuryModule(m *treasury.Module) module.Module { return &treasuryV2{Module: m} }
+
+// treasuryV2 runs versions 1 and 2 of the treasury. Version 2 refuses a list that pays a payee less than a minimum, and
+// holds that minimum in its state. Under version 1, every result and every byte equals that of the previous release.
+type treasuryV2 struct {
+	*treasury.Module
+
+	// minimum is the smallest amount for a payee. It is 0 under version 1. Only Upgrade and Restore write it.
+	minimum bitcoin.Sat
+}
+
+// snapshotTagV2 begins a snapshot of version 2. Restore does not receive the version, so the snapshot must show it. A
+// snapshot of version 1 begins with the quota of addresses, which is never this large.
+const snapshotTagV2 = "\xff\xff\xff\xfftreasury 2"
+
+func (m *treasuryV2) Versions() (oldest, newest uint32) { return 1, 2 }
+
+// Upgrade converts the state. All members call it at the end of the same entry. Payouts that were accepted under
+// version 1 are still paid.
+func (m *treasuryV2) Upgrade(module.Env) { m.minimum = 10_000 }
+
+func (m *treasuryV2) Check(view module.View, p module.Proposal) error {
+	if err := m.checkMinimum(view, p); err != nil {
+		return err
+	}
+	return m.Module.Check(view, p)
+}
+
+func (m *treasuryV2) Decide(env module.Env, p module.Proposal) error {
+	if err := m.checkMinimum(env, p); err != nil {
+		return err
+	}
+	return m.Module.Decide(env, p)
+}
+
+// checkMinimum is the new rule. It depends on the version in force, and never on the release.
+func (m *treasuryV2) checkMinimum(view module.View, p module.Proposal) error {
+	if view.Version() < 2 {
+		return nil
+	}
+	request, err := treasury.ParseRequest(p.Body)
+	if err != nil {
+		return err
+	}
+	for _, payee := range request.List.Payees {
+		if payee.Amount < m.minimum {
+			return fmt.Errorf("%w: a payee gets less than the minimum of %d sat", treasury.ErrMalformed, m.minimum)
+		}
+	}
+	return nil
+}
+
+// Snapshot writes the form of the version in force, because the state hash must equal that of members which still run
+// the previous release.
+func (m *treasuryV2) Snapshot() []byte {
+	if m.minimum == 0 {
+		return m.Module.Snapshot()
+	}
+	return append(binary.BigEndian.AppendUint64([]byte(snapshotTagV2), uint64(m.minimum)), m.Module.Snapshot()...)
+}
+
+// Restore reads both forms.
+func (m *treasuryV2) Restore(snapshot []byte) error {
+	m.minimum = 0
+	if rest, isV2 := bytes.CutPrefix(snapshot, []byte(snapshotTagV2)); isV2 {
+		if len(rest) < 8 {
+			return errors.New("treasury: the snapshot of version 2 is truncated")
+		}
+		m.minimum, snapshot = bitcoin.Sat(binary.BigEndian.Uint64(rest)), rest[8:]
+	}
+	return m.Module.Restore(snapshot)
+}

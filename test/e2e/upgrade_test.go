@@ -1,0 +1,357 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/doctor"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+var previousRelease = flag.String("previous", "",
+	"absolute path of the frostfed binary from which the upgrade test starts (default: a build of this tree)")
+
+// These constants describe version 2 of the treasury in internal/core/treasuryv2.go.
+const (
+	belowMinimum  = 5_000 // satoshis; version 2 refuses to pay this amount
+	snapshotTagV2 = "\xff\xff\xff\xfftreasury 2"
+)
+
+// The test follows docs/run/upgrade.md, and checks rules U2 and U3 with real processes.
+func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
+	long(t)
+	const alice, bob, carol, dave = 0, 1, 2, 3
+	f := &upgradingFederation{federation: newFederation(t)}
+	older, newer := upgradePrograms(t, f.dir)
+	for _, name := range []string{"alice", "bob", "carol", "dave"} {
+		m := daemons.NewMember(t, older, name, filepath.Join(f.dir, name))
+		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(t))
+		f.Members = append(f.Members, m)
+	}
+	f.FoundByFiles()
+	f.Start()
+	f.AwaitHealth()
+	oldAddress, err := f.Members[alice].API.CreateReceivingAddress(t.Context(),
+		&pb.CreateReceivingAddressRequest{ReceivingAddress: new(pb.ReceivingAddress)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.FundAt(oldAddress.Address, 3)
+
+	f.replace(alice, newer, "new rules", doctor.OK, "version 2 of module treasury")
+	f.replace(bob, newer, "quorum", doctor.OK, "3 of the other members answer")
+	f.awaitUpgradeWaitsFor("carol", "dave")
+	f.replace(bob, older, "modules", doctor.OK, "treasury 1")
+	f.awaitUpgradeWaitsFor("bob", "carol", "dave")
+	f.replace(carol, newer, "database", doctor.OK, "reads its format")
+	f.replace(bob, newer, "recovery file", doctor.OK, "verifies")
+	f.awaitUpgradeWaitsFor("dave")
+	f.Members[dave].Await(`upgrade: .*"treasury" \(dave\)`, "status")
+
+	// Three members run the newer binary, but the rules and the stored form are still those of version 1.
+	if err := f.order("small-before", belowMinimum); err != nil {
+		t.Fatalf("a small payout under version 1: %v, want it accepted", err)
+	}
+	f.stop(alice)
+	if hasSnapshotV2(t, f.Members[alice]) {
+		t.Error("alice has stored a snapshot of version 2 before the upgrade took effect")
+	}
+	kit.Eventually(t, "the check warns dave that alice is missing", func(context.Context) error {
+		return checkUpgrade(f.Members[dave].Using(newer), "quorum", doctor.Problem, "payments would pause")
+	})
+	f.Members[alice].Start()
+	f.AwaitHealth()
+
+	f.replace(dave, newer, "new rules", doctor.Warning, "the last member")
+	f.awaitUpgradeWaitsFor()
+	for _, m := range f.Members {
+		m.Await(`^version .*treasury 2`, "status")
+	}
+
+	// The older binary is refused, whether the daemon runs or not, and leaves the records as they are.
+	stale := f.Members[bob].Using(older)
+	const lacking = "runs version 2 of module"
+	if err := checkUpgrade(stale, "module", doctor.Problem, lacking); err != nil {
+		t.Error(err)
+	}
+	f.stop(bob)
+	if err := checkUpgrade(stale, "module", doctor.Problem, lacking); err != nil {
+		t.Error(err)
+	}
+	before := storedRecords(t, stale)
+	stale.Start()
+	if code, log := stale.Ended(); code != 6 || !strings.Contains(log, lacking) || !strings.Contains(log, "upgrade.md") {
+		t.Errorf("the older binary ended with exit code %d, want 6 and an explanation:\n%s", code, log)
+	}
+	if !reflect.DeepEqual(storedRecords(t, stale), before) {
+		t.Error("the older binary has changed the records")
+	}
+
+	// Bob restarts from a snapshot of version 2, which holds the minimum. Without alice, each payout needs his vote.
+	if !hasSnapshotV2(t, stale) {
+		t.Error("bob has stored no snapshot of version 2")
+	}
+	f.Members[bob].Start()
+	f.AwaitHealth()
+	f.stop(alice)
+	for _, m := range f.Running() {
+		err := orderAt(t.Context(), m, "small-after", belowMinimum)
+		if err == nil || !strings.Contains(err.Error(), "minimum of 10000 sat") {
+			t.Errorf("%s: a small payout under version 2: %v, want a refusal that names the minimum", m.Name, err)
+		}
+	}
+
+	// This payout is so large that it needs a new deposit to the old address, and the outputs from before the upgrade.
+	f.settle()
+	f.FundAt(oldAddress.Address, 1)
+	balance, err := f.Members[bob].API.GetBalance(t.Context(), new(pb.GetBalanceRequest))
+	if err == nil {
+		err = f.order("nearly-all", balance.SpendableSat-daemons.PayeeAmount)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Members[alice].Start()
+	f.AwaitHealth()
+	f.settle()
+	f.audit(oldAddress.Address)
+}
+
+// upgradePrograms returns the previous release, and a build of this tree with version 2 of the treasury.
+func upgradePrograms(t *testing.T, dir string) (older, newer string) {
+	t.Helper()
+	older, err := program()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if *previousRelease != "" {
+		older = *previousRelease
+	}
+	newer = filepath.Join(dir, "frostfed-newer")
+	build := exec.Command("go", "build", "-tags=treasuryv2", "-ldflags=-s -w", "-o", newer, "../../cmd/node")
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the newer binary: %v\n%s", err, output)
+	}
+	if err := kit.DependOn([]string{"../../internal/core/treasuryv2.go"}); err != nil {
+		t.Fatal(err)
+	}
+	return older, newer
+}
+
+// An upgradingFederation remembers the payouts that its members have approved.
+type upgradingFederation struct {
+	*federation
+	orders []approvedOrder
+}
+
+type approvedOrder struct {
+	reference string
+	amount    int64
+}
+
+// replace changes a member's binary as the guide describes, after the check has reported the given finding. One payout
+// is under way when the member stops, and the other members sign a second payout without it.
+func (f *upgradingFederation) replace(i int, program, check string, verdict doctor.Verdict, seen string) {
+	f.T.Helper()
+	kit.Eventually(f.T, f.Members[i].Name+" passes the upgrade check", func(context.Context) error {
+		return checkUpgrade(f.Members[i].Using(program), check, verdict, seen)
+	})
+	pay := func() {
+		if err := f.order(fmt.Sprint("payout-", len(f.orders)), daemons.PayeeAmount); err != nil {
+			f.T.Fatalf("a payout while %s changes its binary: %v", f.Members[i].Name, err)
+		}
+	}
+	pay()
+	f.stop(i)
+	pay()
+	f.settle()
+	pay() // This payout is still unconfirmed when the last member's start puts the new rules in force.
+	f.Members[i] = f.Members[i].Using(program)
+	f.Members[i].Start()
+	f.AwaitHealth()
+}
+
+func (f *upgradingFederation) stop(i int) {
+	f.T.Helper()
+	m := f.Members[i]
+	if code := m.Process.Terminate(f.T); code != 0 {
+		f.T.Fatalf("%s: exit code after SIGTERM = %d, want 0", m.Name, code)
+	}
+	m.Process = nil
+}
+
+// order makes all running members approve a payout. It does not wait for the payment.
+func (f *upgradingFederation) order(reference string, amount int64) error {
+	running := f.Running()
+	errs := make([]error, len(running))
+	var callers sync.WaitGroup
+	for i, m := range running {
+		callers.Go(func() { errs[i] = orderAt(f.T.Context(), m, reference, amount) })
+	}
+	callers.Wait()
+	f.orders = append(f.orders, approvedOrder{reference, amount})
+	return errors.Join(errs...)
+}
+
+func orderAt(ctx context.Context, m *daemons.Member, reference string, amount int64) error {
+	ctx, cancel := context.WithTimeout(ctx, kit.Patience)
+	defer cancel()
+	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(reference), AmountSat: amount}}}
+	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}})
+	return err
+}
+
+// settle mines the federation's transactions until all approved payouts are confirmed.
+func (f *upgradingFederation) settle() {
+	f.T.Helper()
+	for _, order := range f.orders {
+		kit.Eventually(f.T, order.reference+" is confirmed", func(ctx context.Context) error {
+			payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + order.reference})
+			if err != nil || payout.State == pb.Payout_STATE_CONFIRMED || payout.State == pb.Payout_STATE_PAID {
+				return err
+			}
+			if len(payout.Parts) > 0 && f.Node.InMempool(ctx, payout.Parts[0].Txid) == nil {
+				f.Mine(1)
+			}
+			return fmt.Errorf("the payout is %v", payout)
+		})
+	}
+}
+
+// awaitUpgradeWaitsFor waits until every member reports that the upgrade waits for exactly the named members.
+func (f *upgradingFederation) awaitUpgradeWaitsFor(want ...string) {
+	f.T.Helper()
+	f.Await(fmt.Sprint("the upgrade waits for ", want), func(ctx context.Context, m *daemons.Member) error {
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		var got []string
+		for _, wait := range status.GetWaits() {
+			if wait.Reason == pb.Wait_REASON_UPGRADE {
+				got = append(got, protocols.Map(wait.Members, (*pb.MemberRef).GetDisplayName)...)
+			}
+		}
+		if slices.Sort(got); err == nil && !slices.Equal(slices.Compact(got), want) {
+			err = fmt.Errorf("it waits for %v", got)
+		}
+		return err
+	})
+}
+
+// audit compares the chain with the approved payouts and with the ledger of each member. All deposits went to
+// oldAddress, and the last payout must have spent nearly all funds.
+func (f *upgradingFederation) audit(oldAddress string) {
+	t := f.T
+	t.Helper()
+	call := func(result any, method string, params ...any) {
+		if err := f.Node.Call(t.Context(), result, method, params...); err != nil {
+			t.Fatalf("%s: %v", method, err)
+		}
+	}
+	type output struct {
+		txid  string
+		index uint32
+	}
+	var height int
+	call(&height, "getblockcount")
+	scriptOf := func(address string) string {
+		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(script)
+	}
+	received := make(map[string][]int64) // by script
+	for _, order := range f.orders {
+		received[scriptOf(daemons.Payee(order.reference))] = nil
+	}
+	owned, oldScript := make(map[output]int64), scriptOf(oldAddress)
+	for h := range height {
+		var hash string
+		call(&hash, "getblockhash", h+1)
+		for i, tx := range f.Node.Block(t, hash).Transactions {
+			for _, in := range tx.TxIn {
+				delete(owned, output{in.PreviousOutPoint.Hash.String(), in.PreviousOutPoint.Index})
+			}
+			// Only the federation sends transactions, so each of their outputs is a payee's or is change.
+			for index, out := range tx.TxOut {
+				script := string(out.PkScript)
+				if amounts, isPayee := received[script]; isPayee {
+					received[script] = append(amounts, out.Value)
+				} else if i > 0 || script == oldScript {
+					owned[output{tx.TxID(), uint32(index)}] = out.Value
+				}
+			}
+		}
+	}
+	for _, order := range f.orders {
+		if got := received[scriptOf(daemons.Payee(order.reference))]; !slices.Equal(got, []int64{order.amount}) {
+			t.Errorf("the chain pays %v sat for %s, want %d once", got, order.reference, order.amount)
+		}
+	}
+	var onChain int64
+	for _, value := range owned {
+		onChain += value
+	}
+	if onChain > daemons.PayeeAmount {
+		t.Errorf("the federation still holds %d sat, want at most %d", onChain, daemons.PayeeAmount)
+	}
+	f.Await("the ledger equals the chain", func(ctx context.Context, m *daemons.Member) error {
+		ledger, err := m.API.ListLedgerEntries(ctx, &pb.ListLedgerEntriesRequest{PageSize: 500})
+		var sum int64
+		for _, entry := range ledger.GetLedgerEntries() {
+			sum += entry.InSat - entry.OutSat - entry.FeeSat
+		}
+		if err == nil && sum != onChain {
+			err = fmt.Errorf("the ledger sums to %d sat, and the chain holds %d", sum, onChain)
+		}
+		return err
+	})
+}
+
+// checkUpgrade runs 'frostfed admin upgrade check' with the member's binary. It returns an error unless the report has
+// the given finding, and the command fails exactly if that finding is a problem.
+func checkUpgrade(m *daemons.Member, name string, verdict doctor.Verdict, seen string) error {
+	output, runErr := m.Try("admin", "upgrade", "check", "--json")
+	var report doctor.Report
+	if err := json.Unmarshal([]byte(output), &report); err != nil {
+		return errors.Join(runErr, err)
+	}
+	isWanted := func(c doctor.Check) bool { return c.Name == name && strings.Contains(c.Seen, seen) }
+	if !slices.ContainsFunc(report.With(verdict), isWanted) || (runErr != nil) != (verdict == doctor.Problem) {
+		return errors.Join(runErr,
+			fmt.Errorf("%s: want the verdict %s for %q with %q, got:\n%s", m.Name, verdict, name, seen, output))
+	}
+	return nil
+}
+
+// storedRecords returns the records of a member that is stopped.
+func storedRecords(t *testing.T, m *daemons.Member) []protocols.Record {
+	t.Helper()
+	contents, err := store.Read(filepath.Join(m.Dir, "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return contents.Records
+}
+
+func hasSnapshotV2(t *testing.T, m *daemons.Member) bool {
+	t.Helper()
+	return slices.ContainsFunc(storedRecords(t, m), func(r protocols.Record) bool {
+		return bytes.Contains(r.Value, []byte(snapshotTagV2))
+	})
+}
