@@ -15,7 +15,7 @@ type layer struct {
 }
 
 // anywhere lists the packages that every layer may import.
-const anywhere = "internal/codec internal/hint internal/redact"
+const anywhere = "internal/codec internal/hint internal/redact internal/release"
 
 const (
 	machine     = "protocols crypto/... "

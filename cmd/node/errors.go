@@ -144,7 +144,7 @@ var knownErrors = []struct {
 	code int
 	hint string
 }{
-	{replica.ErrVersion, exitConfig, "keep the data folder, and run the other members' release: see docs/run/upgrade.md"},
+	{replica.ErrVersion, exitConfig, "keep the folder, and run the other members' release: see docs/run/upgrade.md"},
 	{store.ErrSchema, exitConfig, "keep the data folder, and run the release that wrote it: see docs/run/upgrade.md"},
 	{frostfed.ErrDisk, exitHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
 	{frostfed.ErrCloned, exitHalted, "stop the other process first: see Moving a member in docs/run/recover.md"},

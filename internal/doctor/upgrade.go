@@ -124,7 +124,7 @@ func rateVersions(inForce []replica.ModuleVersion, status *pb.Status) (checks []
 		switch {
 		case v.Version > v.Newest:
 			checks = append(checks, problem("module", lacking.Error(),
-				"run the release that the other members run; a version that is in force cannot be undone").about(v.Name))
+				"run the same release as the other members; an upgrade in force cannot be undone").about(v.Name))
 		case v.Version < v.Oldest:
 			checks = append(checks, problem("module", lacking.Error(),
 				"install the releases in order, and wait each time until the new rules are in force").about(v.Name))
@@ -153,7 +153,7 @@ func rateNewRules(brings []string, status *pb.Status) Check {
 		if wait.Reason == pb.Wait_REASON_UPGRADE && len(wait.Members) == 1 &&
 			wait.Members[0].Name == status.Self.GetName() {
 			return warning(name, seen+"; this is the last member to upgrade, so the new rules take effect when it "+
-				"starts, and then no member can go back", "first ask the other operators whether the release works well")
+				"starts, and then no member can go back", "first ask the other operators whether it works well")
 		}
 	}
 	return ok(name, "%s; the new rules take effect when all members run them, and then no member can go back", seen)

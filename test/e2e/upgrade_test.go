@@ -96,7 +96,8 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	}
 	before := storedRecords(t, stale)
 	stale.Start()
-	if code, log := stale.Ended(); code != 6 || !strings.Contains(log, lacking) || !strings.Contains(log, "upgrade.md") {
+	code, log := stale.Ended()
+	if code != 6 || !strings.Contains(log, lacking) || !strings.Contains(log, "upgrade.md") {
 		t.Errorf("the older binary ended with exit code %d, want 6 and an explanation:\n%s", code, log)
 	}
 	if !reflect.DeepEqual(storedRecords(t, stale), before) {
@@ -259,7 +260,7 @@ func (f *upgradingFederation) audit(oldAddress string) {
 	t.Helper()
 	call := func(result any, method string, params ...any) {
 		if err := f.Node.Call(t.Context(), result, method, params...); err != nil {
-			t.Fatalf("%s: %v", method, err)
+			t.Fatalf("call %s at the Bitcoin node: %v", method, err)
 		}
 	}
 	type output struct {
