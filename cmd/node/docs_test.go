@@ -117,7 +117,7 @@ func unindent(s string) string {
 // Commands in consoles and texts, in hints of the program and its page, and in the unit file; and that of the compose
 // file, which founds its members.
 var (
-	named   = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^\\$ (?:sudo )?(?:\\./)?|^  )frostfed ([^`'|<>#;&\\n]+)")
+	named   = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^ *[a-z,]*\\$ (?:sudo )?(?:\\./)?|^  )frostfed ([^`'|<>#;&\\n]+)")
 	founded = regexp.MustCompile(`(?m)^    command: >-\n((?:      .*\n)+)`)
 )
 

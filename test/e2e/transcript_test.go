@@ -1,0 +1,257 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/kit"
+)
+
+const guides = "../../docs/run"
+
+// readings lists the orders in which TestGuides follows the pages. Each reading begins without a federation.
+var readings = [][]string{
+	{"bonds.md"},
+	{"install.md", "paying.md", "members.md", "closing.md"},
+	{"install.md", "page.md", "monitoring.md", "validator.md", "recover.md"},
+}
+
+// founders are the operators that the prompt "all$" stands for.
+var founders = []string{"alice", "bob", "carol", "dave", "erin"}
+
+var (
+	fencedBlock    = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
+	namedPrompt    = regexp.MustCompile(`(?m)^ *([a-z,]+)\$ `)
+	settingsHeader = regexp.MustCompile(`^\s*# config\.toml of ([a-z,]+)\n`)
+	fileHeader     = regexp.MustCompile(`^\s*# (/\S+)\n`)
+	settingLine    = regexp.MustCompile(`(?m)^ *(\w+) = (.*)$`)
+	signetAddress  = regexp.MustCompile(`tb1\w{39,}`)
+	printedAddress = regexp.MustCompile(`bcrt1\w{39,}`)
+)
+
+// TestGuides executes the transcripts in docs/run with real daemons and a real Bitcoin node.
+//
+//   - A command after a prompt such as "alice,bob$" runs in a shell of each of these operators at the same time. All
+//     operators share one working directory, which stands for the files that they send to each other.
+//   - The command must succeed, and must print the lines below it in that order. "…" matches any text. The command is
+//     repeated while it exits with code 3 (not ready) or prints something else.
+//   - "cat FILE" writes the lines below it into FILE. ADDRESS is the last address that the operator has seen.
+//   - A block that begins with "# config.toml of alice" changes settings, and a block that begins with "# /path"
+//     becomes that file.
+func TestGuides(t *testing.T) {
+	long(t)
+	for _, pages := range readings {
+		t.Run(strings.Join(pages, ","), func(t *testing.T) {
+			t.Parallel()
+			r := newReading(t)
+			for _, page := range pages {
+				r.follow(page)
+			}
+		})
+	}
+}
+
+// TestGuidesWithNamedPromptsAreRun checks the index's promise that every command with a named prompt runs in a test.
+func TestGuidesWithNamedPromptsAreRun(t *testing.T) {
+	for _, path := range must(filepath.Glob(filepath.Join(guides, "*.md"))) {
+		page := filepath.Base(path)
+		has, listed := namedPrompt.Match(readFile(t, path)), slices.Contains(slices.Concat(readings...), page)
+		if has != listed {
+			t.Errorf("%s: has named prompts = %t, but is listed in readings = %t", page, has, listed)
+		}
+	}
+}
+
+// A reading is a group of operators who follow guides.
+type reading struct {
+	t         *testing.T
+	dir       string
+	node      *kit.Bitcoin
+	operators map[string]*operator
+	examples  *strings.Replacer // replaces the paths and ports of the pages by those of the test
+}
+
+// An operator has a home directory, a shell environment and a member.
+type operator struct {
+	*daemons.Member
+	env     []string
+	init    string // the flags that replace "--network signet"
+	address string // the last address that a command has printed
+}
+
+func newReading(t *testing.T) *reading {
+	r := &reading{t: t, dir: must(os.MkdirTemp(scratch, "")), operators: make(map[string]*operator)}
+	r.examples = strings.NewReplacer("/mnt/nas/frostfed", r.dir, "/media/usb", r.dir, "/etc/frostfed", r.dir,
+		"127.0.0.1:9471", kit.FreeAddress(t), "backup create", "backup create --work-factor 10",
+		"backup restore", "backup restore --work-factor 10")
+	r.node = kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1")
+	r.node.Start(t, daemons.Payee("miner"))
+
+	// The node's wallet plays all payers.
+	var created any
+	var payer string
+	ctx := t.Context()
+	err := errors.Join(r.node.Call(ctx, &created, "createwallet", "payer"), r.node.Call(ctx, &payer, "getnewaddress"))
+	if err = errors.Join(err, r.node.Call(ctx, &created, "generatetoaddress", 10, payer)); err != nil {
+		t.Fatalf("fund the payer's wallet: %v", err)
+	}
+	r.node.Mine(t, 100)
+
+	// Every transaction gets six confirmations. A call that fails is repeated in the next round.
+	var miner sync.WaitGroup
+	t.Cleanup(miner.Wait)
+	miner.Go(func() {
+		for repeat.Pause(ctx, time.Second) {
+			var ids []string
+			if r.node.Call(ctx, &ids, "getrawmempool") == nil && len(ids) > 0 {
+				_ = r.node.Call(ctx, &ids, "generatetoaddress", 6, daemons.Payee("miner"))
+			}
+		}
+	})
+	return r
+}
+
+// named returns the operators of a prompt, and creates the operators that appear for the first time.
+func (r *reading) named(prompt string) (operators []*operator) {
+	names := strings.Split(prompt, ",")
+	if prompt == "all" {
+		names = founders
+	}
+	for _, name := range names {
+		if r.operators[name] == nil {
+			r.operators[name] = r.newOperator(name)
+		}
+		operators = append(operators, r.operators[name])
+	}
+	return operators
+}
+
+func (r *reading) newOperator(name string) *operator {
+	frostfed, home := must(program()), filepath.Join(r.dir, name)
+	if err := os.Mkdir(home, 0o700); err != nil {
+		r.t.Fatal(err)
+	}
+	o := &operator{Member: daemons.NewMember(r.t, frostfed, name, filepath.Join(home, ".frostfed"))}
+	o.init = strings.Join(o.InitArgs(r.node, r.node.Addr, "--listen", freeMultiaddr(r.t))[3:], " ")
+	path := []string{filepath.Dir(frostfed), must(filepath.Abs("testdata")), os.Getenv("PATH")}
+	o.env = append(o.Command().Env, "USER="+name, "HOME="+home, "PATH="+strings.Join(path, ":"),
+		"RPC_ADDRESS="+r.node.Addr,
+		"RPC_LOGIN="+kit.RPCUser+":"+strings.TrimSpace(string(readFile(r.t, r.node.PasswordFile()))))
+	return o
+}
+
+// follow executes the blocks of a page from top to bottom.
+func (r *reading) follow(page string) {
+	text := r.examples.Replace(string(readFile(r.t, filepath.Join(guides, page))))
+	text = signetAddress.ReplaceAllStringFunc(text, func(address string) string {
+		return must(bitcoin.EncodeAddress(bitcoin.Regtest, must(bitcoin.ParseAddress(bitcoin.Signet, address))))
+	})
+	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
+		body := continuation.ReplaceAllString(block[2], " ")
+		if header := settingsHeader.FindStringSubmatch(body); header != nil {
+			for _, o := range r.named(header[1]) {
+				for _, setting := range settingLine.FindAllStringSubmatch(body, -1) {
+					o.Configure(setting[1], setting[2])
+				}
+			}
+		} else if header := fileHeader.FindStringSubmatch(body); header != nil {
+			r.write(filepath.Base(header[1]), body)
+		}
+		steps := namedPrompt.Split(body, -1)[1:]
+		for i, prompt := range namedPrompt.FindAllStringSubmatch(body, -1) {
+			command, output, _ := strings.Cut(steps[i], "\n")
+			command, _, _ = strings.Cut(command, " # ")
+			r.step(page, r.named(prompt[1]), strings.TrimSpace(command), output)
+		}
+	}
+}
+
+func (r *reading) write(name, text string) {
+	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// step runs one command of a transcript for all its operators.
+func (r *reading) step(page string, operators []*operator, command, want string) {
+	if name, ok := strings.CutPrefix(command, "cat "); ok {
+		r.write(name, want)
+		return
+	}
+	if flags, ok := strings.CutPrefix(command, "frostfed run"); ok {
+		for _, o := range operators {
+			if o.Process != nil {
+				o.Ended() // the page has stopped the previous daemon
+			}
+			o.Start(strings.Fields(flags)...)
+		}
+		return
+	}
+	var wg sync.WaitGroup
+	for i, o := range operators {
+		wg.Go(func() {
+			got, err := r.shell(o, command, want)
+			if err != nil {
+				r.t.Errorf("%s: %s$ %s: %v\ngot:\n%swant:\n%s", page, o.Name, command, err, got, want)
+			} else if i == 0 {
+				r.t.Logf("%s: %s$ %s\n%s", page, o.Name, command, got)
+			}
+		})
+	}
+	if wg.Wait(); r.t.Failed() {
+		r.t.FailNow()
+	}
+}
+
+// shell repeats a command until it succeeds and prints the lines in want. It answers every question with yes.
+func (r *reading) shell(o *operator, command, want string) (got string, err error) {
+	command = strings.NewReplacer("--network signet", o.init, "ADDRESS", o.address).Replace(command)
+	ctx, cancel := context.WithTimeout(r.t.Context(), kit.Patience)
+	defer cancel()
+	for {
+		cmd := exec.CommandContext(ctx, "sh", "-ec", command)
+		cmd.Dir, cmd.Env, cmd.Stdin, cmd.WaitDelay = r.dir, o.env, strings.NewReader("yes\n"), time.Second
+		output, err := cmd.CombinedOutput()
+		if got == "" || ctx.Err() == nil {
+			got = string(output)
+		}
+		const notReady = 3
+		switch {
+		case err == nil && shows(got, want):
+			if address := printedAddress.FindString(got); address != "" {
+				o.address = address
+			}
+			return got, nil
+		case err != nil && cmd.ProcessState.ExitCode() != notReady:
+			return got, errors.Join(err, ctx.Err())
+		case !repeat.Pause(ctx, 500*time.Millisecond):
+			return got, fmt.Errorf("not ready, or a different output, for %v", kit.Patience)
+		}
+	}
+}
+
+// shows reports whether output contains the lines of want in order. It ignores the amount of white space.
+func shows(output, want string) bool {
+	squeeze := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	output = squeeze(output)
+	for part := range strings.Lines(strings.ReplaceAll(want, "…", "\n")) {
+		var found bool
+		if _, output, found = strings.Cut(output, squeeze(part)); !found {
+			return false
+		}
+	}
+	return true
+}
