@@ -22,7 +22,9 @@ func proofOf(sender protocols.NodeID, topic, a, b string) []byte {
 }
 
 func sendOf(sender protocols.NodeID, topic, payload string) []byte {
-	return message{kind: kindSend, topic: topic, sig: signedBy(sender, topic, payload).sig, payload: []byte(payload)}.encode()
+	return message{
+		kind: kindSend, topic: topic, sig: signedBy(sender, topic, payload).sig, payload: []byte(payload),
+	}.encode()
 }
 
 func voteOf(kind byte, sender protocols.NodeID, topic, payload string) []byte {

@@ -27,7 +27,7 @@ func samples() []message {
 	}
 }
 
-// Whatever parses re-encodes to the same bytes: a message has one form.
+// FuzzDecode checks that every message that decodes also encodes to the same bytes.
 func FuzzDecode(f *testing.F) {
 	for _, m := range samples() {
 		f.Add(m.encode())
@@ -73,13 +73,15 @@ func FuzzDecodeVotes(f *testing.F) {
 		}
 		// A corrupt record is an error, never a panic.
 		cfg := c.machines[0].cfg
-		if _, _, err := Restore(cfg, []protocols.Record{{Key: recordVotes + "00", Value: b}}); !errors.Is(err, ErrRecord) {
+		if _, _, err := Restore(cfg, []protocols.Record{
+			{Key: recordVotes + "00", Value: b},
+		}); !errors.Is(err, ErrRecord) {
 			t.Fatalf("record under a foreign key: %v", err)
 		}
 	})
 }
 
-// Step survives any two messages in any state, and holds little.
+// FuzzStep checks that no two messages make Step panic or grow an instance beyond its bound.
 func FuzzStep(f *testing.F) {
 	for _, a := range samples() {
 		for _, b := range samples() {
@@ -98,7 +100,7 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// checkValues sees that members cannot fill an instance with hashes.
+// checkValues checks that the number of hashes in each instance is bounded.
 func checkValues(t *testing.T, m *Machine) {
 	t.Helper()
 	for _, in := range m.instances {
@@ -122,14 +124,18 @@ func TestEncodeDecode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.kind != m.kind || got.sender != m.sender || got.topic != m.topic || got.hash != m.hash || got.sig != m.sig || !bytes.Equal(got.payload, m.payload) {
+		if got.kind != m.kind || got.sender != m.sender || got.topic != m.topic ||
+			got.hash != m.hash || got.sig != m.sig || !bytes.Equal(got.payload, m.payload) {
 			t.Fatalf("got %+v want %+v", got, m)
 		}
 	})
 }
 
 func TestMaxPayload(t *testing.T) {
-	m := message{kind: kindPayload, sender: protocols.NodeID(make([]byte, protocols.MaxNodeID)), topic: string(make([]byte, MaxTopic)), payload: make([]byte, MaxPayload)}
+	m := message{
+		kind: kindPayload, sender: protocols.NodeID(make([]byte, protocols.MaxNodeID)),
+		topic: string(make([]byte, MaxTopic)), payload: make([]byte, MaxPayload),
+	}
 	if _, err := decode(m.encode()); err != nil {
 		t.Fatal(err)
 	}

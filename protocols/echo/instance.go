@@ -6,37 +6,35 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// instance is one broadcast as this member sees it.
+// An instance is this member's state of one broadcast.
 type instance struct {
 	key
 
-	// values are the distinct hashes the sender signed, as far as they count: one
-	// that came in a SEND or opened the instance, and at most two per member, for
-	// its ECHO and its READY.
+	// values lists the distinct hashes that the sender has signed. It is bounded: the SEND and the message that opened
+	// the instance add at most one value each, and each member adds at most two, with its ECHO and its READY.
 	values []value
 
-	// echoes and readies hold, by member, the value it voted for: an index into
-	// values, or none. Own votes are at the place of Self. struck holds,
-	// by member and kind, the messages no longer looked at, so that repeating a
-	// bad one costs us nothing.
+	// echoes and readies hold each member's vote, including this member's own, as an index into values or as none.
+	// ignored marks, by member and by kind, the messages that are dropped unread after a fault, so that a faulty member
+	// cannot waste this member's time by repeating them.
 	echoes, readies []int16
-	struck          [][kindPayload + 1]bool
+	ignored         [][kindPayload + 1]bool
 
-	sendSeen  bool // the first SEND was taken
-	reported  bool // equivocation was reported
+	sendSeen  bool // the first valid SEND has been handled
+	reported  bool // the sender's equivocation has been reported
 	payload   []byte
-	payloadOf int16 // its value, or none
+	payloadOf int16 // the index of the payload's hash in values, or none
 
-	delivered int16 // the value, or none
-	wanted    int16 // the value whose payload others are asked for, or none
+	delivered int16 // the index of the delivered value, or none
+	wanted    int16 // the index of the value whose payload is being pulled, or none
 
-	// Pulling: the member asked last, and when to ask the next one.
+	// asked is the member that was last sent a PULL, and askAt is the time at which the next member is asked.
 	asked int
 	askAt protocols.Time
-	// served holds, by member, until when its PULLs are ignored.
+	// served holds, for each member, the time until which its PULLs are ignored.
 	served []protocols.Time
 
-	voted, stored bool // own votes, the payload changed since save
+	voted, stored bool // the vote record or the payload record has changed since the last save
 }
 
 type value struct {
@@ -46,7 +44,7 @@ type value struct {
 
 const none int16 = -1
 
-// find returns the value with that hash, or none.
+// find returns the index of hash in values, or none.
 func (in *instance) find(hash Hash) int16 {
 	return int16(slices.IndexFunc(in.values, func(v value) bool { return v.hash == hash }))
 }
@@ -58,7 +56,7 @@ func (in *instance) slots(kind byte) []int16 {
 	return in.readies
 }
 
-// count records a vote in an empty slot.
+// count records a member's first vote of the given kind. The votes of guests are recorded but not counted.
 func (m *Machine) count(in *instance, kind byte, member int, v int16) {
 	in.slots(kind)[member] = v
 	if slices.Contains(m.cfg.Guests, m.cfg.Members[member]) {
@@ -80,12 +78,12 @@ func (in *instance) voteMessage(kind byte, v int16) message {
 	return message{kind: kind, sender: in.sender, topic: in.topic, hash: val.hash, sig: val.sig}
 }
 
-// onSend takes the payload from the sender itself.
+// onSend handles SEND, which carries the payload from the sender itself.
 func (m *Machine) onSend(in *instance, msg message, e *Effects) {
 	v := in.find(msg.hash)
 	if in.sendSeen {
 		if v == none || v != in.echoes[m.self] {
-			m.evidence(in, msg, e)
+			m.checkEquivocation(in, msg, e)
 		}
 		return
 	}
@@ -97,69 +95,68 @@ func (m *Machine) onSend(in *instance, msg message, e *Effects) {
 	m.receivePayload(in, v, msg.payload, e)
 }
 
-// receivePayload follows the first SEND of an instance.
+// receivePayload handles the payload of the first SEND of an instance.
 func (m *Machine) receivePayload(in *instance, v int16, payload []byte, e *Effects) {
 	in.sendSeen = true
 	if in.delivered != none {
-		return // everybody honest will get there without our ECHO
+		return // all honest members will deliver without this member's ECHO
 	}
 	if in.payloadOf == none {
 		in.hold(v, payload)
 	}
-	// Bracha 1987, step 1: ECHO the first value from the sender, once. The payload
-	// becomes durable with it, so that any echo quorum holds f+1 lasting copies.
+	// Bracha 1987, step 1: send ECHO once, for the first value from the sender. The payload is stored together with the
+	// vote, so at least f+1 honest members of any echo quorum have a durable copy.
 	if in.echoes[m.self] == none {
 		m.cast(in, kindEcho, v, e)
 	}
 	m.advance(in, v, e)
 }
 
-// hold keeps a payload.
+// hold keeps the payload of value v and marks it for saving.
 func (in *instance) hold(v int16, payload []byte) {
 	in.payload, in.payloadOf, in.stored = payload, v, true
 }
 
-// onVote counts an ECHO or a READY: one each per member and instance.
+// onVote handles an ECHO or a READY. Each member has one vote of each kind in an instance.
 func (m *Machine) onVote(in *instance, peer int, msg message, e *Effects) {
-	if in.struck[peer][msg.kind] {
+	if in.ignored[peer][msg.kind] {
 		return
 	}
 	v := in.find(msg.hash)
 	slot := in.slots(msg.kind)[peer]
 	if slot != none {
 		if v == slot {
-			return // again
+			return // a duplicate
 		}
-		in.struck[peer][msg.kind] = true
+		in.ignored[peer][msg.kind] = true
 		e.Blame(m.cfg.Members[peer], FaultConflict, "")
-		m.evidence(in, msg, e)
+		m.checkEquivocation(in, msg, e)
 		return
 	}
 	if v == none {
 		if v = m.addValue(in, m.cfg.Members[peer], msg, e); v == none {
-			in.struck[peer][msg.kind] = true
+			in.ignored[peer][msg.kind] = true
 			return
 		}
 	}
 	m.count(in, msg.kind, peer, v)
 	m.advance(in, v, e)
 	if msg.kind == kindEcho && in.forgotten(m.cfg.Self) {
-		m.want(in, v, e)
+		m.startPull(in, v, e)
 	}
 	if msg.kind == kindEcho && v == in.wanted && in.askAt == protocols.Never {
-		m.ask(in, e) // the first member known to hold the payload
+		m.ask(in, e) // peer is the first member that is known to have the payload
 	}
 }
 
-// forgotten reports whether self broadcast this, lost its disk, and has not learnt yet what it was. Too few others
-// may have the payload to deliver it, so self has to send it again.
+// forgotten reports whether self is the sender but does not have the payload, which means that it has lost its disk.
+// Too few other members may have the payload to deliver it, so self must pull it and send it again.
 func (in *instance) forgotten(self protocols.NodeID) bool {
 	return in.sender == self && in.payloadOf == none && in.wanted == none
 }
 
-// addValue admits another hash to the instance if the sender signed it. That the
-// signatures are checked once per hash, not once per vote, is what makes it
-// affordable for each vote to carry one.
+// addValue adds another hash to the instance and returns its index, or none if the sender has not signed the hash.
+// Every vote can carry a signature because signatures are verified only here, once for each hash.
 func (m *Machine) addValue(in *instance, from protocols.NodeID, msg message, e *Effects) int16 {
 	if !m.verify(in.key, msg.hash, msg.sig) {
 		e.Blame(from, FaultBadSignature, "")
@@ -170,16 +167,16 @@ func (m *Machine) addValue(in *instance, from protocols.NodeID, msg message, e *
 	return int16(len(in.values) - 1)
 }
 
-// evidence looks at a message that no longer counts, but may show that the sender
-// signed another hash.
-func (m *Machine) evidence(in *instance, msg message, e *Effects) {
+// checkEquivocation inspects a message that is not counted, because it may still prove that the sender has signed a
+// second hash.
+func (m *Machine) checkEquivocation(in *instance, msg message, e *Effects) {
 	if in.reported || in.values[0].hash == msg.hash || !m.verify(in.key, msg.hash, msg.sig) {
 		return
 	}
 	in.report(signed{msg.hash, msg.sig}, e)
 }
 
-// report turns a signature for a hash other than the first into a fault, once.
+// report reports the sender's equivocation, at most once. other is a signed hash that differs from the first value.
 func (in *instance) report(other signed, e *Effects) {
 	if in.reported {
 		return
@@ -191,11 +188,10 @@ func (in *instance) report(other signed, e *Effects) {
 	})
 }
 
-// advance applies Bracha's rules after something was counted for v.
+// advance applies Bracha's rules after a vote or the payload for value v has arrived.
 func (m *Machine) advance(in *instance, v int16, e *Effects) {
 	val := &in.values[v]
-	// Bracha 1987, steps 2 and 3: READY after more than (n+f)/2 ECHOs or f+1
-	// READYs for the same value, once.
+	// Bracha 1987, steps 2 and 3: send READY once, after more than (n+f)/2 ECHOs or f+1 READYs for the same value.
 	if in.readies[m.self] == none && (val.echoes >= m.echoQuorum || val.readies >= m.amplification) {
 		m.cast(in, kindReady, v, e)
 	}
@@ -206,11 +202,11 @@ func (m *Machine) advance(in *instance, v int16, e *Effects) {
 	if in.payloadOf == v {
 		m.deliver(in, v, e)
 	} else if in.wanted == none || in.values[in.wanted].readies < m.deliveryQuorum {
-		m.want(in, v, e)
+		m.startPull(in, v, e)
 	}
 }
 
-// cast votes: counted here, said to the others, saved at the end of the step.
+// cast counts this member's own vote and sends it to the other members. The vote is saved at the end of the step.
 func (m *Machine) cast(in *instance, kind byte, v int16, e *Effects) {
 	m.count(in, kind, m.self, v)
 	in.voted = true

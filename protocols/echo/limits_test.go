@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Nobody opens an instance in another's name.
+// A member cannot open an instance in another member's name.
 func TestOpenedBySender(t *testing.T) {
 	c := newCluster(t, 4)
 	for i := range 5 {
@@ -24,7 +24,7 @@ func TestOpenedBySender(t *testing.T) {
 	}
 }
 
-// However many guests are silent, the others deliver what they and guests broadcast.
+// Any number of silent guests does not prevent the delivery of broadcasts by members or by other guests.
 func TestSilentGuests(t *testing.T) {
 	c := newCluster(t, 7, names[3:]...)
 	for _, id := range names[4:] {
@@ -50,8 +50,8 @@ func TestNotAdmitted(t *testing.T) {
 	}
 }
 
-// A member that never saw the SEND asks one after the other: silent ones cost a
-// wait each, a liar is blamed and not asked again.
+// A member that missed the SEND asks the other members in turn. A silent member costs one time-out. A member that sends
+// a wrong payload is blamed and not asked again.
 func TestPull(t *testing.T) {
 	c := newCluster(t, 4)
 	c.mute["dave"] = true
@@ -113,7 +113,8 @@ func TestPullsAreOrdered(t *testing.T) {
 	c.Queue, c.Now = nil, pullAfter
 	c.Do(3, c.machines[3].Tick(c.Now))
 	for i, q := range c.Queue {
-		if m, err := decode(q.Event.Body); err != nil || m.kind != kindPull || m.topic != fmt.Sprint(i) || names[q.Event.To] != "bob" {
+		if m, err := decode(q.Event.Body); err != nil || m.kind != kindPull ||
+			m.topic != fmt.Sprint(i) || names[q.Event.To] != "bob" {
 			t.Fatalf("message %d = %+v, %v; want a pull from bob with that number as its topic", i, m, err)
 		}
 	}
@@ -144,7 +145,8 @@ func TestDecodeErrors(t *testing.T) {
 	}
 }
 
-// A PULL is small, its answer large: one answer per member and half of pullAfter.
+// A member answers each peer's PULL at most once in half of pullAfter, because the answer is much larger than the
+// request.
 func TestPullIsNoAmplifier(t *testing.T) {
 	c := newCluster(t, 4)
 	c.step(1, "alice", sendOf("alice", "topic", "payload"))

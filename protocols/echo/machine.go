@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// pullAfter is the floor of the silence after which the next member is asked for a payload, in milliseconds. A payload
-// can have a megabyte, and round trips say nothing of bandwidth.
+// pullAfter is the shortest time, in milliseconds, that a member waits for an answer to a PULL before it asks the next
+// member. A payload can be large, and round-trip times do not measure bandwidth.
 const pullAfter = 2_000
 
 // Errors of New, Broadcast and Restore.
@@ -22,27 +22,27 @@ var (
 	ErrRecord   = errors.New("corrupt record")
 )
 
-// Faults a member can commit. Only FaultEquivocation carries a proof.
+// The kinds of faults that this package reports. Only FaultEquivocation carries a proof.
 const (
-	FaultMalformed    = "malformed_message" // does not decode
-	FaultNotMember    = "not_member"        // comes from, or names as sender, no member
-	FaultBadSignature = "bad_signature"     // the sender did not sign this
+	FaultMalformed    = "malformed_message" // the message does not decode
+	FaultNotMember    = "not_member"        // the peer, or the sender in its message, is not a member
+	FaultBadSignature = "bad_signature"     // the sender's signature in the message is invalid
 	FaultEquivocation = "equivocation"      // the sender signed two payloads for one topic
-	FaultConflict     = "conflicting_vote"  // two different ECHOs or READYs of one member
-	FaultBadPayload   = "bad_payload"       // answers a PULL with something else
+	FaultConflict     = "conflicting_vote"  // a member sent two different ECHOs or two different READYs
+	FaultBadPayload   = "bad_payload"       // the answer to a PULL has the wrong hash
 )
 
 // Config configures a [Machine].
 type Config struct {
-	Federation [32]byte // every broadcast signs it; package keys passes the ID of the ceremony
+	Federation [32]byte // every signature covers it; package keys passes the ID of the ceremony
 	Self       protocols.NodeID
 	Members    []protocols.NodeID // including Self, in the same order everywhere; at most protocols.MaxMembers
 	// Guests are members whose votes do not count. They send and deliver like the others, and any number of them may be
 	// malicious: n and f refer to the remaining members.
 	Guests []protocols.NodeID
 
-	// Sign signs preimage with the key that Verify checks. Both get the whole
-	// preimage, not a hash of it.
+	// Sign signs preimage with this member's key, and Verify checks such a signature of any member. Both functions
+	// receive the preimage itself and not its hash.
 	Sign   func(preimage []byte) ([SignatureSize]byte, error)
 	Verify protocols.Verify
 
@@ -67,7 +67,7 @@ type Delivered struct {
 	Signature [SignatureSize]byte
 }
 
-// Effects of this machine. Work is always empty.
+// Effects is what the machine asks its caller to do. Work is always empty.
 type Effects = protocols.Effects[Delivered]
 
 // Machine is one member's part in all broadcasts. It is not safe for concurrent
@@ -77,11 +77,11 @@ type Machine struct {
 	self      int
 	index     map[protocols.NodeID]int
 	instances map[key]*instance
-	pulling   map[key]*instance // those that wait for a payload
-	replays   []replay          // by member: votes to repeat
+	pulling   map[key]*instance // the instances that are waiting for a payload
+	replays   []replay          // the progress of Resync, by member
 	now       protocols.Time
 
-	echoQuorum, amplification, deliveryQuorum int // of votes that count
+	echoQuorum, amplification, deliveryQuorum int // (n+f)/2+1, f+1 and 2f+1, where n excludes guests
 }
 
 type key struct {
@@ -93,11 +93,10 @@ func (k key) compare(o key) int {
 	return cmp.Or(cmp.Compare(k.sender, o.sender), cmp.Compare(k.topic, o.topic))
 }
 
-// New makes a machine without instances. It returns ErrConfig if cfg contradicts
-// itself.
+// New returns a machine without instances. Its error wraps [ErrConfig].
 func New(cfg Config) (*Machine, error) {
 	if cfg.Sign == nil || cfg.Verify == nil {
-		return nil, fmt.Errorf("echo: %w: no signatures", ErrConfig)
+		return nil, fmt.Errorf("echo: %w: Sign and Verify are required", ErrConfig)
 	}
 	index, self, err := protocols.Index(cfg.Members, cfg.Self)
 	if err != nil {
@@ -118,10 +117,11 @@ func New(cfg Config) (*Machine, error) {
 	}, nil
 }
 
-// Broadcast sends payload (0 to MaxPayload bytes, owned by the machine from now on)
-// to all members under topic (1 to MaxTopic bytes, used once). Repeating a
-// broadcast has no effect; another payload for the same topic is ErrConflict. Other
-// errors are ErrTopic (also for one that Admit rejects), ErrPayload, and those of Sign.
+// Broadcast sends payload to all members under topic. The payload has at most [MaxPayload] bytes, and the machine takes
+// ownership of it. The topic has 1 to [MaxTopic] bytes. Repeating a broadcast has no effect.
+//
+// The error wraps [ErrConflict] if the topic was already used for a different payload, [ErrTopic] if the topic is
+// invalid or not admitted, [ErrPayload] if the payload is too large, or the error of [Config.Sign].
 func (m *Machine) Broadcast(now protocols.Time, topic string, payload []byte) (Effects, error) {
 	m.now = now
 	k := key{m.cfg.Self, topic}
@@ -141,8 +141,8 @@ func (m *Machine) Broadcast(now protocols.Time, topic string, payload []byte) (E
 		}
 		in = m.open(k, value{signed: signed{hash, sig}})
 	case len(in.values) != 1 || in.values[0].hash != hash:
-		// Also when others show us a signature of ours that this disk does not
-		// know, as after restoring an old backup: then we must not sign again.
+		// This also happens after an old backup was restored, when other members' votes carry a signature that this
+		// member no longer remembers. Signing again would be equivocation.
 		return Effects{}, fmt.Errorf("echo: broadcast: %w", ErrConflict)
 	case in.sendSeen:
 		return Effects{}, nil
@@ -154,7 +154,7 @@ func (m *Machine) Broadcast(now protocols.Time, topic string, payload []byte) (E
 	return e, nil
 }
 
-// Step takes a message that arrived from a member, and owns its bytes from now on.
+// Step handles a message from an authenticated peer. The machine takes ownership of raw.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	m.now = now
 	var e Effects
@@ -164,7 +164,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		return e
 	}
 	if peer == m.self {
-		return e // own messages are handled where they arise
+		return e // this member handles its own messages when it creates them
 	}
 	msg, err := decode(raw)
 	if err != nil {
@@ -213,19 +213,19 @@ func (m *Machine) verify(k key, hash Hash, sig [SignatureSize]byte) bool {
 	return m.cfg.Verify(k.sender, preimage(m.cfg.Federation, k.sender, k.topic, hash), sig[:])
 }
 
-// open begins an instance.
+// open creates an instance.
 func (m *Machine) open(k key, values ...value) *instance {
 	n := len(m.cfg.Members)
 	in := &instance{
 		key: k, values: values, echoes: slices.Repeat([]int16{none}, n),
-		readies: slices.Repeat([]int16{none}, n), struck: make([][kindPayload + 1]bool, n),
+		readies: slices.Repeat([]int16{none}, n), ignored: make([][kindPayload + 1]bool, n),
 		payloadOf: none, delivered: none, wanted: none, askAt: protocols.Never,
 	}
 	m.instances[k] = in
 	return in
 }
 
-// toOthers sends one message to every member but ourselves.
+// toOthers sends a message to every other member.
 func (m *Machine) toOthers(e *Effects, msg message) {
 	body := msg.encode()
 	for i, id := range m.cfg.Members {

@@ -47,7 +47,7 @@ func TestBroadcast(t *testing.T) {
 			if len(c.faults) > 0 {
 				t.Errorf("n=%d: %+v", n, c.faults)
 			}
-			// The payload travels once to each, votes once from each to each.
+			// Each member receives the payload once, and each vote of every other member once.
 			want := map[byte]int{kindSend: n - 1, kindEcho: n * (n - 1), kindReady: n * (n - 1)}
 			for k, v := range want {
 				if c.sent[k] != v || len(c.sent) > len(want) {
@@ -68,11 +68,18 @@ func TestBroadcastErrors(t *testing.T) {
 	}{
 		{"no topic", "", "x", nil, ErrTopic},
 		{"long topic", string(make([]byte, MaxTopic+1)), "x", nil, ErrTopic},
-		{"over", "old", "x", func(m *Machine) { m.cfg.Admit = func(protocols.NodeID, string) bool { return false } }, ErrTopic},
+		{
+			"over", "old", "x", func(m *Machine) { m.cfg.Admit = func(protocols.NodeID, string) bool { return false } },
+			ErrTopic,
+		},
 		{"large", "t", string(make([]byte, MaxPayload+1)), nil, ErrPayload},
 		{"other payload", "used", "x", nil, ErrConflict},
 		{"same payload", "used", "first", nil, nil},
-		{"signer refuses", "t", "x", func(m *Machine) { m.cfg.Sign = func([]byte) (sig [64]byte, err error) { return sig, refuse } }, refuse},
+		{
+			"signer refuses", "t", "x", func(m *Machine) {
+				m.cfg.Sign = func([]byte) (sig [64]byte, err error) { return sig, refuse }
+			}, refuse,
+		},
 	}
 	for _, r := range rows {
 		c := newCluster(t, 4)
@@ -92,8 +99,8 @@ func TestBroadcastErrors(t *testing.T) {
 	}
 }
 
-// After restoring an old backup others show us a signature of ours that we do not
-// know: we must not sign another payload for that topic, but may repeat the same.
+// After a restore from an old backup, a member sees its own forgotten signature in other members' votes. It must refuse
+// to sign a different payload for that topic, but may repeat the same payload.
 func TestForgottenOwnBroadcast(t *testing.T) {
 	c := newCluster(t, 4)
 	c.step(0, "bob", voteOf(kindEcho, "alice", "topic", "before"))
@@ -110,7 +117,10 @@ func TestFaults(t *testing.T) {
 		from protocols.NodeID
 		body []byte
 	}
-	other := message{kind: kindEcho, sender: "alice", topic: "t", hash: HashPayload([]byte("z")), sig: signedBy("alice", "t", "a").sig}.encode()
+	other := message{
+		kind: kindEcho, sender: "alice", topic: "t", hash: HashPayload([]byte("z")),
+		sig: signedBy("alice", "t", "a").sig,
+	}.encode()
 	stolen := message{kind: kindSend, topic: "u", sig: signedBy("alice", "t", "a").sig, payload: []byte("a")}.encode()
 	rows := []struct {
 		name    string
@@ -120,17 +130,36 @@ func TestFaults(t *testing.T) {
 	}{
 		{"garbage", []in{{"alice", []byte{9}}}, "alice", []string{FaultMalformed}},
 		{"stranger", []in{{"mallory", sendOf("mallory", "t", "a")}}, "mallory", []string{FaultNotMember}},
-		{"vote for a stranger", []in{{"carol", voteOf(kindEcho, "mallory", "t", "a")}}, "carol", []string{FaultNotMember}},
+		{"vote for a non-member", []in{{"carol", voteOf(kindEcho, "mallory", "t", "a")}},
+			"carol", []string{FaultNotMember}},
 		{"vote without signature", []in{{"carol", other}}, "carol", []string{FaultBadSignature}},
 		{"SEND signed by another", []in{{"carol", sendOf("alice", "t", "a")}}, "carol", []string{FaultBadSignature}},
 		{"signature of another topic", []in{{"alice", stolen}}, "alice", []string{FaultBadSignature}},
-		{"bad signature, live instance, repeated", []in{{"alice", sendOf("alice", "t", "a")}, {"carol", other}, {"carol", other}}, "carol", []string{FaultBadSignature}},
-		{"bad SEND after a vote", []in{{"carol", voteOf(kindEcho, "alice", "t", "b")}, {"alice", message{kind: kindSend, topic: "t", payload: []byte("a")}.encode()}}, "alice", []string{FaultBadSignature}},
-		{"votes twice the same", []in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"carol", voteOf(kindEcho, "alice", "t", "a")}}, "", nil},
-		{"two SENDs", []in{{"alice", sendOf("alice", "t", "a")}, {"alice", sendOf("alice", "t", "b")}, {"alice", sendOf("alice", "t", "c")}}, "alice", []string{FaultEquivocation}},
-		{"SEND against an ECHO", []in{{"carol", voteOf(kindEcho, "alice", "t", "b")}, {"alice", sendOf("alice", "t", "a")}}, "alice", []string{FaultEquivocation}},
-		{"two ECHOs of two members", []in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"dave", voteOf(kindEcho, "alice", "t", "b")}}, "alice", []string{FaultEquivocation}},
-		{"READYs tell, too", []in{{"carol", voteOf(kindReady, "alice", "t", "a")}, {"dave", voteOf(kindReady, "alice", "t", "b")}}, "alice", []string{FaultEquivocation}},
+		{"bad signature, live instance, repeated",
+			[]in{{"alice", sendOf("alice", "t", "a")}, {"carol", other}, {"carol", other}}, "carol",
+			[]string{FaultBadSignature}},
+		{"bad SEND after a vote",
+			[]in{
+				{"carol", voteOf(kindEcho, "alice", "t", "b")},
+				{"alice", message{kind: kindSend, topic: "t", payload: []byte("a")}.encode()},
+			}, "alice", []string{FaultBadSignature}},
+		{"votes twice the same",
+			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"carol", voteOf(kindEcho, "alice", "t", "a")}}, "",
+			nil},
+		{"two SENDs",
+			[]in{
+				{"alice", sendOf("alice", "t", "a")}, {"alice", sendOf("alice", "t", "b")},
+				{"alice", sendOf("alice", "t", "c")},
+			}, "alice", []string{FaultEquivocation}},
+		{"SEND against an ECHO",
+			[]in{{"carol", voteOf(kindEcho, "alice", "t", "b")}, {"alice", sendOf("alice", "t", "a")}}, "alice",
+			[]string{FaultEquivocation}},
+		{"two ECHOs of two members",
+			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"dave", voteOf(kindEcho, "alice", "t", "b")}},
+			"alice", []string{FaultEquivocation}},
+		{"two READYs of two members",
+			[]in{{"carol", voteOf(kindReady, "alice", "t", "a")}, {"dave", voteOf(kindReady, "alice", "t", "b")}},
+			"alice", []string{FaultEquivocation}},
 	}
 	for _, r := range rows {
 		c := newCluster(t, 4)
@@ -145,8 +174,9 @@ func TestFaults(t *testing.T) {
 			if f.Culprit != r.culprit {
 				t.Errorf("%s: blames %s", r.name, f.Culprit)
 			}
-			if _, err := VerifyEquivocation(federation, f.Proof, verify); (err == nil) != (f.Kind == FaultEquivocation) {
-				t.Errorf("%s: proof: %v", r.name, err)
+			_, gotErr := VerifyEquivocation(federation, f.Proof, verify)
+			if (gotErr == nil) != (f.Kind == FaultEquivocation) {
+				t.Errorf("%s: proof: %v", r.name, gotErr)
 			}
 		}
 		checkValues(t, c.machines[1])
@@ -193,7 +223,10 @@ func TestVerifyEquivocation(t *testing.T) {
 			t.Errorf("byte %d changed: %v", i, err)
 		}
 	}
-	for name, bad := range map[string][]byte{"empty": nil, "short": good[:len(good)-1], "long": append(bytes.Clone(good), 0), "unsorted": swapped, "one value": same} {
+	for name, bad := range map[string][]byte{
+		"empty": nil, "short": good[:len(good)-1], "long": append(bytes.Clone(good), 0), "unsorted": swapped,
+		"one value": same,
+	} {
 		if _, err := VerifyEquivocation(federation, bad, verify); !errors.Is(err, ErrProof) {
 			t.Errorf("verifying a bad proof (%s): error %v, want ErrProof", name, err)
 		}

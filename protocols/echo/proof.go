@@ -12,18 +12,21 @@ import (
 // ErrProof is wrapped by the errors that [VerifyEquivocation] returns for an invalid proof.
 var ErrProof = errors.New("invalid equivocation proof")
 
-// Equivocation is the statement of a proof: Sender signed two payloads for one topic.
+// An Equivocation is the result of a valid proof: Sender signed two payloads for one topic.
 type Equivocation struct {
 	Sender protocols.NodeID
 	Topic  string
-	Hashes [2]Hash // of the payloads, ascending
+	Hashes [2]Hash // the hashes of the payloads, ascending
 }
 
-// VerifyBroadcast reports whether sender signed the payload of this hash for topic in
-// federation, as Delivered reports. A valid signature does not show that any member has delivered the payload.
-func VerifyBroadcast(federation [32]byte, sender protocols.NodeID, topic string, hash Hash, sig []byte, verify protocols.Verify) bool {
-	return len(sender) > 0 && len(sender) <= protocols.MaxNodeID && len(topic) > 0 && len(topic) <= MaxTopic && len(sig) == SignatureSize &&
-		verify(sender, preimage(federation, sender, topic, hash), sig)
+// VerifyBroadcast reports whether sig is sender's signature on the payload with this hash, for this topic and
+// federation. [Delivered] supplies the hash and the signature. A valid signature does not show that any member has
+// delivered the payload.
+func VerifyBroadcast(
+	federation [32]byte, sender protocols.NodeID, topic string, hash Hash, sig []byte, verify protocols.Verify,
+) bool {
+	return len(sender) > 0 && len(sender) <= protocols.MaxNodeID && len(topic) > 0 && len(topic) <= MaxTopic &&
+		len(sig) == SignatureSize && verify(sender, preimage(federation, sender, topic, hash), sig)
 }
 
 // A proof of equivocation:
@@ -33,7 +36,7 @@ func VerifyBroadcast(federation [32]byte, sender protocols.NodeID, topic string,
 // The first hash is the smaller one. sig is as in SEND.
 const proofVersion = 1
 
-// signed is a hash with the signature of a sender.
+// signed is a payload's hash with the sender's signature.
 type signed struct {
 	hash Hash
 	sig  [SignatureSize]byte
@@ -55,10 +58,9 @@ func encodeProof(sender protocols.NodeID, topic string, a, b signed) []byte {
 	return codec.Write(func(c *codec.Codec) { formProof(c, &sender, &topic, &a, &b) })
 }
 
-// VerifyEquivocation checks the Proof of a FaultEquivocation from scratch: anyone
-// who can verify a member's signature can be convinced by it. It returns ErrProof
-// if proof is malformed, or does not show two payloads signed by one member for one
-// topic of federation.
+// VerifyEquivocation checks the Proof of a [FaultEquivocation]. It needs only a way to verify the members' signatures.
+// Its error wraps [ErrProof] if the proof is malformed, or does not show two payloads that one member has signed for
+// one topic of this federation.
 func VerifyEquivocation(federation [32]byte, proof []byte, verify protocols.Verify) (Equivocation, error) {
 	var eq Equivocation
 	var v [2]signed

@@ -2,8 +2,8 @@ package echo
 
 import "testing"
 
-// What is delivered can be proved to strangers, by every member and after a
-// restart too, and nothing else can be made of the proof.
+// Every member can prove to a third party who sent a delivered payload, also after a restart. The signature is valid
+// for no other broadcast.
 func TestDeliveredProvesItself(t *testing.T) {
 	c := newCluster(t, 4)
 	c.broadcast(1, "topic", "payload")

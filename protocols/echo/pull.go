@@ -7,19 +7,19 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A member that has 2f+1 READYs but not the payload asks those who sent ECHO for
-// it. An echo quorum has f+1 honest members and an ECHO promises that the payload is
-// stored, so asking one after the other ends well whoever stays silent.
+// A member that has 2f+1 READYs but not the payload requests it from the members that sent ECHO, one after the other.
+// An echo quorum contains f+1 honest members, and an honest member stores the payload before it sends ECHO. The member
+// therefore gets the payload eventually, even if all faulty members stay silent.
 
-// want begins to ask for the payload of v.
-func (m *Machine) want(in *instance, v int16, e *Effects) {
-	in.wanted, in.asked = v, m.self // the one after us: so that not all ask the same
+// startPull begins to request the payload of value v.
+func (m *Machine) startPull(in *instance, v int16, e *Effects) {
+	in.wanted, in.asked = v, m.self // each member starts with its successor, which spreads the load
 	m.pulling[in.key] = in
 	m.ask(in, e)
 }
 
-// ask sends a PULL to the next member, after the one asked last, that sent ECHO for
-// the payload. If none did so far, the first ECHO to come will ask again.
+// ask sends PULL to the next member that has sent ECHO for the wanted payload. If there is no such member yet, onVote
+// calls ask again when the first ECHO arrives.
 func (m *Machine) ask(in *instance, e *Effects) {
 	n := len(m.cfg.Members)
 	in.askAt = protocols.Never
@@ -34,13 +34,12 @@ func (m *Machine) ask(in *instance, e *Effects) {
 	}
 }
 
-// holds reports whether peer claims to hold the wanted payload and has not been caught
-// lying about it.
+// holds reports whether peer has sent ECHO for the wanted payload and has not answered a PULL with a wrong payload.
 func (in *instance) holds(peer int) bool {
-	return in.echoes[peer] == in.wanted && !in.struck[peer][kindPayload]
+	return in.echoes[peer] == in.wanted && !in.ignored[peer][kindPayload]
 }
 
-// onPull answers with the payload, if it is here.
+// onPull answers a PULL if this member has the payload.
 func (m *Machine) onPull(in *instance, peer int, msg message, e *Effects) {
 	if in.payloadOf == none || in.values[in.payloadOf].hash != msg.hash {
 		return
@@ -49,21 +48,21 @@ func (m *Machine) onPull(in *instance, peer int, msg message, e *Effects) {
 		in.served = make([]protocols.Time, len(m.cfg.Members))
 	}
 	if m.now < in.served[peer] {
-		// A PULL is small and its answer up to a MiB: without this a member
-		// could make us flood it, or the line we share.
+		// A PULL is small and its answer has up to MaxPayload bytes. Without a rate limit, a faulty member could use up
+		// this member's bandwidth.
 		return
 	}
-	in.served[peer] = m.now + pullAfter/2 // half, so that an honest repetition is never too early
+	in.served[peer] = m.now + pullAfter/2 // half the interval, so that an honest retry is never ignored
 	m.to(e, peer, message{kind: kindPayload, sender: in.sender, topic: in.topic, payload: in.payload})
 }
 
-// onPayload takes an answer to a PULL.
+// onPayload handles the answer to a PULL.
 func (m *Machine) onPayload(in *instance, peer int, msg message, e *Effects) {
 	if in.wanted == none || !in.holds(peer) {
-		return // late, or never asked for
+		return // late or unsolicited
 	}
 	if HashPayload(msg.payload) != in.values[in.wanted].hash {
-		in.struck[peer][kindPayload] = true
+		in.ignored[peer][kindPayload] = true
 		e.Blame(m.cfg.Members[peer], FaultBadPayload, "")
 		if peer == in.asked {
 			m.ask(in, e)
@@ -82,8 +81,7 @@ func (m *Machine) onPayload(in *instance, peer int, msg message, e *Effects) {
 	m.advance(in, v, e)
 }
 
-// Tick asks the next member for payloads that did not come, and continues
-// Resync.
+// Tick requests overdue payloads from the next member, and continues the work of [Machine.Resync].
 func (m *Machine) Tick(now protocols.Time) Effects {
 	m.now = now
 	var e Effects

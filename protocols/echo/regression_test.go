@@ -8,11 +8,11 @@ import (
 	"github.com/frostfed/frostfed/test/drivetest"
 )
 
-// Each test here is a mistake that an earlier system of this kind made, or a threat
-// of the threat model, by name.
+// Each test in this file covers a known mistake in implementations of reliable broadcast, or a threat of the threat
+// model.
 
-// Echoes that only count senders let a malicious sender tell everyone something
-// different. Here three ECHOs for different payloads are not a quorum.
+// Three ECHOs for different payloads are not a quorum. If only their senders were counted, a Byzantine sender could
+// make members deliver different payloads.
 func TestEchoesAreComparedByContent(t *testing.T) {
 	c := newCluster(t, 4)
 	c.step(1, "dave", sendOf("dave", "t", "a")) // bob's own ECHO is for a
@@ -27,8 +27,7 @@ func TestEchoesAreComparedByContent(t *testing.T) {
 	}
 }
 
-// Waiting for n of n lets one silent member block everything. Here any f members
-// may be mute.
+// Any f members may be silent without blocking delivery.
 func TestMuteMembersDoNotBlock(t *testing.T) {
 	for n := 4; n <= 7; n++ {
 		f := protocols.MaxFaulty(n)
@@ -49,8 +48,7 @@ func TestMuteMembersDoNotBlock(t *testing.T) {
 	}
 }
 
-// A stalled member must not freeze later broadcasts: nothing here waits for an
-// acknowledgement, so many instances end while one member takes nothing.
+// Many broadcasts complete while one member receives nothing, because no step waits for an acknowledgement.
 func TestStalledMemberDoesNotFreezeBroadcasts(t *testing.T) {
 	c := newCluster(t, 4)
 	c.mute["dave"] = true
@@ -74,8 +72,7 @@ func TestStalledMemberDoesNotFreezeBroadcasts(t *testing.T) {
 	}
 }
 
-// The member that speaks is the one the channel authenticated: repeating a vote, or
-// saying it in many messages, does not multiply it.
+// A vote counts for the peer that the channel has authenticated, and counts once however often it is repeated.
 func TestOneVotePerMember(t *testing.T) {
 	c := newCluster(t, 4)
 	c.step(1, "alice", sendOf("alice", "t", "a"))
@@ -99,7 +96,7 @@ func TestFirstPayloadIsFinal(t *testing.T) {
 	}
 }
 
-// Messages of another federation, or another topic, mean nothing here.
+// Signatures for another federation or another topic are rejected.
 func TestReplayFromAnotherFederation(t *testing.T) {
 	elsewhere := newCluster(t, 4)
 	for _, m := range elsewhere.machines {
@@ -154,7 +151,8 @@ func TestCrashAtEachStep(t *testing.T) {
 				crashed := crashAt(c, victim, at, mode)
 				for i := range 4 {
 					if n := len(c.delivered[i]); n == 0 || string(c.delivered[i][0].Payload) != "payload" {
-						t.Fatalf("%s crashes %s at step %d: %s delivered %v", names[victim], mode, at, names[i], c.delivered[i])
+						t.Fatalf("%s crashes %s at step %d: %s delivered %v",
+							names[victim], mode, at, names[i], c.delivered[i])
 					}
 				}
 				if len(c.faults) > 0 {

@@ -12,13 +12,13 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Two records per instance, id being SHA-256 of sender u8+bytes, topic u8+bytes:
+// An instance has two records. Their id is the SHA-256 hash of sender u8+bytes | topic u8+bytes.
 //
 //	v/<hex id>  version u8=1 | sender u8+bytes | topic u8+bytes | set u8 | (hash [32] | sig [64]) for each bit of set
 //	p/<hex id>  version u8=1 | payload
 //
-// set says what follows, in this order: 1 own ECHO, 2 own READY, 4 what was
-// delivered. The payload is the one delivered, or before that the one of own ECHO.
+// The bits of set select the values that follow, in this order: 1 is this member's ECHO, 2 is its READY, and 4 is the
+// delivered value. The payload is the delivered payload or, before delivery, the payload that this member has echoed.
 // The records are separate so that saving a vote does not rewrite the payload.
 const (
 	recordVotes   = "v/"
@@ -31,7 +31,7 @@ func (k key) id() string {
 	return hex.EncodeToString(h[:])
 }
 
-// save persists what changed in this step.
+// save persists the records that have changed in this step.
 func (in *instance) save(self int, e *Effects) {
 	if in.stored {
 		in.stored = false
@@ -94,7 +94,7 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 		}
 	}
 	if len(left) > 0 {
-		return nil, Effects{}, fmt.Errorf("echo: restore: %w: payload without votes, or unknown", ErrRecord)
+		return nil, Effects{}, fmt.Errorf("echo: restore: %w: unknown key, or payload without votes", ErrRecord)
 	}
 	if len(m.instances) > 0 {
 		for i := range m.replays {
@@ -114,7 +114,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 		return err
 	}
 	if _, ok := m.index[k.sender]; !ok || k.id() != id {
-		return fmt.Errorf("%w: of another instance, or of no member", ErrRecord)
+		return fmt.Errorf("%w: the votes are stored under the wrong key, or the sender is not a member", ErrRecord)
 	}
 	in := m.open(k)
 	for i, s := range own {
@@ -149,7 +149,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 		}
 		in.payload, in.payloadOf = stored[1:], holds
 	} else if stored != nil {
-		return fmt.Errorf("%w: payload of nothing", ErrRecord)
+		return fmt.Errorf("%w: the payload was neither echoed nor delivered", ErrRecord)
 	}
 	if in.delivered != none {
 		e.Out = append(e.Out, in.decision())

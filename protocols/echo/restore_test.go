@@ -32,7 +32,7 @@ func TestRestore(t *testing.T) {
 	if !reflect.DeepEqual(durable(m), durable(c.machines[0])) || len(durable(m)) != 3 {
 		t.Fatalf("restored state = %v, want the 3 entries of %v", durable(m), durable(c.machines[0]))
 	}
-	// Everything said before is repeated, the SEND only for alice's own.
+	// Alice repeats all her votes, and the SEND of her own broadcast.
 	sent := map[byte]int{}
 	for _, env := range m.Tick(0).Send {
 		sent[env.Body[0]]++
@@ -48,7 +48,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// A sender loses its disk when one other has its payload. It gets it from there, and sends it to the rest.
+// A sender loses its disk when only one other member has its payload. The sender pulls the payload from that member and
+// sends it to all members again.
 func TestForgottenBroadcast(t *testing.T) {
 	c := newCluster(t, 4)
 	c.Stop(2)

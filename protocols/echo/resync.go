@@ -7,9 +7,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Pace of Resync: below 64 instances or about 256 KiB of payload each 100 ms, so
-// that a member with thousands of live instances neither overflows the peer's
-// outbox nor delays its own signing.
+// Resync sends at most 64 instances or about 256 KiB of payload to a peer every 100 ms. A member with thousands of
+// instances then neither overflows its outbox for that peer nor delays its own signing.
 const (
 	replayInstances = 64
 	replayBytes     = 256 << 10
@@ -19,8 +18,8 @@ const (
 // replay tracks the resending of this member's votes to one peer. Instances are resent in key order. A vote that is
 // cast during the replay is not missed, because every vote is also sent when it is cast.
 type replay struct {
-	at    protocols.Time // Never: nothing to do
-	after key            // the last instance done
+	at    protocols.Time // when the next messages are due, or Never
+	after key            // the last instance that was resent
 }
 
 // Resync resends this member's SEND, ECHO and READY messages to a peer that has lost them. Some leave at once, and Tick
@@ -67,7 +66,7 @@ func (m *Machine) replayTo(peer int, r *replay, keys []key, e *Effects) {
 	*r = replay{at: protocols.Never}
 }
 
-// replayInstance returns the payload bytes it sent.
+// replayInstance resends this member's messages of one instance, and returns the number of payload bytes among them.
 func (m *Machine) replayInstance(peer int, in *instance, e *Effects) int {
 	size := 0
 	echo, ready := in.echoes[m.self], in.readies[m.self]

@@ -18,18 +18,18 @@ type world struct {
 	*cluster
 	honest int
 
-	plan   [][2]string         // member and topic of each honest broadcast
-	began  map[[2]string]bool  // ... that was begun
-	votes  map[string]Hash     // what an honest member said, by member, kind and instance
-	result map[string][]string // what honest members delivered, by instance and member
-	liars  *liars
+	plan      [][2]string         // member and topic of each honest broadcast
+	began     map[[2]string]bool  // ... that was begun
+	votes     map[string]Hash     // what an honest member said, by member, kind and instance
+	result    map[string][]string // what honest members delivered, by instance and member
+	adversary *adversary
 }
 
 func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.NodeID) *world {
 	w := &world{cluster: newCluster(t, n, guests...), honest: honest,
 		began: map[[2]string]bool{}, votes: map[string]Hash{}, result: map[string][]string{}}
 	w.Rand = rand.New(rand.NewPCG(seed, 1))
-	w.liars = &liars{w: w, known: map[key][]signed{}}
+	w.adversary = &adversary{w: w, known: map[key][]signed{}}
 	for i := range w.honest {
 		w.plan = append(w.plan, [2]string{fmt.Sprint(i), "topic"})
 	}
@@ -60,8 +60,7 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 	return w
 }
 
-// transmit puts a message on its way. What an honest member votes is on its disk,
-// and never differs from what it voted before.
+// transmit sends a message. It checks that an honest member's vote is on its disk and matches its earlier votes.
 func (w *world) transmit(i, to int, e protocols.Envelope) {
 	m, err := decode(e.Body)
 	if err != nil {
@@ -87,7 +86,7 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 		w.votes[said] = m.hash
 	}
 	if to >= w.honest {
-		w.liars.learn(e.Body)
+		w.adversary.learn(e.Body)
 	} else {
 		w.Carry(i, to, e.Body)
 	}
@@ -128,7 +127,7 @@ func (w *world) step() {
 	case r < 4:
 		w.begin(w.plan[w.Rand.IntN(len(w.plan))])
 	case r < 14:
-		w.liars.act()
+		w.adversary.act()
 	case r < 16:
 		w.compareRestored(i)
 	case r < 19 && i != j:
@@ -180,7 +179,7 @@ func (w *world) verdict() {
 	}
 }
 
-// durable is what must survive a restart, per instance that has any.
+// durable returns the state of each instance that must survive a restart.
 func durable(m *Machine) map[key]string {
 	out := map[key]string{}
 	for k, in := range m.instances {
@@ -199,7 +198,7 @@ func durable(m *Machine) map[key]string {
 	return out
 }
 
-// compareRestored holds Restore against the live machine.
+// compareRestored checks that Restore reproduces the durable state of the running machine.
 func (w *world) compareRestored(i int) {
 	m, _, err := Restore(w.machines[i].cfg, w.Nodes[i].Disk.Records())
 	if err != nil {
@@ -211,9 +210,9 @@ func (w *world) compareRestored(i int) {
 	}
 }
 
-// liars are the malicious members: they pool what they know and say anything that
-// their signatures, or those they have seen, allow, to anyone, in any order.
-type liars struct {
+// An adversary controls all Byzantine members. They share their knowledge, and send any message that their own or
+// observed signatures allow, to any member and in any order.
+type adversary struct {
 	w     *world
 	known map[key][]signed
 	keys  []key
@@ -221,7 +220,7 @@ type liars struct {
 
 var lies = []string{"lie", "another lie", "payload of 0topic"}
 
-func (l *liars) learn(body []byte) {
+func (l *adversary) learn(body []byte) {
 	m, err := decode(body)
 	if err != nil || m.kind != kindEcho && m.kind != kindReady {
 		return
@@ -229,7 +228,7 @@ func (l *liars) learn(body []byte) {
 	l.add(key{m.sender, m.topic}, signed{m.hash, m.sig})
 }
 
-func (l *liars) add(k key, s signed) {
+func (l *adversary) add(k key, s signed) {
 	if len(l.known[k]) == 0 {
 		l.keys = append(l.keys, k)
 	}
@@ -238,7 +237,7 @@ func (l *liars) add(k key, s signed) {
 	}
 }
 
-func (l *liars) act() {
+func (l *adversary) act() {
 	w, rng := l.w, l.w.Rand
 	from, to := w.honest+rng.IntN(len(w.Nodes)-w.honest), rng.IntN(w.honest)
 	me := names[from]

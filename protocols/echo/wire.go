@@ -11,11 +11,11 @@ import (
 
 // Sizes in bytes.
 const (
-	// MaxPayload is more than key generation among protocols.MaxMembers needs.
+	// MaxPayload is the largest payload. It is enough for key generation among protocols.MaxMembers participants.
 	MaxPayload = 32 << 10
-	// MaxTopic is the largest topic; the smallest has one byte.
+	// MaxTopic is the longest topic. A topic has at least one byte.
 	MaxTopic = 128
-	// SignatureSize fits BIP 340 and Ed25519.
+	// SignatureSize is the length of a BIP 340 or Ed25519 signature.
 	SignatureSize = 64
 )
 
@@ -94,7 +94,8 @@ func decode(b []byte) (message, error) {
 	return m, nil
 }
 
-func (m message) encode() []byte { return codec.Write(m.form) } // New, Broadcast and decode check lengths
+// encode cannot fail, because New, Broadcast and decode have checked all lengths.
+func (m message) encode() []byte { return codec.Write(m.form) }
 
 func (m *message) form(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
