@@ -54,7 +54,7 @@ func eachSize(b *testing.B, f func(b *testing.B, x *bench)) {
 // again and again.
 func (x *bench) refill() { *x.nonce.secret = x.k }
 
-// BenchmarkNonceGen is a pair of nonces with all inputs.
+// BenchmarkNonceGen measures a pair of nonces with all inputs.
 func BenchmarkNonceGen(b *testing.B) {
 	d := deal(b, 1, 1, 1)
 	id := 0
@@ -90,7 +90,7 @@ func BenchmarkTweakApply(b *testing.B) {
 	}
 }
 
-// BenchmarkValidate is the check of a new group, once per key.
+// BenchmarkValidate measures the check of a new group, once per key.
 func BenchmarkValidate(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
 		for b.Loop() {
@@ -101,7 +101,7 @@ func BenchmarkValidate(b *testing.B) {
 	})
 }
 
-// BenchmarkSignerSet is a new choice of signers from a validated group.
+// BenchmarkSignerSet measures a new choice of signers from a validated group.
 func BenchmarkSignerSet(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
 		for b.Loop() {
@@ -112,7 +112,7 @@ func BenchmarkSignerSet(b *testing.B) {
 	})
 }
 
-// BenchmarkNewSignerSet is the same with the validation of the BIP.
+// BenchmarkNewSignerSet measures the same with the validation of the BIP.
 func BenchmarkNewSignerSet(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
 		shares := make([][]byte, len(x.ids))
@@ -127,7 +127,7 @@ func BenchmarkNewSignerSet(b *testing.B) {
 	})
 }
 
-// BenchmarkSign is a signer's online work with a cached set: aggregate nonce
+// BenchmarkSign measures a signer's online work with a cached set: aggregate nonce
 // from bytes, session, partial signature, self-verification.
 func BenchmarkSign(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
@@ -158,7 +158,7 @@ func BenchmarkNonceAgg(b *testing.B) {
 	})
 }
 
-// BenchmarkCoordinator is from nonces to the verified signature, with nonces as
+// BenchmarkCoordinator measures from nonces to the verified signature, with nonces as
 // bytes and decoded on arrival.
 func BenchmarkCoordinator(b *testing.B) {
 	run := func(decoded bool) func(b *testing.B) {
@@ -188,7 +188,7 @@ func BenchmarkCoordinator(b *testing.B) {
 	b.Run("nonces=decoded", run(true))
 }
 
-// BenchmarkPartialSigAgg is the sum and the verification of the signature.
+// BenchmarkPartialSigAgg measures the sum and the verification of the signature.
 func BenchmarkPartialSigAgg(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
 		s := mustSession(b, x.set, x.group.TweakCtx(), x.agg, x.msg)
@@ -200,7 +200,7 @@ func BenchmarkPartialSigAgg(b *testing.B) {
 	})
 }
 
-// BenchmarkPartialSigVerify is one partial signature.
+// BenchmarkPartialSigVerify measures one partial signature.
 func BenchmarkPartialSigVerify(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
 		s := mustSession(b, x.set, x.group.TweakCtx(), x.agg, x.msg)
@@ -212,7 +212,7 @@ func BenchmarkPartialSigVerify(b *testing.B) {
 	})
 }
 
-// BenchmarkCulprits is the verification of every partial signature.
+// BenchmarkCulprits measures the verification of every partial signature.
 func BenchmarkCulprits(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
 		s := mustSession(b, x.set, x.group.TweakCtx(), x.agg, x.msg)

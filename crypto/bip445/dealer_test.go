@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// dealt is a key as a trusted dealer makes it: tests only.
+// dealt is a key from a trusted dealer.
 type dealt struct {
 	info    ThresholdInfo
 	shares  [][]byte // by id

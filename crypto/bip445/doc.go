@@ -1,43 +1,43 @@
-// Package bip445 signs BIP 340 signatures with t of n FROST signers, as BIP 445
-// (draft 0.12.1, scheme FROST3) specifies.
+// Package bip445 makes BIP 340 signatures with t of n FROST signers, as specified by BIP 445 (draft 0.12.1, scheme
+// FROST3).
 //
-// The parties of one signature:
+// A signature takes four steps:
 //
-//	signer       NonceGen ahead of time, sends the PubNonce
-//	coordinator  NonceAgg of the chosen signers' nonces, sends ids and AggNonce
-//	signer       NewSession, Signer.Sign, sends the partial signature
-//	coordinator  Session.PartialSigAgg; if that fails, Session.Culprits
+//	signer       calls NonceGen, possibly in advance, and sends the PubNonce
+//	coordinator  calls NonceAgg on the chosen signers' nonces, and sends their IDs and the AggNonce
+//	signer       calls NewSession and Signer.Sign, and sends the partial signature
+//	coordinator  calls Session.PartialSigAgg, and Session.Culprits if that fails
 //
-// The coordinator is not trusted. A signer takes the key and the public shares
-// from its own Group, the message and the tweaks from the transaction it
-// approved, and only the ids and the aggregate nonce from the coordinator.
+// The coordinator is not trusted. A signer takes the key and the public shares from its own [Group], and the message
+// and the tweaks from the transaction that it has approved. It accepts only the IDs and the aggregate nonce from the
+// coordinator.
 //
-// Each reusable computation has its own type: a Group is a validated key, a
-// SignerSet the Lagrange coefficients of one choice of signers, a TweakCtx one
-// derived address, a PubNonce a decoded pair of points. Signing another message
-// with the same set costs one multiplication, whatever the number of signers.
+// Each reusable computation has its own type. A [Group] is a validated key, a [SignerSet] holds the Lagrange
+// coefficients for one choice of signers, a [TweakCtx] is one tweaked key, and a [PubNonce] is a decoded pair of
+// points. With an existing SignerSet, a new session costs one point multiplication, however many signers there are.
 //
-// Errors have two classes. ErrPrecondition: this party's own configuration or
-// key material is wrong, nobody is to blame. *ContributionError: a participant,
-// or the coordinator, sent something invalid. Blame is sound only if
-// contributions were authenticated and the nonces aggregated by the party that
-// blames.
+// # Errors
+//
+// [ErrPrecondition] means that the caller's own configuration or key material is wrong, and blames no other party. A
+// [ContributionError] means that a signer or the coordinator has sent an invalid value. The blame is sound only if the
+// caller has authenticated the contributions and has aggregated the nonces itself.
+//
+// # Scope
 //
 // The package omits the BIP's DeterministicSign, which is safe only for the last signer to contribute a nonce. A
 // coordinator can falsely claim that a signer is the last.
 //
-// The package is pure: randomness is an argument, and nothing is stored.
+// The package does no I/O and stores nothing. The caller supplies all randomness.
 package bip445
 
-// Version is the draft implemented. Hash inputs changed between drafts, so
-// signers of different drafts cannot sign together: the version belongs in the
-// identifier of any protocol that uses this package. Keys and final signatures
-// do not depend on it.
+// Version is the draft of BIP 445 that this package implements. Signers that follow different drafts cannot sign
+// together, because the hash inputs differ. A protocol that uses this package should therefore include Version in its
+// identifier. Keys and final signatures do not depend on the draft.
 const Version = "0.12.1"
 
 // Limits and sizes in bytes.
 const (
-	MaxParticipants = 128 // n: the adaptive security proof ends at 131
+	MaxParticipants = 128 // the largest n; the proof of adaptive security holds only up to 131
 	PubShareSize    = 33
 	ThreshPKSize    = 33
 	PubNonceSize    = 66 // two compressed points

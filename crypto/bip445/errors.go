@@ -5,32 +5,32 @@ import (
 	"fmt"
 )
 
-// ErrPrecondition is the class of errors that blame nobody: the configuration,
-// the ids, the key material or the tweaks of this party are wrong.
+// ErrPrecondition is wrapped by errors that blame no other party: the caller's own configuration, signer IDs, key
+// material or tweaks are wrong.
 var ErrPrecondition = errors.New("bip445: precondition")
 
-// ErrNonceUsed reports a secret nonce that has been used or was never filled.
-// Its class is ErrPrecondition.
+// ErrNonceUsed reports a secret nonce that was already used or wiped, or that did not come from [NonceGen]. It wraps
+// [ErrPrecondition].
 var ErrNonceUsed = fmt.Errorf("%w: secret nonce already used", ErrPrecondition)
 
-// ErrInvalidSignature reports that well-formed partial signatures do not add up
-// to a signature: Session.Culprits finds whose.
+// ErrInvalidSignature reports that well-formed partial signatures do not add up to a valid signature.
+// [Session.Culprits] then identifies the signers at fault.
 var ErrInvalidSignature = errors.New("bip445: aggregate signature is invalid")
 
-// Contributions that can be invalid, in the words of the BIP.
+// The values of [ContributionError.Contribution]. They are the names that BIP 445 uses.
 const (
 	ContribPubNonce = "pubnonce"
 	ContribAggNonce = "aggnonce"
 	ContribPartial  = "psig"
 )
 
-// Coordinator is the index of a ContributionError without a signer: the value
-// came from the coordinator, or the caller of the decoder knows whose it was.
+// Coordinator is the Index of a [ContributionError] that identifies no signer. Either the value came from the
+// coordinator, or it was decoded alone and only the caller knows its sender.
 const Coordinator = -1
 
 // ContributionError reports an invalid contribution to a signing session.
 type ContributionError struct {
-	Index        int    // position in the list of signers (not an id), or Coordinator
+	Index        int    // the position in the list of signers (not a signer ID), or Coordinator
 	Contribution string // one of the Contrib constants
 }
 

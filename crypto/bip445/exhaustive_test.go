@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Over the toy group everything there is can be tried: all keys, shares, nonces,
-// challenges, tweaks and lies. What is expected is computed with plain integers.
+// In the toy group a test can try every key, share, nonce, challenge, tweak and invalid partial signature. The expected
+// results are computed with plain integers.
 
 const q = secp.ToyOrder
 
@@ -87,8 +87,7 @@ func subsets(t, n int) (out [][]int) {
 	return out
 }
 
-// toyKey deals a polynomial. Polynomials with a zero among key and shares are no
-// keys and must be refused.
+// toyKey deals the shares of a polynomial. NewGroup must reject a polynomial whose key or any of whose shares is zero.
 func toyKey(t *testing.T, poly []int, n int) (group *Group, signers []*Signer, ok bool) {
 	ti := ThresholdInfo{T: len(poly), ThreshPK: secp.SecretBaseMul(scalar(poly[0])).BytesOrInfinity()}
 	zero := poly[0] == 0
@@ -122,7 +121,7 @@ func (r *hashReader) Read(p []byte) (int, error) {
 	return copy(p, b[:]), nil
 }
 
-// nonce generates one, again and again while one of its halves is zero.
+// nonce generates a nonce, and retries while either half is zero.
 func (r *hashReader) nonce(t *testing.T) (*SecNonce, PubNonce) {
 	for {
 		sec, pub, err := NonceGen(r, NonceInput{})
@@ -270,7 +269,8 @@ func TestEverySigning(t *testing.T) {
 	r, covered, sessions := &hashReader{}, coverage{}, 0
 	msg := []byte("message")
 	for _, c := range []struct{ t, n, everyTweak int }{
-		{1, 1, 1}, {1, 2, 1}, {1, 3, 1}, {1, 4, 1}, {2, 2, 1}, {2, 3, 1}, {2, 4, 1}, {2, 5, 5}, {3, 3, 13}, {3, 4, 29}, {3, 5, 31},
+		{1, 1, 1}, {1, 2, 1}, {1, 3, 1}, {1, 4, 1}, {2, 2, 1}, {2, 3, 1}, {2, 4, 1}, {2, 5, 5}, {3, 3, 13}, {3, 4, 29},
+		{3, 5, 31},
 	} {
 		turn := 0
 		tuples(c.t, q, func(poly []int) {
@@ -301,7 +301,7 @@ func TestEverySigning(t *testing.T) {
 					if key.PlainPK() != secp.SecretBaseMul(scalar(secret)).Bytes() {
 						t.Fatalf("%v tweak %d: wrong key", poly, tweak)
 					}
-					x.lieOnce(t)
+					x.corruptEach(t)
 				}
 			}
 		})
@@ -338,9 +338,9 @@ func tweaked(t *testing.T, key TweakCtx, secret, i int) (TweakCtx, int, bool) {
 	return key, secret, true
 }
 
-// lieOnce lets each signer send each wrong value: the sum is no signature, and
-// the culprit is that signer.
-func (x *session) lieOnce(t *testing.T) {
+// corruptEach lets each signer in turn send every wrong value. Aggregation must fail and Culprits must return that
+// signer.
+func (x *session) corruptEach(t *testing.T) {
 	for i := range x.psigs {
 		right := x.psigs[i]
 		for delta := 1; delta < q; delta++ {
@@ -357,10 +357,9 @@ func (x *session) lieOnce(t *testing.T) {
 	}
 }
 
-// TestEveryCoalitionOfLiars lets all signers at once add any values to their
-// partial signatures. The culprits are those that added something but 0, also
-// where the lies cancel, and only then is the sum a signature.
-func TestEveryCoalitionOfLiars(t *testing.T) {
+// TestEveryCoalitionOfCheaters lets all signers add arbitrary errors to their partial signatures. The culprits must be
+// exactly the signers with a non-zero error. The sum is a valid signature only if the errors cancel.
+func TestEveryCoalitionOfCheaters(t *testing.T) {
 	r := &hashReader{}
 	for _, poly := range [][]int{{1}, {2}, {6}, {1, 5}, {2, 7}, {3, 0}, {4, 1, 9}, {12, 3, 6}} {
 		n := len(poly) + 1
@@ -470,10 +469,9 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 	}
 }
 
-// TestEveryThresholdInfo holds the two checks of public shares against the rule
-// of the BIP on all tuples of points: interpolation is exact, and the single
-// random sum of NewGroup errs, in favour of a wrong tuple only, as often as it
-// says: once in the order of the group.
+// TestEveryThresholdInfo compares both checks of public shares with the BIP's rule, on all tuples of points.
+// Interpolation must agree exactly. NewGroup's random sum must accept every valid tuple, and an invalid tuple only with
+// probability 1/q, where q is the order of the group.
 func TestEveryThresholdInfo(t *testing.T) {
 	for _, c := range [][2]int{{1, 1}, {1, 2}, {1, 3}, {2, 2}, {2, 3}, {3, 3}} {
 		threshold, n := c[0], c[1]
@@ -511,7 +509,8 @@ func TestEveryThresholdInfo(t *testing.T) {
 			}
 		})
 		if accepted*(q-3) > wrong || accepted*(q+3) < wrong {
-			t.Errorf("t=%d, n=%d: %d of %d wrong groups are accepted, want about one in %d", threshold, n, accepted, wrong, q)
+			t.Errorf("t=%d, n=%d: %d of %d wrong groups are accepted, want about one in %d",
+				threshold, n, accepted, wrong, q)
 		}
 	}
 }

@@ -31,18 +31,23 @@ func TestNonceCodecs(t *testing.T) {
 	}
 	for _, b := range lists {
 		var ce *ContributionError
-		if _, err := ParsePubNonce(b); !errors.As(err, &ce) || *ce != (ContributionError{Coordinator, ContribPubNonce}) {
+		if _, err := ParsePubNonce(b); !errors.As(err, &ce) ||
+			*ce != (ContributionError{Coordinator, ContribPubNonce}) {
 			t.Errorf("public nonce %x: %v", b, err)
 		}
-		if _, err := ParsePubNonces([][]byte{good, b, good[:65]}); !errors.As(err, &ce) || *ce != (ContributionError{1, ContribPubNonce}) {
+		if _, err := ParsePubNonces([][]byte{good, b, good[:65]}); !errors.As(err, &ce) ||
+			*ce != (ContributionError{1, ContribPubNonce}) {
 			t.Errorf("public nonce %x in a list: %v", b, err)
 		}
-		if _, err := ParseAggNonce(b); !errors.As(err, &ce) || *ce != (ContributionError{Coordinator, ContribAggNonce}) {
+		if _, err := ParseAggNonce(b); !errors.As(err, &ce) ||
+			*ce != (ContributionError{Coordinator, ContribAggNonce}) {
 			t.Errorf("aggregate nonce %x: %v", b, err)
 		}
 	}
-	// Infinity is a half of an aggregate only.
-	for _, b := range [][]byte{append(make([]byte, 33), good[33:]...), append(bytes.Clone(good[:33]), make([]byte, 33)...), make([]byte, 66)} {
+	// The point at infinity is valid only in an aggregate nonce.
+	for _, b := range [][]byte{
+		append(make([]byte, 33), good[33:]...), append(bytes.Clone(good[:33]), make([]byte, 33)...), make([]byte, 66),
+	} {
 		if _, err := ParseAggNonce(b); err != nil {
 			t.Errorf("aggregate nonce %x: %v", b, err)
 		}

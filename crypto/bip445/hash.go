@@ -7,20 +7,18 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Every input to a hash is put together in this file. Drafts of the BIP differ
-// in these inputs more than in anything else.
+// This file assembles the inputs to all hashes, because they are the part of the BIP that changes most between drafts.
 
 var (
 	tagAux       = secp.NewTag("BIP0445/aux")
 	tagNonce     = secp.NewTag("BIP0445/nonce")
 	tagNonceCoef = secp.NewTag("BIP0445/noncecoef")
 	tagChallenge = secp.NewTag("BIP0340/challenge")
-	// tagShareCheck is not of the BIP: see checkPolynomial.
+	// tagShareCheck is not part of the BIP; see checkPolynomial.
 	tagShareCheck = secp.NewTag("frostfed/v1/bip445 share check")
 )
 
-// appendIDs appends b4(u) and the sorted ids, b4 each: the encoding of the set
-// of signers.
+// appendIDs appends the encoding of a set of signers: their number and then their sorted IDs, as four bytes each.
 func appendIDs(dst []byte, ids []int) []byte {
 	sorted := slices.Sorted(slices.Values(ids))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(sorted)))
@@ -30,7 +28,7 @@ func appendIDs(dst []byte, ids []int) []byte {
 	return dst
 }
 
-// nonceCoef is b = H(b4(u)‖ids‖aggnonce‖xb(Q)‖m); encodedIDs is appendIDs'.
+// nonceCoef returns b = H(b4(u)‖ids‖aggnonce‖xb(Q)‖m). encodedIDs is the result of appendIDs.
 func nonceCoef(encodedIDs []byte, aggnonce *[66]byte, xonlyPK *[32]byte, msg []byte) secp.Scalar {
 	return secp.ReduceScalar(tagNonceCoef.Hash(encodedIDs, aggnonce[:], xonlyPK[:], msg))
 }
@@ -49,12 +47,11 @@ func maskSecret(secret, rand *[32]byte) [32]byte {
 	return out
 }
 
-// nonceInput is the input of NonceGen's hash without its last byte, which
-// counts the two nonces:
+// nonceInput returns the input to NonceGen's hash, without the last byte, which selects one of the two nonces:
 //
 //	r ‖ b1‖signer_id ‖ b1‖pubshare ‖ b1‖xonly_pk ‖ 00 or 01‖b8‖m ‖ b4‖extra_in
 //
-// where b1, b4 and b8 are the length of what follows.
+// b1, b4 and b8 are the length of the next field, in 1, 4 and 8 bytes.
 func nonceInput(r *[32]byte, in *NonceInput) []byte {
 	buf := make([]byte, 0, 32+5+34+33+9+len(in.Msg)+4+len(in.Extra)+1)
 	buf = append(buf, r[:]...)
@@ -79,20 +76,20 @@ func nonceInput(r *[32]byte, in *NonceInput) []byte {
 	return append(buf, in.Extra...)
 }
 
-// nonceScalar is k_{c+1} for c = 0 and 1. It appends to input within the room
-// nonceInput left, so the input with the secret in it is never copied.
+// nonceScalar returns k_{c+1}, where c is 0 or 1. nonceInput has reserved capacity for c, so append never copies the
+// secret input.
 func nonceScalar(input []byte, c byte) secp.Scalar {
 	return secp.ReduceScalar(tagNonce.Hash(append(input, c)))
 }
 
-// shareCheckSeed commits to everything checkPolynomial checks.
+// shareCheckSeed returns a hash of all inputs of checkPolynomial.
 func shareCheckSeed(t int, threshPK []byte, pubshares [][]byte) [32]byte {
 	buf := make([]byte, 0, 8+ThreshPKSize+len(pubshares)*(1+PubShareSize))
 	buf = binary.BigEndian.AppendUint32(buf, uint32(t))
 	buf = binary.BigEndian.AppendUint32(buf, uint32(len(pubshares)))
 	buf = append(buf, threshPK...)
 	for _, p := range pubshares {
-		buf = append(buf, byte(len(p))) // 33, or 0 for an absent one
+		buf = append(buf, byte(len(p))) // 33, or 0 for an absent share
 		buf = append(buf, p...)
 	}
 	return tagShareCheck.Hash(buf)

@@ -8,10 +8,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// SecNonce is a pair of secret nonces that signs at most once. It has no
-// encoding on purpose: a nonce restored from a backup would sign twice and
-// reveal the share. Copies share their storage, so that using one uses all. It
-// is not for concurrent use.
+// A SecNonce is a pair of secret nonces that signs at most once. It deliberately has no encoding, because a nonce that
+// is restored from a backup could sign twice and reveal the secret share. Copies of a SecNonce share their storage, so
+// using one copy invalidates all copies. A SecNonce is not safe for concurrent use.
 type SecNonce struct{ secret *secretNonce }
 
 type secretNonce struct {
@@ -19,7 +18,7 @@ type secretNonce struct {
 	pub PubNonce
 }
 
-// take returns the nonces and overwrites the stored ones.
+// take returns the secret nonces and wipes the stored copy.
 func (n *SecNonce) take() (k1, k2 secp.Scalar, pub *PubNonce, err error) {
 	if n == nil || n.secret == nil {
 		return k1, k2, nil, ErrNonceUsed
@@ -32,7 +31,7 @@ func (n *SecNonce) take() (k1, k2 secp.Scalar, pub *PubNonce, err error) {
 	return k1, k2, &n.secret.pub, nil
 }
 
-// Wipe destroys the nonce unused, for a session that will not be signed.
+// Wipe destroys the nonce. Call it when the nonce will not be used.
 func (n *SecNonce) Wipe() {
 	if n != nil && n.secret != nil {
 		n.secret.k[0].Wipe()
@@ -40,8 +39,7 @@ func (n *SecNonce) Wipe() {
 	}
 }
 
-// PubNonce is a signer's pair of public nonces, decoded: two points, neither of
-// them infinity.
+// A PubNonce is a signer's decoded pair of public nonces. Neither point is the point at infinity.
 type PubNonce struct {
 	r   [2]secp.Point
 	enc [PubNonceSize]byte
@@ -50,9 +48,8 @@ type PubNonce struct {
 // Bytes returns the encoding: two compressed points, 66 bytes.
 func (n PubNonce) Bytes() [PubNonceSize]byte { return n.enc }
 
-// ParsePubNonce decodes a public nonce of 66 bytes. The error is a
-// *ContributionError without an index. A nonce is decoded once, on arrival: the
-// two square roots are most of the coordinator's work.
+// ParsePubNonce decodes a public nonce of 66 bytes. The error is a [*ContributionError] whose Index is [Coordinator].
+// Keep the result instead of decoding again, because the two square roots are most of a coordinator's work.
 func ParsePubNonce(b []byte) (PubNonce, error) {
 	var n PubNonce
 	if len(b) != PubNonceSize {
@@ -65,13 +62,13 @@ func ParsePubNonce(b []byte) (PubNonce, error) {
 	return n, nil
 }
 
-// ParsePubNonces decodes a list; the error is a *ContributionError naming the
-// first one that is invalid.
+// ParsePubNonces decodes a list of public nonces. The error is a [*ContributionError] with the index of the first
+// invalid nonce.
 func ParsePubNonces(list [][]byte) ([]PubNonce, error) {
 	encoded := make([]byte, 0, len(list)*PubNonceSize)
 	for _, b := range list {
 		if len(b) != PubNonceSize {
-			break // not before others are decoded, the first invalid one is to be named
+			break // decode the earlier nonces first, because the error must identify the first invalid nonce
 		}
 		encoded = append(encoded, b...)
 	}
@@ -89,15 +86,15 @@ func ParsePubNonces(list [][]byte) ([]PubNonce, error) {
 	return out, nil
 }
 
-// AggNonce is the sum of the signers' public nonces. Unlike a PubNonce either
-// half can be infinity: a signer can choose a nonce that cancels the others'.
-// Sessions tolerate it, so that the culprit is found by its partial signature.
+// An AggNonce is the sum of the signers' public nonces. Either of its points can be the point at infinity, because a
+// faulty signer can choose a nonce that cancels the other nonces. A session accepts such an AggNonce, so that the
+// faulty signer can be identified by its partial signature.
 type AggNonce struct {
 	r   [2]secp.Point
 	enc [AggNonceSize]byte
 }
 
-// Bytes returns the encoding: two points, 33 zero bytes standing for infinity.
+// Bytes returns the encoding: two compressed points, with 33 zero bytes for the point at infinity.
 func (a AggNonce) Bytes() [AggNonceSize]byte { return a.enc }
 
 // ParseAggNonce decodes an aggregate nonce of 66 bytes. The error is a
@@ -134,15 +131,15 @@ func NonceAgg(nonces []PubNonce) AggNonce {
 	return a
 }
 
-// NonceInput is what NonceGen mixes with its randomness. All of it is optional:
-// it protects against a bad random source, the more the better.
+// NonceInput holds the values that [NonceGen] mixes with its randomness. Every field is optional. Each field that is
+// set adds protection against a weak source of randomness.
 type NonceInput struct {
 	SecShare []byte // 32 bytes
 	SignerID *int
 	PubShare []byte // 33 bytes, compressed
 	XonlyPK  []byte // 32 bytes: the final, tweaked key
-	Msg      []byte // nil if not known yet, which differs from an empty message
-	Extra    []byte // anything, below 2^32 bytes
+	Msg      []byte // nil if the message is not known yet; nil differs from an empty message
+	Extra    []byte // any data of less than 2^32 bytes
 }
 
 func (in *NonceInput) check() error {
@@ -189,7 +186,7 @@ func NonceGen(rand io.Reader, in NonceInput) (*SecNonce, PubNonce, error) {
 	return n, n.secret.pub, nil
 }
 
-// newSecNonce computes the public half; nil if a nonce is zero.
+// newSecNonce computes the public nonces for k1 and k2. It returns nil if either is zero.
 func newSecNonce(k1, k2 secp.Scalar) *SecNonce {
 	if k1.IsZero() || k2.IsZero() {
 		return nil

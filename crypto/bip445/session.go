@@ -2,8 +2,8 @@ package bip445
 
 import "github.com/frostfed/frostfed/crypto/internal/secp"
 
-// Session is one message being signed by one set with one aggregate nonce: the
-// values all partial signatures share. Source: BIP 445, GetSessionValues.
+// A Session holds the values that all partial signatures share, for one message, one set of signers and one aggregate
+// nonce. Source: BIP 445, GetSessionValues.
 type Session struct {
 	set  *SignerSet
 	key  TweakCtx
@@ -13,11 +13,11 @@ type Session struct {
 	oddR bool
 }
 
-// NewSession computes the values of a session. key must have been made from the
-// set's threshold key. msg, of any length, is not copied and must not change.
+// NewSession computes the values of a session. key must derive from the threshold key of set. msg can have any length.
+// It is not copied, so the caller must not modify it.
 //
-// An aggregate nonce at infinity is no error here: R becomes G, and the partial
-// signature of whoever cancelled the others' nonces will not verify.
+// If the aggregate nonce results in the point at infinity, R becomes the generator G, as BIP 445 specifies. The partial
+// signature of the signer that cancelled the other nonces will then fail to verify.
 func NewSession(set *SignerSet, key TweakCtx, aggnonce AggNonce, msg []byte) (Session, error) {
 	if key.base != set.threshPK {
 		return Session{}, precondition("tweak context is of another threshold public key")
@@ -39,19 +39,16 @@ func NewSession(set *SignerSet, key TweakCtx, aggnonce AggNonce, msg []byte) (Se
 	return s, nil
 }
 
-// coefficient is e·λ_i·g·gacc: what multiplies signer i's share. g is -1 if y(Q)
-// is odd.
+// coefficient returns e·λ_i·g·gacc, the factor of the share of the signer at position i. g is -1 if y(Q) is odd.
 func (s *Session) coefficient(i int) secp.Scalar {
 	return s.e.Mul(s.set.lambda[i]).NegIf((s.key.Parity() == 1) != s.key.gacc)
 }
 
-// PartialSigVerify checks the partial signature (32 bytes) of the signer at a
-// position of the set against its public nonce. It returns nil if it is valid
-// and a *ContributionError if not.
+// PartialSigVerify checks the partial signature of the signer at position index in the set, against that signer's
+// public nonce. It returns a [*ContributionError] if the partial signature is invalid.
 //
-// A valid partial signature proves nothing to third parties, and blame is sound
-// only if this party aggregated the nonces of the session itself. Source:
-// BIP 445, PartialSigVerify.
+// A valid partial signature proves nothing to third parties. Blaming a signer is sound only if the caller has
+// aggregated the nonces of the session itself. Source: BIP 445, PartialSigVerify.
 func (s *Session) PartialSigVerify(index int, nonce PubNonce, psig [PartialSigSize]byte) error {
 	if index < 0 || index >= len(s.set.ids) {
 		return precondition("no signer at index %d", index)
@@ -72,11 +69,9 @@ func (s *Session) verify(z, c secp.Scalar, share secp.Point, nonce *PubNonce) bo
 	return rest.Equal(nonce.r[0].NegIf(s.oddR))
 }
 
-// PartialSigAgg adds the partial signatures, one per signer in the order of the
-// set, to a signature of 64 bytes and verifies it. It returns a
-// *ContributionError for a partial signature out of range, and
-// ErrInvalidSignature if the sum does not verify. Source: BIP 445,
-// PartialSigAgg.
+// PartialSigAgg aggregates the partial signatures into a BIP 340 signature and verifies it. psigs has one entry for
+// each signer, in the order of the set. PartialSigAgg returns a [*ContributionError] for a partial signature that is
+// out of range, and [ErrInvalidSignature] if the result does not verify. Source: BIP 445, PartialSigAgg.
 func (s *Session) PartialSigAgg(psigs [][PartialSigSize]byte) ([SignatureSize]byte, error) {
 	var sig [SignatureSize]byte
 	if len(psigs) != len(s.set.ids) {
@@ -100,10 +95,9 @@ func (s *Session) PartialSigAgg(psigs [][PartialSigSize]byte) ([SignatureSize]by
 	return sig, nil
 }
 
-// Culprits returns the positions of the signers whose partial signatures are
-// invalid, ascending. Both lists have one entry per signer in the order of the
-// set, and the session's aggregate nonce must be the sum of nonces. An empty
-// result after ErrInvalidSignature means that it is not.
+// Culprits returns the positions of the signers whose partial signatures are invalid, in ascending order. nonces and
+// psigs have one entry for each signer, in the order of the set. If the result is empty after [ErrInvalidSignature],
+// the session's aggregate nonce was not the sum of nonces.
 func (s *Session) Culprits(nonces []PubNonce, psigs [][PartialSigSize]byte) ([]int, error) {
 	if len(nonces) != len(s.set.ids) || len(psigs) != len(s.set.ids) {
 		return nil, precondition("need a nonce and a partial signature of each of %d signers", len(s.set.ids))

@@ -288,7 +288,7 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 	}
 }
 
-// TestAllocations holds the paths that run per partial signature.
+// TestAllocations limits the allocations of the code that runs for each partial signature.
 func TestAllocations(t *testing.T) {
 	d := deal(t, 3, 5, 15)
 	ids := []int{0, 2, 4}

@@ -7,15 +7,14 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/shamir"
 )
 
-// SignerSet is one choice of signers, validated, with all that depends on the
-// choice alone. Keep it for the next message: it is the part of signing whose
-// cost grows with the number of signers. It is immutable.
+// A SignerSet is a validated choice of signers with its Lagrange coefficients. Computing them is the part of signing
+// whose cost grows with the number of signers, so reuse a SignerSet for further messages. It is immutable.
 type SignerSet struct {
 	threshPK [ThreshPKSize]byte
 	ids      []int
-	encoded  []byte        // ids as hashed
+	encoded  []byte        // the result of appendIDs
 	lambda   []secp.Scalar // by position
-	shares   []pubShare    // by position; nil if the set has none
+	shares   []pubShare    // by position; nil if the public shares are unknown
 }
 
 // SignerSet selects signers by id, in any order. Every signer's public share
@@ -34,9 +33,9 @@ func (g *Group) SignerSet(ids []int) (*SignerSet, error) {
 	return s, nil
 }
 
-// NewSignerSet is Group.SignerSet for callers without a Group. pubshares lists
-// the public shares of ids in the same order, or is nil: then signing works and
-// PartialSigVerify does not. Source: BIP 445, ValidateSession.
+// NewSignerSet is like [Group.SignerSet], for callers that have no Group. pubshares lists the public shares of ids, in
+// the same order. If pubshares is nil, the set can sign but cannot verify partial signatures. Source: BIP 445,
+// ValidateSession.
 func NewSignerSet(t, n int, threshPK []byte, ids []int, pubshares [][]byte) (*SignerSet, error) {
 	if err := checkParameters(t, n); err != nil {
 		return nil, err
@@ -70,8 +69,8 @@ func NewSignerSet(t, n int, threshPK []byte, ids []int, pubshares [][]byte) (*Si
 	return s, nil
 }
 
-// checkIDs runs before anything is computed from ids: a repeated id would divide
-// by zero in the interpolation.
+// checkIDs must run before any computation with ids, because a repeated ID would cause a division by zero in the
+// interpolation.
 func checkIDs(t, n int, ids []int) error {
 	if len(ids) < t || len(ids) > n {
 		return precondition("need %d to %d signers, have %d", t, n, len(ids))
@@ -98,5 +97,5 @@ func newSignerSet(threshPK [ThreshPKSize]byte, ids []int) *SignerSet {
 	}
 }
 
-// Index returns the position of an id in the set, -1 if it is not a signer.
+// Index returns the position of a signer ID in the set, or -1 if the set does not contain it.
 func (s *SignerSet) Index(id int) int { return slices.Index(s.ids, id) }

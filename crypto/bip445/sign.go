@@ -6,21 +6,20 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// ErrFault reports that a partial signature just computed does not verify. It
-// was not released: a computation gone wrong can reveal the share.
+// ErrFault reports that a partial signature which [Signer.Sign] has just computed does not verify, as after a hardware
+// fault. Sign withholds it, because a miscomputed partial signature can reveal the secret share.
 var ErrFault = errors.New("bip445: own partial signature is invalid")
 
-// Signer holds a secret share. It is made once per key: its public share is
-// computed then and only compared later, so that the long-lived secret is not
-// multiplied at each signature.
+// A Signer holds a secret share. Create one Signer for each key: it computes the public share only once, so that
+// signing does not multiply a point by the long-lived secret.
 type Signer struct {
 	id       int
 	share    *secp.Scalar // a pointer, so that printing a Signer shows an address
 	pubshare pubShare
 }
 
-// NewSigner takes the secret share of a participant: 32 bytes, not zero, below
-// the order. The slice remains the caller's to wipe.
+// NewSigner returns the signer for participant id. secshare is a non-zero scalar of 32 bytes. NewSigner copies it, so
+// the caller should wipe the slice.
 func NewSigner(id int, secshare []byte) (*Signer, error) {
 	if id < 0 || id >= MaxParticipants {
 		return nil, precondition("signer id out of range")
@@ -33,7 +32,7 @@ func NewSigner(id int, secshare []byte) (*Signer, error) {
 	return &Signer{id, &share, pubShare{p, p.Bytes()}}, nil
 }
 
-// ID is the participant the share belongs to.
+// ID returns the signer ID of the participant that owns the share.
 func (g *Signer) ID() int { return g.id }
 
 // PubShare returns the public share, 33 bytes compressed.
@@ -42,12 +41,11 @@ func (g *Signer) PubShare() [PubShareSize]byte { return g.pubshare.enc }
 // Wipe destroys the share; the signer can no longer sign.
 func (g *Signer) Wipe() { g.share.Wipe() }
 
-// Sign returns the partial signature, 32 bytes. The nonce is spent whatever the
-// outcome: releasing nothing costs a nonce, using one twice costs the share.
+// Sign returns this signer's partial signature. It consumes the nonce even if it fails, because using a nonce twice
+// would reveal the secret share.
 //
-// It fails if the signer is not in the set or the set lists another public share
-// at its position, and with ErrFault if the result does not verify. Source:
-// BIP 445, Sign.
+// Sign returns [ErrPrecondition] if the signer is not in the set or the set lists a different public share for it,
+// [ErrNonceUsed] for a used nonce, and [ErrFault] if the result does not verify. Source: BIP 445, Sign.
 func (g *Signer) Sign(s *Session, nonce *SecNonce) ([PartialSigSize]byte, error) {
 	var none [PartialSigSize]byte
 	k1, k2, pub, err := nonce.take()

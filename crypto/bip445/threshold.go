@@ -7,14 +7,13 @@ import (
 
 // ThresholdInfo is the public result of key generation.
 type ThresholdInfo struct {
-	T         int                // signers needed, 1 <= T <= n
+	T         int                // the threshold, from 1 to n
 	ThreshPK  [ThreshPKSize]byte // compressed, with parity
 	PubShares [][]byte           // by id, 33 bytes each; nil where unknown
 }
 
-// Validate reports whether the public shares, at least T of them, and the
-// threshold key lie on one polynomial of degree T-1. Source: BIP 445,
-// ValidateThresholdInfo.
+// Validate returns an error unless at least T public shares are present, and they and the threshold key lie on one
+// polynomial of degree T-1. Source: BIP 445, ValidateThresholdInfo.
 func (ti ThresholdInfo) Validate() error {
 	_, err := NewGroup(ti)
 	return err
@@ -60,7 +59,7 @@ func NewGroup(ti ThresholdInfo) (*Group, error) {
 	return g, g.checkPolynomial(shareCheckSeed(ti.T, ti.ThreshPK[:], ti.PubShares))
 }
 
-// parseShares decodes public shares; nil entries stay absent if that is allowed.
+// parseShares decodes public shares. If absent is true, a nil entry is allowed and stands for an unknown share.
 func parseShares(encoded [][]byte, absent bool) ([]pubShare, error) {
 	shares := make([]pubShare, len(encoded))
 	for i, b := range encoded {
@@ -76,17 +75,15 @@ func parseShares(encoded [][]byte, absent bool) ([]pubShare, error) {
 	return shares, nil
 }
 
-// checkPolynomial tests that the key, at coordinate 0, and the m present shares
-// lie on one polynomial of degree t-1, with one multiplication per point instead
-// of t per share. For weights v dual to the m+1 coordinates x_j and a random
-// polynomial g of degree m-t,
+// checkPolynomial checks that the key, at coordinate 0, and the m present shares lie on one polynomial of degree t-1.
+// It needs one multiplication for each point, instead of t for each share. Let v be the dual weights of the m+1
+// coordinates x_j, and g a random polynomial of degree m-t. The equation
 //
 //	Σ v_j·g(x_j)·Y_j = O
 //
-// holds if they do, and with probability 2^-256 if they do not. g is drawn from
-// a hash of all inputs: nobody can choose shares knowing it, and the result does
-// not depend on luck. The BIP's rule (interpolating the t lowest shares gives
-// all others and the key) is the same statement.
+// always holds if the points Y_j lie on such a polynomial, and otherwise with probability 2^-256. g is derived from a
+// hash of all inputs, so an attacker cannot choose shares for a known g, and the result is deterministic. The check is
+// equivalent to the BIP's, which interpolates the key and all other shares from the first t shares.
 func (g *Group) checkPolynomial(seed [32]byte) error {
 	xs, points := []int{0}, []secp.Point{g.key}
 	for id := range g.shares {
@@ -117,14 +114,14 @@ func (g *Group) checkPolynomial(seed [32]byte) error {
 	return nil
 }
 
-// T is the number of signers needed.
+// T returns the threshold.
 func (g *Group) T() int { return g.t }
 
-// N is the number of participants.
+// N returns the number of participants.
 func (g *Group) N() int { return len(g.shares) }
 
 // ThreshPK returns the plain threshold key, 33 bytes compressed.
 func (g *Group) ThreshPK() [ThreshPKSize]byte { return g.threshPK }
 
-// TweakCtx starts a tweak context with the group's key.
+// TweakCtx returns a tweak context for the group's key, without any tweak.
 func (g *Group) TweakCtx() TweakCtx { return newTweakCtx(g.key, g.threshPK) }

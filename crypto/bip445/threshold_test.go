@@ -55,7 +55,10 @@ func TestParameterLimits(t *testing.T) {
 	for _, c := range []struct {
 		t, n int
 		ok   bool
-	}{{1, 1, true}, {1, 128, true}, {128, 128, true}, {0, 1, false}, {2, 1, false}, {1, 0, false}, {0, 0, false}, {1, 129, false}, {-1, 3, false}} {
+	}{
+		{1, 1, true}, {1, 128, true}, {128, 128, true}, {0, 1, false}, {2, 1, false}, {1, 0, false}, {0, 0, false},
+		{1, 129, false}, {-1, 3, false},
+	} {
 		if err := checkParameters(c.t, c.n); (err == nil) != c.ok {
 			t.Errorf("t=%d n=%d: %v", c.t, c.n, err)
 		}
@@ -70,7 +73,9 @@ func TestParameterLimits(t *testing.T) {
 		for i := range shares {
 			shares[i] = d.info.PubShares[0]
 		}
-		if err := (ThresholdInfo{T: c.t, ThreshPK: d.info.ThreshPK, PubShares: shares}).Validate(); !errors.Is(err, ErrPrecondition) {
+		if err := (ThresholdInfo{
+			T: c.t, ThreshPK: d.info.ThreshPK, PubShares: shares,
+		}).Validate(); !errors.Is(err, ErrPrecondition) {
 			t.Errorf("group of t=%d n=%d: %v", c.t, c.n, err)
 		}
 	}

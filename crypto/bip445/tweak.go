@@ -2,21 +2,21 @@ package bip445
 
 import "github.com/frostfed/frostfed/crypto/internal/secp"
 
-// TweakCtx is a threshold key with tweaks applied: Q, and the factors gacc and
-// tacc that a signer needs to sign for Q with an untouched share. It is a value;
-// Apply returns a new one, and contexts are worth keeping per derived address.
+// A TweakCtx is a threshold key with tweaks applied. It holds the tweaked key Q and the accumulators gacc and tacc,
+// with which signers can sign for Q with their untweaked shares. It is an immutable value that can be cached for each
+// derived address.
 //
-// Tweaks must come from a specification (BIP 32, BIP 341). Tweaks chosen by a
-// peer are outside the security proof.
+// Tweaks must be derived as a specification such as BIP 32 or BIP 341 prescribes. The security proof does not cover
+// tweaks that a peer chooses.
 type TweakCtx struct {
 	base [ThreshPKSize]byte
 	q    secp.Point
-	enc  [33]byte // of q
-	gacc bool     // gacc is -1
+	enc  [33]byte // q, compressed
+	gacc bool     // true if gacc is -1, false if it is 1
 	tacc secp.Scalar
 }
 
-// NewTweakCtx starts with the plain threshold key: 33 bytes, compressed.
+// NewTweakCtx returns a context without tweaks for a compressed threshold key of 33 bytes.
 func NewTweakCtx(threshPK []byte) (TweakCtx, error) {
 	q, err := secp.ParsePoint(threshPK)
 	if err != nil {
@@ -43,7 +43,7 @@ func (c TweakCtx) Apply(tweak []byte, xonly bool) (TweakCtx, error) {
 	if q[0].IsInfinity() {
 		return TweakCtx{}, precondition("tweaked key is infinity")
 	}
-	secp.Normalize(q) // many signatures are verified under it
+	secp.Normalize(q) // once here, instead of at every signature verification
 	c.q, c.enc = q[0], q[0].Bytes()
 	c.gacc = c.gacc != negate
 	c.tacc = t.Add(c.tacc.NegIf(negate))
@@ -70,7 +70,7 @@ func (c TweakCtx) PlainPK() [33]byte { return c.enc }
 // XonlyPK returns the key that signatures verify under: x(Q), 32 bytes.
 func (c TweakCtx) XonlyPK() [32]byte { return [32]byte(c.enc[1:]) }
 
-// Parity is 1 if y(Q) is odd, else 0: the parity bit of a Taproot control block.
+// Parity returns 1 if y(Q) is odd and 0 otherwise. This is the parity bit of a Taproot control block.
 func (c TweakCtx) Parity() byte { return c.enc[0] & 1 }
 
 // Verify reports whether sig (64 bytes) is a BIP 340 signature of msg under Q.

@@ -82,7 +82,10 @@ func TestTweakErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	cancel := minusSecret.Neg().Bytes()
-	for name, tweak := range map[string][]byte{"too large": order, "33 bytes": make([]byte, 33), "31 bytes": make([]byte, 31), "nil": nil, "to infinity": cancel[:]} {
+	for name, tweak := range map[string][]byte{
+		"too large": order, "33 bytes": make([]byte, 33), "31 bytes": make([]byte, 31), "nil": nil,
+		"to infinity": cancel[:],
+	} {
 		if _, err := key.Apply(tweak, false); !errors.Is(err, ErrPrecondition) {
 			t.Errorf("applying a tweak (%s): error %v, want ErrPrecondition", name, err)
 		}

@@ -9,18 +9,18 @@ import (
 
 var tagTapTweak = secp.NewTag("TapTweak")
 
-// aggregate is what the participants of a session must agree on; its encoding is
-// the eq_input that all of them sign.
+// An aggregate is the sum of all first messages, on which the participants must agree. Its encoding is the eq_input
+// that they sign.
 type aggregate struct {
 	params *SessionParams
-	coms   []secp.Point  // K_0..K_t-1: sums over the participants, untweaked
+	coms   []secp.Point  // K_0..K_t-1: the sums of the participants' commitments, without the tweak
 	raw    []byte        // their encodings, 33*t bytes
 	nonces [][33]byte    // N_0..N_n-1
-	points []secp.Point  // nonces decoded by decodeNonces
+	points []secp.Point  // the decoded nonces
 	shares []secp.Scalar // E_0..E_n-1: sums of encrypted shares
 }
 
-// sum adds up the first messages of all participants, by id.
+// sum adds up the first messages of all participants, which are ordered by ID.
 func (p *SessionParams) sum(ms []*pmsg1) *aggregate {
 	a := &aggregate{params: p, coms: make([]secp.Point, p.t), shares: make([]secp.Scalar, p.N())}
 	for _, m := range ms {
@@ -49,7 +49,7 @@ func (a *aggregate) eqInput() []byte {
 	return appendScalars(b, a.shares)
 }
 
-// decodeNonces fills points. On error id is the first undecodable nonce.
+// decodeNonces fills a.points. On error, id is the index of the first invalid nonce.
 func (a *aggregate) decodeNonces() (id int, err error) {
 	a.points = make([]secp.Point, len(a.nonces))
 	for j, nonce := range a.nonces {
@@ -68,23 +68,20 @@ type publicKeys struct {
 	pubshares [][33]byte
 }
 
-// untweaked returns Y_id as the commitments give it: everything public carries the tweak.
+// untweaked returns the public share Y_id without the tweak, which all fields of k include.
 func (k *publicKeys) untweaked(id int) secp.Point {
 	return k.points[id].Sub(secp.BaseMulVartime(k.tweak))
 }
 
-// errDegenerate reports commitments that no session with one honest participant
-// reaches: nobody can have proved possession of what makes the sum vanish.
+// errDegenerate reports that the commitments add up to the point at infinity. The proofs of possession prevent this in
+// any session with at least one honest participant.
 var errDegenerate = errors.New("threshold public key is infinite")
 
-// publicKeys computes K_0 + tau*G with tau = H[TapTweak](x(K_0)), and the public
-// shares. The tweak commits to an unspendable script path, so that no
-// participant can have hidden a script in the key. K_0 is tweaked as it is,
-// without the normalisation to even y that Taproot applies to internal keys.
+// publicKeys computes the threshold key K_0 + tau*G, where tau = H[TapTweak](x(K_0)), and the public shares. The tweak
+// commits to an unspendable script path, so no participant can hide a script in the key. Unlike a Taproot internal key,
+// K_0 is not normalised to even y first.
 //
-// It returns *FaultyParticipantOrCoordinatorError for j if Y_j = O. Steering Y_j
-// takes the shares that the honest participants encrypted to j, so if the
-// commitments are authentic j itself is at fault.
+// It returns *FaultyParticipantOrCoordinatorError for participant j if the public share Y_j is the point at infinity.
 func (a *aggregate) publicKeys() (*publicKeys, error) {
 	if a.coms[0].IsInfinity() {
 		return nil, errDegenerate
@@ -114,8 +111,8 @@ func (a *aggregate) publicKeys() (*publicKeys, error) {
 	return k, nil
 }
 
-// decrypt returns E_id minus all pads, the untweaked share of id, and the pads.
-// The caller wipes both.
+// decrypt returns the untweaked share of participant id, which is E_id minus all pads, and the pads. h is the host
+// secret key. The caller wipes both results.
 func (a *aggregate) decrypt(id int, h secp.Scalar) (share secp.Scalar, pads []secp.Scalar) {
 	pads = a.params.padsTo(id, h, a.nonces, a.points)
 	share = a.shares[id]
@@ -125,11 +122,11 @@ func (a *aggregate) decrypt(id int, h secp.Scalar) (share secp.Scalar, pads []se
 	return share, pads
 }
 
-// Output is the result of a session: what BIP 445 calls ThresholdInfo, and the
-// secret share of the participant that computed it.
+// Output is the result of a session: the ThresholdInfo of BIP 445, and the secret share of the participant that called
+// [Recover]. SecShare is nil if Recover had no host secret key.
 type Output struct {
-	T         int        // threshold: T shares sign, T-1 learn nothing
-	ThreshPK  [33]byte   // compressed; the Taproot tweak is inside
+	T         int        // the threshold: the number of shares that a signature needs
+	ThreshPK  [33]byte   // compressed, and including the Taproot tweak
 	PubShares [][33]byte // compressed, by participant id
 	SecShare  *SecShare
 }
@@ -145,7 +142,7 @@ func (a *aggregate) output(k *publicKeys, share *secp.Scalar) *Output {
 	return out
 }
 
-// SecShare is a secret share. It has one owner, who wipes it.
+// A SecShare is a secret share. Its owner must call Wipe after use.
 type SecShare struct{ b [32]byte }
 
 // Bytes returns the 32-byte scalar. The slice is the share itself, not a copy: it

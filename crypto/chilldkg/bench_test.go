@@ -20,7 +20,7 @@ func eachSize(b *testing.B, run func(b *testing.B, f *fixture, dealings [][]byte
 	}
 }
 
-// BenchmarkDeal is step 1 with the proof of knowledge of the nonce.
+// BenchmarkDeal measures step 1 with the proof of knowledge of the nonce.
 func BenchmarkDeal(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, _ [][]byte) {
 		for b.Loop() {
@@ -38,7 +38,7 @@ func BenchmarkOpenDealings(b *testing.B) {
 	})
 }
 
-// BenchmarkCombine is the coordinator's part and the public keys.
+// BenchmarkCombine measures the coordinator's part and the public keys.
 func BenchmarkCombine(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, dealings [][]byte) {
 		opened := f.open(b, dealings)
@@ -75,7 +75,7 @@ func BenchmarkFinalize(b *testing.B) {
 	})
 }
 
-// BenchmarkCoordinatorStep1 is the draft's coordinator.
+// BenchmarkCoordinatorStep1 measures the draft's coordinator.
 func BenchmarkCoordinatorStep1(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, dealings [][]byte) {
 		pmsgs1 := make([][]byte, len(dealings))

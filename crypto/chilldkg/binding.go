@@ -31,7 +31,7 @@ func (r *Round1) Binding() []byte {
 }
 
 // VerifyBinding checks that recovery data has these parameters and belongs to the given session. It does not check the
-// certificate, which is the task of [Recover]. It returns ErrRecoveryData.
+// certificate, which is the task of [Recover]. Its error wraps [ErrRecoveryData].
 func (p *SessionParams) VerifyBinding(session SessionID, recoveryData, binding []byte) error {
 	a, _, err := parseRecovery(recoveryData)
 	if err != nil {

@@ -6,12 +6,10 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// CertEq is the equality check of ChillDKG: every participant signs what it
-// believes the session agreed on, and n signatures of the same bytes are the
-// certificate that makes the session a success for everybody who sees it.
+// CertEq is the equality check of ChillDKG. Every participant signs its view of the session's result. A certificate
+// consists of n signatures on the same bytes, and proves to anybody that the session has succeeded.
 
-// purpose separates the messages signed by host keys: an ASCII text padded with
-// zeros to 33 bytes.
+// A purpose is the domain separator of messages that host keys sign: ASCII text, padded with zeros to 33 bytes.
 type purpose [33]byte
 
 var certEq = newPurpose("BIP DKG/certeq message")
@@ -37,8 +35,8 @@ func (p purpose) verify(params *SessionParams, id int, data, sig []byte) bool {
 	return secp.BIP340.VerifyPoint(params.points[id], p.message(id, data), sig)
 }
 
-// culprit verifies the signatures of all participants, by id, in one batch. It
-// returns the first id with an invalid one, found singly, or -1.
+// culprit verifies the signatures of all participants, which are ordered by ID. It returns the first ID with an invalid
+// signature, or -1.
 func (p purpose) culprit(params *SessionParams, data []byte, sigs [][]byte) int {
 	items := make([]secp.BatchItem, len(sigs))
 	for id, sig := range sigs {
@@ -47,8 +45,8 @@ func (p purpose) culprit(params *SessionParams, data []byte, sigs [][]byte) int 
 	return firstInvalid(secp.BIP340, items)
 }
 
-// firstInvalid returns the index of the first invalid signature, or -1. The
-// result does not depend on the batch.
+// firstInvalid returns the index of the first invalid signature, or -1. It verifies the signatures individually only if
+// batch verification fails.
 func firstInvalid(s secp.Schnorr, items []secp.BatchItem) int {
 	if s.VerifyBatch(items) {
 		return -1

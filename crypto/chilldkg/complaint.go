@@ -7,28 +7,25 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// A complaint lets everybody decide who is at fault when a share is bad: the
-// complainant j reveals the Diffie-Hellman point S = h_j*N_i with a proof that
-// it is that, so that all can decrypt the one share c_ij. It reveals nothing to
-// the accused i that i cannot compute: i has proved to know the logarithm of N_i.
+// A complaint lets everybody decide who is at fault for a bad share. The complainant j reveals the Diffie-Hellman point
+// S = h_j*N_i with a proof of its correctness, so that everybody can decrypt the single share c_ij. The accused dealer
+// i learns nothing new, because it has proved that it knows the discrete logarithm of N_i.
 
-// ComplaintSize is the length of a complaint in bytes: complainant, accused, S,
-// BIP 374 proof.
+// ComplaintSize is the length of a complaint in bytes. A complaint holds the complainant, the accused, a Diffie-Hellman
+// point and a BIP 374 proof.
 const ComplaintSize = complaint.Size
 
-// Complain returns the complaint (105 bytes) of the owner of the host secret key
-// about the share that participant accused has dealt to it. auxRand is 32 bytes
-// of fresh randomness. A participant that complains must never sign the session
-// afterwards, nor complain after having signed.
+// Complain returns a complaint of [ComplaintSize] bytes about the share that participant accused has dealt to the owner
+// of hostseckey. auxRand is 32 bytes of fresh randomness. A participant must never both complain and sign in the same
+// session.
 //
-// It returns ErrMalformed, ErrHostSeckey, or ErrShareValid: it reveals nothing
-// unless the complaint is justified.
+// The errors are [ErrMalformed], [ErrHostSeckey] and [ErrShareValid]. Complain reveals nothing if the share is valid.
 func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byte, error) {
 	params := r.aggregate.params
 	if len(auxRand) != 32 {
 		return nil, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := params.Member(hostseckey)
+	h, id, err := params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, err
 	}
@@ -47,9 +44,8 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	return b, nil
 }
 
-// ComplaintParties decodes who complains about whom, so that the caller can find
-// the dealing of the accused. It returns ErrMalformed for a complaint of the
-// wrong length, by or about nobody, or about oneself.
+// ComplaintParties returns the IDs of the complainant and the accused, so that the caller can find the disputed
+// dealing. It returns [ErrMalformed] if the complaint has the wrong length, or if the IDs are out of range or equal.
 func ComplaintParties(params *SessionParams, b []byte) (complainant, accused int, err error) {
 	complainant, accused, ok := complaint.Parties(params.N(), b)
 	if !ok {
@@ -58,12 +54,12 @@ func ComplaintParties(params *SessionParams, b []byte) (complainant, accused int
 	return complainant, accused, nil
 }
 
-// Judge returns the guilty participant of a complaint that sender has broadcast:
-// its author or its accused, whose dealing the caller has delivered. Judge is
-// deterministic, so all who deliver the same messages convict the same. It
-// returns ErrMalformed for a complaint without verdict, which the caller drops:
-// malformed, or made in the name of another than the sender.
-func (p *SessionParams) Judge(session SessionID, sender int, b, dealing []byte) (guilty int, err error) {
+// ResolveComplaint returns the faulty participant for the complaint b, which sender has broadcast. dealing is the
+// accused participant's dealing. The result is the accused if its dealing or its share is invalid, and otherwise the
+// complainant. All participants with the same messages get the same result.
+//
+// It returns [ErrMalformed] if the complaint is malformed or its complainant is not sender.
+func (p *SessionParams) ResolveComplaint(session SessionID, sender int, b, dealing []byte) (guilty int, err error) {
 	complainant, accused, err := ComplaintParties(p, b)
 	if err != nil {
 		return 0, err

@@ -10,12 +10,10 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// ChillDKG without a coordinator: every participant broadcasts its first message
-// reliably, so that all work on the same n messages and each computes the
-// coordinator's part itself. No message of the draft changes by a byte. What
-// changes is blame: between participants there is only the broadcast, so every
-// suspicion of "participant or coordinator" is a conviction, and the same one at
-// every honest participant.
+// This file runs ChillDKG without a coordinator. Every participant sends its first message by reliable broadcast, so
+// all participants have the same n messages and each computes the coordinator's part itself. The messages of the draft
+// are unchanged. Where the draft can only blame "a participant or the coordinator", all honest participants now blame
+// the same participant.
 
 var (
 	// noncePoK proves knowledge of the discrete logarithm of the public nonce.
@@ -36,19 +34,18 @@ func noncePoKMessageOfHash(session SessionID, id int, hash [sha256.Size]byte) []
 // of knowledge of its nonce.
 func (p *SessionParams) DealingSize() int { return p.pmsg1Size() + sigSize }
 
-// Deal draws a participant's contribution from its 32-byte host secret key. The message to be
-// broadcast is pmsg1 followed by a proof of knowledge of the discrete logarithm
-// of its public nonce, bound to the session: without it, a complaint would let
-// its accused multiply the complainant's host secret key by points of its choice
-// and so decrypt shares of older sessions.
+// Deal returns the dealing of the participant with the given 32-byte host secret key, for the caller to broadcast. A
+// dealing is the draft's pmsg1, followed by a proof of knowledge of the discrete logarithm of its public nonce. The
+// proof is bound to the session. Without the proof, a faulty dealer could copy a nonce from an older session and use
+// the resulting complaint to decrypt a share of that session.
 //
-// The same arguments give the same message. random is 32 FRESH bytes for each
-// session; store them, or the message, before sending, so that a restart does
-// not deal twice: reuse reveals shares, also across sessions. Source: ChillDKG, participant_step1.
+// The same arguments give the same dealing. random must be 32 secret bytes that are used in no other session, because
+// reuse reveals shares. After a restart the caller must be able to repeat random or the dealing, so that it does not
+// deal twice. Source: ChillDKG, participant_step1.
 //
-// It returns ErrMalformed, ErrHostSeckey if the key is not one of the session, or ErrRandomness.
+// The errors are [ErrMalformed], [ErrRandomness], and [ErrHostSeckey] if the key is not a participant's.
 func (p *SessionParams) Deal(hostseckey []byte, session SessionID, random []byte) ([]byte, error) {
-	h, id, err := p.Member(hostseckey)
+	h, id, err := p.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +60,8 @@ func (p *SessionParams) Deal(hostseckey []byte, session SessionID, random []byte
 
 // proved appends the proof of knowledge of the nonce to pmsg1.
 func (d *dealt) proved(session SessionID, id int) ([]byte, error) {
-	proof, err := noncePoK.SignAs(d.nonce, d.secnonce, noncePoKMessage(session, id, d.pmsg1), tagNonceAux.Hash(d.seed[:]))
+	message := noncePoKMessage(session, id, d.pmsg1)
+	proof, err := noncePoK.SignAs(d.nonce, d.secnonce, message, tagNonceAux.Hash(d.seed[:]))
 	if err != nil {
 		return nil, fmt.Errorf("prove knowledge of nonce: %w", err)
 	}
@@ -80,11 +78,9 @@ type Dealing struct {
 	nonce   secp.Point
 }
 
-// OpenDealing decodes the dealing that participant id has broadcast and checks
-// all that can be checked without secrets: length, points and scalars, that the
-// commitment to the secret is not O, proof of possession, public nonce, proof of
-// knowledge. It returns *FaultyParticipantError, which every honest participant
-// that delivers the same message returns as well.
+// OpenDealing decodes the dealing that participant id has broadcast and runs all checks that need no secret. It checks
+// the encoding, that the commitment to the secret is not the point at infinity, the proof of possession, and the proof
+// of knowledge of the nonce. The error is a [*FaultyParticipantError], which is the same at every honest participant.
 func OpenDealing(params *SessionParams, session SessionID, id int, dealing []byte) (*Dealing, error) {
 	d, err := decodeDealing(params, session, id, dealing)
 	if err != nil {
@@ -96,9 +92,9 @@ func OpenDealing(params *SessionParams, session SessionID, id int, dealing []byt
 	return d, nil
 }
 
-// OpenDealings opens the dealings of all participants, by id, and verifies their
-// proofs in batches. It returns *FaultyParticipantsError with every participant
-// that OpenDealing convicts, or ErrMalformed for another number than n.
+// OpenDealings is like [OpenDealing] for the dealings of all participants, ordered by ID, and verifies their proofs in
+// batches. It returns a [*FaultyParticipantsError] that lists every participant with an invalid dealing, or
+// [ErrMalformed] if there are not exactly n dealings.
 func OpenDealings(params *SessionParams, session SessionID, dealings [][]byte) ([]*Dealing, error) {
 	if len(dealings) != params.N() {
 		return nil, malformed("%d dealings, want %d", len(dealings), params.N())
@@ -131,7 +127,9 @@ func OpenDealings(params *SessionParams, session SessionID, dealings [][]byte) (
 }
 
 // decodeDealing decodes all fields of a dealing. Its proofs are not verified.
-func decodeDealing(params *SessionParams, session SessionID, id int, dealing []byte) (*Dealing, *FaultyParticipantError) {
+func decodeDealing(
+	params *SessionParams, session SessionID, id int, dealing []byte,
+) (*Dealing, *FaultyParticipantError) {
 	if len(dealing) != params.DealingSize() {
 		return nil, &FaultyParticipantError{
 			Participant: id,
@@ -149,13 +147,13 @@ func decodeDealing(params *SessionParams, session SessionID, id int, dealing []b
 	return d, nil
 }
 
-// possession is the proof of possession, which fails for a commitment to zero:
-// O is no public key.
+// possession returns the proof of possession. It never verifies for a commitment to zero, because the point at infinity
+// is not a valid public key.
 func (d *Dealing) possession() secp.BatchItem {
 	return secp.BatchItem{Pubkey: d.msg.coms[0], Msg: b4(d.id), Sig: d.msg.pop}
 }
 
-// knowledge is the proof of knowledge of the nonce.
+// knowledge returns the proof of knowledge of the nonce.
 func (d *Dealing) knowledge() secp.BatchItem {
 	size := d.params.pmsg1Size()
 	return secp.BatchItem{
@@ -179,18 +177,19 @@ func (d *Dealing) verifyNonce() *FaultyParticipantError {
 	return nil
 }
 
-// Round1 is a session whose n dealings have all been opened. It is public.
+// Round1 is the sum of all n dealings of a session. It contains no secrets.
 type Round1 struct {
 	dealings  []*Dealing
 	aggregate *aggregate
-	keys      *publicKeys // nil if a public share is infinite
-	infinite  int         // whose
+	keys      *publicKeys // nil if a public share is the point at infinity
+	infinite  int         // the owner of that share, if keys is nil
 }
 
-// Combine does the coordinator's part with the dealings of all participants, by
-// id. It returns ErrMalformed if they are not that. It convicts nobody: a public
-// share at infinity may be the work of its owner, or of a dealer that saw the others'
-// commitments and does not know what it commits to. Certify tells them apart.
+// Combine adds up the dealings, which is the coordinator's task in the draft. It returns [ErrMalformed] unless dealings
+// has one dealing of the same session for each participant, ordered by ID.
+//
+// Combine blames nobody for a public share at infinity. Its owner may have caused it, or a dealer that chose its
+// commitments after seeing the other commitments. [Round1.Certify] distinguishes these cases.
 func Combine(dealings []*Dealing) (*Round1, error) {
 	if len(dealings) == 0 || len(dealings) != dealings[0].params.N() {
 		return nil, malformed("%d dealings", len(dealings))
@@ -216,8 +215,7 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 	return &Round1{dealings: dealings, aggregate: a, keys: keys}, nil
 }
 
-// EqInput returns what all participants sign in their CertEq signatures, for
-// VerifyCertSig (4+33*t+98*n bytes).
+// EqInput returns the 4+33*t+98*n bytes that all participants sign in CertEq; see [SessionParams.VerifyCertSig].
 func (r *Round1) EqInput() []byte { return r.aggregate.eqInput() }
 
 // UnusableShares returns the first participant whose public share is at infinity, or nil if there is none. Nobody signs
@@ -229,24 +227,23 @@ func (r *Round1) UnusableShares() []int {
 	return []int{r.infinite}
 }
 
-// Certify decrypts and checks the participant's share and returns the CertEq signature to send to all. own is
-// the dealing the participant remembers having sent; auxRand is 32 bytes of
-// fresh randomness. The share itself comes from Recover, with the certificate.
+// Certify decrypts and checks the share of the owner of hostseckey, and returns its CertEq signature for the caller to
+// broadcast. own is the dealing that this participant has sent, and auxRand is 32 bytes of fresh randomness. The share
+// itself comes from [Recover] once the certificate is complete.
 //
-// WARNING: once the signature has been sent, the host secret key must never be erased,
-// even if the session seems to fail: the others may have completed it, and
-// recovery data can prove that at any later time.
+// WARNING: after the signature has been sent, the host secret key must never be erased, even if the session seems to
+// fail. The other participants may have completed the session, and can prove that with the recovery data at any later
+// time.
 //
-// It returns ErrMalformed, ErrHostSeckey, ErrOwnMessage, or *BadSharesError, on
-// which the participant complains (see Complain) and must never sign. With a public
-// share at infinity nobody signs: *InfiniteShareError says that the participant's own shares are
-// right, so that either somebody else complains or the owner is to blame.
+// After a [*BadSharesError] the participant must call [Round1.Complain] and must never sign. An [*InfiniteShareError]
+// means that this participant's shares are valid, but a public share is the point at infinity. The other errors are
+// [ErrMalformed], [ErrHostSeckey] and [ErrOwnMessage].
 func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err error) {
 	params := r.aggregate.params
 	if len(auxRand) != 32 {
 		return sig, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := params.Member(hostseckey)
+	h, id, err := params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return sig, err
 	}
@@ -269,11 +266,11 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	return sig, err
 }
 
-// badShares lists the dealers whose share for id does not fit, and wipes the pads.
+// badShares returns the dealers whose share for participant id does not match their commitments. It wipes the pads.
 func (r *Round1) badShares(id int, pads []secp.Scalar) (dealers []int) {
 	defer wipe(pads)
 	for j, d := range r.dealings {
-		// The share to oneself is part of its own dealing and thus correct.
+		// A participant's share to itself comes from its own dealing, so it is correct.
 		if j != id && !d.shareValid(id, pads[j]) {
 			dealers = append(dealers, j)
 		}
@@ -281,8 +278,7 @@ func (r *Round1) badShares(id int, pads []secp.Scalar) (dealers []int) {
 	return dealers
 }
 
-// shareValid reports whether the dealer's share for id, decrypted by pad, is the
-// one it is committed to.
+// shareValid reports whether the dealer's share for participant id, decrypted with pad, matches its commitments.
 func (d *Dealing) shareValid(id int, pad secp.Scalar) bool {
 	share := d.msg.shares[id].Sub(pad)
 	defer share.Wipe()

@@ -119,9 +119,8 @@ func TestSteeredPublicShare(t *testing.T) {
 	}
 }
 
-// TestSteeredVictim lets mallory, who knows the others' commitments, choose one of
-// which she does not know the logarithm, so that the public share of an honest
-// participant is O. The honest convict her and nobody else.
+// TestSteeredVictim lets Mallory see the other commitments and then choose a commitment whose logarithm she does not
+// know, so that an honest participant's public share is the point at infinity. Only Mallory must be convicted.
 func TestSteeredVictim(t *testing.T) {
 	const n, mallory, victim = 4, 3, 1
 	f := newFixture(t, 3, n, 1)
@@ -156,7 +155,8 @@ func TestSteeredVictim(t *testing.T) {
 		}
 		complaint, err := round.Complain(f.keys[id], mallory, bytes32("aux"))
 		must(t, err)
-		if guilty, err := f.params.Judge(f.session, id, complaint, dealings[mallory]); err != nil || guilty != mallory {
+		guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[mallory])
+		if err != nil || guilty != mallory {
 			t.Fatalf("guilty is %d, %v", guilty, err)
 		}
 	}
@@ -178,9 +178,8 @@ func TestCombineRejectsForeignDealings(t *testing.T) {
 	}
 }
 
-// TestBadShares has mallory cheat one, t-1 and all of the others. Exactly the
-// cheated complain, the others could not if they tried, and every verdict is
-// mallory.
+// TestBadShares has Mallory send bad shares to one, to t-1 and to all other participants. Only the victims can
+// complain, and every complaint convicts Mallory.
 func TestBadShares(t *testing.T) {
 	const n, cheat = 5, 2
 	f := newFixture(t, 3, n, 1)
@@ -212,11 +211,13 @@ func TestBadShares(t *testing.T) {
 			}
 			complaint, err := round.Complain(f.keys[id], cheat, bytes32("aux"))
 			must(t, err)
-			if guilty, err := f.params.Judge(f.session, id, complaint, dealings[cheat]); err != nil || guilty != cheat {
+			guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
+			if err != nil || guilty != cheat {
 				t.Errorf("%d is guilty, %v", guilty, err)
 			}
-			if _, err := f.params.Judge(f.session, (id+1)%n, complaint, dealings[cheat]); !errors.Is(err, ErrMalformed) {
-				t.Errorf("complaint in the name of another: %v", err)
+			_, gotErr := f.params.ResolveComplaint(f.session, (id+1)%n, complaint, dealings[cheat])
+			if !errors.Is(gotErr, ErrMalformed) {
+				t.Errorf("complaint in the name of another: %v", gotErr)
 			}
 		}
 	}
@@ -259,7 +260,7 @@ func TestFalseComplaint(t *testing.T) {
 		"of another nonce":   forge(h, secp.Generator(), f.session),
 		"of another session": forge(h, honest.nonce, SessionID{}),
 	} {
-		if guilty, err := f.params.Judge(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
+		if guilty, err := f.params.ResolveComplaint(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
 			t.Errorf("%s: %d is guilty, %v", name, guilty, err)
 		}
 	}
@@ -369,8 +370,8 @@ func TestInvestigation(t *testing.T) {
 	}
 }
 
-// TestOpenDealingsConvictsAll has enough participants for batches. Every culprit
-// is found, the same as singly.
+// TestOpenDealingsConvictsAll uses enough participants for batch verification, which must find the same culprits as
+// individual verification.
 func TestOpenDealingsConvictsAll(t *testing.T) {
 	const n = 10
 	f := newFixture(t, 2, n, 1)

@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// The draft as it is written, with a coordinator. No member runs this: the vectors of the draft
-// check by it what members do run, the parts that both have in common.
+// This file implements the draft as it is written, with a coordinator. Members do not run it. It lets the draft's
+// vectors test the code that it shares with the protocol without a coordinator.
 
 var recoveryAck = newPurpose("BIP DKG/recovery acknowledgment")
 
@@ -111,7 +111,9 @@ func CoordinatorStep1(pmsgs1 [][]byte, params *SessionParams) (*CoordinatorState
 // returns cmsg2 (64*n bytes) for the participants, the output without a secret
 // share, and the recovery data; or ErrMalformed, or *FaultyParticipantError.
 // Source: ChillDKG, coordinator_finalize.
-func CoordinatorFinalize(state *CoordinatorState, pmsgs2 [][]byte) (cmsg2 []byte, out *Output, recoveryData []byte, err error) {
+func CoordinatorFinalize(
+	state *CoordinatorState, pmsgs2 [][]byte,
+) (cmsg2 []byte, out *Output, recoveryData []byte, err error) {
 	params := state.aggregate.params
 	if len(pmsgs2) != params.N() {
 		return nil, nil, nil, malformed("%d second messages, want %d", len(pmsgs2), params.N())
@@ -132,8 +134,8 @@ func CoordinatorFinalize(state *CoordinatorState, pmsgs2 [][]byte) (cmsg2 []byte
 	return cmsg2, state.aggregate.output(keys, nil), append(bytes.Clone(state.eqInput), cmsg2...), nil
 }
 
-// convict turns suspicion of a participant or the coordinator into conviction of
-// the participant, where no coordinator stands between.
+// convict converts an error that blames a participant or the coordinator into an error that blames the participant. The
+// coordinator uses it, because it receives the participants' messages directly.
 func convict(err error) error {
 	if e, ok := errors.AsType[*FaultyParticipantOrCoordinatorError](err); ok {
 		return &FaultyParticipantError{Participant: e.Participant, Reason: e.Reason}
@@ -157,7 +159,7 @@ type ParticipantState1 struct {
 // It returns ErrMalformed, ErrHostSeckey if the key is not one of params, or
 // ErrRandomness. Source: ChillDKG, participant_step1.
 func ParticipantStep1(hostseckey []byte, params *SessionParams, random []byte) (*ParticipantState1, []byte, error) {
-	h, id, err := params.Member(hostseckey)
+	h, id, err := params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -196,12 +198,14 @@ func RestoreParticipantState1(params *SessionParams, id int, pmsg1 []byte) (*Par
 // *UnknownFaultyParticipantOrCoordinatorError, the input of
 // ParticipantInvestigate. The order of the checks is the draft's.
 // Source: ChillDKG, participant_step2.
-func ParticipantStep2(hostseckey []byte, state *ParticipantState1, cmsg1, auxRand []byte) (*ParticipantState2, []byte, error) {
+func ParticipantStep2(
+	hostseckey []byte, state *ParticipantState1, cmsg1, auxRand []byte,
+) (*ParticipantState2, []byte, error) {
 	params, id := state.params, state.id
 	if len(auxRand) != 32 {
 		return nil, nil, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, keyID, err := params.Member(hostseckey)
+	h, keyID, err := params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -224,7 +228,9 @@ func ParticipantStep2(hostseckey []byte, state *ParticipantState1, cmsg1, auxRan
 		return nil, nil, &FaultyCoordinatorError{Reason: "wrong commitment to the secret of the local participant"}
 	}
 	if j := m.impostor(id); j >= 0 {
-		return nil, nil, &FaultyParticipantOrCoordinatorError{Participant: j, Reason: "commitment to zero or invalid proof of possession"}
+		return nil, nil, &FaultyParticipantOrCoordinatorError{
+			Participant: j, Reason: "commitment to zero or invalid proof of possession",
+		}
 	}
 	keys, err := a.publicKeys()
 	if err != nil {
@@ -298,7 +304,7 @@ func RecoveryAckSign(hostseckey []byte, params *SessionParams, recoveryData, aux
 	if len(auxRand) != 32 {
 		return [64]byte{}, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := params.Member(hostseckey)
+	h, id, err := params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return [64]byte{}, err
 	}
@@ -420,13 +426,17 @@ type ParticipantState2 struct {
 }
 
 // step2 is certify, and keeps the share.
-func (a *aggregate) step2(k *publicKeys, id int, h secp.Scalar, auxRand [32]byte) (*ParticipantState2, []byte, []secp.Scalar, error) {
+func (a *aggregate) step2(
+	k *publicKeys, id int, h secp.Scalar, auxRand [32]byte,
+) (*ParticipantState2, []byte, []secp.Scalar, error) {
 	sig, pads, err := a.certify(k, id, h, auxRand)
 	if pads != nil || err != nil {
 		return nil, nil, pads, err
 	}
 	share, _ := a.decrypt(id, h)
-	s := &ParticipantState2{params: a.params, eqInput: a.eqInput(), out: a.output(k, &share), cert: make([][]byte, a.params.N())}
+	s := &ParticipantState2{
+		params: a.params, eqInput: a.eqInput(), out: a.output(k, &share), cert: make([][]byte, a.params.N()),
+	}
 	s.cert[id] = sig[:]
 	return s, sig[:], nil, nil
 }
@@ -436,7 +446,7 @@ func (r *Round1) Step2(hostseckey, own, auxRand []byte) (*ParticipantState2, []b
 	if _, err := r.Certify(hostseckey, own, auxRand); err != nil {
 		return nil, nil, err
 	}
-	h, id, err := r.aggregate.params.Member(hostseckey)
+	h, id, err := r.aggregate.params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}

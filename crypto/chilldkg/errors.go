@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// Local and setup errors: they blame nobody in the session. The names in
-// parentheses are the draft's exceptions.
+// These errors blame no other participant. The names in parentheses are the draft's exceptions.
 var (
 	// ErrMalformed reports an argument or a message of the wrong length or with
 	// an undecodable field (ValueError).
@@ -19,38 +18,32 @@ var (
 	// ErrThresholdOrCount reports parameters outside 1 <= t <= n <= 128
 	// (ThresholdOrCountError).
 	ErrThresholdOrCount = errors.New("threshold or participant count out of range")
-	// ErrRecoveryData reports recovery data of which no part can be trusted
-	// (RecoveryDataError). It wraps what is wrong, which may be another error of
-	// this list, and is therefore looked for first.
+	// ErrRecoveryData reports invalid recovery data, no part of which can be trusted (RecoveryDataError). The returned
+	// error may also wrap another error of this list as its cause, so test for ErrRecoveryData first.
 	ErrRecoveryData = errors.New("invalid recovery data")
-	// ErrOwnMessage reports that a participant's own first message was
-	// delivered to it with other bytes than it sent: the local node has
-	// equivocated (two copies of one key?) and must leave the session.
+	// ErrOwnMessage reports that the dealing which was delivered in this participant's name differs from the dealing
+	// that it sent. Another process may be using the same host key. The participant must leave the session.
 	ErrOwnMessage = errors.New("own first message differs from the one sent")
-	// ErrShareValid reports an attempt to complain about a correct share. The
-	// complaint would convict its author and is therefore not made.
+	// ErrShareValid reports an attempt to complain about a valid share. Such a complaint would convict its author.
 	ErrShareValid = errors.New("share of the accused is valid")
 )
 
-// InvalidHostPubkeyError names the position of a host public key that is not a
-// compressed point (InvalidHostPubkeyError).
+// InvalidHostPubkeyError reports that a participant's host public key is not a valid compressed point.
 type InvalidHostPubkeyError struct{ Participant int }
 
 func (e *InvalidHostPubkeyError) Error() string {
 	return fmt.Sprintf("host public key %d is invalid", e.Participant)
 }
 
-// DuplicateHostPubkeyError names two positions with the same host public key, or
-// with keys of equal x coordinate (DuplicateHostPubkeyError).
+// DuplicateHostPubkeyError reports two participants whose host public keys have the same x coordinate.
 type DuplicateHostPubkeyError struct{ Participant1, Participant2 int }
 
 func (e *DuplicateHostPubkeyError) Error() string {
 	return fmt.Sprintf("host public keys %d and %d are the same", e.Participant1, e.Participant2)
 }
 
-// FaultyParticipantError convicts a participant: nobody else can have caused
-// the fault if the channel to the participant is authentic
-// (FaultyParticipantError).
+// FaultyParticipantError reports that a participant has broken the protocol. The blame is sound if the participant's
+// messages were authenticated.
 type FaultyParticipantError struct {
 	Participant int
 	Reason      string
@@ -60,13 +53,12 @@ func (e *FaultyParticipantError) Error() string {
 	return fmt.Sprintf("participant %d is faulty: %s", e.Participant, e.Reason)
 }
 
-// FaultyParticipantsError convicts several participants, by ascending id. It
-// unwraps to the single convictions.
+// FaultyParticipantsError reports several faulty participants, in ascending order of their IDs.
 type FaultyParticipantsError struct{ Faults []*FaultyParticipantError }
 
 func (e *FaultyParticipantsError) Error() string { return errors.Join(e.Unwrap()...).Error() }
 
-// Unwrap returns the convictions for errors.As.
+// Unwrap returns the individual faults, for errors.As.
 func (e *FaultyParticipantsError) Unwrap() []error {
 	errs := make([]error, len(e.Faults))
 	for i, f := range e.Faults {
@@ -75,8 +67,7 @@ func (e *FaultyParticipantsError) Unwrap() []error {
 	return errs
 }
 
-// FaultyParticipantOrCoordinatorError suspects a participant; a lying
-// coordinator can produce the same symptom (FaultyParticipantOrCoordinatorError).
+// FaultyParticipantOrCoordinatorError reports a fault that either the participant or a coordinator may have caused.
 type FaultyParticipantOrCoordinatorError struct {
 	Participant int
 	Reason      string
@@ -94,16 +85,16 @@ func (e *BadSharesError) Error() string {
 	return fmt.Sprintf("shares of participants %v contradict their commitments", e.Dealers)
 }
 
-// InfiniteShareError names a participant whose public share is infinite, though the
-// local shares fit their commitments. An honest one complains, about a dealer of a
-// share that is bad; with shares that are right, only it can have brought this about.
+// InfiniteShareError reports that a participant's public share is the point at infinity, although the caller's own
+// shares are valid. If that participant is honest, it has received a bad share and will complain. Otherwise it has
+// caused the fault itself.
 type InfiniteShareError struct{ Participant int }
 
 func (e *InfiniteShareError) Error() string {
 	return fmt.Sprintf("public share of participant %d is infinite", e.Participant)
 }
 
-// malformed returns an ErrMalformed that says what is malformed.
+// malformed returns an error that wraps ErrMalformed with a description.
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
 }

@@ -106,8 +106,8 @@ func (f *toy) draw() []byte {
 	return b[:]
 }
 
-// again calls attempt with new randomness until it works. In the toy group a
-// hash is zero once in 13 times, and then nothing can be signed or proved.
+// again calls attempt with new randomness until it succeeds. In the toy group one hash in 13 is zero, which makes
+// signing and proving fail.
 func (f *toy) again(attempt func(random []byte) error) {
 	f.Helper()
 	for {
@@ -142,8 +142,7 @@ func (f *toy) honest(id int) (dealing []byte, poly []int) {
 	return dealing, poly
 }
 
-// deal deals a chosen polynomial with a chosen encryption nonce and adds lies to
-// the shares.
+// deal deals a chosen polynomial with a chosen encryption nonce, and adds the given errors to the shares.
 func (f *toy) deal(id int, poly []int, nu int, lies map[int]int) []byte {
 	p := f.params
 	nonce := secp.SecretBaseMul(scalar(nu)).Bytes()
@@ -246,7 +245,9 @@ func (f *toy) finish(r *Round1) (outs []*Output, recovery []byte) {
 // Else every t shares interpolate to the key, which they can sign with, and
 // recovery data gives each share again.
 func TestEveryPolynomial(t *testing.T) {
-	for _, c := range [][2]int{{1, 1}, {1, 2}, {1, 3}, {1, 4}, {1, 5}, {2, 2}, {2, 3}, {2, 4}, {2, 5}, {3, 3}, {3, 4}, {3, 5}} {
+	for _, c := range [][2]int{
+		{1, 1}, {1, 2}, {1, 3}, {1, 4}, {1, 5}, {2, 2}, {2, 3}, {2, 4}, {2, 5}, {3, 3}, {3, 4}, {3, 5},
+	} {
 		threshold, n := c[0], c[1]
 		f := newToy(t, threshold, n)
 		others := make([][]byte, n)
@@ -311,7 +312,7 @@ func TestEveryPolynomial(t *testing.T) {
 	}
 }
 
-// check holds the outputs of a session against the polynomial they are of.
+// check checks the outputs of a session against the polynomial they are of.
 func (f *toy) check(poly []int, outs []*Output, recovery []byte) {
 	f.Helper()
 	n, key := f.params.N(), secp.SecretBaseMul(scalar(poly[0])).Bytes()
@@ -468,9 +469,8 @@ func TestFewerSharesSayNothing(t *testing.T) {
 	}
 }
 
-// TestEveryBadShare has one dealer send every wrong value to every set of the
-// others. Exactly these accuse it and nobody else, each complaint convicts it,
-// and nobody who got a valid share can complain.
+// TestEveryBadShare has one dealer send every wrong value to every subset of the other participants. Exactly the
+// victims accuse it, each complaint convicts it, and a participant with a valid share cannot complain.
 func TestEveryBadShare(t *testing.T) {
 	const n, cheat = 3, 0
 	f := newToy(t, 2, n)
@@ -515,7 +515,8 @@ func TestEveryBadShare(t *testing.T) {
 				if complaint == nil {
 					continue
 				}
-				if guilty, err := f.params.Judge(f.session, id, complaint, dealings[cheat]); err != nil || guilty != cheat {
+				guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
+				if err != nil || guilty != cheat {
 					t.Fatalf("lies %v: %d is guilty, %v", lies, guilty, err)
 				}
 				convictions++
@@ -525,9 +526,8 @@ func TestEveryBadShare(t *testing.T) {
 	t.Logf("%d convictions", convictions)
 }
 
-// TestEveryPairOfBadShares has two dealers add all values to the share of a
-// third. Lies that cancel do no harm and are not seen; all others are, and
-// exactly the liars are accused and convicted.
+// TestEveryPairOfBadShares has two dealers add every pair of errors to their shares for a third participant. Errors
+// that cancel are harmless and go unnoticed. Otherwise exactly the dealers with a non-zero error are convicted.
 func TestEveryPairOfBadShares(t *testing.T) {
 	const n, victim = 3, 2
 	f := newToy(t, 2, n)
@@ -553,18 +553,17 @@ func TestEveryPairOfBadShares(t *testing.T) {
 			t.Fatalf("lies %v: accused are %v, want %v", lies, bad, want)
 		}
 		for _, id := range bad {
-			if guilty, err := f.params.Judge(f.session, victim, f.complain(round, victim, id), dealings[id]); err != nil || guilty != id {
+			guilty, err := f.params.ResolveComplaint(f.session, victim, f.complain(round, victim, id), dealings[id])
+			if err != nil || guilty != id {
 				t.Fatalf("lies %v: %d is guilty, %v", lies, guilty, err)
 			}
 		}
 	})
 }
 
-// TestEveryFalseComplaint tries, against an honest dealer, every point that a
-// complainant can claim to be the shared one and every proof. The complainant
-// is guilty, unless the proof of a false point is accepted, which takes a hash
-// that hits one of 13 challenges, and the wrong pad then makes the share look
-// bad. In the real group no hash hits.
+// TestEveryFalseComplaint tries every claimed Diffie-Hellman point and every proof against an honest dealer. The
+// complainant is convicted unless the proof for a false point is accepted, which happens by chance for one challenge
+// in 13. In the real group that probability is negligible.
 func TestEveryFalseComplaint(t *testing.T) {
 	const complainant, accused = 1, 0
 	f := newToy(t, 2, 2)
@@ -589,7 +588,9 @@ func TestEveryFalseComplaint(t *testing.T) {
 				r1, r2 := mod(s-e*(complainant+1)), mod(s*nu-e*claim)
 				var hash [32]byte
 				if r1 != 0 && r2 != 0 {
-					points := appendPoints(nil, []secp.Point{H, d.nonce, S, secp.Generator(), secp.SecretBaseMul(scalar(r1)), secp.SecretBaseMul(scalar(r2))})
+					points := appendPoints(nil, []secp.Point{
+						H, d.nonce, S, secp.Generator(), secp.SecretBaseMul(scalar(r1)), secp.SecretBaseMul(scalar(r2)),
+					})
 					hash = tag.Hash(points, msg[:])
 				}
 				hit := r1 != 0 && r2 != 0 && number(secp.ReduceScalar(hash)) == e
@@ -605,7 +606,8 @@ func TestEveryFalseComplaint(t *testing.T) {
 					coincidences++
 				}
 				complaints++
-				if guilty, err := f.params.Judge(f.session, complainant, b, dealing); err != nil || guilty != want {
+				guilty, err := f.params.ResolveComplaint(f.session, complainant, b, dealing)
+				if err != nil || guilty != want {
 					t.Fatalf("nonce %d, claim %d, s %d, e %d: %d is guilty, %v", nu, claim, s, e, guilty, err)
 				}
 			})

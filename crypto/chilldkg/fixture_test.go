@@ -103,7 +103,7 @@ func (f *fixture) run(t testing.TB, dealings [][]byte) ([]*Output, []byte) {
 	return outs, recovery
 }
 
-// mallory deals with everything of her choice.
+// mallory is a dealer whose every value a test can choose.
 type mallory struct {
 	f      *fixture
 	id     int

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/test/alloc"
 )
 
-// FuzzPmsg1 holds that whatever decodes re-encodes to the same bytes.
+// FuzzPmsg1 checks that every pmsg1 that decodes also encodes to the same bytes.
 func FuzzPmsg1(f *testing.F) {
 	fix := newFixture(f, 2, 3, 1)
 	size := fix.params.pmsg1Size()
@@ -32,8 +32,8 @@ func FuzzPmsg1(f *testing.F) {
 	})
 }
 
-// FuzzDealing holds that a dealing opens only if it is the one that was dealt:
-// every byte is signed, if not by the nonce proof then by being part of it.
+// FuzzDealing checks that a modified dealing does not open. Every byte is covered by the nonce's proof or is part of
+// it.
 func FuzzDealing(f *testing.F) {
 	fix := newFixture(f, 2, 3, 1)
 	honest := fix.deal(f, 0)
@@ -81,7 +81,7 @@ func FuzzRecoveryData(f *testing.F) {
 	})
 }
 
-// FuzzJudge holds that no complaint convicts an honest dealer.
+// FuzzJudge checks that no complaint convicts an honest dealer.
 func FuzzJudge(f *testing.F) {
 	fix := newFixture(f, 2, 3, 1)
 	honest := fix.deal(f, 0)
@@ -98,7 +98,7 @@ func FuzzJudge(f *testing.F) {
 		if complainant == accused || complainant > 2 || accused > 2 {
 			t.Fatalf("%d about %d", complainant, accused)
 		}
-		guilty, err := fix.params.Judge(fix.session, complainant, b, honest)
+		guilty, err := fix.params.ResolveComplaint(fix.session, complainant, b, honest)
 		if err == nil && accused == 0 && guilty == 0 {
 			t.Fatalf("%x convicts the honest dealer", b)
 		}

@@ -41,10 +41,9 @@ func groupOf(t *rapid.T, o *Output) *bip445.Group {
 	return g
 }
 
-// TestMixedSharesNeverSign signs with shares of two keys that the same
-// participants generated in different attempts, ceremonies or epochs, the last
-// with new host keys. Signers that know the public shares refuse. Those that do
-// not, and liars, make no signature, and exactly the foreign shares are named.
+// TestMixedSharesNeverSign signs with shares of two keys that the same participants generated in different attempts,
+// ceremonies or epochs. A signer that knows the public shares refuses to sign. Otherwise aggregation fails, and exactly
+// the signers with foreign shares are identified.
 func TestMixedSharesNeverSign(t *testing.T) {
 	const n = 5
 	for threshold := 2; threshold <= 3; threshold++ {
@@ -56,7 +55,8 @@ func TestMixedSharesNeverSign(t *testing.T) {
 			pair := rapid.SliceOfNDistinct(rapid.IntRange(0, len(keys)-1), 2, 2, rapid.ID[int]).Draw(t, "keys")
 			own, other := keys[pair[0]], keys[pair[1]]
 			ids := rapid.SliceOfNDistinct(rapid.IntRange(0, n-1), threshold, n, rapid.ID[int]).Draw(t, "signers")
-			foreign := rapid.SliceOfNDistinct(rapid.IntRange(0, len(ids)-1), 0, len(ids), rapid.ID[int]).Draw(t, "foreign")
+			foreign := rapid.SliceOfNDistinct(rapid.IntRange(0, len(ids)-1), 0, len(ids), rapid.ID[int]).
+				Draw(t, "foreign")
 			slices.Sort(foreign)
 			group := groupOf(t, own[0])
 			threshPK := group.ThreshPK()
@@ -85,7 +85,8 @@ func TestMixedSharesNeverSign(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if spare[i], _, err = bip445.NonceGen(bytes.NewReader(bytes32("nonce %d", i)), bip445.NonceInput{}); err != nil {
+				if spare[i], _, err = bip445.NonceGen(bytes.NewReader(bytes32("nonce %d", i)),
+					bip445.NonceInput{}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -119,8 +120,7 @@ func TestMixedSharesNeverSign(t *testing.T) {
 	}
 }
 
-// TestMixedPublicSharesAreNoGroup: what a member that confuses two epochs would
-// load is refused before it signs anything.
+// NewGroup rejects a mix of the public shares of two epochs.
 func TestMixedPublicSharesAreNoGroup(t *testing.T) {
 	f := newFixture(t, 2, 4, 1)
 	a, b := f.generate(t, 1, 0)[0], f.generate(t, 1, 1)[0]

@@ -2,10 +2,9 @@ package chilldkg
 
 import "github.com/frostfed/frostfed/crypto/internal/secp"
 
-// Shares travel encrypted by one-time pads from a multi-recipient hashed ElGamal
-// KEM (Pinto, Poettering, Schuldt, AsiaCCS 2014): the sender's nonce key nu
-// serves all recipients and every pad hashes the recipient's id and key and the
-// whole context of the session.
+// Shares are encrypted with one-time pads from a multi-recipient hashed ElGamal KEM (Pinto, Poettering, Schuldt,
+// AsiaCCS 2014). The sender uses one secret nonce nu for all recipients. Each pad's hash includes the recipient's ID,
+// the recipient's host key and the session's parameters.
 
 var (
 	tagECDH    = secp.NewTag("BIP DKG/encpedpop ecdh")
@@ -26,8 +25,8 @@ func (p *SessionParams) selfPad(h secp.Scalar, nonce [33]byte, id int) secp.Scal
 	return secp.ReduceScalar(tagSelfPad.Hash(key[:], nonce[:], b4(id), p.context))
 }
 
-// padsTo returns the pads of all senders' shares for the participant id with
-// host secret key h. nonces and points are the same values encoded and decoded.
+// padsTo returns, for each sender, the pad of its share for participant id, whose host secret key is h. nonces holds
+// the senders' encoded public nonces, and points holds the same nonces decoded.
 func (p *SessionParams) padsTo(id int, h secp.Scalar, nonces [][33]byte, points []secp.Point) []secp.Scalar {
 	pads := make([]secp.Scalar, len(nonces))
 	for j := range nonces {

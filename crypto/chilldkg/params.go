@@ -105,7 +105,8 @@ func (p *SessionParams) N() int { return len(p.pubkeys) }
 // HostPubkey returns the host public key of participant id.
 func (p *SessionParams) HostPubkey(id int) [33]byte { return p.pubkeys[id] }
 
-// HostPoints returns the host public keys, decoded. They are shared: do not change them.
+// HostPoints returns the decoded host public keys, for the other packages under crypto. The caller must not modify the
+// slice.
 func (p *SessionParams) HostPoints() []secp.Point { return p.points }
 
 // Index returns the id of the participant with the given host public key.
@@ -114,13 +115,13 @@ func (p *SessionParams) Index(hostpubkey [33]byte) (id int, ok bool) {
 	return id, id >= 0
 }
 
-// Hash returns the 32-byte hash that the humans behind the participants compare
-// before a session. Source: ChillDKG, params_hash.
+// Hash returns a hash of the parameters, which the participants' operators can compare out of band before a session.
+// Source: ChillDKG, params_hash.
 func (p *SessionParams) Hash() [32]byte { return tagParamsHash.Hash(p.context) }
 
-// Member decodes a host secret key and finds its participant. The caller wipes
-// the scalar.
-func (p *SessionParams) Member(hostseckey []byte) (h secp.Scalar, id int, err error) {
+// ParseHostSeckey decodes a host secret key and returns it with its participant's ID, for the other packages under
+// crypto. The caller wipes the scalar. The errors are [ErrMalformed] and [ErrHostSeckey].
+func (p *SessionParams) ParseHostSeckey(hostseckey []byte) (h secp.Scalar, id int, err error) {
 	h, err = parseHostSeckey(hostseckey)
 	if err != nil {
 		return secp.Scalar{}, 0, err
@@ -133,9 +134,8 @@ func (p *SessionParams) Member(hostseckey []byte) (h secp.Scalar, id int, err er
 	return h, id, nil
 }
 
-// SessionID identifies one attempt at one ceremony among fixed participants.
-// Every frame, proof and complaint of the coordinator-less protocol is bound to
-// it, so that nothing of one attempt means anything in another.
+// A SessionID identifies one attempt at one ceremony among fixed participants. Every dealing and every complaint is
+// bound to it, so that neither can be replayed in another attempt.
 type SessionID [32]byte
 
 // SessionID returns H[frostfed/v1/dkg session](params_hash || ceremony || b4(attempt)).

@@ -13,9 +13,9 @@ var (
 	tagCoeffs   = secp.NewTag("BIP DKG/vss coeffs")
 	tagPopAux   = secp.NewTag("BIP DKG/simplpedpop aux")
 
-	// pop is the proof of possession of a_0: a signature of b4(id). It is x-only,
-	// hence valid for C_i0 and -C_i0, and binds only the id; therefore the
-	// randomness of step 1 must be fresh in every session.
+	// pop is the scheme for the proof of possession of a_0, which is a signature on b4(id). The proof is x-only, so it
+	// is valid for both C_i0 and -C_i0. It is bound only to the participant's ID, so the randomness of step 1 must be
+	// fresh in every session.
 	pop = secp.NewSchnorr("BIP DKG/pop message")
 )
 
@@ -50,7 +50,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 		}
 	}()
 
-	// The chances that one of these hashes is not a scalar are below 2^-127.
+	// Each of these hashes is out of range with a probability below 2^-127.
 	secnonce := tagSecnonce.Hash(d.seed[:])
 	defer clear(secnonce[:])
 	var err error
@@ -99,10 +99,12 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	return d, nil
 }
 
-// certify decrypts and checks the share of participant id and signs eq_input. If
-// the share does not match its commitment, it returns the pads instead, for the
-// caller to find out whose part is bad, and to wipe. Source: ChillDKG, participant_step2.
-func (a *aggregate) certify(k *publicKeys, id int, h secp.Scalar, auxRand [32]byte) (sig [64]byte, pads []secp.Scalar, err error) {
+// certify decrypts and checks the share of participant id, and signs eq_input. If the share does not match the
+// commitments, certify returns the pads instead of a signature. The caller uses the pads to find the faulty dealers,
+// and then wipes them. Source: ChillDKG, participant_step2.
+func (a *aggregate) certify(
+	k *publicKeys, id int, h secp.Scalar, auxRand [32]byte,
+) (sig [64]byte, pads []secp.Scalar, err error) {
 	share, pads := a.decrypt(id, h)
 	defer share.Wipe()
 	if !secp.SecretMatches(share, k.untweaked(id)) {

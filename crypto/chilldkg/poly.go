@@ -29,9 +29,9 @@ func evalPublic(coms []secp.Point, id int) secp.Point {
 	return y
 }
 
-// evalPublicAll evaluates the t commitments at the coordinates of ids 0..n-1. It
-// needs the differences Δ^k f(0), which are 0 from k = t on. From a coordinate to the
-// next one they change by additions only: Δ^k f(x+1) = Δ^k f(x) + Δ^(k+1) f(x).
+// evalPublicAll evaluates the t commitments at the coordinates of IDs 0..n-1, by the method of finite differences. It
+// first computes the differences Δ^k f(0), which are 0 for k >= t. Each further coordinate then needs only additions:
+// Δ^k f(x+1) = Δ^k f(x) + Δ^(k+1) f(x).
 func evalPublicAll(coms []secp.Point, n int) []secp.Point {
 	// Horner's rule: if f(x) = a + x·g(x), then Δ^k f(0) = k(Δ^k g(0) + Δ^(k-1) g(0)) for k > 0.
 	diffs := make([]secp.Point, 0, len(coms))
@@ -44,7 +44,7 @@ func evalPublicAll(coms []secp.Point, n int) []secp.Point {
 	}
 	ys := make([]secp.Point, n)
 	for id := range ys {
-		// The coordinates that are left do not depend on higher differences.
+		// The remaining coordinates do not depend on differences of a higher order.
 		for k := range min(len(diffs)-1, n-id) {
 			diffs[k] = diffs[k].Add(diffs[k+1])
 		}

@@ -6,14 +6,12 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Recover computes the output of a successful session from its recovery data
-// (4+33*t+162*n bytes) and the host secret key of a participant, or without
-// secret share for a nil key. Recovery data is public and verifies itself: it
-// may come from any participant or a backup.
+// Recover computes the output of a successful session from its recovery data (4+33*t+162*n bytes) and a participant's
+// host secret key. If hostseckey is nil, the output has no secret share. Recovery data is public and self-verifying, so
+// it may come from any participant or from a backup.
 //
-// It returns ErrRecoveryData, ErrMalformed for a key that does not have 32
-// bytes, or ErrHostSeckey if the key is not one of the session's. Source:
-// ChillDKG, participant_recover and coordinator_recover.
+// The errors are [ErrRecoveryData], [ErrMalformed] if the key does not have 32 bytes, and [ErrHostSeckey] if the key is
+// not a participant's. Source: ChillDKG, participant_recover and coordinator_recover.
 func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	a, cert, err := parseRecovery(recoveryData)
 	if err != nil {
@@ -31,7 +29,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	if hostseckey == nil {
 		return a.output(keys, nil), params, nil
 	}
-	h, id, err := params.Member(hostseckey)
+	h, id, err := params.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -39,8 +37,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	share, pads := a.decrypt(id, h)
 	defer share.Wipe()
 	wipe(pads)
-	// The owner of the key has checked this before it signed, unless its key was
-	// used by somebody else.
+	// The participant checked its share before it signed, so this fails only if somebody else has used its host key.
 	if !secp.SecretMatches(share.Add(keys.tweak), keys.points[id]) {
 		return nil, nil, fmt.Errorf("%w: it does not contain the share of participant %d", ErrRecoveryData, id)
 	}

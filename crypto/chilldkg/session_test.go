@@ -118,7 +118,8 @@ func TestEvalPublicAll(t *testing.T) {
 		coeffs, coms := make([]secp.Scalar, threshold), make([]secp.Point, threshold)
 		for k := range coeffs {
 			// Small values and zeros make coefficients and differences vanish.
-			coeffs[k] = secp.ScalarFromUint(uint64(rapid.IntRange(0, 3).Draw(rt, "coefficient"))).NegIf(rapid.Bool().Draw(rt, "sign"))
+			magnitude := rapid.IntRange(0, 3).Draw(rt, "coefficient")
+			coeffs[k] = secp.ScalarFromUint(uint64(magnitude)).NegIf(rapid.Bool().Draw(rt, "sign"))
 			coms[k] = secp.SecretBaseMul(coeffs[k])
 		}
 		for id, y := range evalPublicAll(coms, n) {
@@ -239,7 +240,8 @@ func TestSecretShareIsNotPrinted(t *testing.T) {
 	out := &Output{SecShare: s}
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 		for _, text := range []string{fmt.Sprintf(verb, s), fmt.Sprintf(verb, *out)} {
-			if bytes.Contains([]byte(text), fmt.Appendf(nil, "%x", s.b[:4])) || bytes.Contains([]byte(text), fmt.Appendf(nil, "%d %d", s.b[0], s.b[1])) {
+			if bytes.Contains([]byte(text), fmt.Appendf(nil, "%x", s.b[:4])) ||
+				bytes.Contains([]byte(text), fmt.Appendf(nil, "%d %d", s.b[0], s.b[1])) {
 				t.Errorf("%s prints the share: %s", verb, text)
 			}
 		}

@@ -62,7 +62,8 @@ func TestSessionVectors(t *testing.T) {
 			states2 := make([]*ParticipantState2, s.N)
 			for i := range states {
 				var pmsg2 []byte
-				if states2[i], pmsg2, err = ParticipantStep2(s.Hostseckeys[i], states[i], cmsg1, s.AuxRands[i]); err != nil {
+				if states2[i], pmsg2, err = ParticipantStep2(s.Hostseckeys[i], states[i], cmsg1,
+					s.AuxRands[i]); err != nil {
 					t.Fatal(err)
 				}
 				equal(t, "pmsg2", pmsg2, s.Pmsgs2[i])
@@ -107,7 +108,7 @@ func TestSessionVectors(t *testing.T) {
 	vectortest.Count(t, file, len(sessions), 2)
 }
 
-// TestComplaintVectors judges complaints; where the complaint is one that the
+// TestComplaintVectors resolves complaints; where the complaint is one that the
 // honest complainant makes, it also makes it.
 func TestComplaintVectors(t *testing.T) {
 	const file = "complaint/complaint_vectors.json"
@@ -160,7 +161,7 @@ func TestComplaintVectors(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			guilty, err := params.Judge(session, sender, c.Complaint, m1s[accused])
+			guilty, err := params.ResolveComplaint(session, sender, c.Complaint, m1s[accused])
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -102,7 +102,10 @@ func exception(err error) vectorError {
 	case errors.As(err, &hostpubkey):
 		return vectorError{Type: "InvalidHostPubkeyError", ParticipantID: &hostpubkey.Participant}
 	case errors.As(err, &duplicate):
-		return vectorError{Type: "DuplicateHostPubkeyError", ParticipantID1: &duplicate.Participant1, ParticipantID2: &duplicate.Participant2}
+		return vectorError{
+			Type: "DuplicateHostPubkeyError", ParticipantID1: &duplicate.Participant1,
+			ParticipantID2: &duplicate.Participant2,
+		}
 	case errors.As(err, &participant):
 		return vectorError{Type: "FaultyParticipantError", ParticipantID: &participant.Participant}
 	case errors.As(err, &either):

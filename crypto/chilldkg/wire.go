@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// reader takes fields of known total length off the front of a message. The
-// length is checked before the first field, hence no field can be short.
+// A reader reads consecutive fields of a message. The caller has checked the total length, so no field can be
+// truncated.
 type reader struct {
 	rest []byte
 	err  error
@@ -21,7 +21,7 @@ func (r *reader) bytes(n int) []byte {
 	return b
 }
 
-// points reads n compressed points, 33 zero bytes being O.
+// points reads n compressed points. 33 zero bytes encode the point at infinity.
 func (r *reader) points(n int) []secp.Point {
 	ps := make([]secp.Point, n)
 	if i := secp.ParsePointsOrInfinity(ps, r.bytes(pointSize*n)); i >= 0 && r.err == nil {
@@ -51,10 +51,10 @@ func (r *reader) fixed33(n int) [][33]byte {
 	return bs
 }
 
-// pmsg1 is a participant's first message. Public nonces stay undecoded in it:
-// the draft blames a bad one in step 2, not when parsing.
+// pmsg1 is a participant's first message. Its public nonce is not decoded, because the draft reports an invalid nonce
+// in step 2 and not during parsing.
 type pmsg1 struct {
-	coms   []secp.Point // C_i0..C_i,t-1, each may be O
+	coms   []secp.Point // C_i0..C_i,t-1; each may be the point at infinity
 	com0   []byte       // C_i0 encoded
 	pop    []byte
 	nonce  [33]byte
@@ -93,9 +93,8 @@ const recoveryPerParticipant = pointSize + pointSize + scalarSize + sigSize
 // RecoverySize is the length of a session's recovery data in bytes.
 func (p *SessionParams) RecoverySize() int { return 4 + pointSize*p.t + recoveryPerParticipant*p.N() }
 
-// parseRecovery splits recovery data into the aggregate it certifies and the
-// certificate. n follows from the length. Memory is bounded by the checks of t
-// and n that come first.
+// parseRecovery splits recovery data into the aggregate and its certificate. It derives n from the length, and checks t
+// and n before it allocates memory.
 func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 	if len(b) < 4 {
 		return nil, nil, malformed("recovery data has %d bytes", len(b))

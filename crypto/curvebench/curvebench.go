@@ -1,17 +1,17 @@
-// Package curvebench gives the module bench what it measures of crypto/internal/secp and
-// no other package exports as it is. No part of a signer imports it.
+// Package curvebench exposes operations of crypto/internal/secp to the benchmarks in test/bench, which cannot import
+// that internal package. It is not meant for any other use.
 package curvebench
 
 import "github.com/frostfed/frostfed/crypto/internal/secp"
 
-// BaseMul returns a function that computes kG. k is 32 bytes; an error says that it is no scalar.
+// BaseMul returns a function that computes kG in constant time. It fails unless k is a non-zero scalar of 32 bytes.
 func BaseMul(k []byte) (func(), error) {
 	s, err := secp.ParseScalarNonZero(k)
 	return func() { secp.SecretBaseMul(s) }, err
 }
 
-// Mul returns a function that computes the Diffie-Hellman key of kP. k is 32 bytes and point 33; an error says that
-// one of them does not decode.
+// Mul returns a function that computes the Diffie-Hellman key of k and point. It fails unless k is a non-zero scalar of
+// 32 bytes and point is a compressed point of 33 bytes.
 func Mul(k, point []byte) (func(), error) {
 	s, err := secp.ParseScalarNonZero(k)
 	if err != nil {
@@ -21,8 +21,8 @@ func Mul(k, point []byte) (func(), error) {
 	return func() { secp.ECDH(s, p) }, err
 }
 
-// VerifyBatch returns a function that verifies so many signatures together, each of another key, and
-// reports whether they are valid.
+// VerifyBatch returns a function that verifies a batch of count signatures, each under a different key, and reports
+// whether they are valid.
 func VerifyBatch(count int) (func() bool, error) {
 	items := make([]secp.BatchItem, count)
 	for i := range items {

@@ -1,11 +1,14 @@
-// Package memberkey derives the keys of one federation member from one seed,
-// and signs and verifies with the host key.
+// Package memberkey derives all keys of a federation member from one secret seed, and makes and verifies BIP 340
+// signatures with them.
 //
-// The keys serve different masters and must be replaceable one by one, so they
-// are distinct although one backup of the seed restores them all: the libp2p
-// identity (Ed25519), the host key (secp256k1: DKG encryption, certificates,
-// signed broadcasts), the overlay key (X25519: sessions across other members)
-// and the bond key (secp256k1, x-only). A member card binds them together.
+// Each purpose has its own key, and one backup of the seed restores them all:
+//
+//   - The identity key (Ed25519) is the member's libp2p identity.
+//   - The host key (secp256k1) decrypts shares and signs certificates and broadcasts in key generation.
+//   - The overlay key (X25519) secures the encrypted sessions that other members relay.
+//   - The bond key (secp256k1, x-only) appears in the scripts of the member's bond.
+//
+// A member's card is the signed document that binds the public keys together.
 package memberkey
 
 import (
@@ -25,23 +28,23 @@ import (
 // SeedSize is the length of a member's seed in bytes.
 const SeedSize = 32
 
-// ErrSeed reports a seed of the wrong length or without entropy.
+// ErrSeed reports a seed that has the wrong length or consists only of zeros.
 var ErrSeed = errors.New("a seed is 32 random bytes")
 
-// ErrSecret is the answer to whoever wants to encode secret keys.
+// ErrSecret reports an attempt to encode secret keys as JSON.
 var ErrSecret = errors.New("member keys are not encoded")
 
-// Keys are the derived keys of one member. It has no encoder, on purpose.
+// Keys holds the secret keys of one member. It deliberately has no encoding.
 type Keys struct {
 	Identity   ed25519.PrivateKey // libp2p identity, 64 bytes
 	Host       HostKey
-	Bond       HostKey // x-only on chain; same curve and signature scheme
+	Bond       HostKey // appears on chain as an x-only key
 	overlay    [32]byte
 	overlayPub [32]byte
 }
 
-// Derive computes the keys of a member from its seed of 32 bytes. Epoch numbers
-// the host key. Members use only epoch 0, so a backup of the seed never goes stale.
+// Derive computes the keys of a member from its seed of 32 bytes, with HKDF-SHA256. epoch selects the host key. Members
+// use only epoch 0, so a backup of the seed never goes stale. Derive returns [ErrSeed] for an invalid seed.
 func Derive(seed []byte, epoch uint32) (*Keys, error) {
 	if len(seed) != SeedSize || allZero(seed) {
 		return nil, ErrSeed
@@ -73,7 +76,7 @@ func Derive(seed []byte, epoch uint32) (*Keys, error) {
 	return k, nil
 }
 
-// DeriveHost computes only the host key of epoch 0, which is all that opening a member's shares needs.
+// DeriveHost computes only the host key of epoch 0, which is enough to decrypt a member's shares.
 func DeriveHost(seed []byte) (HostKey, error) {
 	if len(seed) != SeedSize || allZero(seed) {
 		return HostKey{}, ErrSeed
@@ -84,7 +87,7 @@ func DeriveHost(seed []byte) (HostKey, error) {
 // Format keeps the keys out of logs and errors, whatever the verb.
 func (k Keys) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(member keys)") }
 
-// MarshalJSON refuses: no key leaves by reflection.
+// MarshalJSON always returns [ErrSecret], so that the keys are never serialised by accident.
 func (k Keys) MarshalJSON() ([]byte, error) { return nil, ErrSecret }
 
 // Format keeps the secret out of logs and errors, whatever the verb.
@@ -130,8 +133,8 @@ type Signed struct {
 	Msg, Sig []byte
 }
 
-// VerifyAll reports whether all signatures are valid. A hundred take half of the time that they take one by one, and less if
-// neighbours have the same key. Source: BIP 340, Batch Verification.
+// VerifyAll reports whether all signatures are valid. For a hundred signatures it takes half as long as verifying each,
+// and less if consecutive signatures have the same key. Source: BIP 340, Batch Verification.
 func VerifyAll(list []Signed) bool {
 	items := make([]secp.BatchItem, len(list))
 	var key secp.Point
@@ -147,33 +150,33 @@ func VerifyAll(list []Signed) bool {
 	return secp.BIP340.VerifyBatch(items)
 }
 
-// Verifier is Verify for a member that signs often. After its first signatures it keeps a
-// table of 27 kB, with which each takes about half the time. It is not for concurrent use.
+// A Verifier verifies many signatures under one key. After the first few signatures it builds a table of 27 kB, which
+// about halves the time of each verification. It is not safe for concurrent use.
 type Verifier struct {
 	public [33]byte
 	checks int
 	key    *secp.Verifier
 }
 
-// tableAfter is how many signatures a key has to make before a table for it is worth making.
+// tableAfter is the number of verifications after which a Verifier builds its table.
 const tableAfter = 10
 
-// NewVerifier takes a compressed public key.
+// NewVerifier returns a Verifier for a compressed public key.
 func NewVerifier(public [33]byte) Verifier { return Verifier{public: public} }
 
-// Verify checks a BIP 340 signature (64 bytes) on msg, as the function of this name does.
+// Verify checks a BIP 340 signature (64 bytes) on msg, with the same result as the function [Verify].
 func (v *Verifier) Verify(msg, sig []byte) bool {
 	if v.key != nil {
 		return secp.BIP340.VerifyWith(v.key, msg, sig)
 	}
 	if v.checks++; v.checks == tableAfter {
-		v.key, _ = secp.NewVerifier(v.public[1:]) // nil if this is no key, under which nothing verifies
+		v.key, _ = secp.NewVerifier(v.public[1:]) // stays nil for an invalid key, and Verify below then fails
 	}
 	return Verify(v.public[:], msg, sig)
 }
 
-// Hash is the tagged hash of BIP 340 over the concatenated parts; callers
-// length-prefix what varies.
+// Hash returns the BIP 340 tagged hash of the concatenated parts. It does not hash their lengths, so the caller must
+// prefix each part of variable length with its length.
 func Hash(tag string, parts ...[]byte) [32]byte { return secp.NewTag(tag).Hash(parts...) }
 
 // ValidPublic reports whether b is a compressed public key (33 bytes) on the curve.
@@ -206,7 +209,7 @@ func deriveScalar(seed []byte, label string) (HostKey, error) {
 	}
 }
 
-// hostKey makes a key of 32 bytes, unless they are no valid secret.
+// hostKey returns the key with the 32-byte secret b, or false if b is zero or out of range.
 func hostKey(b []byte) (HostKey, bool) {
 	s, err := secp.ParseScalarNonZero(b)
 	if err != nil {

@@ -30,7 +30,10 @@ func TestDeriveGolden(t *testing.T) {
 		got  []byte
 		want string
 	}{
-		{"identity", k.Identity.Public().(ed25519.PublicKey), "a217b5f9e6512476050ef09ea255dbafcd3b897cd3e92406eebc12ff37e8bc5b"},
+		{
+			"identity", k.Identity.Public().(ed25519.PublicKey),
+			"a217b5f9e6512476050ef09ea255dbafcd3b897cd3e92406eebc12ff37e8bc5b",
+		},
 		{"host", host[:], "0288e019c84b9180ef8a11d52218aff3d2e2da40fbe96a54f7142c081681a1e334"},
 		{"bond", bond[:], "0213b40e766b603989e1246e14f7391850952faa8b6fb7fa4e7f80ba6a06c7a1a8"},
 		{"overlay", overlay[:], "2fe79ef8147c653456999793c98145a01a65e0a5447856204412ce6d86fcc637"},
@@ -45,7 +48,8 @@ func TestKeysDiffer(t *testing.T) {
 	a, _ := Derive(seed(1), 0)
 	b, _ := Derive(seed(2), 0)
 	next, _ := Derive(seed(1), 1)
-	if a.Host.Public() == b.Host.Public() || a.Host.Public() == a.Bond.Public() || a.Host.Public() == next.Host.Public() {
+	if a.Host.Public() == b.Host.Public() || a.Host.Public() == a.Bond.Public() ||
+		a.Host.Public() == next.Host.Public() {
 		t.Error("two keys are equal")
 	}
 	if a.Bond.Public() != next.Bond.Public() {
@@ -69,7 +73,8 @@ func TestSignVerify(t *testing.T) {
 	if err != nil || !Verify(pub[:], msg, sig[:]) {
 		t.Fatalf("own signature does not verify: %v", err)
 	}
-	if Verify(other[:], msg, sig[:]) || Verify(pub[:], msg[1:], sig[:]) || Verify(pub[:32], msg, sig[:]) || Verify(pub[:], msg, sig[:63]) {
+	if Verify(other[:], msg, sig[:]) || Verify(pub[:], msg[1:], sig[:]) ||
+		Verify(pub[:32], msg, sig[:]) || Verify(pub[:], msg, sig[:63]) {
 		t.Error("a wrong signature verifies")
 	}
 	k.Host.Wipe()
@@ -95,14 +100,15 @@ func TestKeysAreNotPrinted(t *testing.T) {
 	for _, text := range append(texts, log.String()) {
 		for _, raw := range [][]byte{secret[:], k.Identity.Seed(), k.overlay[:]} {
 			if strings.Contains(text, string(raw)) || strings.Contains(text, hex.EncodeToString(raw)) ||
-				strings.Contains(text, strings.Trim(fmt.Sprint(raw), "[]")) || strings.Contains(text, base64.StdEncoding.EncodeToString(raw)[:40]) {
+				strings.Contains(text, strings.Trim(fmt.Sprint(raw), "[]")) ||
+				strings.Contains(text, base64.StdEncoding.EncodeToString(raw)[:40]) {
 				t.Errorf("a secret stands in %q", text)
 			}
 		}
 	}
 }
 
-// TestVerifier holds a Verifier against Verify, before and after it has a table.
+// TestVerifier checks a Verifier against Verify, before and after it has a table.
 func TestVerifier(t *testing.T) {
 	k, err := Derive(seed(1), 0)
 	if err != nil {
@@ -117,7 +123,8 @@ func TestVerifier(t *testing.T) {
 		}
 		changed := sig
 		changed[i] ^= 1
-		if !v.Verify(msg, sig[:]) || v.Verify([]byte{255}, sig[:]) || v.Verify(msg, changed[:]) || v.Verify(msg, sig[1:]) {
+		if !v.Verify(msg, sig[:]) || v.Verify([]byte{255}, sig[:]) ||
+			v.Verify(msg, changed[:]) || v.Verify(msg, sig[1:]) {
 			t.Fatalf("signature %d: the verifier errs", i)
 		}
 		if none.Verify(msg, sig[:]) {
@@ -151,9 +158,11 @@ func TestVerifyAll(t *testing.T) {
 		for i := range n {
 			for name, spoil := range map[string]func(*Signed){
 				"another message": func(s *Signed) { s.Msg = nil },
-				"another key":     func(s *Signed) { s.Key = list[map[bool]int{true: 3, false: 0}[s.Key == list[0].Key]].Key },
-				"no key":          func(s *Signed) { s.Key = [32]byte{} },
-				"too short":       func(s *Signed) { s.Sig = s.Sig[:63] },
+				"another key": func(s *Signed) {
+					s.Key = list[map[bool]int{true: 3, false: 0}[s.Key == list[0].Key]].Key
+				},
+				"no key":    func(s *Signed) { s.Key = [32]byte{} },
+				"too short": func(s *Signed) { s.Sig = s.Sig[:63] },
 			} {
 				bad := slices.Clone(list[:n])
 				if spoil(&bad[i]); VerifyAll(bad) {

@@ -1,5 +1,5 @@
-// Package reconstruct computes the secret of a Bitcoin threshold key from its shares. That ends the protection of the
-// threshold, so only the last resort of a rescue uses this package.
+// Package reconstruct computes the secret key of a Bitcoin threshold key from its shares. One machine then holds the
+// whole key, so this package is only a last resort for rescuing funds.
 package reconstruct
 
 import (
@@ -12,12 +12,12 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/shamir"
 )
 
-// ErrShares reports shares that are malformed, too few, or not of the key.
+// ErrShares reports that the shares are malformed, are too few, or belong to another key.
 var ErrShares = errors.New("the shares do not give this key")
 
-// Secret returns x with x·G = public, where public is a compressed point. So x is never negated, and BIP 32 derives
-// from it as from the public key. The map has at least a threshold of shares, of 32 bytes each, by participant id.
-// The caller wipes the result. The error is ErrShares.
+// Secret returns the secret key x with x·G = public, where public is a compressed point. x is not negated for even y,
+// so BIP 32 derivation from x matches derivation from the public key. shares maps participant IDs to shares of 32
+// bytes, and must have at least t entries. The caller wipes the result. The only error is [ErrShares].
 func Secret(public [33]byte, shares map[int][]byte) ([32]byte, error) {
 	ids := slices.Sorted(maps.Keys(shares))
 	if len(ids) == 0 || ids[0] < 0 || ids[len(ids)-1] >= bip445.MaxParticipants {

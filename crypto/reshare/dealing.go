@@ -29,11 +29,11 @@ type Dealing struct {
 	dealer  int
 	nonce   secp.Point
 
-	// commitments is by key and then by degree. The constant term is the dealer's old public share. It is not sent, so
-	// no verifier can forget to check it.
+	// commitments is indexed by key and then by degree. The constant term is the dealer's old public share. The
+	// verifier fills it in instead of receiving it, so a dealer cannot share a different secret.
 	commitments [][]point
 
-	// ciphertexts is by key and then by receiver.
+	// ciphertexts is indexed by key and then by receiver.
 	ciphertexts [][]scalar
 }
 

@@ -2,7 +2,7 @@ package reshare
 
 import "errors"
 
-// The errors of this package wrap one of these.
+// Every error of this package wraps one of the following errors.
 var (
 	// ErrParams reports malformed or out-of-range parameters, or public shares that do not belong to their key.
 	ErrParams = errors.New("invalid resharing parameters")

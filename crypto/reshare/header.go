@@ -12,7 +12,7 @@ import (
 
 // Limits of a session.
 const (
-	MaxMembers = chilldkg.MaxParticipants // of the old committee, and of the new one
+	MaxMembers = chilldkg.MaxParticipants // the largest old or new committee
 	MaxKeys    = 64
 )
 
@@ -90,7 +90,7 @@ func (h *header) Ceremony() uint32 { return h.ceremony }
 // OldThreshold returns t, the number of dealings that make a transcript.
 func (h *header) OldThreshold() int { return h.oldT }
 
-// NewThreshold returns t', the number of new shares that sign.
+// NewThreshold returns t', the number of new shares that a signature needs.
 func (h *header) NewThreshold() int { return h.newT }
 
 // Receivers returns the host public keys of the new committee, in order.
@@ -98,13 +98,13 @@ func (h *header) Receivers() [][33]byte { return slices.Clone(h.hostKeys) }
 
 // receiver decodes a host secret key and finds its owner among the receivers. The caller wipes the scalar.
 func (h *header) receiver(hostSecret []byte) (host secp.Scalar, index int, err error) {
-	if host, index, err = h.receivers.Member(hostSecret); err != nil {
+	if host, index, err = h.receivers.ParseHostSeckey(hostSecret); err != nil {
 		err = fmt.Errorf("%w: %w", ErrHostKey, err)
 	}
 	return host, index, err
 }
 
-// A reader takes fields off the front of a message whose length has been checked. It keeps the first error.
+// A reader reads consecutive fields of a message whose length has been checked. It keeps the first error.
 type reader struct {
 	group group
 	rest  []byte

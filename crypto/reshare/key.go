@@ -21,8 +21,8 @@ type Key struct {
 	// Public is the key exactly as signing uses it. For Bitcoin it includes the Taproot tweak of ChillDKG.
 	Public []byte
 
-	// PublicShares has one point for each member. Zeros stand for the identity, which only a faulty member can arrange
-	// for itself.
+	// PublicShares has one point for each member. Zeros encode the identity, which can only be the public share of a
+	// faulty member.
 	PublicShares [][]byte
 }
 
@@ -46,8 +46,8 @@ func FromRFC9591(out *rfc9591.Output) (key Key, share []byte) {
 	return Key{Public: out.Key.PublicKey(), PublicShares: out.PublicShares}.clone(), share
 }
 
-// BIP445 returns a Bitcoin key with threshold t as [bip445.NewGroup] takes it, which also validates it. A secret share
-// goes to [bip445.NewSigner] as it is.
+// BIP445 converts a Bitcoin key with threshold t to the argument of [bip445.NewGroup], which validates it. A secret
+// share can be passed to [bip445.NewSigner] unchanged.
 func (k Key) BIP445(t int) bip445.ThresholdInfo {
 	info := bip445.ThresholdInfo{T: t, PubShares: k.clone().PublicShares}
 	copy(info.ThreshPK[:], k.Public)

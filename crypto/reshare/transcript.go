@@ -101,8 +101,8 @@ func (t *Transcript) encode() []byte {
 	return b
 }
 
-// ParseTranscript is the inverse of [Transcript.Bytes]. It cannot tell whether the transcript came from real dealings,
-// so parse only what Combine returned. It returns ErrEncoding, ErrLength or ErrParams.
+// ParseTranscript is the inverse of [Transcript.Bytes]. It cannot verify that the transcript came from valid dealings,
+// so use it only on the stored result of [Session.Combine]. It returns ErrEncoding, ErrLength or ErrParams.
 func ParseTranscript(b []byte) (*Transcript, error) {
 	t, _, err := parseTranscript(b, 0)
 	return t, err

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// BenchmarkKeyGeneration is what one member computes: to deal, and then to open,
+// BenchmarkKeyGeneration measures what one member computes: to deal, and then to open,
 // add up and certify the dealings of all; t is 2n/3+1.
 func BenchmarkKeyGeneration(b *testing.B) {
 	for _, suite := range Suites() {
@@ -30,7 +30,7 @@ func BenchmarkKeyGeneration(b *testing.B) {
 	}
 }
 
-// BenchmarkSign is what one signer, and per signer a coordinator, computes for a
+// BenchmarkSign measures what one signer, and per signer a coordinator, computes for a
 // signature.
 func BenchmarkSign(b *testing.B) {
 	for _, suite := range Suites() {

@@ -8,16 +8,15 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Complain returns the complaint of the owner of the host secret key about the
-// share that participant accused has dealt to it. Like
-// chilldkg.Round1.Complain: a participant that complains must never certify, and nothing is
-// revealed unless the complaint is justified (chilldkg.ErrShareValid).
+// Complain returns a complaint about the share that participant accused has dealt to the owner of hostseckey, like
+// [chilldkg.Round1.Complain]. A participant must never both complain and sign in the same session. If the share is
+// valid, Complain reveals nothing and returns [chilldkg.ErrShareValid].
 func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byte, error) {
 	p := r.aggregate.params
 	if len(auxRand) != 32 {
 		return nil, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := p.hosts.Member(hostseckey)
+	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, err
 	}
@@ -36,11 +35,9 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	return b, nil
 }
 
-// Judge returns the guilty participant of a complaint that sender has broadcast:
-// its author, or its accused, whose dealing the caller has delivered. It is
-// deterministic. It returns chilldkg.ErrMalformed for a complaint without
-// verdict, which the caller drops.
-func (p *Params) Judge(session chilldkg.SessionID, sender int, b, dealing []byte) (guilty int, err error) {
+// ResolveComplaint returns the faulty participant for the complaint b, which sender has broadcast. dealing is the
+// accused participant's dealing. The result and the errors are those of [chilldkg.SessionParams.ResolveComplaint].
+func (p *Params) ResolveComplaint(session chilldkg.SessionID, sender int, b, dealing []byte) (guilty int, err error) {
 	complainant, accused, err := chilldkg.ComplaintParties(p.hosts, b)
 	if err != nil {
 		return 0, err

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// A dealing, the first and only message of a participant before the certificate:
+// A dealing is a participant's only message before its certificate signature. Its encoding is:
 //
 //	suite (1)
 //	commitments C_0..C_{t-1} to its polynomial, elements of the suite's group
@@ -19,9 +19,8 @@ import (
 //	c_0..c_{n-1}: scalars, the polynomial's values encrypted to the host keys
 //	proof of knowledge of the logarithm of N (64), over all of the above
 //
-// It is ChillDKG's dealing with other groups in the places of secp256k1: the
-// polynomial is over the suite's scalars, while encryption stays on secp256k1,
-// since host keys are there.
+// This is ChillDKG's dealing with the polynomial in the suite's group. Encryption stays on secp256k1, because the host
+// keys are on that curve.
 
 var (
 	tagSeed     = secp.NewTag("frostfed/v1/rfc9591 seed")
@@ -34,7 +33,7 @@ var (
 // DealingSize is the length of a dealing in bytes.
 func (p *Params) DealingSize() int { return p.bodySize() + secp.SignatureSize }
 
-// bodySize is the length of a dealing without the proof about its nonce.
+// bodySize is the length of a dealing without the proof of knowledge of its nonce.
 func (p *Params) bodySize() int {
 	return 1 + p.suite.PublicKeySize()*(p.T()+1) + scalarSize + 33 + scalarSize*p.N()
 }
@@ -45,10 +44,9 @@ func noncePoKMessage(session chilldkg.SessionID, id int, body []byte) []byte {
 	return append(append(session[:], b4(id)...), hash[:]...)
 }
 
-// Deal returns a participant's dealing, to be broadcast. The same arguments give
-// the same dealing; random is 32 FRESH bytes for each session. It returns
-// chilldkg.ErrMalformed, ErrHostSeckey if the key is not one of params, or
-// ErrRandomness.
+// Deal returns a participant's dealing, for the caller to broadcast. The same arguments give the same dealing. random
+// must be 32 secret bytes that are used in no other session. The errors are [chilldkg.ErrMalformed],
+// [chilldkg.ErrRandomness], and [chilldkg.ErrHostSeckey] if the key is not a participant's.
 func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []byte) ([]byte, error) {
 	if len(random) != 32 {
 		return nil, malformed("randomness has %d bytes, want 32", len(random))
@@ -56,7 +54,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 	if allZero(random) {
 		return nil, chilldkg.ErrRandomness
 	}
-	h, id, err := p.hosts.Member(hostseckey)
+	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +65,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 	defer clear(secret[:])
 	secnonce, err := secp.ParseScalarNonZero(secret[:])
 	if err != nil {
-		return nil, fmt.Errorf("derive nonce: %w", err) // with chance 2^-128
+		return nil, fmt.Errorf("derive nonce: %w", err) // probability 2^-128
 	}
 	defer secnonce.Wipe()
 
@@ -100,11 +98,11 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 	return append(b, proof[:]...), nil
 }
 
-// prove returns a Schnorr proof of possession of a0, the logarithm of C_0:
+// prove returns a Schnorr proof of possession of a0, the discrete logarithm of C_0:
 //
 //	R = k*G, z = k + c*a0, c = hash(session || b4(id) || C_0 || R)
 //
-// Unlike ChillDKG's it binds the session.
+// Unlike ChillDKG's proof, it is bound to the session.
 func (p *Params) prove(a0 *ecc.Scalar, session chilldkg.SessionID, id int, seed []byte) []byte {
 	k := p.suite.hash("possession nonce", seed)
 	com := p.suite.group().Base().Multiply(a0).Encode()
@@ -131,16 +129,15 @@ func (p *Params) possesses(com *ecc.Element, session chilldkg.SessionID, id int,
 	return p.suite.group().Base().Multiply(z).Equal(com.Copy().Multiply(c).Add(r))
 }
 
-// pad returns what encrypts the share for recipient, from the Diffie-Hellman
-// key of nu*H_recipient = h_recipient*N. It is uniform over the suite's
-// scalars, whatever their number.
+// pad returns the one-time pad for the share of recipient, from the Diffie-Hellman key of nu*H_recipient =
+// h_recipient*N. The pad is uniformly distributed over the scalars of the suite.
 func (p *Params) pad(key [32]byte, session chilldkg.SessionID, nonce [33]byte, recipient int) *ecc.Scalar {
 	defer clear(key[:])
 	host := p.hosts.HostPubkey(recipient)
 	return p.suite.hash("pad", key[:], session[:], nonce[:], host[:], b4(recipient))
 }
 
-// selfPad encrypts a participant's share to itself.
+// selfPad returns the one-time pad for a participant's share to itself.
 func (p *Params) selfPad(h secp.Scalar, session chilldkg.SessionID, nonce [33]byte, id int) *ecc.Scalar {
 	key := h.Bytes()
 	defer clear(key[:])

@@ -21,7 +21,8 @@ func TestSuitesAreSeparate(t *testing.T) {
 	sessions, secrets := make(map[chilldkg.SessionID]Suite), make(map[string]Suite)
 	for _, suite := range Suites() {
 		f := newFixture(t, suite, 2, 3)
-		if other, seen := sessions[f.session]; seen || f.session == f.params.Hosts().SessionID([32]byte(bytes32("ceremony")), 0) {
+		if other, seen := sessions[f.session]; seen ||
+			f.session == f.params.Hosts().SessionID([32]byte(bytes32("ceremony")), 0) {
 			t.Errorf("%v shares its session with %v or with ChillDKG", suite, other)
 		}
 		sessions[f.session] = suite
@@ -59,8 +60,7 @@ func TestSuitesAreSeparate(t *testing.T) {
 	}
 }
 
-// TestDealingIsDeterministic: a restart sends the same bytes, another session
-// others.
+// Dealing again in the same session gives the same bytes, and another session gives different bytes.
 func TestDealingIsDeterministic(t *testing.T) {
 	f := newFixture(t, Ed25519, 2, 3)
 	if !bytes.Equal(f.deal(t, 1), f.deal(t, 1)) {
@@ -74,7 +74,7 @@ func TestDealingIsDeterministic(t *testing.T) {
 	}
 }
 
-// TestBadDealings: whatever is wrong with a dealing convicts its dealer, alone.
+// Each kind of invalid dealing convicts its dealer and nobody else.
 func TestBadDealings(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 3)
@@ -102,9 +102,11 @@ func TestBadDealings(t *testing.T) {
 			"nonce not decoding":      edit(scalars-33, make([]byte, 33)),
 			"nonce of another":        edit(scalars-33, honest[2][scalars-33:scalars]),
 			"changed share":           edit(scalars, make([]byte, scalarSize)),
-			"identity committed":      with(func(m *mallory) { m.change = func(c []*ecc.Element, _ []*ecc.Scalar) { c[0] = g.NewElement() } }),
-			"possession of another":   with(func(m *mallory) { m.popID = 2 }),
-			"possession elsewhere":    with(func(m *mallory) { m.session[0]++ }),
+			"identity committed": with(func(m *mallory) {
+				m.change = func(c []*ecc.Element, _ []*ecc.Scalar) { c[0] = g.NewElement() }
+			}),
+			"possession of another": with(func(m *mallory) { m.popID = 2 }),
+			"possession elsewhere":  with(func(m *mallory) { m.session[0]++ }),
 			"rogue key": with(func(m *mallory) {
 				m.change = func(coms []*ecc.Element, _ []*ecc.Scalar) {
 					other, err := suite.element(honest[0][1 : 1+size])
@@ -120,7 +122,9 @@ func TestBadDealings(t *testing.T) {
 				t.Errorf("%s: got %v", name, err)
 			}
 		}
-		if _, err := OpenDealings(f.params, f.session, [][]byte{honest[0], with(func(*mallory) {}), honest[2]}); err != nil {
+		if _, err := OpenDealings(f.params, f.session, [][]byte{
+			honest[0], with(func(*mallory) {}), honest[2],
+		}); err != nil {
 			t.Errorf("mallory deals as the others do: %v", err)
 		}
 		if _, err := OpenDealings(f.params, f.session, honest[:2]); !errors.Is(err, chilldkg.ErrMalformed) {
@@ -146,8 +150,9 @@ func TestBadShares(t *testing.T) {
 			_, err := round.Certify(f.keys[id], dealings[id], bytes32("aux"))
 			if id == 1 || id == 3 {
 				must(t, err)
-				if _, err := round.Complain(f.keys[id], (id+1)%4, bytes32("aux")); !errors.Is(err, chilldkg.ErrShareValid) {
-					t.Errorf("%d complains for nothing: %v", id, err)
+				_, gotErr := round.Complain(f.keys[id], (id+1)%4, bytes32("aux"))
+				if !errors.Is(gotErr, chilldkg.ErrShareValid) {
+					t.Errorf("%d complains for nothing: %v", id, gotErr)
 				}
 				continue
 			}
@@ -157,16 +162,18 @@ func TestBadShares(t *testing.T) {
 			}
 			c, err := round.Complain(f.keys[id], 3, bytes32("aux"))
 			must(t, err)
-			if guilty, err := f.params.Judge(f.session, id, c, dealings[3]); err != nil || guilty != 3 {
+			if guilty, err := f.params.ResolveComplaint(f.session, id, c, dealings[3]); err != nil || guilty != 3 {
 				t.Errorf("guilty is %d, %v", guilty, err)
 			}
-			if _, err := f.params.Judge(f.session, 1, c, dealings[3]); !errors.Is(err, chilldkg.ErrMalformed) {
-				t.Errorf("complaint in the name of another: %v", err)
+			_, gotErr := f.params.ResolveComplaint(f.session, 1, c, dealings[3])
+			if !errors.Is(gotErr, chilldkg.ErrMalformed) {
+				t.Errorf("complaint in the name of another: %v", gotErr)
 			}
 			for _, at := range []int{8, 41, 73} { // S, and both halves of the proof
 				forged := bytes.Clone(c)
 				forged[at+5] ^= 1
-				if guilty, err := f.params.Judge(f.session, id, forged, dealings[3]); err != nil || guilty != id {
+				guilty, err := f.params.ResolveComplaint(f.session, id, forged, dealings[3])
+				if err != nil || guilty != id {
 					t.Errorf("forged complaint: guilty is %d, %v", guilty, err)
 				}
 			}
@@ -174,8 +181,8 @@ func TestBadShares(t *testing.T) {
 	})
 }
 
-// TestFalseComplaint: about an honest dealer it convicts its author, whatever is
-// in it; about a dealer without nonce proof it convicts the dealer.
+// A complaint about an honest dealer always convicts its author. A complaint about a dealer without a valid proof of
+// knowledge of its nonce convicts the dealer.
 func TestFalseComplaint(t *testing.T) {
 	f := newFixture(t, P256, 2, 3)
 	dealings := f.dealAll(t)
@@ -194,12 +201,12 @@ func TestFalseComplaint(t *testing.T) {
 	} {
 		b, err := complaint.Make(c.key, c.session, 1, 0, c.nonce, [32]byte{})
 		must(t, err)
-		if guilty, err := f.params.Judge(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
+		if guilty, err := f.params.ResolveComplaint(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
 			t.Errorf("%s: guilty is %d, %v", name, guilty, err)
 		}
 		unproved := bytes.Clone(dealings[0])
 		unproved[len(unproved)-1] ^= 1
-		if guilty, err := f.params.Judge(f.session, 1, b, unproved); err != nil || guilty != 0 {
+		if guilty, err := f.params.ResolveComplaint(f.session, 1, b, unproved); err != nil || guilty != 0 {
 			t.Errorf("%s, nonce unproved: guilty is %d, %v", name, guilty, err)
 		}
 	}
@@ -239,15 +246,14 @@ func TestFraming(t *testing.T) {
 			}
 			c, err := round.Complain(f.keys[0], 2, bytes32("aux"))
 			must(t, err)
-			if guilty, err := f.params.Judge(f.session, 0, c, dealings[2]); err != nil || guilty != 2 {
+			if guilty, err := f.params.ResolveComplaint(f.session, 0, c, dealings[2]); err != nil || guilty != 2 {
 				t.Errorf("guilty is %d, %v", guilty, err)
 			}
 		})
 	}
 }
 
-// TestUselessOwnShare: mallory, who knows what the others dealt her, makes her own
-// public share the identity with shares that are right. The key works without.
+// Mallory deals valid shares that make her own public share the identity. The key must work without her share.
 func TestUselessOwnShare(t *testing.T) {
 	f := newFixture(t, Ristretto255, 2, 3)
 	dealings := f.dealAll(t)
@@ -332,7 +338,7 @@ func hostOf(f *fixture, id int) []byte {
 	return key[:]
 }
 
-// TestRecovery: recovery data proves itself, and every change shows.
+// Recovery data verifies, and any modification is detected.
 func TestRecovery(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 3)
@@ -342,7 +348,8 @@ func TestRecovery(t *testing.T) {
 		}
 		out, p, err := Recover(nil, data)
 		must(t, err)
-		if out.Share != nil || p.Suite() != suite || p.Hosts().Hash() != f.params.Hosts().Hash() || out.Session != f.session {
+		if out.Share != nil || p.Suite() != suite ||
+			p.Hosts().Hash() != f.params.Hosts().Hash() || out.Session != f.session {
 			t.Error("recovered without a key")
 		}
 		if _, _, err := Recover(bytes32("stranger"), data); !errors.Is(err, chilldkg.ErrHostSeckey) {

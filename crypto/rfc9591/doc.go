@@ -1,60 +1,56 @@
-// Package rfc9591 makes and uses threshold keys outside Bitcoin: FROST as in RFC
-// 9591, for Ed25519, ristretto255, P-256 and secp256k1, as pure functions.
+// Package rfc9591 generates threshold keys and signs with them in the FROST ciphersuites of RFC 9591: Ed25519,
+// ristretto255, P-256 and secp256k1. The package does no I/O and stores nothing.
 //
-// Signing is github.com/bytemare/frost. Key generation is this project's, because
-// RFC 9591 has none and ChillDKG is for BIP 445 only: the construction of package
-// chilldkg without coordinator, with the suite's group where the polynomials are.
+// # Key generation
 //
-//	NewParams, SessionID
-//	Deal -- dealing to all -->
-//	OpenDealings and Combine when all n are delivered
-//	Round1.Certify -- signature to all -->     (or Round1.Complain; Judge)
-//	EqInput and n signatures: recovery data; Recover
+// RFC 9591 specifies no distributed key generation, and ChillDKG supports only BIP 445. This package therefore uses the
+// construction of package chilldkg, with the polynomials in the suite's group. After [NewParams], each participant
+// takes these steps:
 //
-//	NewNonce -- commitments to the coordinator -->
-//	NewSession <-- all commitments --
-//	Session.Sign -- signature share -->
-//	Session.Aggregate, or Session.Verify to find who is wrong
+//  1. Broadcast the result of [Params.Deal].
+//  2. Check each dealing with [OpenDealing], and call [Combine] when all n have been delivered.
+//  3. Broadcast the signature from [Round1.Certify] or, after a bad share, the result of [Round1.Complain].
+//  4. Append the n signatures to [Round1.EqInput] to get the recovery data, and call [Recover].
 //
-// What does not depend on the suite is chilldkg's: host keys on secp256k1, which
-// serve encryption, certificate and complaints; errors; the duties of the caller. A key of one suite has nothing in common with one of
-// another, or with a Bitcoin key: the suite is in the session id, all tags are
-// this package's, and every Share is checked against its public share.
-// Where a step differs from chilldkg:
+// The host keys, the errors and the duties of the caller are those of package chilldkg. Host keys are on secp256k1 in
+// every suite. They encrypt shares, sign the certificate and prove complaints. Keys of different suites are independent
+// of each other and of Bitcoin keys, because the session ID includes the suite and this package has its own hash tags.
+// The differences from package chilldkg are:
 //
-//   - Elements must be canonical, in the group of prime order, and not the
-//     identity, in dealings too.
-//   - The proof of possession and the certificate bind the session.
+//   - Elements must be canonically encoded and in the group of prime order. No element of a dealing may be the
+//     identity.
+//   - The proof of possession and the certificate are bound to the session.
 //   - The key has no Taproot tweak.
-//   - t is at least 2. n is at most 128, and participant i is signer i+1.
-//   - A public share that FROST cannot use convicts nobody (see publicKeys); the
-//     key works without it.
+//   - t is at least 2, and participant i has the identifier i+1.
+//   - A public share that FROST cannot use does not invalidate the key; see [Round1.UnusableShares].
 //
-// # What is signed
+// # Signing
 //
-// The message, exactly as given. An Ed25519 signature verifies by
-// crypto/ed25519, or openssl, under the key's 32 bytes. In the other suites a
-// signature is the encoded R and z, 64 or 65 bytes, and verifies by RFC 9591's
-// equation. A signature for Secp256k1 is not a BIP 340 signature.
+// Signing uses the library github.com/bytemare/frost.
+//
+//  1. Each signer calls [Key.NewNonce] and sends its commitments to the coordinator.
+//  2. Each signer receives all commitments, calls [Key.NewSession], and sends the result of [Session.Sign].
+//  3. The coordinator calls [Session.Aggregate]. If that fails, [Session.Verify] identifies the invalid shares.
+//
+// The message is signed exactly as given. An Ed25519 signature verifies with crypto/ed25519 or OpenSSL under the
+// 32-byte public key. In the other suites a signature is the encoding of R and z, has 64 or 65 bytes, and verifies by
+// the equation of RFC 9591. A signature in the suite [Secp256k1] is not a BIP 340 signature.
 //
 // # What is not guaranteed
 //
-//   - A proof that the key generation is secure with FROST as in RFC 9591. It is
-//     SimplPedPop (CRYPTO 2023) as ChillDKG has it, with unanimous certificate, but
-//     ChillDKG's proofs are for its own curve and signing.
-//   - Constant time. Shares, polynomials and signing nonces use filippo.io/edwards25519, gtank/ristretto255,
-//     filippo.io/nistec and bytemare/secp256k1, which claim it. This project's Valgrind test does not cover them.
-//     Only host keys and the encryption of shares use secp256k1-voi, also in the suite Secp256k1. Nobody has
-//     audited the whole.
-//   - That secrets are gone from memory after Wipe. What this package holds is
-//     overwritten; the library copies shares and intermediate scalars, and leaves
-//     the copies to the garbage collector. Ed25519 nonces are overwritten as the
-//     library does it, with values.
-//   - Speed with many signers: verifying one share of u costs u multiplications in
-//     the library, and calls wait for each other (see library).
+//   - The key generation has no security proof in combination with the FROST of RFC 9591. It is SimplPedPop (CRYPTO
+//     2023) with a unanimous certificate, as in ChillDKG, but ChillDKG's proofs cover only its own curve and signing.
+//   - Constant time is not tested. Shares, polynomials and signing nonces use filippo.io/edwards25519,
+//     gtank/ristretto255, filippo.io/nistec and bytemare/secp256k1, which claim to run in constant time. This project's
+//     Valgrind test does not cover them. Only host keys and the encryption of shares use secp256k1-voi, even in the
+//     suite Secp256k1. The combination has not been audited.
+//   - Secrets may remain in memory after Wipe. This package overwrites its own copies, but the library copies shares
+//     and intermediate scalars and leaves those copies to the garbage collector.
+//   - Signing is slow with many signers. With u signers, the library needs u multiplications to verify one signature
+//     share, and a process-wide lock serialises all calls into the library.
 //
 // # Sources
 //
-// RFC 9591 (Connolly, Komlo, Goldberg, Wood, 2024). RFC 9380 for scalars from
-// hashes. ChillDKG and BIP 374 as in package chilldkg.
+// RFC 9591 (Connolly, Komlo, Goldberg, Wood, 2024). RFC 9380 for hashing to scalars. ChillDKG and BIP 374 as in package
+// chilldkg.
 package rfc9591

@@ -53,11 +53,11 @@ func (k *Key) NewShare(id int, secret []byte) (*Share, error) {
 	return newShare(k.suite, id, scalar), nil
 }
 
-// Encode returns the public part of a key for ParseKey:
+// Encode returns the public part of the key, which [ParseKey] decodes:
 //
 //	suite 1 | t 1 | n 1 | public key | n * public share
 //
-// all elements of PublicKeySize bytes; a share that cannot sign is zeros.
+// Each element has [Suite.PublicKeySize] bytes. A public share that cannot sign is encoded as zeros.
 func (k *Key) Encode() []byte {
 	b := append([]byte{byte(k.suite), byte(k.t), byte(k.N())}, k.encoded...)
 	for _, share := range k.shares {
@@ -69,8 +69,8 @@ func (k *Key) Encode() []byte {
 	return b
 }
 
-// ParseKey is the inverse of Encode. That the shares are of one polynomial is not checked:
-// the caller must trust whoever signed the bytes.
+// ParseKey is the inverse of [Key.Encode]. It does not check that the public shares lie on one polynomial, so the bytes
+// must come from a trusted source.
 func ParseKey(b []byte) (*Key, error) {
 	if len(b) < 3 || !Suite(b[0]).Valid() {
 		return nil, malformed("key")

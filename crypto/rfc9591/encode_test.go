@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzParseKey: what is read as a key is written again the same.
+// FuzzParseKey checks that every key that parses also encodes to the same bytes.
 func FuzzParseKey(f *testing.F) {
 	f.Add([]byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, b []byte) {

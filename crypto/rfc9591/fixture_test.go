@@ -114,7 +114,7 @@ func (f *fixture) run(t testing.TB) (*Key, []*Share) {
 	return key, shares
 }
 
-// mallory deals with everything of her choice.
+// mallory is a dealer whose every value a test can choose.
 type mallory struct {
 	f       *fixture
 	id      int

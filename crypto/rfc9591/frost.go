@@ -13,9 +13,9 @@ import (
 	"github.com/bytemare/secret-sharing/keys"
 )
 
-// library is held for every call of github.com/bytemare/frost: it keeps one hash
-// state per ciphersuite for the whole process, so that two calls at once would
-// mix their inputs, those of nonces included. Only this file calls it.
+// library must be held during every call into github.com/bytemare/frost. That library keeps one hash state for each
+// ciphersuite in the whole process, so concurrent calls would mix their inputs, including the inputs of nonces. Only
+// this file calls the library.
 var library sync.Mutex
 
 // Key is the public part of a threshold key. It is immutable.
@@ -23,7 +23,7 @@ type Key struct {
 	suite   Suite
 	t       int
 	encoded []byte
-	shares  [][]byte // by participant; nil for one that cannot sign
+	shares  [][]byte // by participant; nil if the participant cannot sign
 	config  *frost.Configuration
 }
 
@@ -52,21 +52,20 @@ func newKey(suite Suite, t int, public *publicKeys) (*Key, error) {
 // Suite returns the key's ciphersuite.
 func (k *Key) Suite() Suite { return k.suite }
 
-// T returns how many shares sign.
+// T returns the threshold.
 func (k *Key) T() int { return k.t }
 
-// N returns how many participants there are.
+// N returns the number of participants.
 func (k *Key) N() int { return len(k.shares) }
 
 // PublicKey returns the encoded public key, PublicKeySize bytes.
 func (k *Key) PublicKey() []byte { return slices.Clone(k.encoded) }
 
-// PublicShare returns the encoded public share of a participant, nil for one that
-// cannot sign.
+// PublicShare returns the encoded public share of participant id, or nil if that participant cannot sign.
 func (k *Key) PublicShare(id int) []byte { return slices.Clone(k.shares[id]) }
 
-// Share is a secret share of a key. It comes from Recover or Key.NewShare. Both check it against its public share, so
-// a share of another key or suite cannot become a Share. It has one owner, who wipes it.
+// A Share is a secret share of a key. It comes from [Recover] or [Key.NewShare]. Both check it against its public
+// share, so a share of another key or suite cannot become a Share. Its owner must call Wipe after use.
 type Share struct {
 	suite  Suite
 	id     int
@@ -77,10 +76,10 @@ func newShare(suite Suite, id int, secret *ecc.Scalar) *Share {
 	return &Share{suite: suite, id: id, secret: secret.Encode()}
 }
 
-// Suite returns the suite the share is of.
+// Suite returns the share's ciphersuite.
 func (s *Share) Suite() Suite { return s.suite }
 
-// ID returns whose share it is: the place among the participants.
+// ID returns the index of the participant that owns the share, counting from 0.
 func (s *Share) ID() int { return s.id }
 
 // Bytes returns a copy of the secret, 32 bytes in the suite's byte order, for resharing. The caller clears it.
@@ -93,19 +92,19 @@ func (s *Share) Wipe() { clear(s.secret) }
 // Format keeps the share out of logs and errors, whatever the verb.
 func (s *Share) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(secret share)") }
 
-// MarshalJSON refuses: no share leaves by reflection.
+// MarshalJSON always returns [ErrSecret], so that a share is never serialised by accident.
 func (s *Share) MarshalJSON() ([]byte, error) { return nil, ErrSecret }
 
-// ErrSecret is the answer to whoever wants to encode a share.
+// ErrSecret reports an attempt to encode a secret share as JSON.
 var ErrSecret = errors.New("secret shares are not encoded")
 
-// ErrShare reports a share that is not one of the key.
+// ErrShare reports a secret share that does not belong to the key, or that has been wiped.
 var ErrShare = errors.New("share is not one of this key")
 
-// ErrNonce reports a nonce that was used, or is not one of the session's.
+// ErrNonce reports a nonce that was already used or does not belong to the session.
 var ErrNonce = errors.New("nonce was used or is not of this session")
 
-// signer returns the library's signer. The lock is held.
+// signer returns the library's signer for a share. The caller must hold the lock library.
 func (k *Key) signer(share *Share) (*frost.Signer, error) {
 	if share.suite != k.suite || share.id >= len(k.shares) || k.shares[share.id] == nil {
 		return nil, ErrShare
@@ -117,7 +116,7 @@ func (k *Key) signer(share *Share) (*frost.Signer, error) {
 	defer secret.Zero()
 	ks, err := keys.NewKeyShare(k.suite.group().Group, identifier(share.id), secret, k.config.VerificationKey, nil)
 	if err != nil {
-		return nil, ErrShare // wiped
+		return nil, ErrShare // the share has been wiped
 	}
 	s, err := k.config.Signer(ks)
 	if err != nil {
@@ -126,8 +125,8 @@ func (k *Key) signer(share *Share) (*frost.Signer, error) {
 	return s, nil
 }
 
-// Nonce is a signer's pair of secret nonces. It signs once; it has no encoder, so
-// that no restart or backup can bring one back.
+// A Nonce is a signer's pair of secret nonces, which signs at most once. It has no encoding, so that a restart or a
+// backup cannot restore a used nonce.
 type Nonce struct {
 	nonce      *frost.Nonce
 	commitment []byte
@@ -145,9 +144,8 @@ func (n *Nonce) Wipe() {
 	}
 }
 
-// NewNonce draws a pair of nonces, hedged with the share as RFC 9591 says, from
-// 64 bytes of random. The commitments go to the coordinator. It returns ErrShare,
-// or the error of random. Source: RFC 9591, commit.
+// NewNonce generates a pair of nonces from the share and from 64 bytes of random, as RFC 9591 specifies. The caller
+// sends commitment to the coordinator. The error is [ErrShare] or a failure of random. Source: RFC 9591, commit.
 func (k *Key) NewNonce(share *Share, random io.Reader) (nonce *Nonce, commitment []byte, err error) {
 	var seed [64]byte
 	defer clear(seed[:])
@@ -170,8 +168,8 @@ func (k *Key) NewNonce(share *Share, random io.Reader) (nonce *Nonce, commitment
 	return nonce, slices.Clone(commitment), nil
 }
 
-// CheckCommitment reports whether b can be a signer's commitments: two canonical
-// elements, neither the identity nor the generator.
+// CheckCommitment reports whether b is a valid pair of nonce commitments: two canonically encoded elements, of which
+// neither is the identity or the generator.
 func (k *Key) CheckCommitment(b []byte) bool {
 	_, _, ok := k.commitment(b)
 	return ok
@@ -191,28 +189,26 @@ func (k *Key) commitment(b []byte) (hiding, binding *ecc.Element, ok bool) {
 	return hiding, binding, !hiding.Equal(base) && !binding.Equal(base)
 }
 
-// Session is what t or more signers sign together: a message and the commitments
-// of all of them. It is immutable, and the same for any order of the same
-// signers.
+// A Session holds a message and the commitments of the t or more signers that sign it. It is immutable, and does not
+// depend on the order in which the signers were listed.
 type Session struct {
 	key     *Key
 	message []byte
 	list    frost.CommitmentList // by ascending identifier
 }
 
-// CommitmentError names the signer whose commitments CheckCommitment refuses, by
-// its place in the list.
+// CommitmentError reports that a signer's commitments fail [Key.CheckCommitment]. Index is the signer's position in the
+// list that was passed to [Key.NewSession].
 type CommitmentError struct{ Index int }
 
 func (e *CommitmentError) Error() string { return fmt.Sprintf("commitments %d are invalid", e.Index) }
 
-// ErrSigners reports a set of signers that is not t to n distinct participants
-// that can sign, each with its commitments.
+// ErrSigners reports an invalid set of signers. A valid set has t to n distinct participants that can sign, each with
+// its commitments.
 var ErrSigners = errors.New("invalid set of signers")
 
-// NewSession returns the session in which the participants ids sign message, exactly
-// as it is given. commitments are theirs, in the same order. It returns ErrSigners or
-// *CommitmentError.
+// NewSession returns the session in which the participants ids sign message, exactly as it is given. commitments[i]
+// belongs to ids[i]. The error is [ErrSigners] or a [*CommitmentError].
 func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Session, error) {
 	if len(ids) < k.t || len(ids) > k.N() || len(commitments) != len(ids) {
 		return nil, ErrSigners
@@ -237,13 +233,12 @@ func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Sess
 	return s, nil
 }
 
-// Sign returns the signature share (32 bytes) of share's owner. The nonce is used
-// up, whatever the outcome. The result is verified before it leaves, so that a
-// fault in hardware cannot leak the share. It returns ErrShare or ErrNonce.
-// Source: RFC 9591, sign.
+// Sign returns the 32-byte signature share of the owner of share. It consumes the nonce even if it fails. It verifies
+// the result before returning it, so that a hardware fault cannot leak the secret share. It returns [ErrShare] or
+// [ErrNonce] for invalid arguments. Source: RFC 9591, sign.
 func (s *Session) Sign(share *Share, nonce *Nonce) ([]byte, error) {
-	// Before the nonce is taken: two calls at once would sign with it twice, which
-	// tells the share.
+	// Lock before reading the nonce. Otherwise two concurrent calls could both sign with it, which would reveal the
+	// secret share.
 	library.Lock()
 	defer library.Unlock()
 	n := nonce.nonce
@@ -256,7 +251,7 @@ func (s *Session) Sign(share *Share, nonce *Nonce) ([]byte, error) {
 	if own < 0 || !bytes.Equal(nonce.commitment, encodeCommitment(list[own])) {
 		return nil, ErrNonce
 	}
-	// The library finds nonces by a number of its own.
+	// The library looks nonces up by its own commitment ID.
 	list[own] = list[own].Copy()
 	list[own].CommitmentID = n.CommitmentID
 	signer, err := s.key.signer(share)
@@ -278,8 +273,8 @@ func encodeCommitment(c *frost.Commitment) []byte {
 	return append(c.HidingNonceCommitment.Encode(), c.BindingNonceCommitment.Encode()...)
 }
 
-// share decodes a signature share. Zero is none: the library refuses it, and no
-// signer meets it but with chance 2^-252.
+// share decodes a signature share. It rejects zero, as the library does. An honest signer computes zero with
+// probability 2^-252.
 func (s *Session) share(id int, b []byte) (*frost.SignatureShare, bool) {
 	z, err := s.key.suite.scalar(b)
 	if err != nil || z.IsZero() {
@@ -302,14 +297,11 @@ func (s *Session) Verify(id int, b []byte) bool {
 	return s.key.config.VerifySignatureShare(share, s.message, s.list) == nil
 }
 
-// ErrAggregate reports signature shares that do not add up to a signature: some
-// of them do not verify.
+// ErrAggregate reports that the signature shares do not add up to a valid signature.
 var ErrAggregate = errors.New("signature shares do not add up")
 
-// Aggregate returns the signature from the shares of all signers of the session,
-// by ascending participant, after verifying it as any stranger does. It returns
-// ErrAggregate, with which Verify finds the culprits. Source: RFC 9591,
-// aggregate.
+// Aggregate combines the signature shares of all signers, in ascending order of their IDs, and checks the result with
+// [Verify]. After [ErrAggregate], [Session.Verify] identifies the invalid shares. Source: RFC 9591, aggregate.
 func (s *Session) Aggregate(shares [][]byte) ([]byte, error) {
 	if len(shares) != len(s.list) {
 		return nil, ErrAggregate
@@ -338,7 +330,7 @@ func (s *Session) aggregate(shares []*frost.SignatureShare) ([]byte, error) {
 	return append(sig.R.Encode(), sig.Z.Encode()...), nil
 }
 
-// verifyGroup is the verification of suites without one in the standard library.
+// verifyGroup verifies a signature in the suites that the standard library does not support.
 func verifyGroup(suite Suite, public, message, sig []byte) bool {
 	size := suite.PublicKeySize()
 	key, err := suite.element(public)

@@ -52,7 +52,7 @@ func signed(t testing.TB, key *Key, shares []*Share, message []byte) (*Session, 
 	return session, sigs, sig
 }
 
-// TestSign: any t and more sign, in any order; the signature is of nothing else.
+// Any t or more participants can sign, in any order, and the signature is valid only for its message and key.
 func TestSign(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 4)
@@ -71,7 +71,8 @@ func TestSign(t *testing.T) {
 				"no suite":           Verify(0, key.PublicKey(), message, sig),
 				"longer":             Verify(suite, key.PublicKey(), message, append(bytes.Clone(sig), 0)),
 				"zeros":              Verify(suite, key.PublicKey(), message, make([]byte, len(sig))),
-				"no R":               Verify(suite, key.PublicKey(), message, append(make([]byte, suite.PublicKeySize()), sig[suite.PublicKeySize():]...)),
+				"no R": Verify(suite, key.PublicKey(), message,
+					append(make([]byte, suite.PublicKeySize()), sig[suite.PublicKeySize():]...)),
 			} {
 				if ok {
 					t.Errorf("%s verifies", name)
@@ -86,7 +87,7 @@ func TestSign(t *testing.T) {
 	})
 }
 
-// TestNonceSignsOnce: also when two try at the same time.
+// A nonce signs only once, even if several goroutines try at the same time.
 func TestNonceSignsOnce(t *testing.T) {
 	f := newFixture(t, Ed25519, 2, 3)
 	key, shares := f.run(t)
@@ -139,7 +140,7 @@ func TestNonceSignsOnce(t *testing.T) {
 	}
 }
 
-// TestSessionGuards: sets of signers, commitments and shares that are none.
+// Invalid sets of signers, invalid commitments and invalid signature shares are rejected.
 func TestSessionGuards(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 3)
@@ -171,7 +172,8 @@ func TestSessionGuards(t *testing.T) {
 			}
 		}
 		for name, bad := range map[string][]byte{
-			"zero": make([]byte, 32), "short": sigs[0][1:], "too large": bytes.Repeat([]byte{0xff}, 32), "of another": sigs[0],
+			"zero": make([]byte, 32), "short": sigs[0][1:], "too large": bytes.Repeat([]byte{0xff}, 32),
+			"of another": sigs[0],
 		} {
 			if session.Verify(1, bad) {
 				t.Errorf("%s verifies", name)
@@ -236,7 +238,8 @@ func TestSharesStayInside(t *testing.T) {
 	}()
 	must(t, err)
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
-		if out := fmt.Sprintf(verb, shares[0]); out != "(secret share)" || strings.Contains(out, fmt.Sprintf("%x", secret)) {
+		if out := fmt.Sprintf(verb, shares[0]); out != "(secret share)" ||
+			strings.Contains(out, fmt.Sprintf("%x", secret)) {
 			t.Errorf("%s prints %s", verb, out)
 		}
 		if out := fmt.Sprintf(verb, nonce); out != "(secret nonce)" {
@@ -245,9 +248,8 @@ func TestSharesStayInside(t *testing.T) {
 	}
 }
 
-// TestConcurrentCalls: the library's hash states are shared, and our calls must
-// not meet in them. With the race detector it is seen even if the results are
-// right.
+// Concurrent calls must not use the library's shared hash states at the same time. The race detector notices a
+// violation even if the results are correct.
 func TestConcurrentCalls(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 3)
@@ -266,7 +268,7 @@ func TestConcurrentCalls(t *testing.T) {
 	})
 }
 
-// TestStrictElements: encodings that lax decoders take.
+// Encodings that lax decoders accept are rejected.
 func TestStrictElements(t *testing.T) {
 	bad := map[Suite][][]byte{
 		Ed25519: {

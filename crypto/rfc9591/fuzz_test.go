@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
-// FuzzElement holds that each element has one encoding, in every suite.
+// FuzzElement checks that each element has one encoding, in every suite.
 func FuzzElement(f *testing.F) {
 	for _, suite := range Suites() {
 		f.Add(byte(suite), suite.group().Base().Encode())
@@ -30,8 +30,7 @@ func FuzzElement(f *testing.F) {
 	})
 }
 
-// FuzzDealing holds that only what was dealt opens: all of it is under the nonce
-// proof. Whatever decodes can be judged without a panic.
+// FuzzDealing checks that a modified dealing does not open, and that no dealing causes a panic.
 func FuzzDealing(f *testing.F) {
 	fix := newFixture(f, Ed25519, 2, 3)
 	honest := fix.dealAll(f)
@@ -54,7 +53,7 @@ func FuzzDealing(f *testing.F) {
 	})
 }
 
-// FuzzRecover holds that only recovery data with a certificate is taken.
+// FuzzRecover checks that recovery data is accepted only with a valid certificate.
 func FuzzRecover(f *testing.F) {
 	fix := newFixture(f, Ristretto255, 2, 3)
 	data := fix.certify(f, fix.dealAll(f))
@@ -78,7 +77,7 @@ func FuzzRecover(f *testing.F) {
 	})
 }
 
-// FuzzJudge holds that a complaint convicts its author or its accused, or nobody.
+// FuzzJudge checks that a complaint convicts its author or its accused, or nobody.
 func FuzzJudge(f *testing.F) {
 	fix := newFixture(f, P256, 2, 3)
 	dealings := fix.dealAll(f)
@@ -89,14 +88,14 @@ func FuzzJudge(f *testing.F) {
 		if err != nil {
 			return
 		}
-		guilty, err := fix.params.Judge(fix.session, 1, b, dealings[accused])
+		guilty, err := fix.params.ResolveComplaint(fix.session, 1, b, dealings[accused])
 		if err == nil && guilty != 1 {
 			t.Errorf("%d is guilty of an honest dealing", guilty)
 		}
 	})
 }
 
-// FuzzSession holds that commitments and shares from the wire never panic, and
+// FuzzSession checks that commitments and shares from the wire never panic, and
 // that no share but the signer's verifies.
 func FuzzSession(f *testing.F) {
 	fix := newFixture(f, Ed25519, 2, 3)

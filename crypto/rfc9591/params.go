@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Params are the common parameters of a session: the ciphersuite, and the host
-// public keys and threshold of ChillDKG's. They are immutable.
+// Params are the common parameters of a key generation: the ciphersuite, the host public keys and the threshold. They
+// are immutable.
 type Params struct {
 	suite  Suite
 	hosts  *chilldkg.SessionParams
@@ -18,9 +18,8 @@ type Params struct {
 
 var tagSession = secp.NewTag("frostfed/v1/rfc9591 session")
 
-// NewParams returns the parameters of sessions for keys of a suite. It returns
-// ErrSuite, or chilldkg.ErrThresholdOrCount for t = 1, by which all shares would
-// be the same, and the key.
+// NewParams returns the parameters for generating keys in a suite. It returns [ErrSuite] for an unknown suite. It
+// returns [chilldkg.ErrThresholdOrCount] for t = 1, because every share would then equal the secret key.
 func NewParams(suite Suite, hosts *chilldkg.SessionParams) (*Params, error) {
 	if !suite.Valid() {
 		return nil, fmt.Errorf("%w: %d", ErrSuite, byte(suite))
@@ -43,8 +42,8 @@ func (p *Params) T() int { return p.hosts.T() }
 // N returns the number of participants.
 func (p *Params) N() int { return p.hosts.N() }
 
-// SessionID identifies one attempt at one ceremony for a key of this suite. No
-// session of ChillDKG or of another suite has the same.
+// SessionID returns the ID of one attempt at one ceremony. It differs from every session ID of ChillDKG and of the
+// other suites.
 func (p *Params) SessionID(ceremony [32]byte, attempt uint32) chilldkg.SessionID {
 	hash := p.hosts.Hash()
 	return tagSession.Hash([]byte{byte(p.suite)}, hash[:], ceremony[:], b4(attempt))

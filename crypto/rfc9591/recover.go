@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Recovery data, public and proving itself:
+// Recovery data is public and self-verifying. Its encoding is:
 //
 //	version (1) | suite (1) | t (1) | n (1) | session (32)
 //	K_0..K_{t-1}: sums of commitments, elements; zeros for the identity
@@ -18,8 +18,8 @@ import (
 //	E_0..E_{n-1}: sums of encrypted shares, scalars
 //	certificate: n signatures (64 each) by the host keys
 //
-// All before the certificate is what every participant signs. It begins with 1,
-// as no recovery data of ChillDKG does.
+// Every participant signs all bytes before the certificate. The first byte is 1, whereas ChillDKG's recovery data
+// always begins with 0.
 const (
 	recoveryVersion = 1
 	headSize        = 4 + 32
@@ -32,7 +32,7 @@ func (p *Params) RecoverySize() int {
 	return headSize + p.suite.PublicKeySize()*p.T() + (33+33+scalarSize+secp.SignatureSize)*p.N()
 }
 
-// aggregate is what the participants of a session must agree on.
+// An aggregate is the sum of all dealings, on which the participants must agree.
 type aggregate struct {
 	params  *Params
 	session chilldkg.SessionID
@@ -63,8 +63,8 @@ func (a *aggregate) eqInput() []byte {
 	return b
 }
 
-// decrypt returns E_id minus all pads, the share of id, and the pads by sender.
-// The caller wipes both.
+// decrypt returns the share of participant id, which is E_id minus all pads, and the pad of each sender. h is the host
+// secret key. The caller wipes both results.
 func (a *aggregate) decrypt(id int, h secp.Scalar) (share *ecc.Scalar, pads []*ecc.Scalar) {
 	share = a.shares[id].Copy()
 	for j, nonce := range a.nonces {
@@ -78,7 +78,7 @@ func (a *aggregate) decrypt(id int, h secp.Scalar) (share *ecc.Scalar, pads []*e
 	return share, pads
 }
 
-// reader takes fields of known total length off the front of a message.
+// A reader reads consecutive fields of a message whose total length the caller has checked.
 type reader struct {
 	suite Suite
 	rest  []byte
@@ -113,9 +113,8 @@ func (r *reader) scalars(n int) (ss []*ecc.Scalar) {
 	return ss
 }
 
-// parseRecovery splits recovery data into the aggregate it certifies and the
-// certificate. t and n are at most 255, and the length is checked, before
-// anything is allocated.
+// parseRecovery splits recovery data into the aggregate and its certificate. It checks the length before it allocates
+// memory, and t and n are at most 255.
 func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 	if len(b) < headSize || b[0] != recoveryVersion || !Suite(b[1]).Valid() {
 		return nil, nil, malformed("version or suite")
@@ -166,11 +165,11 @@ type Output struct {
 	PublicShares [][]byte
 }
 
-// Recover computes the output of a successful session from its recovery data and
-// a participant's host secret key, or without share for a nil key.
+// Recover computes the output of a successful session from its recovery data and a participant's host secret key. If
+// hostseckey is nil, the output has no secret share.
 //
-// It returns chilldkg.ErrRecoveryData, ErrMalformed for a key that has not 32
-// bytes, or ErrHostSeckey if the key is not one of the session's.
+// The errors are [chilldkg.ErrRecoveryData], [chilldkg.ErrMalformed] if the key does not have 32 bytes, and
+// [chilldkg.ErrHostSeckey] if the key is not a participant's.
 func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	a, cert, err := parseRecovery(recoveryData)
 	if err != nil {
@@ -200,7 +199,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	if hostseckey == nil {
 		return out, p, nil
 	}
-	h, id, err := p.hosts.Member(hostseckey)
+	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -214,7 +213,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	return out, p, nil
 }
 
-// signedBytes is what a host key signs of data, under a tag.
+// signedBytes returns the tagged hash of data that participant id signs with its host key.
 func signedBytes(tag secp.Tag, id int, data []byte) []byte {
 	h := tag.Hash(b4(id), data)
 	return h[:]
@@ -224,8 +223,8 @@ func (p *Params) signCert(h secp.Scalar, id int, eqInput []byte, auxRand [32]byt
 	return secp.BIP340.SignAs(p.points[id], h, signedBytes(tagCert, id, eqInput), auxRand)
 }
 
-// VerifyCertSig checks a participant's certificate signature on what the session
-// agreed on. It returns *chilldkg.FaultyParticipantError.
+// VerifyCertSig checks the certificate signature of participant id on eqInput. The error is a
+// [*chilldkg.FaultyParticipantError].
 func (p *Params) VerifyCertSig(id int, eqInput, sig []byte) error {
 	if !secp.BIP340.VerifyPoint(p.points[id], signedBytes(tagCert, id, eqInput), sig) {
 		return &chilldkg.FaultyParticipantError{Participant: id, Reason: "invalid signature for the certificate"}

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// Dealing is a decoded dealing.
+// A Dealing is a participant's decoded and verified dealing.
 type Dealing struct {
 	params  *Params
 	session chilldkg.SessionID
@@ -19,13 +19,15 @@ type Dealing struct {
 	coms    []*ecc.Element
 	pop     []byte
 	nonce   [33]byte
-	point   secp.Point // nonce
+	point   secp.Point // nonce, decoded
 	shares  []*ecc.Scalar
 }
 
-// decodeDealing decodes all fields. Proofs are not verified. A dealing of another
-// length, in another suite, or with a field that is not canonical convicts.
-func decodeDealing(p *Params, session chilldkg.SessionID, id int, b []byte) (*Dealing, *chilldkg.FaultyParticipantError) {
+// decodeDealing decodes all fields of a dealing, but does not verify its proofs. It blames the dealer for a wrong
+// length, a wrong suite or a field that is not canonically encoded.
+func decodeDealing(
+	p *Params, session chilldkg.SessionID, id int, b []byte,
+) (*Dealing, *chilldkg.FaultyParticipantError) {
 	faulty := func(reason string) (*Dealing, *chilldkg.FaultyParticipantError) {
 		return nil, &chilldkg.FaultyParticipantError{Participant: id, Reason: reason}
 	}
@@ -48,7 +50,7 @@ func decodeDealing(p *Params, session chilldkg.SessionID, id int, b []byte) (*De
 	return d, nil
 }
 
-// knowledge is the proof about the nonce.
+// knowledge returns the proof of knowledge of the nonce.
 func (d *Dealing) knowledge() secp.BatchItem {
 	size := d.params.bodySize()
 	return secp.BatchItem{Pubkey: d.point, Msg: noncePoKMessage(d.session, d.id, d.bytes[:size]), Sig: d.bytes[size:]}
@@ -69,8 +71,8 @@ func (d *Dealing) verify() *chilldkg.FaultyParticipantError {
 	return nil
 }
 
-// OpenDealing is OpenDealings for the dealing of one participant. It returns
-// *chilldkg.FaultyParticipantError.
+// OpenDealing decodes the dealing of participant id and runs all checks that need no secret. The error is a
+// [*chilldkg.FaultyParticipantError], which is the same at every honest participant.
 func OpenDealing(p *Params, session chilldkg.SessionID, id int, b []byte) (*Dealing, error) {
 	d, fault := decodeDealing(p, session, id, b)
 	if fault == nil {
@@ -82,11 +84,9 @@ func OpenDealing(p *Params, session chilldkg.SessionID, id int, b []byte) (*Deal
 	return d, nil
 }
 
-// OpenDealings decodes the dealings of all participants, by id, and checks all
-// that can be checked without secrets. It returns
-// *chilldkg.FaultyParticipantsError with everybody whose dealing is wrong, which
-// every honest participant that delivers the same dealings returns as well, or
-// chilldkg.ErrMalformed for another number than n.
+// OpenDealings is like [OpenDealing] for the dealings of all participants, ordered by ID. It returns a
+// [*chilldkg.FaultyParticipantsError] that lists every participant with an invalid dealing, or [chilldkg.ErrMalformed]
+// if there are not exactly n dealings.
 func OpenDealings(p *Params, session chilldkg.SessionID, dealings [][]byte) ([]*Dealing, error) {
 	if len(dealings) != p.N() {
 		return nil, malformed("%d dealings, want %d", len(dealings), p.N())
@@ -110,16 +110,16 @@ func OpenDealings(p *Params, session chilldkg.SessionID, dealings [][]byte) ([]*
 	return opened, nil
 }
 
-// Round1 is a session whose dealings have all been opened. It is public.
+// Round1 is the sum of all n dealings of a session. It contains no secrets.
 type Round1 struct {
 	dealings  []*Dealing
 	aggregate *aggregate
 	keys      *publicKeys
 }
 
-// Combine adds up the dealings of all participants, by id. It returns
-// chilldkg.ErrMalformed if they are not that. It convicts nobody: what is wrong
-// with a sum shows in somebody's share.
+// Combine adds up the dealings. It returns [chilldkg.ErrMalformed] unless dealings has one dealing of the same session
+// for each participant, ordered by ID. Combine blames nobody, because only the recipient of a bad share can detect it,
+// in [Round1.Certify].
 func Combine(dealings []*Dealing) (*Round1, error) {
 	if len(dealings) == 0 || len(dealings) != dealings[0].params.N() {
 		return nil, malformed("%d dealings", len(dealings))
@@ -152,7 +152,7 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 	return &Round1{dealings: dealings, aggregate: a, keys: keys}, nil
 }
 
-// EqInput returns what all participants sign in their certificate signatures.
+// EqInput returns the bytes that all participants sign for the certificate.
 func (r *Round1) EqInput() []byte { return r.aggregate.eqInput() }
 
 // UnusableShares returns the participants whose public shares FROST cannot use: the identity, the generator, or the
@@ -166,19 +166,20 @@ func (r *Round1) UnusableShares() (participants []int) {
 	return participants
 }
 
-// Certify decrypts and checks this participant's share and returns the 64-byte signature to
-// send to all: from then on the host secret key must never be erased. own is the
-// dealing that the participant remembers having sent; auxRand is 32 bytes of
-// fresh randomness. The share itself comes from Recover, with the certificate.
+// Certify decrypts and checks the share of the owner of hostseckey, and returns its certificate signature for the
+// caller to broadcast. After the signature has been sent, the host secret key must never be erased. own is the dealing
+// that this participant has sent, and auxRand is 32 bytes of fresh randomness. The share itself comes from [Recover]
+// once the certificate is complete.
 //
-// It returns chilldkg.ErrMalformed, ErrHostSeckey, ErrOwnMessage, or
-// *BadSharesError, on which the participant complains and must never sign.
+// After a [*chilldkg.BadSharesError] the participant must call [Round1.Complain] and must never sign. Certify also
+// returns [chilldkg.ErrMalformed], [chilldkg.ErrHostSeckey] and [chilldkg.ErrOwnMessage], and fails if the
+// participant's own public share is unusable.
 func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err error) {
 	p := r.aggregate.params
 	if len(auxRand) != 32 {
 		return sig, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := p.hosts.Member(hostseckey)
+	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
 	if err != nil {
 		return sig, err
 	}
@@ -191,7 +192,7 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	if !r.keys.fits(id, share) {
 		bad := &chilldkg.BadSharesError{}
 		for j, d := range r.dealings {
-			// The share to oneself is part of its own dealing and thus correct.
+			// A participant's share to itself comes from its own dealing, so it is correct.
 			if j != id && !d.shareValid(id, pads[j]) {
 				bad.Dealers = append(bad.Dealers, j)
 			}
@@ -204,15 +205,14 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	return p.signCert(h, id, r.EqInput(), [32]byte(auxRand))
 }
 
-// shareValid reports whether the dealer's share for id, decrypted by pad, is the
-// one it is committed to.
+// shareValid reports whether the dealer's share for participant id, decrypted with pad, matches its commitments.
 func (d *Dealing) shareValid(id int, pad *ecc.Scalar) bool {
 	share := d.shares[id].Copy().Subtract(pad)
 	defer share.Zero()
 	return d.params.suite.group().Base().Multiply(share).Equal(evalPublic(d.coms, id))
 }
 
-// errDegenerate reports sums that no session with an honest participant reaches.
+// errDegenerate reports a threshold key or an own public share that FROST cannot use. Only cheating leads to either.
 var errDegenerate = errors.New("degenerate key")
 
 // publicKeys are the public results of a session.
@@ -224,12 +224,10 @@ type publicKeys struct {
 
 // publicKeys computes the key K_0 and the public shares.
 //
-// A public share that is the identity, the generator or the same as another one
-// is of no use in signing. Commitments of a dealer that does not know what it
-// commits to can make it so for an honest participant, who then finds its share
-// from this dealer wrong and complains; with correct shares only those can bring
-// it about for themselves who know what the honest ones have dealt them. So
-// nobody is convicted here, and the key works without the share.
+// A public share cannot sign if it is the identity, the generator or equal to another public share. A faulty dealer can
+// give an honest participant such a public share, by choosing commitments whose polynomial it does not know. The victim
+// then receives a bad share from that dealer and complains. If all shares are valid, only the owner of the public share
+// can have caused it. publicKeys therefore blames nobody, and the key works without that share.
 func (a *aggregate) publicKeys() (*publicKeys, error) {
 	shares := make([]*ecc.Element, a.params.N())
 	for id := range shares {
@@ -243,7 +241,7 @@ func newPublicKeys(suite Suite, key *ecc.Element, shares []*ecc.Element) (*publi
 	g := suite.group()
 	k := &publicKeys{key: key, shares: shares, usable: make([]bool, len(shares))}
 	if k.key.IsIdentity() || k.key.Equal(g.Base()) {
-		return nil, errDegenerate // with proofs of possession nobody can steer it there
+		return nil, errDegenerate // the proofs of possession prevent this unless all participants collude
 	}
 	first := make(map[string]int)
 	for id, y := range shares {
@@ -258,7 +256,7 @@ func newPublicKeys(suite Suite, key *ecc.Element, shares []*ecc.Element) (*publi
 	return k, nil
 }
 
-// fits reports whether share is the one of participant id, and of use.
+// fits reports whether share matches the public share of participant id, and that public share can sign.
 func (k *publicKeys) fits(id int, share *ecc.Scalar) bool {
 	return k.usable[id] && share.Group().Base().Multiply(share).Equal(k.shares[id])
 }

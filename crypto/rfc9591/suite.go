@@ -15,8 +15,7 @@ import (
 // changes.
 type Suite byte
 
-// The ciphersuites. RFC 9591 has FROST(Ed448, SHAKE256) too, which the library
-// below does not.
+// The supported ciphersuites. FROST(Ed448, SHAKE256) of RFC 9591 is missing, because the signing library lacks it.
 const (
 	Ed25519      Suite = 1 // FROST(Ed25519, SHA-512): signatures of RFC 8032
 	Ristretto255 Suite = 2 // FROST(ristretto255, SHA-512)
@@ -51,7 +50,7 @@ func ParseSuite(name string) (Suite, error) {
 // Valid reports whether the suite exists.
 func (s Suite) Valid() bool { return s > 0 && int(s) < len(suites) }
 
-// String returns the suite's name, as commands take it.
+// String returns the suite's name, which [ParseSuite] accepts.
 func (s Suite) String() string {
 	if !s.Valid() {
 		return fmt.Sprintf("suite %d", byte(s))
@@ -95,8 +94,7 @@ func evalSecret(coeffs []*ecc.Scalar, id int) *ecc.Scalar {
 	return y
 }
 
-// evalPublic returns the value of a committed polynomial at the coordinate of
-// participant id. All is public.
+// evalPublic returns the value of a committed polynomial at the coordinate of participant id. It runs in variable time.
 func evalPublic(coms []*ecc.Element, id int) *ecc.Element {
 	return rfcgroup.EvalPublic(coms, identifier(id))
 }

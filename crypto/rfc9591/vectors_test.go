@@ -66,7 +66,8 @@ type vector struct {
 // the library's module; nothing of them is copied here.
 func TestRFC9591Vectors(t *testing.T) {
 	dir := filepath.Join(vectortest.PackageDir(t, "github.com/bytemare/frost"), "tests", "vectors")
-	const perSuite = 2*5 + 3 + 3 // per signer: 2 nonces, 2 commitments, 1 share; public shares; key, signature, verification
+	// per signer: 2 nonces, 2 commitments, 1 share; public shares; key, signature, verification
+	const perSuite = 2*5 + 3 + 3
 	cases := 0
 	for suite, name := range map[Suite]string{
 		Ed25519: "frost-ed25519-sha512", Ristretto255: "frost-ristretto255-sha512",
@@ -122,7 +123,8 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 	var coms [][]byte
 	for _, o := range v.RoundOne.Outputs {
 		id := o.Identifier - 1
-		nonce, com, err := key.NewNonce(shares[id], bytes.NewReader(append(bytes.Clone(o.HidingRand), o.BindingRand...)))
+		nonce, com, err := key.NewNonce(shares[id],
+			bytes.NewReader(append(bytes.Clone(o.HidingRand), o.BindingRand...)))
 		must(t, err)
 		same("hiding nonce", nonce.nonce.HidingNonce.Encode(), o.Hiding)
 		same("binding nonce", nonce.nonce.BindingNonce.Encode(), o.Binding)

@@ -1,5 +1,5 @@
-// Package cheat deals key shares that do not fit, so that tests and demonstrations can show that the others cope. No part
-// of a signer imports it.
+// Package cheat makes ChillDKG dealings with invalid shares, so that tests and demonstrations can show how honest
+// participants detect them. The code of an honest member never calls it.
 package cheat
 
 import (
@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
-// As in package chilldkg, which derives the encryption nonce of a dealing and proves that the dealer knows it.
+// These tags repeat those of package chilldkg, which derives the encryption nonce of a dealing and proves that the
+// dealer knows it.
 var (
 	seedTag     = secp.NewTag("BIP DKG/encpedpop seed")
 	nonceTag    = secp.NewTag("BIP DKG/encpedpop secnonce")
@@ -21,10 +22,13 @@ var (
 
 const proofSize = 64
 
-// Deal is SessionParams.Deal by a faulty participant: the shares of the victims, given by ID, do not fit the
-// commitments, and all else is right. Nobody but a victim can see it before the victim complains. Errors are those of
-// SessionParams.Deal.
-func Deal(hostseckey []byte, params *chilldkg.SessionParams, session chilldkg.SessionID, random []byte, victim func(id int) bool) ([]byte, error) {
+// Deal is like [chilldkg.SessionParams.Deal], but the shares of the participants for which victim returns true do not
+// match the commitments. The rest of the dealing is valid, so only a victim can detect the fault. Deal returns the same
+// errors.
+func Deal(
+	hostseckey []byte, params *chilldkg.SessionParams, session chilldkg.SessionID, random []byte,
+	victim func(id int) bool,
+) ([]byte, error) {
 	dealing, err := params.Deal(hostseckey, session, random)
 	if err != nil {
 		return nil, err
@@ -33,7 +37,7 @@ func Deal(hostseckey []byte, params *chilldkg.SessionParams, session chilldkg.Se
 	if err != nil {
 		return nil, err
 	}
-	self, _ := params.Index(public) // Deal found it
+	self, _ := params.Index(public) // params.Deal has checked that the key is a participant's
 	message := dealing[:len(dealing)-proofSize]
 	shares := message[len(message)-secp.ScalarSize*params.N():]
 	context := binary.BigEndian.AppendUint32(nil, uint32(params.T()))
@@ -57,6 +61,7 @@ func Deal(hostseckey []byte, params *chilldkg.SessionParams, session chilldkg.Se
 		return nil, err
 	}
 	hash := sha256.Sum256(message)
-	proof, err := nonceProof.Sign(nonce, slices.Concat(session[:], binary.BigEndian.AppendUint32(nil, uint32(self)), hash[:]), proofAuxTag.Hash(seed[:]))
+	signed := slices.Concat(session[:], binary.BigEndian.AppendUint32(nil, uint32(self)), hash[:])
+	proof, err := nonceProof.Sign(nonce, signed, proofAuxTag.Hash(seed[:]))
 	return append(message, proof[:]...), err
 }

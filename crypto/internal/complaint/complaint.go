@@ -1,11 +1,9 @@
-// Package complaint lets everybody decide who is at fault when an encrypted
-// share is bad: the complainant j reveals the Diffie-Hellman point S = h_j*N_i
-// with a proof that it is that (BIP 374), so that all can decrypt the one share
-// from i to j. It reveals nothing to the accused i that i cannot compute, if i
-// has proved to know the logarithm of N_i: check that first.
+// Package complaint lets everybody decide who is at fault for a bad encrypted share. The complainant j reveals the
+// Diffie-Hellman point S = h_j*N_i with a BIP 374 proof of its correctness, so that everybody can decrypt the single
+// share from dealer i to j. The dealer learns nothing new, provided that it knows the discrete logarithm of its nonce
+// N_i. The caller must have verified a proof of that first.
 //
-// What a decrypted share must fit is the business of the key generation that
-// uses this package.
+// The caller also checks the decrypted share against the dealer's commitments.
 package complaint
 
 import (
@@ -32,8 +30,8 @@ func parties(complainant, accused int) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(accused))
 }
 
-// Make returns the complaint of the owner of h about the dealer of nonce. It handles S as a public value, so the
-// caller must first make sure, with secp.ECDH, that the complaint is justified.
+// Make returns the complaint by the owner of the host secret key h about the dealer whose public nonce is nonce. It
+// handles S as a public value, so the caller must first make sure, with secp.ECDH, that the complaint is justified.
 func Make(h secp.Scalar, session [32]byte, complainant, accused int, nonce secp.Point, aux [32]byte) ([]byte, error) {
 	msg := message(session, complainant, accused)
 	proof, _, shared, err := secp.DLEQProve(h, nonce, aux, &msg)
@@ -45,8 +43,8 @@ func Make(h secp.Scalar, session [32]byte, complainant, accused int, nonce secp.
 	return append(b, proof[:]...), nil
 }
 
-// Parties decodes who of n complains about whom; false for a complaint of the
-// wrong length, by or about nobody, or about oneself.
+// Parties returns the IDs of the complainant and the accused among n participants. ok is false if the complaint has the
+// wrong length, or if the IDs are out of range or equal.
 func Parties(n int, complaint []byte) (complainant, accused int, ok bool) {
 	if len(complaint) != Size {
 		return 0, 0, false
@@ -59,8 +57,8 @@ func Parties(n int, complaint []byte) (complainant, accused int, ok bool) {
 	return int(j), int(i), true
 }
 
-// Open returns the Diffie-Hellman key that a complaint with valid Parties reveals, if its proof holds for the
-// complainant's host key and the accused's nonce. If not, the complaint convicts its author.
+// Open returns the Diffie-Hellman key that a complaint reveals. The complaint must have passed Parties. ok is false if
+// the proof is invalid for the complainant's host key and the accused's nonce.
 func Open(session [32]byte, complaint []byte, host, nonce secp.Point) (key [32]byte, ok bool) {
 	shared, err := secp.ParsePoint(complaint[head : head+33])
 	if err != nil {

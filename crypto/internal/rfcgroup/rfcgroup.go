@@ -1,4 +1,4 @@
-// Package rfcgroup holds what key generation and resharing need of the groups of RFC 9591 beyond their library: strict
+// Package rfcgroup adds the operations that key generation and resharing need to the groups of RFC 9591: strict
 // decoding, hashing to scalars, and the evaluation of polynomials.
 package rfcgroup
 
@@ -16,7 +16,7 @@ const ScalarSize = 32
 // A Group is the prime-order group of a ciphersuite.
 type Group struct {
 	ecc.Group
-	Name        string // of the ciphersuite; it is part of the hash tags
+	Name        string // the name of the ciphersuite, which is part of the hash tags
 	ElementSize int    // length of an encoded element in bytes
 }
 
@@ -78,7 +78,7 @@ func (g Group) Scalar(b []byte) (*ecc.Scalar, error) {
 // DeriveScalar hashes parts of fixed lengths to a uniform scalar, under a separate tag for each purpose and suite.
 // Source: RFC 9380, hash_to_field.
 func (g Group) DeriveScalar(purpose string, parts ...[]byte) *ecc.Scalar {
-	input := bytes.Join(parts, nil) // secrets among them
+	input := bytes.Join(parts, nil) // contains secrets
 	defer clear(input)
 	x, err := g.HashToScalar(input, []byte("frostfed/v1/rfc9591 "+purpose+"/"+g.Name))
 	if err != nil {

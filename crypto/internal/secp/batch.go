@@ -2,7 +2,7 @@ package secp
 
 import "encoding/binary"
 
-// BatchItem is one signature to verify in a batch. Of Pubkey only x counts.
+// A BatchItem is one signature to verify in a batch. Only the x coordinate of Pubkey is used.
 type BatchItem struct {
 	Pubkey   Point
 	Msg, Sig []byte
@@ -40,7 +40,7 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 	}
 	ks, ps := make([]Scalar, 0, 2*len(items)), make([]Point, 0, 2*len(items))
 	var sum Scalar
-	var key int // in ks and ps
+	var key int // the index of the current key's term in ks and ps
 	for i, it := range items {
 		z, err := ParseScalar(it.Sig[32:])
 		if err != nil {
@@ -48,7 +48,7 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 		}
 		a := batchCoefficient(&seed, i)
 		sum = sum.Add(a.Mul(z))
-		if i == 0 || !it.Pubkey.Equal(items[i-1].Pubkey) { // neighbours with one key share its term
+		if i == 0 || !it.Pubkey.Equal(items[i-1].Pubkey) { // consecutive items with the same key share a term
 			key = len(ks)
 			ks, ps = append(ks, Scalar{}), append(ps, it.Pubkey.NegIf(it.Pubkey.HasOddY()))
 		}
@@ -58,9 +58,9 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 	return MultiMulVartime(ks, ps).Equal(BaseMulVartime(sum))
 }
 
-// batchSeed returns a hash of all that the equations contain, and the challenges e_i. It returns
-// false if a signature or a key is malformed. A coefficient that did not depend on every s_i would
-// let two authors choose errors that cancel.
+// batchSeed returns a hash of all inputs of the batch, and the challenges e_i. It returns false if a signature or a key
+// is malformed. If the coefficients did not depend on every s_i, an attacker could choose invalid signatures whose
+// errors cancel.
 func (s Schnorr) batchSeed(items []BatchItem) (seed [32]byte, es []Scalar, ok bool) {
 	es = make([]Scalar, len(items))
 	transcript := make([]byte, 0, len(items)*(32+SignatureSize))
@@ -69,7 +69,7 @@ func (s Schnorr) batchSeed(items []BatchItem) (seed [32]byte, es []Scalar, ok bo
 			return seed, nil, false
 		}
 		x := it.Pubkey.X()
-		e := s.challenge.Hash(it.Sig[:32], x[:], it.Msg) // stands for R, P and message
+		e := s.challenge.Hash(it.Sig[:32], x[:], it.Msg) // commits to R, P and the message
 		es[i] = ReduceScalar(e)
 		transcript = append(transcript, e[:]...)
 		transcript = append(transcript, it.Sig...)
@@ -77,7 +77,7 @@ func (s Schnorr) batchSeed(items []BatchItem) (seed [32]byte, es []Scalar, ok bo
 	return batchTag.Hash(transcript), es, true
 }
 
-// batchCoefficient returns a_i: 1 for the first, 128 bits for the others.
+// batchCoefficient returns a_i, which is 1 for the first item and a 128-bit number for every other item.
 func batchCoefficient(seed *[32]byte, i int) Scalar {
 	if i == 0 {
 		return ScalarFromUint(1)

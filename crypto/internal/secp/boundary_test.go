@@ -185,7 +185,7 @@ func TestEveryVartimeFunctionIsWatched(t *testing.T) {
 	}
 }
 
-// TestCrossingsAreFound shows the test above what it must catch.
+// TestCrossingsAreFound checks that the scan of the sources detects the uses that it must report.
 func TestCrossingsAreFound(t *testing.T) {
 	for source, want := range map[string]string{
 		"func f() { secp.MulVartime(secret, p) }":          "MulVartime",

@@ -118,7 +118,10 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 }
 
 func TestArithmeticAgainstBtcec(t *testing.T) {
-	edge := []Scalar{{}, ScalarFromUint(1), ScalarFromUint(2), ScalarFromUint(1).Neg(), ScalarFromUint(2).Neg(), ReduceScalar([32]byte{0x80})}
+	edge := []Scalar{
+		{}, ScalarFromUint(1), ScalarFromUint(2), ScalarFromUint(1).Neg(), ScalarFromUint(2).Neg(),
+		ReduceScalar([32]byte{0x80}),
+	}
 	for _, a := range edge {
 		for _, b := range edge {
 			compare(t, a, b)
@@ -138,7 +141,7 @@ func FuzzArithmetic(f *testing.F) {
 	})
 }
 
-// decode holds the codecs against btcec and against themselves. btcec accepts
+// decode checks the codecs against btcec and against themselves. btcec accepts
 // more: it is asked only about the form that is accepted here.
 func decode(t *testing.T, b []byte) {
 	p, err := ParsePoint(b)
@@ -208,7 +211,9 @@ func decode(t *testing.T, b []byte) {
 // if it is the first.
 func TestPointsAreDecodedAsOne(t *testing.T) {
 	g := generator.Bytes()
-	choices := [][]byte{g[:], make([]byte, PointSize), unhex(t, "03"+genY), unhex(t, "02"+fieldPrime), unhex(t, "04"+genX)}
+	choices := [][]byte{
+		g[:], make([]byte, PointSize), unhex(t, "03"+genY), unhex(t, "02"+fieldPrime), unhex(t, "04"+genX),
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		var all []byte
 		var want []Point

@@ -4,29 +4,29 @@ package secp
 
 import "math/bits"
 
-// A sum of many multiples is Pippenger's method. Each signed digit of a scalar puts its point into a bucket: there is one
-// for each place of a digit and each absolute value. Buckets are added up, then those of a place by their values, and all
-// places share one chain of doublings.
+// Large multi-scalar multiplications use Pippenger's method. There is one bucket for each digit position and each
+// absolute value of a digit. Each signed digit of a scalar adds its point to the corresponding bucket. The buckets of
+// one position are then summed with their values as weights, and all positions share one chain of doublings.
 //
-// Nearly all additions are those within buckets. They are of affine points, which take one division each, and one
-// inversion serves all divisions (Montgomery's trick): that is about half the work of other additions. Source: Bernstein,
-// Doumen, Lange and Oosterwijk, Faster Batch Forgery Identification.
+// Nearly all additions happen within buckets. They use affine coordinates and need one division each. A single
+// inversion serves all divisions (Montgomery's trick), so they cost about half as much as Jacobian additions. Source:
+// Bernstein, Doumen, Lange and Oosterwijk, Faster Batch Forgery Identification.
 const (
 	bucketWidth  = 5                      // bits of a digit
-	bucketPlaces = 128/bucketWidth + 1    // with room for a carry
+	bucketPlaces = 128/bucketWidth + 1    // digit positions, with room for a carry
 	bucketValues = 1 << (bucketWidth - 1) // absolute values of digits other than 0
 
-	minPippenger = 32  // from so many terms on it is faster than Straus's method
-	maxPippenger = 256 // longer sums are made of parts, which take less memory
+	minPippenger = 32  // the number of terms from which this method beats Straus's method
+	maxPippenger = 256 // longer sums are split into parts, to limit memory
 )
 
 // pippenger returns the sum of ks[i]·ps[i]. It allocates 5 kB for each term.
 func pippenger(ks []Scalar, ps []Point) (sum Point) {
 	digits := make([][2][bucketPlaces]int8, len(ks))
 	points, table := make([]Point, len(ks)), make([]affine, len(ks))
-	var ends [1 + bucketPlaces*bucketValues]int // of buckets; the first is a start
+	var ends [1 + bucketPlaces*bucketValues]int // bucket b spans ends[b] to ends[b+1]
 	for i, k := range ks {
-		if points[i] = ps[i]; ps[i].IsInfinity() { // which has no affine form
+		if points[i] = ps[i]; ps[i].IsInfinity() { // the point at infinity has no affine form
 			k, points[i] = Scalar{}, generator
 		}
 		for j, h := range split(k) {
@@ -67,7 +67,7 @@ func pippenger(ks []Scalar, ps []Point) (sum Point) {
 		for range bucketWidth {
 			sum.double()
 		}
-		var above Point // the sum of buckets of this value or a higher one
+		var above Point // the sum of the buckets with this value or a higher value
 		for value := bucketValues; value > 0; value-- {
 			b := bucket(place, value)
 			if ends[b] < ends[b+1] && !sorted[ends[b]].isInfinity() {
@@ -83,7 +83,7 @@ func pippenger(ks []Scalar, ps []Point) (sum Point) {
 // bucket returns the index of the bucket of a digit that is not 0.
 func bucket(place, digit int) int { return place*bucketValues + max(digit, -digit) - 1 }
 
-// next takes the lowest digit off h: d and the new h are such that h = d + 2^width·h, and d is between
+// next removes the lowest signed digit d from h and returns it. The old h equals d + 2^width·h, and d is between
 // -2^(width-1) and 2^(width-1).
 func (h *half) next(width int) (d int) {
 	d = int(h.lo & (1<<width - 1))
@@ -99,16 +99,16 @@ func (h *half) next(width int) (d int) {
 	return d
 }
 
-// division is one that waits for the inversion: the sum of the points at i and i+step needs it.
+// A division is a pending division for the addition of the points at i and i+step. It waits for the shared inversion.
 type division struct {
 	i       int
 	double  bool // the points are equal
 	by      fe
-	product fe // of all by before
+	product fe // the product of the divisors of all earlier divisions
 }
 
-// addBuckets adds up the points from ends[b] to ends[b+1], for each b. The sum takes the place of the first one; O is all
-// zeros there, as no point has y = 0.
+// addBuckets adds up the points from ends[b] to ends[b+1], for each b. Each sum replaces the first point of its bucket.
+// All zeros encode the point at infinity here, because no point of the curve has y = 0.
 func addBuckets(points []affine, ends []int) {
 	most := 0
 	for b := range ends[1:] {
@@ -166,5 +166,5 @@ func addBuckets(points []affine, ends []int) {
 	}
 }
 
-// isInfinity reports whether p is O among buckets.
+// isInfinity reports whether p is the encoding of the point at infinity that addBuckets uses.
 func (p *affine) isInfinity() bool { return p.y == fe{} }

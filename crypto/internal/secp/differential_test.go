@@ -18,7 +18,7 @@ var (
 	seed = flag.Uint64("seed", 1, "of what differential tests draw")
 )
 
-// cases is how many a test tries: few each day, and more with -full.
+// cases returns the number of cases that a test tries: few by default, and more with -full.
 func cases(few, many int) int {
 	if *full {
 		return many
@@ -31,7 +31,7 @@ func random() *rand.Rand { return rand.New(rand.NewPCG(*seed, 0)) }
 
 var prime = new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 256), big.NewInt(fold))
 
-// number returns what the words say, below p or not.
+// number returns the integer that the words represent, without reducing it modulo p.
 func number(a *fe) *big.Int {
 	var b [32]byte
 	for i, w := range a {
@@ -53,7 +53,10 @@ func extreme(rng *rand.Rand) (a fe) {
 			a[i] = edgeWords[rng.IntN(len(edgeWords))]
 		}
 	case 3:
-		near := []fe{{}, {1<<64 - fold, 1<<64 - 1, 1<<64 - 1, 1<<64 - 1}, {0xbfd25e8cd0364141, 0xbaaedce6af48a03b, 1<<64 - 2, 1<<64 - 1}}
+		near := []fe{
+			{}, {1<<64 - fold, 1<<64 - 1, 1<<64 - 1, 1<<64 - 1},
+			{0xbfd25e8cd0364141, 0xbaaedce6af48a03b, 1<<64 - 2, 1<<64 - 1},
+		}
 		a = near[rng.IntN(len(near))]
 		var by fe
 		by[rng.IntN(2)] = uint64(rng.IntN(8)) << (32 * rng.IntN(2))
@@ -74,8 +77,7 @@ func extreme(rng *rand.Rand) (a fe) {
 	return a
 }
 
-// TestFieldIsModuloP holds the field against math/big, which knows nothing of words: on extreme
-// values, and on what comes out of them.
+// TestFieldIsModuloP compares the field arithmetic with math/big, on extreme values and on results computed from them.
 func TestFieldIsModuloP(t *testing.T) {
 	rng := random()
 	a, b := extreme(rng), extreme(rng)
@@ -113,7 +115,8 @@ func TestFieldIsModuloP(t *testing.T) {
 		half.add(&half, &half)
 		check("half twice", half, x)
 		reduced := a.reduced()
-		if number(&reduced).Cmp(x.Mod(x, prime)) != 0 || a.isZero() != (x.Sign() == 0) || a.isOdd() != (x.Bit(0) == 1) ||
+		if number(&reduced).Cmp(x.Mod(x, prime)) != 0 ||
+			a.isZero() != (x.Sign() == 0) || a.isOdd() != (x.Bit(0) == 1) ||
 			a.is(&b) != (x.Cmp(y.Mod(y, prime)) == 0) {
 			t.Fatalf("%x reduced is %x, or comparisons with %x err", a, reduced, b)
 		}
@@ -138,9 +141,9 @@ func extremeScalar(rng *rand.Rand) Scalar {
 	return k.NegIf(a[1]>>63 == 1).Sub(j.NegIf(a[3]>>63 == 1).Mul(minusLambda))
 }
 
-// TestMultiplicationIsThatOfOthers holds multiplications, and sums of them, against both libraries.
-// The points are small multiples of each other, some by lambda, and half of the scalars are small, so
-// that sums meet a point again, its negative and O in their midst.
+// TestMultiplicationIsThatOfOthers compares multiplications and their sums with both libraries. The points are small
+// multiples of each other, some by lambda, and half of the scalars are small. Partial sums therefore often meet an
+// equal point, a negated point or the point at infinity.
 func TestMultiplicationIsThatOfOthers(t *testing.T) {
 	rng := random()
 	lambda := minusLambda.Neg()

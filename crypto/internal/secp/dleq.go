@@ -2,7 +2,7 @@ package secp
 
 import "errors"
 
-// ErrDLEQ reports that a proof cannot be made: the secret is 0 or the base is O.
+// ErrDLEQ reports that a proof cannot be made, because the secret is 0 or the base is the point at infinity.
 var ErrDLEQ = errors.New("dleq: no proof for these inputs")
 
 var (
@@ -64,8 +64,8 @@ func dleqVerify(A, B, C Point, proof []byte, m *[32]byte, G Point) bool {
 	if err != nil {
 		return false
 	}
-	// e is compared as the bytes it was hashed to and reduced for multiplying
-	// only, so that there is one encoding of each proof.
+	// e is compared as unreduced bytes, and is reduced only for the multiplication. Each proof therefore has exactly
+	// one encoding.
 	minusE := ReduceScalar([32]byte(proof[:32])).Neg()
 	r1 := MultiMulVartime([]Scalar{s, minusE}, []Point{G, A})
 	r2 := MultiMulVartime([]Scalar{s, minusE}, []Point{B, C})

@@ -6,10 +6,9 @@ import (
 	"slices"
 )
 
-// What is the same in every group that may stand below: see doc.go.
+// This file has the code that the real curve and the groups for tests share; see doc.go.
 
-// ErrPoint reports bytes that do not encode a point of the curve in the one
-// accepted form.
+// ErrPoint reports bytes that are not the canonical encoding of a point on the curve.
 var ErrPoint = errors.New("invalid point")
 
 // PointSize is the length of a compressed point.
@@ -20,7 +19,7 @@ const (
 	oddY  = 0x03
 )
 
-// Infinity returns the neutral element, written O below.
+// Infinity returns the point at infinity, which the comments of this package write as O.
 func Infinity() Point { return Point{} }
 
 // Generator returns the base point G.
@@ -35,7 +34,7 @@ func ParsePointOrInfinity(b []byte) (Point, error) {
 	return ParsePoint(b)
 }
 
-// ParsePoints is ParsePointsOrInfinity that refuses O.
+// ParsePoints is like ParsePointsOrInfinity, but treats the point at infinity as invalid.
 func ParsePoints(dst []Point, b []byte) (invalid int) {
 	invalid = ParsePointsOrInfinity(dst, b)
 	if invalid >= 0 {

@@ -47,8 +47,8 @@ func smallLog(k Scalar) int {
 	return log % smallOrder
 }
 
-// TestMultiplicationsExhaustively multiplies by all k1 + k2·λ that differ here, in all ways. Each
-// day it takes some of them.
+// TestMultiplicationsExhaustively multiplies by every distinct k1 + k2·λ with every method. Without -full it tries only
+// a sample.
 func TestMultiplicationsExhaustively(t *testing.T) {
 	points := smallGroup(t)
 	lambda := minusLambda.Neg()

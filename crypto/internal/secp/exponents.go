@@ -4,18 +4,15 @@ package secp
 
 import "testing"
 
-// Under the build tag exponents a point is its logarithm to the generator, and to
-// multiply is to multiply numbers. The group has the order of secp256k1 and all its
-// laws, so that protocols run in it step by step as on the curve, a hundred times
-// faster and without any security. It is for simulations of many federations.
+// Under the build tag exponents, a point is represented by its discrete logarithm, so a point multiplication is a
+// multiplication of scalars. The group has the same order as secp256k1, and protocols run in it unchanged. It is about
+// a hundred times faster and has no security at all. Simulations of many federations use it.
 //
-// A point is encoded as its logarithm or the negative of that, whichever is
-// smaller, with the parity byte telling which: so half of all 32-byte strings are x
-// coordinates here, as on the curve. The logarithm is to a base of which G is some
-// multiple, so that the bytes of a public key are not those of the secret.
+// A point is encoded as the smaller of its logarithm and the negated logarithm, and the parity byte records which was
+// chosen. About half of all 32-byte strings are therefore valid x coordinates, as on the curve. The logarithm of G is
+// not 1, so that the bytes of a public key differ from the bytes of its secret key.
 
-// Only a test may contain this backend. The daemon does not even compile with it
-// (cmd/node), and any other program ends here.
+// Only tests may use this group. The daemon in cmd/node does not compile with it, and any other program panics here.
 func init() {
 	if !testing.Testing() {
 		panic("secp: built with the group of exponents, which is for tests")
@@ -24,7 +21,7 @@ func init() {
 
 var generator = Point{ReduceScalar(NewTag("frostfed/v1/exponents").Hash())}
 
-// upper reports whether the order less k is the smaller of the two.
+// upper reports whether -k is smaller than k, modulo the order.
 func upper(k Scalar) bool {
 	a, b := k.Bytes(), k.Neg().Bytes()
 	return string(a[:]) > string(b[:])
@@ -55,7 +52,7 @@ func (p Point) Bytes() [33]byte {
 	return [33]byte(append([]byte{prefix}, x[:]...))
 }
 
-// Y returns what stands for the y coordinate. It panics for O.
+// Y returns the logarithm, which stands in for the y coordinate. It panics for O.
 func (p Point) Y() [32]byte {
 	if p.IsInfinity() {
 		panic("secp: coordinate of the point at infinity")

@@ -7,14 +7,12 @@ import (
 	"math/bits"
 )
 
-// fe is an element of the field of the curve, the integers modulo
-// p = 2^256 - fold, in four words, the least significant first. Every value below
-// 2^256 stands for its remainder; only that of reduced is unique. It holds public
-// values only. On amd64 products are those of field_amd64.s, which are the same words.
+// fe is an element of the curve's field, the integers modulo p = 2^256 - fold. It has four words, the least significant
+// first. Any value below 2^256 is valid and represents its residue, so only the result of reduced is canonical. An fe
+// holds only public values. On amd64, field_amd64.s computes the products, with identical results.
 type fe [4]uint64
 
-// fold is what 2^256 is modulo p: carries beyond the fourth word are multiplied
-// by it and added to the first.
+// fold is 2^256 modulo p. A carry out of the fourth word is multiplied by fold and added to the first word.
 const fold = 1<<32 + 977
 
 var feOne = fe{1}
@@ -80,9 +78,9 @@ func (r *fe) mulPortable(a, b *fe) {
 	t6, c = bits.Add64(t6, l3, c)
 	t7 := h3 + c
 
-	// The upper words times fold are added to the lower ones. What then is above the fourth
-	// word is below 2^34, its multiple below 2^67, and a carry leaves less than 2^67, so that
-	// the last one ends in the second word.
+	// Reduce by adding the upper four words, times fold, to the lower four. The overflow of that sum is below 2^34, and
+	// its product with fold is below 2^67. If adding this product carries again, less than 2^67 remains, so the final
+	// carry ends in the second word.
 	h0, l0 = bits.Mul64(t4, fold)
 	h1, l1 = bits.Mul64(t5, fold)
 	h2, l2 = bits.Mul64(t6, fold)
@@ -147,7 +145,7 @@ func (r *fe) squarePortable(a *fe) {
 	t6, c = bits.Add64(t6, l, c)
 	t7, _ = bits.Add64(t7, h, c)
 
-	// As in mulPortable, repeated because a call would cost a tenth of the time.
+	// This is the reduction of mulPortable. It is repeated here because a function call would add 10% to the time.
 	h0, l0 := bits.Mul64(t4, fold)
 	h1, l1 := bits.Mul64(t5, fold)
 	h2, l2 := bits.Mul64(t6, fold)
@@ -177,7 +175,7 @@ func (r *fe) squaresPortable(a *fe, n int) {
 	}
 }
 
-// squareEachPortable sets each element to its power 2^n, one square of each after the other.
+// squareEachPortable raises each element to the power 2^n. It interleaves the squarings of different elements.
 func squareEachPortable(es []fe, n int) {
 	for range n {
 		for i := range es {
@@ -217,7 +215,7 @@ func (r *fe) sub(a, b *fe) {
 // neg sets r to -a.
 func (r *fe) neg(a *fe) { r.sub(&fe{}, a) }
 
-// half sets r to a/2: a or a+p is even.
+// half sets r to a/2. If a is odd, it halves the even number a+p.
 func (r *fe) half(a *fe) {
 	odd := -(a[0] & 1)
 	t0, c := bits.Add64(a[0], (1<<64-fold)&odd, 0)
@@ -257,11 +255,11 @@ func (a *fe) putBytes(b []byte) {
 	}
 }
 
-// lanes is how many powers are computed side by side: while a product waits for its carries,
-// the processor works on the next one.
+// lanes is the number of exponentiations that are interleaved, so that the processor can work on one product while
+// another waits for its carries.
 const lanes = 4
 
-// fes are up to lanes elements with which the same is done.
+// fes holds up to lanes field elements that undergo the same operations.
 type fes struct {
 	n int
 	e [lanes]fe
@@ -284,8 +282,8 @@ func (r *fes) squares(a *fes, n int) {
 	squareEach(r.e[:r.n], n)
 }
 
-// power223 returns a^(2^223-1), a^(2^22-1) and a^(2^2-1), of which inverses and square roots
-// are made: the exponents begin with 223 ones, a zero and 22 ones.
+// power223 returns a^(2^223-1), a^(2^22-1) and a^(2^2-1). Inversion and square roots build on these powers, because
+// their exponents begin with 223 ones, a zero and 22 ones.
 func power223(a *fes) (x223, x22, x2 fes) {
 	// xN is a^(2^N-1), and joined is xM^(2^n)*xn = x(M+n).
 	joined := func(x *fes, n int, y *fes) (r fes) {
@@ -329,7 +327,7 @@ func (r *fe) sqrt(a *fe) bool {
 	return root[0]
 }
 
-// sqrt sets each element to what fe.sqrt does, and reports which ones have a root.
+// sqrt replaces each element a with a^((p+1)/4), and reports for each whether the result is a square root of a.
 func (r *fes) sqrt() (ok [lanes]bool) {
 	x := *r
 	t, x22, x2 := power223(r)

@@ -4,8 +4,8 @@ package secp
 
 import "golang.org/x/sys/cpu"
 
-// hasADX reports whether the processor has the instructions of field_amd64.s, as most since 2017 do.
-// With them products take about a sixth less time.
+// hasADX reports whether the processor has the instructions that field_amd64.s uses, as most processors since 2017 do.
+// They make a multiplication about a sixth faster.
 var hasADX = cpu.X86.HasADX && cpu.X86.HasBMI2
 
 // mul sets r to a*b. Arguments may overlap.
@@ -29,7 +29,7 @@ func (r *fe) squares(a *fe, n int) {
 	}
 }
 
-// squareEach sets each of at least one element to its power 2^n, n > 0.
+// squareEach raises each element to the power 2^n. es must not be empty, and n must be positive.
 func squareEach(es []fe, n int) {
 	if hasADX {
 		squareEachADX(&es[0], len(es), n)

@@ -11,5 +11,5 @@ func (r *fe) square(a *fe) { r.squarePortable(a) }
 // squares sets r to a^(2^n), n > 0.
 func (r *fe) squares(a *fe, n int) { r.squaresPortable(a, n) }
 
-// squareEach sets each of at least one element to its power 2^n, n > 0.
+// squareEach raises each element to the power 2^n. es must not be empty, and n must be positive.
 func squareEach(es []fe, n int) { squareEachPortable(es, n) }

@@ -79,7 +79,9 @@ var edgeWords = []uint64{0, 1, fold - 1, fold, 1 << 63, 1<<64 - 1 - fold, 1<<64 
 func TestFieldEdges(t *testing.T) {
 	// -2^64 and -2^32: their products with -1 and -2^32 end in the last carry there can be, that
 	// of the last multiple of fold into the second word.
-	edges := []fe{{1<<64 - fold, 1<<64 - 2, 1<<64 - 1, 1<<64 - 1}, {1<<64 - fold - 1<<32, 1<<64 - 1, 1<<64 - 1, 1<<64 - 1}}
+	edges := []fe{
+		{1<<64 - fold, 1<<64 - 2, 1<<64 - 1, 1<<64 - 1}, {1<<64 - fold - 1<<32, 1<<64 - 1, 1<<64 - 1, 1<<64 - 1},
+	}
 	for _, low := range edgeWords {
 		for _, high := range []uint64{0, 1, 1<<64 - 1} {
 			edges = append(edges, fe{low, high, high, high}, fe{low, 0, 0, high}, fe{low, high, 0, 1 << 63})
@@ -203,7 +205,8 @@ func TestSmallCoordinates(t *testing.T) {
 			t.Fatalf("%s has no small coordinate", point)
 		}
 		*small = fe{small[0] - fold, 1<<64 - 1, 1<<64 - 1, 1<<64 - 1}
-		if q.Bytes() != p.Bytes() || q.Y() != p.Y() || !q.Equal(p) || !q.Sub(p).IsInfinity() || !q.Neg().Add(p).IsInfinity() {
+		if q.Bytes() != p.Bytes() || q.Y() != p.Y() || !q.Equal(p) ||
+			!q.Sub(p).IsInfinity() || !q.Neg().Add(p).IsInfinity() {
 			t.Errorf("%s is another point when p is added", point)
 		}
 		want := secretMul(k, p)

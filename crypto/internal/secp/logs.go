@@ -6,7 +6,7 @@ package secp
 // the point at infinity.
 type Point struct{ log Scalar }
 
-// ParsePointWithY is ParsePoint that holds y against the 32 bytes given.
+// ParsePointWithY is like ParsePoint, and also checks that the point has the given 32-byte y coordinate.
 func ParsePointWithY(b, y []byte) (Point, error) {
 	p, err := ParsePoint(b)
 	if err != nil || len(y) != 32 || p.Y() != [32]byte(y) {
@@ -71,7 +71,7 @@ func TripleMulVartime(a, b Scalar, p Point, c Scalar, q Point) Point {
 	return SecretBaseMul(a).Add(secretMul(b, p)).Add(secretMul(c, q))
 }
 
-// Table is a point.
+// Table holds only the point, because the groups for tests need no precomputation.
 type Table struct{ p Point }
 
 // NewTable returns the table of a point.

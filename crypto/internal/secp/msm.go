@@ -13,16 +13,16 @@ const (
 	oddTable  = 1 << (nafWidth - 2)
 )
 
-// term is a scalar recoded, its two parts.
+// A term holds the signed digits of both halves of a scalar.
 type term [2][nafDigits]int8
 
-// straus returns the sum of ks[i]·ps[i]. The other arguments are room for a term
-// and for oddTable odd multiples each, so that small sums need not allocate.
+// straus returns the sum of ks[i]·ps[i]. The caller provides the scratch space, so that small sums need not allocate:
+// for each point, one element of terms and oddTable elements of both multiples and table.
 func straus(ks []Scalar, ps []Point, terms []term, multiples []Point, table []affine) Point {
 	top := 0
 	for i, k := range ks {
 		p := ps[i]
-		if p.IsInfinity() { // which has no affine form
+		if p.IsInfinity() { // the point at infinity has no affine form
 			k, p = Scalar{}, generator
 		}
 		odd := multiples[i*oddTable:][:oddTable]
@@ -52,7 +52,7 @@ func straus(ks []Scalar, ps []Point, terms []term, multiples []Point, table []af
 	return acc
 }
 
-// addMultiple adds q to p, or -q, or the same of λq.
+// addMultiple adds q to p. It first negates q if negative is set, and multiplies q by λ if lambda is set.
 func (p *Point) addMultiple(q affine, negative, lambda bool) {
 	if negative {
 		q.y.neg(&q.y)
@@ -73,7 +73,7 @@ func (h half) recode(digits *[nafDigits]int8) int {
 	}
 	used := 0
 	lo, hi := h.lo, h.hi
-	var carry uint64 // of the digit before, into bit 0 of lo
+	var carry uint64 // the carry from the previous digit into bit 0 of lo
 	for pos := 0; pos < 128; {
 		if lo&1 == carry {
 			lo, hi, pos = lo>>1|hi<<63, hi>>1, pos+1

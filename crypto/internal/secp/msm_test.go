@@ -76,7 +76,10 @@ func words(w ...uint64) Scalar {
 func hardScalars() (ks []Scalar) {
 	half := ScalarFromUint(2).InverseVartime()
 	lambda := minusLambda.Neg()
-	for _, k := range []Scalar{{}, minusB1, minusB2, lambda, lambda.Mul(lambda), words(0, 0, 1), words(0, 1<<63), words(^uint64(0), ^uint64(0))} {
+	for _, k := range []Scalar{
+		{}, minusB1, minusB2, lambda, lambda.Mul(lambda), words(0, 0, 1), words(0, 1<<63),
+		words(^uint64(0), ^uint64(0)),
+	} {
 		for _, k := range []Scalar{k, k.Neg(), k.Mul(half), k.Mul(half).Neg(), k.Mul(lambda)} {
 			ks = append(ks, k, k.Add(ScalarFromUint(1)), k.Sub(ScalarFromUint(1)))
 		}
@@ -133,7 +136,9 @@ func TestTable(t *testing.T) {
 // TestRecodeIsTheScalar adds the digits up again and checks their form.
 func TestRecodeIsTheScalar(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := half{rapid.Uint64().Draw(t, "lo"), rapid.Uint64().Draw(t, "hi"), -rapid.Uint64Range(0, 1).Draw(t, "negative")}
+		h := half{
+			rapid.Uint64().Draw(t, "lo"), rapid.Uint64().Draw(t, "hi"), -rapid.Uint64Range(0, 1).Draw(t, "negative"),
+		}
 		k := words(h.lo, h.hi).NegIf(h.negative != 0)
 		var digits [nafDigits]int8
 		used := h.recode(&digits)

@@ -5,9 +5,9 @@ package secp
 // Point is a public point of secp256k1. The zero value is the point at infinity. Its methods run in variable time, so
 // a secret point must never be stored in it: see ECDH and SecretMatches.
 //
-// It holds x = X/Z² and y = Y/Z³, and Z = 0 for O: additions need no division.
+// It uses Jacobian coordinates, so that additions need no division: x = X/Z² and y = Y/Z³, with Z = 0 for O.
 type Point struct {
-	_       [0]func() // one point has many forms, so == does not compile
+	_       [0]func() // a point has many representations, so this field prevents the use of ==
 	x, y, z fe
 }
 
@@ -21,7 +21,7 @@ var generator = func() Point {
 	return p
 }()
 
-// square of y for an x: x³+7.
+// curve returns x³+7, which is y² for a point on the curve.
 func curve(x *fe) (yy fe) {
 	yy.square(x)
 	yy.mul(&yy, x)
@@ -39,9 +39,9 @@ func ParsePoint(b []byte) (Point, error) {
 	return p[0], nil
 }
 
-// ParsePointsOrInfinity is ParsePointOrInfinity for many points, which takes less time than one by
-// one. It fills dst from consecutive encodings, of PointSize bytes each, and returns the index of the
-// first that is invalid, or -1. It panics if b is too short.
+// ParsePointsOrInfinity decodes many points, faster than separate calls of ParsePointOrInfinity. It fills dst from
+// consecutive encodings of PointSize bytes each, and returns the index of the first invalid encoding, or -1. It panics
+// if b is too short.
 func ParsePointsOrInfinity(dst []Point, b []byte) (invalid int) {
 	for first := 0; first < len(dst); first += lanes {
 		some := dst[first:min(first+lanes, len(dst))]
@@ -73,9 +73,8 @@ func ParsePointsOrInfinity(dst []Point, b []byte) (invalid int) {
 	return -1
 }
 
-// ParsePointWithY is ParsePoint for a sender that also supplies the 32-byte y
-// coordinate: the square root, which dominates decoding, becomes a check. It
-// accepts exactly the points ParsePoint accepts, if y is right.
+// ParsePointWithY is like ParsePoint, but checks the given 32-byte y coordinate instead of computing a square root,
+// which is the main cost of decoding. With the correct y it accepts exactly the points that ParsePoint accepts.
 func ParsePointWithY(b, y []byte) (Point, error) {
 	p := Point{z: feOne}
 	if len(b) != PointSize || len(y) != 32 || b[0] != evenY && b[0] != oddY || b[0]&1 != y[31]&1 ||
@@ -122,7 +121,7 @@ func (p Point) Add(q Point) Point {
 	if q.IsInfinity() {
 		return p
 	}
-	// Both get the product of their Z.
+	// Scale both points to the common denominator p.z·q.z.
 	var pz, qz, x, y fe
 	pz.square(&p.z)
 	qz.square(&q.z)
@@ -210,7 +209,7 @@ func (p Point) Equal(q Point) bool {
 	return a.is(&b)
 }
 
-// Normalize brings points to the form in which their encoding needs no division, with one division for all.
+// Normalize converts points to Z = 1, so that encoding them needs no division. It uses one inversion for all points.
 func Normalize(ps []Point) {
 	var few [8]fe
 	before := few[:0] // for each point, the product of the Z of all points before it
@@ -256,14 +255,13 @@ func (a *affine) scale(z *fe) {
 	a.y.mul(&a.y, &zz)
 }
 
-// commonZ brings points, none of them O, to one Z, which it returns, without a
-// division. To all formulas here the results are affine points: of another curve,
-// y² = x³+7Z⁶, but they do not contain the 7. The sum there, with its Z times this one,
-// is the sum here.
+// commonZ scales points to a common Z without a division, and returns that Z. No point may be O. The results can be
+// treated as affine points of the isomorphic curve y² = x³+7Z⁶, because the addition formulas do not use the constant
+// term. To map a sum back to secp256k1, multiply its Z by the returned Z.
 func commonZ(dst []affine, src []Point) fe {
 	z := feOne
 	for i := range src {
-		dst[i].x = z // of all points before
+		dst[i].x = z // the product of the Z of all earlier points
 		z.mul(&z, &src[i].z)
 	}
 	after := feOne

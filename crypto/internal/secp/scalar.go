@@ -102,7 +102,8 @@ func (s Scalar) InverseVartime() Scalar {
 	return s
 }
 
-// IsZero reports s == 0 in constant time. The result is public: it tells whether s is a valid key or nonce.
+// IsZero reports s == 0 in constant time. The result is treated as public, because it only shows whether s is a valid
+// key or nonce.
 func (s Scalar) IsZero() bool { return Declassify(s.v.IsZero()) == 1 }
 
 // Equal reports s == o in constant time.
@@ -111,8 +112,7 @@ func (s Scalar) Equal(o Scalar) bool { return s.v.Equal(&o.v) == 1 }
 // Bytes returns the encoding: 32 bytes, big-endian, below the order.
 func (s Scalar) Bytes() [32]byte { return [32]byte(s.v.Bytes()) }
 
-// Wipe overwrites s with 0. Copies made by the compiler are out of reach; Wipe
-// bounds how long the named one lives.
+// Wipe overwrites s with 0. It cannot erase copies that the compiler has made.
 func (s *Scalar) Wipe() { s.v.Zero() }
 
 // bit is 1 for true. The compiler turns it into a flag move, not a branch.

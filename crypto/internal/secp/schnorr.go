@@ -2,9 +2,8 @@ package secp
 
 import "errors"
 
-// ErrSign reports a secret key of 0, or a computation that went wrong: the
-// finished signature is verified before it leaves, so that a fault in hardware
-// cannot leak the key.
+// ErrSign reports a secret key of 0 or a faulty computation. Signing verifies each signature before it returns it, so
+// that a hardware fault cannot leak the key.
 var ErrSign = errors.New("schnorr: signing failed")
 
 // SignatureSize is the length of a signature: 32 bytes x(R), 32 bytes s.
@@ -30,8 +29,8 @@ func (s Schnorr) Sign(seckey Scalar, msg []byte, aux [32]byte) ([64]byte, error)
 	return s.SignAs(SecretBaseMul(seckey), seckey, msg, aux)
 }
 
-// SignAs is Sign for a signer that knows its public key, in half the time. With the
-// public key of another secret it returns ErrSign: a signature for it would reveal this one.
+// SignAs is like Sign, but takes half the time because the caller supplies the public key. If pubkey does not belong to
+// seckey, SignAs returns ErrSign, because the resulting signature could reveal seckey.
 func (s Schnorr) SignAs(pubkey Point, seckey Scalar, msg []byte, aux [32]byte) ([64]byte, error) {
 	var sig [64]byte
 	if seckey.IsZero() || pubkey.IsInfinity() {
@@ -71,8 +70,7 @@ func (s Schnorr) Verify(pubkeyX, msg, sig []byte) bool {
 	return err == nil && s.verify(p, pubkeyX, msg, sig)
 }
 
-// VerifyPoint is Verify for a decoded key, of which only x counts: repeated
-// verification under one key saves the square root.
+// VerifyPoint is like Verify for a decoded key, which saves a square root. Only the key's x coordinate is used.
 func (s Schnorr) VerifyPoint(pubkey Point, msg, sig []byte) bool {
 	if pubkey.IsInfinity() {
 		return false
@@ -95,8 +93,8 @@ func (s Schnorr) parse(x, msg, sig []byte) (z, e Scalar, ok bool) {
 	return z, ReduceScalar(s.challenge.Hash(sig[:32], x, msg)), err == nil
 }
 
-// isNonce reports whether R has the x coordinate r of a signature, and even y. r need not be
-// compared with p: encoded x coordinates are below p, so an overflowing r equals none.
+// isNonce reports whether R has even y and the x coordinate r of the signature. No range check of r is needed: an
+// encoded x coordinate is always below p, so it never equals an r that is out of range.
 func isNonce(R Point, sig []byte) bool {
 	r := R.BytesOrInfinity()
 	return r[0] == evenY && [32]byte(r[1:]) == [32]byte(sig[:32])
@@ -108,7 +106,7 @@ type Verifier struct {
 	even *Table
 }
 
-// NewVerifier takes an x-only key of 32 bytes. It returns ErrPoint if that is none.
+// NewVerifier returns a Verifier for an x-only key of 32 bytes. It returns ErrPoint if the key is invalid.
 func NewVerifier(pubkeyX []byte) (*Verifier, error) {
 	p, err := LiftX(pubkeyX)
 	if err != nil {

@@ -33,7 +33,8 @@ func TestMultiplicationsAgree(t *testing.T) {
 			t.Fatal("bP differs between the paths")
 		}
 		want := aG.Add(bP)
-		if !want.Equal(DoubleMulVartime(a, b, p)) || !want.Equal(MultiMulVartime([]Scalar{a, b}, []Point{Generator(), p})) {
+		if !want.Equal(DoubleMulVartime(a, b, p)) ||
+			!want.Equal(MultiMulVartime([]Scalar{a, b}, []Point{Generator(), p})) {
 			t.Fatal("aG+bP differs between the paths")
 		}
 		if !want.Add(bP).Equal(TripleMulVartime(a, b, p, b, p)) || !aG.Equal(TripleMulVartime(a, b, p, b.Neg(), p)) {
@@ -88,7 +89,8 @@ func TestSignVerify(t *testing.T) {
 		}
 		pub := SecretBaseMul(d)
 		x := pub.X()
-		if !BIP340.Verify(x[:], msg, sig[:]) || !BIP340.VerifyPoint(pub, msg, sig[:]) || !BIP340.VerifyPoint(pub.Neg(), msg, sig[:]) {
+		if !BIP340.Verify(x[:], msg, sig[:]) || !BIP340.VerifyPoint(pub, msg, sig[:]) ||
+			!BIP340.VerifyPoint(pub.Neg(), msg, sig[:]) {
 			t.Fatal("own signature is invalid")
 		}
 		if NewSchnorr("other").Verify(x[:], msg, sig[:]) {

@@ -16,8 +16,7 @@ func goTool(t *testing.T, args ...string) (string, error) {
 	return string(out), err
 }
 
-// TestToyGroupDoesNotShip asks the build itself: no file of the toy group is in
-// the daemon, and with its tag there is no daemon.
+// TestToyGroupDoesNotShip checks that the daemon contains no file of the toy group, and does not build with that tag.
 func TestToyGroupDoesNotShip(t *testing.T) {
 	const files = `{{if not .Standard}}{{$p := .ImportPath}}{{range .GoFiles}}{{$p}}/{{.}}{{"\n"}}{{end}}{{end}}`
 	daemon, err := goTool(t, "list", "-deps", "-f", files, "./cmd/node")
@@ -33,7 +32,8 @@ func TestToyGroupDoesNotShip(t *testing.T) {
 	}
 	for _, tag := range []string{"toygroup", "exponents"} {
 		out, err := goTool(t, "list", "-deps", "-tags="+tag, "./cmd/node")
-		if err == nil || !strings.Contains(out, "internal package github.com/frostfed/frostfed/crypto/internal/secp not allowed") {
+		if err == nil ||
+			!strings.Contains(out, "internal package github.com/frostfed/frostfed/crypto/internal/secp not allowed") {
 			t.Errorf("the daemon builds with the tag %s: %v\n%s", tag, err, out)
 		}
 	}

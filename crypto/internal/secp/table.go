@@ -2,15 +2,15 @@
 
 package secp
 
-// Table is a public point that is multiplied often, with enough of its multiples
-// that a multiplication needs no doublings: for each digit of width bits, those by
-// 1 to 2^(width-1). The digits are those of the halves that split makes.
+// A Table holds precomputed multiples of a public point, so that multiplying the point needs no doublings. For each
+// digit position of width bits, it has the multiples by 1 to 2^(width-1). The digits are those of the two halves that
+// split returns.
 type Table struct {
 	width  int
 	points []affine
 }
 
-// baseTable is G's: 139 kB.
+// baseTable is the table of the generator G. It occupies 139 kB.
 var baseTable = newTable(generator, 8)
 
 // NewTable returns the table of a public point. It has 27 kB and takes as long as five
@@ -19,7 +19,7 @@ func NewTable(p Point) *Table { return newTable(p, 5) }
 
 func newTable(p Point, width int) *Table {
 	if p.IsInfinity() {
-		return &Table{width, nil} // all sums are empty
+		return &Table{width, nil} // every multiple is the point at infinity
 	}
 	perDigit := 1 << (width - 1)
 	multiples := make([]Point, (128/width+1)*perDigit)
@@ -50,7 +50,7 @@ func (t *Table) MulVartime(k Scalar) (sum Point) {
 				sum.addMultiple(t.points[first+max(d, -d)-1], d < 0, false)
 			}
 		}
-		if i == 1 { // all until now was λ times as much
+		if i == 1 { // the sum so far belongs to k2, so multiply it by λ
 			sum.x.mul(&sum.x, &beta)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-var timing = flag.Int("timing", 0, "measurements of each multiplication in TestTiming, at least 1000; 100000 on an idle machine mean something")
+var timing = flag.Int("timing", 0,
+	"measurements of each multiplication in TestTiming, at least 1000; 100000 is conclusive")
 
 // leak is the t beyond which Reparaz, Balasch and Verbauwhede ("Dude, is my code
 // constant time?", DATE 2017) call code variable time.
@@ -46,7 +47,10 @@ func TestTiming(t *testing.T) {
 		{"ECDH, -1", ecdh, one.Neg(), false},
 		{"ECDH, one bit", ecdh, sparse, false},
 		{"MulVartime, 1", func(k Scalar) Point { return MulVartime(k, p) }, one, true},
-		{"MultiMulVartime, one bit", func(k Scalar) Point { return MultiMulVartime([]Scalar{k, one}, []Point{p, p}) }, sparse, true},
+		{
+			"MultiMulVartime, one bit",
+			func(k Scalar) Point { return MultiMulVartime([]Scalar{k, one}, []Point{p, p}) }, sparse, true,
+		},
 	} {
 		got := timeDifference(c.mul, c.fixed, *timing)
 		t.Logf("%-26s |t| = %.1f", c.name, got)

@@ -10,9 +10,8 @@ import (
 // ToyOrder is the order of the group. See toy_point.go.
 const ToyOrder = 13
 
-// Only a test may contain this backend: keys of 13 elements protect nothing. The
-// daemon does not even compile with it (cmd/node), and any other program ends
-// here.
+// Only tests may use this group, because it has only 13 keys. The daemon in cmd/node does not compile with it, and any
+// other program panics here.
 func init() {
 	if !testing.Testing() {
 		panic("secp: built with the toy group, which is for tests")
@@ -25,7 +24,8 @@ var ErrScalar = errors.New("invalid scalar")
 // ScalarSize is the length of an encoded scalar, as in the real group.
 const ScalarSize = 32
 
-// batchMin is more than there ever are: of 13 coefficients one is easily the wrong one.
+// batchMin disables batch verification, because with only 13 possible coefficients it would often accept an invalid
+// batch.
 const batchMin = 1000
 
 // Scalar is an integer modulo 13. The zero value is 0.
@@ -60,8 +60,8 @@ func ReduceScalar(b [32]byte) Scalar {
 	return toyScalar(r)
 }
 
-// ScalarFromHash never fails here. In the real group it fails for hashes not
-// below the order, which in this one would be all.
+// ScalarFromHash reduces the hash and never fails. The real group rejects a hash that is not below the order, which in
+// the toy group would reject almost every hash.
 func ScalarFromHash(h [32]byte) (Scalar, error) { return ReduceScalar(h), nil }
 
 // ScalarFromUint returns v as a scalar.
@@ -87,7 +87,7 @@ func (s Scalar) NegIf(cond bool) Scalar {
 	return s
 }
 
-// InverseVartime returns 1/s, and 0 for 0: s to the power of the order less 2.
+// InverseVartime returns 1/s, computed as s^(ToyOrder-2). It returns 0 for 0.
 func (s Scalar) InverseVartime() Scalar {
 	r := Scalar{1}
 	for range ToyOrder - 2 {

@@ -52,7 +52,8 @@ func TestToyScalars(t *testing.T) {
 		}
 		for j := range ToyOrder {
 			b := ScalarFromUint(uint64(j))
-			if int(a.Add(b).v) != (i+j)%13 || int(a.Mul(b).v) != i*j%13 || a.Sub(b).Add(b) != a || a.Neg().Add(a) != (Scalar{}) {
+			if int(a.Add(b).v) != (i+j)%13 || int(a.Mul(b).v) != i*j%13 ||
+				a.Sub(b).Add(b) != a || a.Neg().Add(a) != (Scalar{}) {
 				t.Errorf("arithmetic of %d and %d", i, j)
 			}
 		}
@@ -150,7 +151,8 @@ func TestEveryDLEQProof(t *testing.T) {
 				challenges := make(map[[2]Point]int)
 				for s := range uint8(ToyOrder) {
 					for e := range uint8(ToyOrder) {
-						r1, r2 := toyScalar(int(s)-int(e)*int(a)%ToyOrder), Scalar{s}.Mul(Scalar{b}).Sub(Scalar{e}.Mul(Scalar{c}))
+						r1 := toyScalar(int(s) - int(e)*int(a)%ToyOrder)
+						r2 := Scalar{s}.Mul(Scalar{b}).Sub(Scalar{e}.Mul(Scalar{c}))
 						if r1.IsZero() || r2.IsZero() {
 							continue
 						}

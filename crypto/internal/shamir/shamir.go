@@ -1,6 +1,5 @@
-// Package shamir holds the arithmetic of polynomial secret sharing that BIP 445
-// and ChillDKG have in common: where a participant's share lies, and the public
-// coefficients that put shares together again.
+// Package shamir holds the public arithmetic of Shamir's secret sharing: the coordinate of each participant's share,
+// and the coefficients that interpolate shares.
 package shamir
 
 import (
@@ -40,9 +39,8 @@ func Lagrange(ids []int) []secp.Scalar {
 	return out
 }
 
-// DualWeights returns v_j = Π_{k≠j} 1/(xs_j-xs_k) for distinct coordinates. For
-// every polynomial p of degree below len(xs)-1 the sum of v_j*p(xs_j) is zero,
-// which is what turns "these values lie on one polynomial" into a single sum.
+// DualWeights returns v_j = Π_{k≠j} 1/(xs_j-xs_k) for distinct coordinates xs. For every polynomial p of degree below
+// len(xs)-1, the sum of v_j*p(xs_j) is zero. A single sum can therefore test whether values lie on one polynomial.
 // Source: Cascudo and David, SCRAPE (2017), section 2.1.
 func DualWeights(xs []int) []secp.Scalar {
 	out := make([]secp.Scalar, len(xs))
@@ -59,9 +57,8 @@ func DualWeights(xs []int) []secp.Scalar {
 	return out
 }
 
-// product multiplies small integers. They are collected in one machine word and
-// multiplied into the scalar only when the word is full: coordinates have eight
-// bits, so that is every eighth or ninth factor.
+// A product multiplies small integers. It accumulates them in one machine word and multiplies the word into the scalar
+// only when the word is full. Coordinates have eight bits, so that happens about once in eight factors.
 type product struct {
 	scalar secp.Scalar
 	word   uint64

@@ -1,5 +1,5 @@
-// Package cheat makes dealings with a bad share, so that tests and demonstrations can show that the other members cope.
-// No part of a signer imports it.
+// Package cheat makes resharing dealings with an invalid share, so that tests and demonstrations can show how honest
+// members detect them. The code of an honest member never calls it.
 package cheat
 
 import (
@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 )
 
-// As in package reshare, which derives the encryption nonce of a dealing and proves that the dealer knows it.
+// These tags repeat those of package reshare, which derives the encryption nonce of a dealing and proves that the
+// dealer knows it.
 var (
 	tagSeed    = secp.NewTag("frostfed/v1/reshare seed")
 	tagNonce   = secp.NewTag("frostfed/v1/reshare nonce")

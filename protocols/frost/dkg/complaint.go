@@ -15,7 +15,7 @@ import (
 // The dealer's signature is left out, because the dealer can make many. An author that has lost its disk might get
 // another signature, and would then broadcast a second, different complaint.
 type accusation struct {
-	accused int    // as named in the body
+	accused int    // the participant that the body accuses
 	body    []byte // from round.Complain
 
 	// dealing is the hash of the disputed dealing. Without it, a dealer could sign a second dealing with a correct
@@ -66,8 +66,9 @@ type verdict struct {
 	proof   []byte
 }
 
-// judge returns at least one verdict for any complaint. It uses only delivered broadcasts, so all honest nodes agree.
-func (s *session) judge(notary Notary, author int, complaint broadcast, dealings []broadcast) []verdict {
+// resolveComplaint returns at least one verdict for any complaint. It uses only delivered broadcasts, so all honest
+// nodes agree.
+func (s *session) resolveComplaint(notary Notary, author int, complaint broadcast, dealings []broadcast) []verdict {
 	p := proof{claim: claimComplaint, sender: author, broadcast: complaint}
 	accusations, ok := s.parseComplaint(author, complaint.payload)
 	if !ok {
@@ -82,15 +83,15 @@ func (s *session) judge(notary Notary, author int, complaint broadcast, dealings
 			continue
 		}
 		p.claim, p.accused, p.dealing = claimAccusation, a.accused, dealing
-		culprit, kind := s.judgeAccusation(author, a, dealing.payload)
+		culprit, kind := s.resolveAccusation(author, a, dealing.payload)
 		verdicts = append(verdicts, verdict{culprit, kind, s.encodeProof(p)})
 	}
 	return verdicts
 }
 
-// judgeAccusation decrypts the disputed share, and convicts the dealer if it is wrong and the author otherwise.
-func (s *session) judgeAccusation(author int, a accusation, dealing []byte) (culprit int, kind string) {
-	guilty, err := s.scheme.Judge(s.id, author, a.body, dealing)
+// resolveAccusation decrypts the disputed share, and convicts the dealer if it is wrong and the author otherwise.
+func (s *session) resolveAccusation(author int, a accusation, dealing []byte) (culprit int, kind string) {
+	guilty, err := s.scheme.ResolveComplaint(s.id, author, a.body, dealing)
 	if err != nil || guilty == author {
 		return author, FaultComplaint
 	}

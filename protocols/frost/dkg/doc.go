@@ -2,8 +2,8 @@
 // over reliable broadcast, or the same construction in a ciphersuite of RFC 9591.
 //
 // A [Machine] is one attempt. It has no time-outs and excludes nobody, so a single participant can block it. The
-// machine then names that participant in [Machine.Waiting], and the caller may start another ceremony without it.
-// A node that is not a participant can run the machine as an observer, and reaches the same verdicts.
+// machine then lists that participant in [Machine.Waiting], and the caller may start another ceremony without it. A
+// node that is not a participant can run the machine as an observer, and reaches the same verdicts.
 //
 // # Protocol
 //
@@ -32,12 +32,12 @@
 //
 //   - All honest nodes compute the same record, or none does.
 //   - All honest nodes convict the same participants, and never an honest participant.
-//   - When all broadcasts of honest participants are delivered and there is no record, Waiting names at least one
+//   - When all broadcasts of honest participants are delivered and there is no record, Waiting lists at least one
 //     participant, and only faulty participants.
 //
-// Most convictions come with a proof that an outsider can check with [VerifyProof]. Silence cannot be proved. Nor can
-// an invalid signature or a complaint about an undelivered dealing, because an outsider does not know which dealings
-// were delivered.
+// Most convictions come with a proof that an outsider can check with [VerifyProof]. A missing broadcast cannot be
+// proved. Nor can an invalid signature or a complaint about an undelivered dealing, because an outsider does not know
+// which dealings were delivered.
 //
 // The last participant to respond can abort after it has seen the public key, and so bias the key slightly. This is
 // harmless for Schnorr signatures. A stolen host secret reveals that participant's share, because the record is public.

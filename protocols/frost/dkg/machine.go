@@ -51,7 +51,7 @@ type Machine struct {
 	// participants holds what is known about each participant, in the order of the parameters.
 	participants []participant
 
-	// jobs maps the ID of each running job to the function that takes its result.
+	// jobs maps the ID of each running job to the function that handles its result.
 	jobs map[string]func(result any, e *Effects)
 
 	// ownDealing is the dealing that this node has computed. It is nil until then, and always for an observer.
@@ -126,7 +126,7 @@ func (m *Machine) Admits(sender protocols.NodeID, topic string) bool {
 	return m.session.index(sender) >= 0 && slices.Contains(m.session.topics[:], topic)
 }
 
-// Delivered takes a payload that reliable broadcast has delivered, with the sender's signature, which the caller has
+// Delivered handles a payload that reliable broadcast has delivered, with the sender's signature, which the caller has
 // verified. Broadcasts may come in any order. The machine ignores a repeated broadcast, and any that it does not admit.
 // It retains the payload, which the caller must not modify.
 func (m *Machine) Delivered(sender protocols.NodeID, topic string, payload []byte, sig [64]byte) Effects {
@@ -150,7 +150,7 @@ func (m *Machine) Delivered(sender protocols.NodeID, topic string, payload []byt
 	return e
 }
 
-// Done takes the result of a job. It ignores the jobs of other ceremonies.
+// Done handles the result of a job. It ignores the jobs of other ceremonies.
 func (m *Machine) Done(jobID string, result any) Effects {
 	var e Effects
 	if then, ok := m.jobs[jobID]; ok {
@@ -163,14 +163,14 @@ func (m *Machine) Done(jobID string, result any) Effects {
 // Record returns the record, or nil until all participants have signed. The caller must not modify it.
 func (m *Machine) Record() []byte { return m.record }
 
-// Waiting returns the participants that owe a step now, in order. A participant owes a step from when it has all inputs
-// for it until it has broadcast a valid message, so a convicted participant keeps owing. Nobody owes anything once the
-// record exists.
+// Waiting returns the participants that block the ceremony, in order. A participant blocks the ceremony from the time
+// at which it has all inputs for its next message until it has broadcast a valid message. A convicted participant is
+// therefore always included. Waiting returns nil once the record exists.
 func (m *Machine) Waiting() []protocols.NodeID {
 	if m.record != nil {
 		return nil
 	}
-	// A cheat can make it impossible for an honest participant to respond, so a conviction suspends that duty.
+	// A faulty participant can prevent an honest participant from responding, so no response is due after a conviction.
 	anyConvicted := slices.ContainsFunc(m.participants, func(p participant) bool { return p.convicted })
 	responsesDue := m.sum != nil && !anyConvicted
 	var waiting []protocols.NodeID
@@ -190,7 +190,8 @@ func (m *Machine) owesResponse(i int) bool {
 	case p.delivered[partComplaint] != nil:
 		return false
 	case len(m.sum.unusable) > 0:
-		// Nobody signs such a sum. The owner of an unusable share has either caused it or has reason to complain.
+		// No honest participant signs such a sum. The owner of an unusable share has either made it unusable, or has
+		// received a bad share and must complain.
 		return slices.Contains(m.sum.unusable, i)
 	default:
 		return !p.signed

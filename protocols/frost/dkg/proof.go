@@ -51,7 +51,7 @@ func (s *session) signed(notary Notary, sender int, p part, r receipt) bool {
 	return notary.Verify(s.Participants[sender].ID, s.topics[p], r.hash, r.sig[:])
 }
 
-// A proof is a signed broadcast with all that an outsider needs to judge it:
+// A proof is a signed broadcast with all the data that an outsider needs to verify the fault:
 //
 //	version u8=4 | claim u8 | ceremony [32] | suite u8 | threshold u8 | sender u8 | signature [64] | payload u24+bytes
 //
@@ -64,7 +64,7 @@ type proof struct {
 	broadcast broadcast
 
 	accused   int       // claimAccusation: u8
-	dealing   broadcast // claimAccusation: the dealing that the accusation names, encoded like the first broadcast
+	dealing   broadcast // claimAccusation: the disputed dealing, encoded like the first broadcast
 	signature receipt   // claimSigned: the sender's broadcast of its signature
 }
 
@@ -109,7 +109,7 @@ func (s *session) encodeProof(p proof) []byte {
 	return codec.Write(p.form)
 }
 
-// A Conviction is what a proof shows.
+// A Conviction is the result of a valid proof: Culprit has broken the protocol in the given ceremony.
 type Conviction struct {
 	Culprit  protocols.NodeID
 	Kind     string // FaultDealing, FaultShare, FaultComplaint or FaultSigned
@@ -175,7 +175,7 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 		if !s.signed(notary, p.accused, partDealing, dealing) {
 			return 0, "", errUnsigned
 		}
-		culprit, kind = s.judgeAccusation(p.sender, accusations[i], p.dealing.payload)
+		culprit, kind = s.resolveAccusation(p.sender, accusations[i], p.dealing.payload)
 		return culprit, kind, nil
 	}
 }

@@ -23,7 +23,7 @@ var ErrRecord = errors.New("invalid key record")
 // A record has at most 37 KiB. For a suite of RFC 9591 it is the recovery data of package rfc9591, which contains the
 // session ID. For Bitcoin it is ChillDKG's recovery data followed by a binding (see chilldkg.Round1.Binding).
 // ChillDKG's certificate does not cover the session ID. Without the binding, a faulty member could present the record
-// of an earlier ceremony among the same participants, and the federation would take an old key for a fresh key.
+// of an earlier ceremony among the same participants, and the federation would mistake an old key for a fresh key.
 func VerifyRecord(params Params, record []byte) (Key, error) {
 	key, _, err := recoverKey(params, record, nil)
 	return key, err

@@ -62,8 +62,8 @@ func (m *Machine) openDealing(i int, e *Effects) {
 // A sum is the result of adding up all dealings. It is public, and the same at all honest nodes.
 type sum struct {
 	round   round  // nil if the threshold key is degenerate
-	eqInput []byte // what the participants sign
-	binding []byte // what follows the signatures in the record
+	eqInput []byte // the bytes that the participants sign
+	binding []byte // the bytes that follow the signatures in the record
 
 	// unusable lists the participants whose public shares cannot sign, such as the point at infinity. Only cheating
 	// leads to such a share.
@@ -155,7 +155,7 @@ func (m *Machine) checkResponse(i int, p part, e *Effects) {
 	if p == partComplaint {
 		dealings := m.dealings()
 		startJob(m, fmt.Sprintf("judge/%d", i), e, func() []verdict {
-			return s.judge(notary, i, response, dealings)
+			return s.resolveComplaint(notary, i, response, dealings)
 		}, func(verdicts []verdict, e *Effects) {
 			for _, v := range verdicts {
 				m.convict(v.culprit, v.kind, v.proof, e)

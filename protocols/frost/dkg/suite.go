@@ -14,7 +14,7 @@ import (
 type scheme interface {
 	SessionID(ceremony [32]byte, attempt uint32) SessionID
 	Deal(hostSecret []byte, id SessionID, random []byte) ([]byte, error)
-	Judge(id SessionID, author int, complaint, dealing []byte) (guilty int, err error)
+	ResolveComplaint(id SessionID, author int, complaint, dealing []byte) (guilty int, err error)
 	VerifyCertSig(participant int, eqInput, sig []byte) error
 
 	// open decodes a dealing and checks all that can be checked without secrets.
