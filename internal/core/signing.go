@@ -221,7 +221,7 @@ func (c *Core) fromSessions(now protocols.Time, fx signEffects, out *Effects) {
 		case sign.Wanted:
 			for _, r := range c.signers() {
 				if signatures := r.signer.Signatures(event.Request); signatures != nil {
-					c.fromSessions(now, s.machine.Show(now, event, signatures), out)
+					c.fromSessions(now, s.machine.SendSignatures(now, event, signatures), out)
 				}
 			}
 		}

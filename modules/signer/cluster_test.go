@@ -255,7 +255,7 @@ func (n *node) applySigning(fx protocols.Effects[sign.Event]) {
 		case sign.Signed:
 			n.apply(n.reactor.Signed(n, event.Request, event.Signatures))
 		case sign.Wanted:
-			n.applySigning(n.machine.Show(n.Now(), event, n.reactor.Signatures(event.Request)))
+			n.applySigning(n.machine.SendSignatures(n.Now(), event, n.reactor.Signatures(event.Request)))
 		}
 	}
 }

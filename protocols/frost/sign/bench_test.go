@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// BenchmarkSignature is one whole signature: the work of all n members together, from Approve to Signed everywhere.
+// BenchmarkSignature measures one whole signature: the work of all n members together, from Approve to Signed
+// everywhere.
 func BenchmarkSignature(b *testing.B) {
 	for _, size := range [][2]int{{3, 5}, {7, 10}, {14, 20}, {34, 50}, {67, 100}} {
 		b.Run(fmt.Sprintf("%d-of-%d", size[0], size[1]), func(b *testing.B) {
@@ -30,9 +31,8 @@ func BenchmarkSignature(b *testing.B) {
 	}
 }
 
-// BenchmarkBatch is one request of 5,000 items at 50 members with 100 ms from one to the other and back: what it costs on
-// the network, and how long it takes by the members' clock, in which computing takes no time. It takes a minute: run it
-// with -benchtime 1x.
+// BenchmarkBatch signs one request of 5,000 items with 50 members and a round trip of 100 ms. It reports the network
+// traffic and the simulated time, in which computation is free.
 func BenchmarkBatch(b *testing.B) {
 	const count = 5000
 	w := newWorld(b, 32, 34, 50, nil)

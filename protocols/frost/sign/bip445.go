@@ -12,12 +12,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// BitcoinShare is a share of a Bitcoin key. SecShare has 32 bytes; the machine copies it, so the caller may wipe its
-// own.
+// BitcoinShare is a share of a Bitcoin key, with the key's public data under the names of BIP 445. SecShare has 32
+// bytes. [Machine.AddKey] copies it, so the caller may wipe its copy afterwards.
 type BitcoinShare struct {
 	T         int
 	ThreshPK  [33]byte
-	PubShares [][33]byte // by participant; zeros stand for the point at infinity, whose owner cannot sign
+	PubShares [][33]byte // by signer ID; zeros encode the point at infinity, whose owner cannot sign
 	SecShare  []byte
 }
 
@@ -27,7 +27,7 @@ func (s BitcoinShare) String() string { return fmt.Sprintf("share of key %x", s.
 // GoString keeps the share out of %#v too.
 func (s BitcoinShare) GoString() string { return s.String() }
 
-// bitcoin is the scheme of BIP 445. The signers of an item send each other's nonces around as one sum.
+// bitcoin implements scheme for BIP 445. The coordinator sends the signers only the sum of their public nonces.
 type bitcoin struct {
 	info     BitcoinShare // without SecShare
 	group    *bip445.Group
@@ -35,13 +35,13 @@ type bitcoin struct {
 	secshare []byte         // mixed into nonces
 }
 
-var errForeignShare = errors.New("the secret share does not fit this member's public share")
+var errForeignShare = errors.New("the secret share does not match this member's public share")
 
 func newBitcoin(info BitcoinShare) (*bitcoin, error) {
 	shares := make([][]byte, len(info.PubShares))
-	for place, share := range info.PubShares {
+	for signerID, share := range info.PubShares {
 		if share != [33]byte{} {
-			shares[place] = share[:]
+			shares[signerID] = share[:]
 		}
 	}
 	group, err := bip445.NewGroup(bip445.ThresholdInfo{T: info.T, ThreshPK: info.ThreshPK, PubShares: shares})
@@ -78,7 +78,7 @@ func parseBitcoin(raw []byte) (scheme, error) {
 	return newBitcoin(info)
 }
 
-// form is the public part:
+// form encodes or decodes the public part of the key. The numbers are lengths in bytes:
 //
 //	0 | t 1 | n 1 | thresh_pk 33 | n * pubshare 33
 func (s *BitcoinShare) form(c *codec.Codec) {
@@ -97,11 +97,11 @@ func (b *bitcoin) usable(i int) bool { return b.info.PubShares[i] != [33]byte{} 
 func (b *bitcoin) slow() bool        { return false }
 func (b *bitcoin) nonceSize() int    { return bip445.PubNonceSize }
 
-// maxTweaks is far above any derivation path with a Taproot tweak.
+// maxTweaks limits the tweaks of an item. A BIP 32 derivation path with a Taproot tweak needs far fewer.
 const maxTweaks = 32
 
-// bind computes the key of each item. The inputs of a transaction mostly share an address, so equal lists of tweaks
-// are computed once.
+// bind computes the tweaked key of each item. The inputs of a transaction often share an address, so each distinct list
+// of tweaks is applied only once.
 func (b *bitcoin) bind(items []Item) ([]target, error) {
 	known := make(map[string]*bip445.TweakCtx)
 	out := make([]target, len(items))
@@ -140,7 +140,7 @@ func (*bitcoin) verify(targets []target, signatures [][]byte) bool {
 	return memberkey.VerifyAll(list)
 }
 
-// nonce mixes in all that is known, against a bad source of randomness.
+// nonce passes NonceGen its optional inputs, which limit the damage from a weak source of randomness.
 func (t *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {
 	id, pubshare, xonly := t.signer.ID(), t.signer.PubShare(), t.key.XonlyPK()
 	n, public, err := bip445.NonceGen(random, bip445.NonceInput{
@@ -153,24 +153,24 @@ func (t *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {
 	return n, enc[:], nil
 }
 
-func (b *bitcoin) gather(nonces [][]byte) ([]byte, error) {
+func (b *bitcoin) aggregateNonces(nonces [][]byte) ([]byte, error) {
 	public, err := bip445.ParsePubNonces(nonces)
 	if err != nil {
-		bad, _ := errors.AsType[*bip445.ContributionError](err) // it returns no other
+		bad, _ := errors.AsType[*bip445.ContributionError](err) // ParsePubNonces returns no other error
 		return nil, badNonce(bad.Index)
 	}
 	sum := bip445.NonceAgg(public).Bytes()
 	return sum[:], nil
 }
 
-func (b *bitcoin) open(signers []int, targets []target, gathered [][]byte) ([]signing, error) {
+func (b *bitcoin) open(signers []int, targets []target, aggNonces [][]byte) ([]signing, error) {
 	set, err := b.group.SignerSet(signers)
 	if err != nil {
 		return nil, err
 	}
 	out := make([]signing, len(targets))
 	for i := range targets {
-		sum, err := bip445.ParseAggNonce(gathered[i])
+		sum, err := bip445.ParseAggNonce(aggNonces[i])
 		if err != nil {
 			return nil, err
 		}

@@ -8,149 +8,156 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// seat is what this member, as coordinator of a lot, knows of a participant.
-type seat struct {
-	approves bool
-	publics  [][]byte // its unused nonces; nil if there are none here
-	order    int      // in which they came
-	needed   bool     // it was asked for some
-	session  *session // that it has not answered, or whose answer is not verified yet
-	strikes  int      // sessions that it spoilt without a fault
+// A signerState is what this member, as the coordinator of a batch, knows about one participant.
+type signerState struct {
+	approves    bool
+	publics     [][]byte // its unused public nonces, or nil
+	order       int      // the order in which its nonces arrived, among all participants
+	needed      bool     // it was sent NEED and has not sent nonces since
+	session     *session // the session in which its answer is missing or unverified, or nil
+	nonceLosses int      // the number of sessions that failed because it lost its nonces
 }
 
-// maxStrikes is how many sessions of a lot a member may spoil by losing its nonces in a restart before this
-// coordinator stops asking it.
-const maxStrikes = 3
+// maxNonceLosses is how many sessions of a batch a member may spoil by losing its nonces in a restart. After one more
+// loss, this coordinator no longer selects that member.
+const maxNonceLosses = 3
 
-// pending reports whether a participant is to answer a session.
-func (l *lot) pending(place int) bool {
-	s := l.seats[place].session
-	return s != nil && s.answers[s.position(place)] == nil
+// pending reports whether a participant has yet to answer a session.
+func (b *batch) pending(signerID int) bool {
+	s := b.states[signerID].session
+	return s != nil && s.answers[s.position(signerID)] == nil
 }
 
-// trusts reports whether it makes sense to wait for a participant.
-func (m *Machine) trusts(l *lot, place int) bool {
-	p := m.peers[l.key.members[place]]
-	return !p.down && !p.proven && l.out[place] == ""
+// reliable reports whether a participant is worth waiting for: it is reachable, and neither faulty nor excluded.
+func (m *Machine) reliable(b *batch, signerID int) bool {
+	p := m.peers[b.key.members[signerID]]
+	return !p.down && !p.faulty && b.excluded[signerID] == ""
 }
 
-// onReady notes that a participant approves, and its nonces.
-func (m *Machine) onReady(fx *effects, l *lot, from int, msg *message) {
-	if msg.digest != l.digest {
-		if l.out[from] == "" {
-			l.out[from] = ReasonInconsistent // either side may be the odd one
+// onReady handles READY: it records that a participant approves, and stores the participant's nonces.
+func (m *Machine) onReady(fx *effects, b *batch, from int, msg *message) {
+	if msg.digest != b.digest {
+		if b.excluded[from] == "" {
+			b.excluded[from] = ReasonInconsistent // not a fault: this member's own items may be the wrong ones
 		}
-		m.mark(l)
+		m.markDirty(b)
 		return
 	}
-	if l.out[from] == ReasonInconsistent {
-		delete(l.out, from)
+	if b.excluded[from] == ReasonInconsistent {
+		delete(b.excluded, from)
 	}
-	if len(msg.list) != 0 && !msg.holds(l.size(), l.key.nonceSize()) {
-		m.convict(fx, l, from, FaultBadNonce, "wrong number or length of nonces", nil)
+	if len(msg.list) != 0 && !msg.hasList(b.size(), b.key.nonceSize()) {
+		m.convict(fx, b, from, FaultBadNonce, "wrong number or length of nonces", nil)
 		return
 	}
-	seat := &l.seats[from]
-	if l.pending(from) {
-		if s := seat.session; pairsHash(s.publics[s.position(from)]) == pairsHash(msg.list) {
-			return // repeated
+	state := &b.states[from]
+	if b.pending(from) {
+		if s := state.session; noncesHash(s.publics[s.position(from)]) == noncesHash(msg.list) {
+			return // a duplicate
 		}
-		// It has restarted, and its session is dead.
-		m.abandon(l, seat.session)
-		seat.session = nil
-		seat.strikes++
+		// The participant has restarted and lost its nonces, so its session cannot complete.
+		m.abandon(b, state.session)
+		state.session = nil
+		state.nonceLosses++
 	}
-	seat.approves = true
+	state.approves = true
 	if len(msg.list) > 0 {
-		l.received++
-		seat.publics, seat.order, seat.needed = msg.list, l.received, false
+		b.received++
+		state.publics, state.order, state.needed = msg.list, b.received, false
 	}
-	m.mark(l)
+	m.markDirty(b)
 }
 
-// advance does what this member can do now as coordinator of a lot: it opens a session whenever t members are ready,
-// which is ROAST's loop. Beside a session that may still complete the next one waits for some patience. That times
-// nobody out; it saves the second session that would follow every first one.
-func (m *Machine) advance(fx *effects, l *lot) {
-	l.wake = protocols.Never
-	for !l.over && !m.hopeless(fx, l.request) {
-		if at := m.patienceEnds(l); at > m.now {
-			l.wake = at
+// advance is the coordinator's loop of ROAST: it opens a session whenever t members are ready. While an earlier session
+// may still complete, the next session is delayed by sessionTime. The delay excludes nobody. It only avoids a needless
+// second session after every first session.
+func (m *Machine) advance(fx *effects, b *batch) {
+	b.wake = protocols.Never
+	for !b.closed && !m.checkFailed(fx, b.request) {
+		if at := m.nextSessionAt(b); at > m.now {
+			b.wake = at
 			return
 		}
-		ready, others := m.candidates(l)
-		t := l.key.T()
+		ready, others := m.candidates(b)
+		t := b.key.T()
 		if len(ready) >= t {
-			if m.trusts(l, ready[t-1]) || l.hold != 0 && l.hold <= m.now {
-				m.start(fx, l, ready[:t])
+			if m.reliable(b, ready[t-1]) || b.hold != 0 && b.hold <= m.now {
+				m.start(fx, b, ready[:t])
 				continue
 			}
-			l.hold = cmp.Or(l.hold, m.now+m.sessionTime(l))
-			l.wake = l.hold // somebody better may come
+			b.hold = cmp.Or(b.hold, m.now+m.sessionTime(b))
+			b.wake = b.hold // a more reliable participant may become ready until then
 		}
 		if len(ready)+len(others) >= t {
-			m.need(fx, l, others)
+			m.requestNonces(fx, b, others)
 		}
 		return
 	}
 }
 
-// patienceEnds is when another session may start: now, if there is none that may complete.
-func (m *Machine) patienceEnds(l *lot) protocols.Time {
+// nextSessionAt returns the earliest time at which another session may start. That is now, unless an earlier session
+// may still complete.
+func (m *Machine) nextSessionAt(b *batch) protocols.Time {
 	at := m.now
-	for _, s := range l.live {
+	for _, s := range b.live {
 		if s.answered() {
-			return protocols.Never // it is being added up
+			return protocols.Never // its partial signatures are being aggregated
 		}
-		if !slices.ContainsFunc(s.signers, func(i int) bool { return l.pending(i) && !m.trusts(l, i) }) {
-			at = max(at, s.started+m.sessionTime(l))
+		if !slices.ContainsFunc(s.signers, func(i int) bool { return b.pending(i) && !m.reliable(b, i) }) {
+			at = max(at, s.started+m.sessionTime(b))
 		}
 	}
 	return at
 }
 
-// candidates returns the participants that can join a session, those that are trusted and came first in front, and
-// those that approve and owe this member no answer but have no nonces here.
-func (m *Machine) candidates(l *lot) (ready, others []int) {
-	for i := range l.seats {
-		seat := &l.seats[i]
+// candidates returns two lists of participants that approve. The participants in ready can join a session now, and are
+// sorted with the reliable first and then by the arrival of their nonces. The participants in others owe no answer, but
+// must first send new nonces or have their last answer verified.
+func (m *Machine) candidates(b *batch) (ready, others []int) {
+	for i := range b.states {
+		state := &b.states[i]
 		switch {
-		case !seat.approves || !l.key.usable(i) || l.out[i] != "" || seat.strikes > maxStrikes || l.pending(i):
-		case seat.publics != nil && seat.session == nil:
+		case !state.approves || !b.key.usable(i) || b.excluded[i] != "" ||
+			state.nonceLosses > maxNonceLosses || b.pending(i):
+		case state.publics != nil && state.session == nil:
 			ready = append(ready, i)
 		default:
 			others = append(others, i)
 		}
 	}
-	slices.SortFunc(ready, func(a, b int) int {
-		return cmp.Or(protocols.TrueFirst(m.trusts(l, a), m.trusts(l, b)), cmp.Compare(l.seats[a].order, l.seats[b].order))
+	slices.SortFunc(ready, func(i, j int) int {
+		return cmp.Or(
+			protocols.TrueFirst(m.reliable(b, i), m.reliable(b, j)),
+			cmp.Compare(b.states[i].order, b.states[j].order),
+		)
 	})
 	return ready, others
 }
 
-// need makes members ready. One that has answered is proved honest before it is asked again: otherwise one liar could
-// spoil any number of sessions.
-func (m *Machine) need(fx *effects, l *lot, members []int) {
+// requestNonces sends NEED to the given participants. If a participant has answered an earlier session, that answer is
+// verified first. Otherwise a single faulty member could spoil any number of sessions.
+func (m *Machine) requestNonces(fx *effects, b *batch, members []int) {
 	for _, i := range members {
-		switch seat := &l.seats[i]; {
-		case seat.session != nil:
-			m.prove(fx, l, seat.session, i)
-		case !seat.needed:
-			seat.needed = true
-			m.send(fx, l, i, &message{kind: kindNeed, lot: l.name})
+		switch state := &b.states[i]; {
+		case state.session != nil:
+			m.verifyAnswer(fx, b, state.session, i)
+		case !state.needed:
+			state.needed = true
+			m.send(fx, b, i, &message{kind: kindNeed, batch: b.name})
 		}
 	}
 }
 
-// hopeless reports whether more than n-t participants cannot sign a request, and says so once it is approved.
-func (m *Machine) hopeless(fx *effects, r *request) bool {
-	if len(r.out) <= r.key.N()-r.key.T() {
+// checkFailed reports whether more than n-t participants are excluded from a request, so that it cannot be signed. In
+// that case it emits Failed once, provided that the request is approved.
+func (m *Machine) checkFailed(fx *effects, r *request) bool {
+	if len(r.excluded) <= r.key.N()-r.key.T() {
 		return false
 	}
 	if r.approved && !r.failed {
 		r.failed = true
-		reason := ReasonLiars
-		if slices.Contains(slices.Collect(maps.Values(r.out)), ReasonInconsistent) {
+		reason := ReasonFaulty
+		if slices.Contains(slices.Collect(maps.Values(r.excluded)), ReasonInconsistent) {
 			reason = ReasonInconsistent
 		}
 		fx.Out = append(fx.Out, Failed{r.id, reason})
@@ -158,11 +165,11 @@ func (m *Machine) hopeless(fx *effects, r *request) bool {
 	return true
 }
 
-// convict ends the part of a participant in a request for a fault.
-func (m *Machine) convict(fx *effects, l *lot, place int, kind, detail string, proof []byte) {
-	m.fault(fx, l, place, kind, detail, proof)
-	l.out[place] = ReasonLiars
-	for _, o := range l.lots {
-		m.mark(o)
+// convict reports a fault and excludes the participant from the whole request.
+func (m *Machine) convict(fx *effects, b *batch, signerID int, kind, detail string, proof []byte) {
+	m.fault(fx, b, signerID, kind, detail, proof)
+	b.excluded[signerID] = ReasonFaulty
+	for _, o := range b.batches {
+		m.markDirty(o)
 	}
 }

@@ -16,8 +16,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 )
 
-// dealBitcoin shares a random key by Shamir: a dealer that only tests may have. Of n members the participants have
-// shares.
+// dealBitcoin shares a random key with a trusted dealer. Of the n members, only the participants get shares.
 func dealBitcoin(seed uint64, t, n int, participants []int) []Key {
 	var s [32]byte
 	binary.BigEndian.PutUint64(s[:], ^seed)
@@ -57,7 +56,7 @@ func dealBitcoin(seed uint64, t, n int, participants []int) []Key {
 
 var generated = make(map[string][]Key)
 
-// dealSuite makes a key outside Bitcoin as key generation does, once for all tests.
+// dealSuite runs a key generation in a suite of RFC 9591, and caches the result for all tests.
 func dealSuite(tb testing.TB, suite rfc9591.Suite, t, n int) []Key {
 	tb.Helper()
 	id := fmt.Sprint(suite, t, n)
@@ -117,7 +116,7 @@ func publicKey(k Key) []byte {
 	return k.Share.(SuiteShare).Key.PublicKey()
 }
 
-// valid judges a signature as others would: btcec, or the verifier of the suite.
+// valid verifies a signature independently of the machine, with btcec or with the verifier of the suite.
 func valid(k Key, it Item, sig []byte) bool {
 	if share, ok := k.Share.(SuiteShare); ok {
 		return rfc9591.Verify(share.Key.Suite(), share.Key.PublicKey(), it.Message, sig)
@@ -133,7 +132,7 @@ func valid(k Key, it Item, sig []byte) bool {
 	return err == nil && s.Verify(it.Message, pub)
 }
 
-// makeItems makes k items. Of a Bitcoin key every second one is under the BIP 86 output key.
+// makeItems returns k items. For a Bitcoin key, every second item uses the BIP 86 output key.
 func makeItems(keys []Key, rng *rand.ChaCha8, k int) []Item {
 	out := make([]Item, k)
 	for i := range out {

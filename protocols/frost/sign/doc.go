@@ -5,11 +5,10 @@
 // # Terms
 //
 //   - An item is one message to sign, with its tweaks. A request is a list of items for one key.
-//   - A lot is a batch of up to 64 items of a request, which are signed together.
-//   - A session is one coordinator's attempt to sign a lot with a fixed set of t signers.
-//   - A seat is what a coordinator knows about one participant in a lot.
-//   - To vouch for a partial signature is to sign it, and its inputs, with [Config.Sign].
-//   - A liar is a member that has been caught breaking the protocol.
+//   - A batch is a group of up to 64 items of a request, which are signed together.
+//   - A session is one coordinator's attempt to sign a batch with a fixed set of t signers.
+//   - A participant is a member with a share of the key. Its signer ID is its position among the participants.
+//   - An attestation is a signer's signature, made with [Config.Sign], on its partial signatures and their inputs.
 //
 // # Model
 //
@@ -37,32 +36,32 @@
 // A member that expects to approve a request can call [Machine.Prepare]. READY and SIGN are then exchanged before the
 // approval, and only PSIG and DONE after it. READY commits a member to nothing, because nonces alone sign nothing.
 //
-// Lots do not wait for each other, and by default each lot has its own first coordinator. Items are never sent: each
-// member uses the items that it has computed, and READY carries their digest.
+// Batches do not wait for each other, and by default each batch has its own first coordinator. Items are never sent:
+// each member uses the items that it has computed, and READY carries their digest.
 //
 // # Nonces
 //
 // A signer makes nonces only when a coordinator can use them: for the current coordinator when the signer approves, and
-// for other coordinators when they ask. Each nonce pair belongs to one coordinator, one lot and one process. SIGN names
-// the pairs by their hash, and the signer erases them as soon as it has signed with them. A signer that has lost the
-// pairs in a restart sends fresh nonces, which is not a fault.
+// for other coordinators when they ask. Each nonce pair belongs to one coordinator, one batch and one process. SIGN
+// identifies the pairs by their hash, and the signer erases them as soon as it has signed with them. A signer that has
+// lost the pairs in a restart sends fresh nonces, which is not a fault.
 //
 // # Coordinators
 //
-// A hash of the request and the member determines the order of the coordinators. [Machine.ApproveWithCoordinator] puts
-// a chosen member first, such as the member that has asked for the signature.
+// A hash of the request and each member's ID determines the order of the coordinators. [Machine.ApproveWithCoordinator]
+// puts a chosen member first, such as the member that has asked for the signature.
 //
 // A signer sends READY to the first coordinator, and to one more coordinator after each turn. A turn lasts four times
 // the bound on a quorum's round trip (protocols.Pace). So an honest member that has approved eventually learns of all
 // other approvals, and can coordinate. A signer does not wait for a coordinator that is unreachable, lags behind the
 // quorum or is known to be faulty. Several coordinators can safely work at once, because each has its own nonces.
 //
-// A seat goes through these states:
+// At a coordinator, each participant goes through these states:
 //
 //	            READY (nonces)         SIGN              PSIG              it verifies
 //	approves -----------------> ready ------> pending ---------> answered ------------> approves
 //	   ^                                         |                    |                    |
-//	   +----- READY: the nonces were lost -------+                    +--> out             +-- NEED
+//	   +----- READY: the nonces were lost -------+                    +--> excluded        +-- NEED
 //
 // Whenever t members are ready, the coordinator opens a session with them, as in ROAST. A session that never completes
 // has a signer that stays pending or is excluded, so n-t+1 sessions are enough. Each loss of nonces can spoil one more
@@ -71,26 +70,27 @@
 //
 // This package differs from the paper in three ways:
 //
-//   - While a session may still complete, the coordinator waits for that bound before it opens the next session.
+//   - While a session may still complete, the coordinator waits for the round-trip bound before it opens the next
+//     session.
 //   - Signers do not send new nonces with each answer, because most requests would never use them. The coordinator asks
 //     for nonces after a session has failed, which costs one more round trip.
-//   - A member that is known to be faulty or is unreachable is chosen only if no t other members are ready within that
-//     bound.
+//   - A member that is known to be faulty or is unreachable is chosen only if no t other members are ready within the
+//     round-trip bound.
 //
 // # Proof of a bad partial signature
 //
-// A signer vouches for each PSIG with its identity key. The signed statement covers the key with all public shares, the
+// A signer attests to each PSIG with its identity key. The signed statement covers the key with all public shares, the
 // items, the nonces from the coordinator, the signer's own public nonces, and the partial signatures. READY and PSIG
 // carry hashes of the first four values, so these messages alone determine the statement. If a partial signature is
 // wrong, the statement and its signature prove that to anybody; see [VerifyProof]. This holds for both schemes.
 //
 // An honest member cannot be convicted. The statement contains every input of the verification equation, and the member
-// checks that equation before it vouches. A coordinator cannot make the equation fail: false nonces make the final
+// checks that equation before it attests. A coordinator cannot make the equation fail: false nonces make the final
 // signature invalid, but not the partial signature.
 //
 // # Bounds
 //
-// No member can use up another member's quota. For each participant, a lot holds one set of public nonces and one set
+// No member can use up another member's quota. For each participant, a batch holds one set of public nonces and one set
 // of secret nonces, and makes no more sets than the sessions can need. Each sender has 256 KiB for messages about
 // requests that this member has not approved yet. The caller must limit the number of approved requests.
 //
@@ -105,7 +105,7 @@
 //   - A copy of a running process, such as a snapshot of a virtual machine, has the same nonces. If both copies sign,
 //     they reveal the secret share.
 //   - A faulty coordinator wastes its turn, and nobody can prove that it has sent false nonces.
-//   - If a signer does not vouch for a bad partial signature, the coordinator excludes that signer but has no proof.
+//   - If a signer does not attest to a bad partial signature, the coordinator excludes that signer but has no proof.
 //   - Messages are not secret from members, and a member that approves learns which other members approve.
 //   - The member that chooses a request can bias the order of the coordinators.
 //

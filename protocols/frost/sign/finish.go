@@ -6,89 +6,91 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// finished is a lot whose signatures are known. It is kept for a while: members that were away get it from here. What an earlier
-// process finished the caller knows, see Wanted.
+// finished is a batch whose signatures are known. The machine keeps recent batches for members that were offline. After
+// a restart only the caller has the signatures; see [Wanted].
 type finished struct {
-	lot    lotName
+	batch  batchID
 	digest [32]byte
 	sigs   [][]byte
-	served map[int]int // DONE sent in answer, by member
+	served map[int]int // how many DONE replies each member has been sent
 }
 
 const (
-	// maxHistory is how many finished lots are kept, the newest ones.
+	// maxHistory is the number of recently finished batches that are kept.
 	maxHistory = 1024
-	// maxServed is how often a member gets one of them for asking, until it was away again.
+	// maxServed is how often a member is sent the same finished batch in reply to a message. Resync resets the count.
 	maxServed = 4
-	// maxResync is how many of the newest a returning member gets without asking: as many as the largest request has.
-	maxResync = maxItems / maxLot
+	// maxResync is the number of recently finished batches that Resync sends unasked. It covers the largest request.
+	maxResync = maxItems / maxBatch
 )
 
 func (m *Machine) remember(f *finished) {
-	m.finished[f.lot] = f
+	m.finished[f.batch] = f
 	m.oldest = append(m.oldest, f)
 	if len(m.oldest) > maxHistory {
-		delete(m.finished, m.oldest[0].lot)
+		delete(m.finished, m.oldest[0].batch)
 		m.oldest = slices.Delete(m.oldest, 0, 1)
 	}
 }
 
-// finish takes the verified signatures of a lot and sends them to those that wait for them. Not only the coordinator
-// does: it may lie and have left some out.
-func (m *Machine) finish(fx *effects, l *lot, sigs [][]byte) {
-	m.forget(l)
-	l.signed(l, sigs)
-	m.remember(&finished{l.name, l.digest, sigs, make(map[int]int)})
-	for place, i := range l.key.members {
-		if i != m.self && l.seats[place].approves {
-			m.sendDone(fx, i, l.name, sigs)
+// finish records the verified signatures of a batch and sends them to every member that has sent READY. All members do
+// this, because a faulty coordinator may withhold the signatures from some members.
+func (m *Machine) finish(fx *effects, b *batch, sigs [][]byte) {
+	m.forget(b)
+	b.signed(b, sigs)
+	m.remember(&finished{b.name, b.digest, sigs, make(map[int]int)})
+	for signerID, i := range b.key.members {
+		if i != m.self && b.states[signerID].approves {
+			m.sendDone(fx, i, b.name, sigs)
 		}
 	}
-	if l.left == 0 {
-		delete(m.requests, l.id)
-		fx.Out = append(fx.Out, Signed{l.id, l.sigs})
+	if b.left == 0 {
+		delete(m.requests, b.id)
+		fx.Out = append(fx.Out, Signed{b.id, b.sigs})
 	}
 }
 
-func (m *Machine) sendDone(fx *effects, to int, lot lotName, sigs [][]byte) {
-	done := message{kind: kindDone, lot: lot, list: sigs}
+func (m *Machine) sendDone(fx *effects, to int, batch batchID, sigs [][]byte) {
+	done := message{kind: kindDone, batch: batch, list: sigs}
 	fx.Send = append(fx.Send, protocols.Envelope{To: m.peers[to].id, Protocol: protocols.Sign, Body: done.encode()})
 }
 
-// serve sends a finished lot to a member that still works on it.
+// serve sends the signatures of a finished batch to a member that is still working on it.
 func (m *Machine) serve(fx *effects, to int, f *finished) {
 	if to != m.self && f.served[to] < maxServed {
 		f.served[to]++
-		m.sendDone(fx, to, f.lot, f.sigs)
+		m.sendDone(fx, to, f.batch, f.sigs)
 	}
 }
 
-// Show answers Wanted with the signatures of all items, which the caller kept.
-func (m *Machine) Show(now protocols.Time, w Wanted, signatures [][]byte) protocols.Effects[Event] {
+// SendSignatures answers a [Wanted] event. signatures holds the signatures of all items of the request, which the
+// caller has stored.
+func (m *Machine) SendSignatures(now protocols.Time, w Wanted, signatures [][]byte) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
 		if len(signatures) > w.first {
-			m.sendDone(fx, m.index[w.Peer], lotName{w.Request, w.first}, signatures[w.first:min(w.first+maxLot, len(signatures))])
+			end := min(w.first+maxBatch, len(signatures))
+			m.sendDone(fx, m.index[w.Peer], batchID{w.Request, w.first}, signatures[w.first:end])
 		}
 	})
 }
 
-// onDone takes finished signatures. They count only if they verify under the keys and messages that this member
+// onDone handles DONE. The signatures are accepted only if they verify under the keys and messages that this member has
 // computed itself.
-func (m *Machine) onDone(fx *effects, l *lot, from int, msg *message) {
-	if l.checked[from] {
-		return // one try per member
+func (m *Machine) onDone(fx *effects, b *batch, from int, msg *message) {
+	if b.checked[from] {
+		return // only the first DONE of each member is verified
 	}
-	if len(msg.list) != l.size() {
-		m.fault(fx, l, from, FaultBadSignature, "wrong number of signatures", nil)
+	if len(msg.list) != b.size() {
+		m.fault(fx, b, from, FaultBadSignature, "wrong number of signatures", nil)
 		return
 	}
-	l.checked[from] = true
-	key, targets := l.key, l.targets[l.name.first:l.end]
-	work(m, fx, l, l.size(), func() bool { return key.verify(targets, msg.list) }, func(fx *effects, valid bool) {
+	b.checked[from] = true
+	key, targets := b.key, b.targets[b.name.first:b.end]
+	work(m, fx, b, b.size(), func() bool { return key.verify(targets, msg.list) }, func(fx *effects, valid bool) {
 		if valid {
-			m.finish(fx, l, msg.list)
+			m.finish(fx, b, msg.list)
 		} else {
-			m.fault(fx, l, from, FaultBadSignature, "signatures do not verify", nil)
+			m.fault(fx, b, from, FaultBadSignature, "signatures do not verify", nil)
 		}
 	})
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/frostfed/frostfed/test/wireform"
 )
 
-// samples has one message of each kind, and more.
+// samples returns at least one message of each kind.
 func samples() []message {
 	list := func(k, size int) [][]byte { return slices.Repeat([][]byte{bytes.Repeat([]byte{7}, size)}, k) }
-	l := lotName{reqID(1), 64}
+	l := batchID{reqID(1), 64}
 	return []message{
-		{kind: kindReady, lot: l, digest: [32]byte{1}},
-		{kind: kindReady, lot: l, digest: [32]byte{1}, list: list(2, 66)},
-		{kind: kindNeed, lot: l},
-		{kind: kindSign, lot: l, ref: [32]byte{2}, signers: []int{0, 3, 127}, list: list(1, 66)},
-		{kind: kindSign, lot: l, ref: [32]byte{2}, signers: []int{0, 1}, list: list(2, 128)},
-		{kind: kindPSig, lot: l, ref: [32]byte{3}, vouch: [64]byte{4}, list: list(maxLot, 32)},
-		{kind: kindDone, lot: l, list: list(3, 64)},
+		{kind: kindReady, batch: l, digest: [32]byte{1}},
+		{kind: kindReady, batch: l, digest: [32]byte{1}, list: list(2, 66)},
+		{kind: kindNeed, batch: l},
+		{kind: kindSign, batch: l, ref: [32]byte{2}, signers: []int{0, 3, 127}, list: list(1, 66)},
+		{kind: kindSign, batch: l, ref: [32]byte{2}, signers: []int{0, 1}, list: list(2, 128)},
+		{kind: kindPSig, batch: l, ref: [32]byte{3}, attestation: [64]byte{4}, list: list(maxBatch, 32)},
+		{kind: kindDone, batch: l, list: list(3, 64)},
 	}
 }
 
@@ -52,12 +52,12 @@ func TestWireRefuses(t *testing.T) {
 		"no signers":         with(func(m *message) { m.signers = nil }),
 		"signer twice":       with(func(m *message) { m.signers = []int{1, 1} }),
 		"signers descending": with(func(m *message) { m.signers = []int{2, 1} }),
-		"empty lot":          with(func(m *message) { m.list = nil }),
-		"lot too long":       with(func(m *message) { m.list = slices.Repeat(m.list, maxLot+1) }),
+		"empty batch":        with(func(m *message) { m.list = nil }),
+		"batch too long":     with(func(m *message) { m.list = slices.Repeat(m.list, maxBatch+1) }),
 		"elements too long":  with(func(m *message) { m.list = [][]byte{make([]byte, maxSize+1)} }),
 		"empty elements":     with(func(m *message) { m.list = [][]byte{{}} }),
-		"no lot":             with(func(m *message) { m.lot.first = 1 }),
-		"lot too far":        with(func(m *message) { m.lot.first = maxItems }),
+		"no batch":           with(func(m *message) { m.batch.first = 1 }),
+		"batch too far":      with(func(m *message) { m.batch.first = maxItems }),
 		"no such kind":       with(func(m *message) { m.kind = kindDone + 1 }),
 	} {
 		if _, err := decode(m.encode()); !errors.Is(err, ErrMalformed) {
@@ -66,7 +66,7 @@ func TestWireRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecode: whatever decodes encodes to the same bytes, and takes no memory that it did not bring.
+// FuzzDecode checks that every message that decodes also encodes to the same bytes.
 func FuzzDecode(f *testing.F) {
 	for _, m := range samples() {
 		f.Add(m.encode())
@@ -77,8 +77,8 @@ func FuzzDecode(f *testing.F) {
 }
 
 // FuzzStep feeds a signer that also coordinates a stream of messages, as a hostile member would: raw bytes, and
-// well-formed messages whose fields are patched to fit the state. It must not panic, must not use nonces twice, and must
-// sign with the third member in the end.
+// well-formed messages whose fields are patched to fit the state. It must not panic, must not use nonces twice, and
+// must sign with the third member in the end.
 func FuzzStep(f *testing.F) {
 	for _, m := range samples() {
 		f.Add(append([]byte{0}, m.encode()...))
@@ -87,7 +87,7 @@ func FuzzStep(f *testing.F) {
 	f.Fuzz(hostileStream)
 }
 
-// The same without the fuzzer, so that every run of the tests tries some.
+// TestHostileStream runs the checks of FuzzStep on generated inputs, so that they also run without the fuzzer.
 func TestHostileStream(t *testing.T) {
 	rng := rand.NewChaCha8([32]byte{1})
 	for range 20 {
@@ -114,7 +114,7 @@ func hostileStream(t *testing.T, input []byte) {
 		w.Run(2) // it made nonces for every coordinator
 		for i := 0; i+1 < len(input); i += 2 {
 			if msg := w.patched(id, input[i], input[i+1]); msg != nil {
-				w.signs[msg.hash()], w.pubs[pairsHash(msg.list)] = msg, msg.list
+				w.signs[msg.hash()], w.pubs[noncesHash(msg.list)] = msg, msg.list
 				w.Do(0, m.Step(w.Now, name(1), msg.encode()))
 			}
 		}
@@ -131,8 +131,8 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 	if r == nil {
 		return nil
 	}
-	l := r.lots[0]
-	msg := &message{kind: 1 + kind%kindDone, lot: l.name, digest: l.digest, signers: []int{0, 1}}
+	l := r.batches[0]
+	msg := &message{kind: 1 + kind%kindDone, batch: l.name, digest: l.digest, signers: []int{0, 1}}
 	publics := func() (out [][]byte) {
 		for _, target := range r.targets {
 			_, public, _ := target.nonce(w.rng)
@@ -148,11 +148,11 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 	case kindSign:
 		msg.list = publics()
 		if o := l.offers[1]; o != nil && v%4 != 0 {
-			msg.ref = pairsHash(o.publics)
+			msg.ref = noncesHash(o.publics)
 		}
 	case kindPSig:
 		msg.list = [][]byte{make([]byte, 32), make([]byte, 32)}[:1+v%2]
-		if s := l.seats[1].session; s != nil && s.asks != nil {
+		if s := l.states[1].session; s != nil && s.asks != nil {
 			msg.ref = s.asks[s.position(1)].hash()
 		}
 	case kindDone:

@@ -15,7 +15,8 @@ var (
 	every = flag.Uint64("every", 3, "tests with many cases run every so many-th of them; 1: all")
 )
 
-// The first coordinator is dead: the next one takes over after delta, or at once if the death is known.
+// If the first coordinator has crashed, the next coordinator takes over after one turn, or at once if the crash is
+// known.
 func TestTakeover(t *testing.T) {
 	for _, known := range []bool{false, true} {
 		w := newWorld(t, 4, 3, 4, nil)
@@ -66,10 +67,10 @@ func TestCoordinatorThatDoesNotApprove(t *testing.T) {
 	}
 }
 
-// A coordinator keeps the signature from one member. That member has told the others that it waits before they
-// approved, and gets it from them once they have.
+// A coordinator withholds the signature from one member. That member gets it from the other members, even though it
+// sent them READY before they approved.
 func TestDoneWithheld(t *testing.T) {
-	for i := range byte(6) { // in which the members have other turns
+	for i := range byte(6) { // each request has a different order of coordinators
 		w := newWorld(t, 3, 2, 4, nil)
 		id, items := reqID(i), w.items(1)
 		order := w.ranked(id)
@@ -143,7 +144,7 @@ func TestCoordinatorDiesWhenDone(t *testing.T) {
 	w.mustNotBlame()
 }
 
-// Everybody coordinates at once. watch checks that no pair is used twice.
+// All members coordinate at once. watch checks that no pair of nonces is used twice.
 func TestAllCoordinateAtOnce(t *testing.T) {
 	for seed := range uint64(4) {
 		w := newWorld(t, seed, 4, 5, func(m *Machine) { m.delta = 1 })
@@ -158,7 +159,8 @@ func TestAllCoordinateAtOnce(t *testing.T) {
 	}
 }
 
-// T-1 members never finish, come to rest, and hold nonces for one coordinator only. When one more approves, they sign.
+// With only t-1 approvals, the members stop sending and hold nonces for only one coordinator. They sign when one more
+// member approves.
 func TestTooFew(t *testing.T) {
 	w := newWorld(t, 10, 4, 5, impatient)
 	id, items := reqID(1), w.items(2)
@@ -186,8 +188,7 @@ func TestTooFew(t *testing.T) {
 	w.mustNotBlame()
 }
 
-// Members that crash again and again in the middle of it, coordinators among them, forget their nonces. Nobody is blamed
-// for it.
+// Signers and coordinators crash repeatedly during signing and lose their nonces. No member is blamed.
 func TestRestarts(t *testing.T) {
 	for seed := range uint64(16) {
 		keys := dealBitcoin(seed, 3, 4, all(4))
@@ -206,12 +207,14 @@ func TestRestarts(t *testing.T) {
 	}
 }
 
-// Everything at once: a liar, a member that restarts at random moments, another that is cut off, several requests, and
-// jobs that take their time.
+// Signing completes with all of these at once: a Byzantine member, a member that restarts at random times, a member
+// that is disconnected, several requests, and slow jobs.
 func TestChaos(t *testing.T) {
 	for seed := range uint64(12) {
 		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inline = 0 })
-		w.nodes[4].tamper = w.liar(4, func(to int, m *message) bool { return flip(to, m) && w.rng.Uint64()%2 == 0 })
+		w.nodes[4].tamper = w.byzantine(4, func(to int, m *message) bool {
+			return flip(to, m) && w.rng.Uint64()%2 == 0
+		})
 		ids := []requestID{reqID(0), reqID(1), reqID(2)}
 		for _, id := range ids {
 			w.approveAll(id, w.items(1))
@@ -235,8 +238,8 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// A request is given up, for a block that is undone, at every moment, and approved again. Nobody takes late answers for
-// faults.
+// A request is cancelled at every possible moment, as after a reorganisation, and approved again. Late answers are not
+// reported as faults.
 func TestGivenUpAndApprovedAgain(t *testing.T) {
 	for after := range protocols.Time(20) {
 		w := newWorld(t, 22, 3, 3, nil)
@@ -253,7 +256,7 @@ func TestGivenUpAndApprovedAgain(t *testing.T) {
 	}
 }
 
-// A key that some members have no share of is signed with by the others, whoever is missing.
+// A key works when only some of the members hold shares of it.
 func TestParticipants(t *testing.T) {
 	for _, participants := range [][]int{{1, 2, 3, 4}, {0, 2, 3}, {0, 1, 4}, {0, 1, 2, 3}} {
 		t.Run(fmt.Sprint(participants), func(t *testing.T) {
@@ -268,8 +271,7 @@ func TestParticipants(t *testing.T) {
 	}
 }
 
-// Hundreds of messages come at once, and a payout of many inputs beside them. Each takes four messages in a row, as if it
-// were alone.
+// Hundreds of small requests and one large request arrive together. Each still takes only four message delays.
 func TestBurst(t *testing.T) {
 	w := newWorld(t, 41, 3, 4, nil)
 	w.Delay = func(from, to int) protocols.Time {
@@ -302,7 +304,7 @@ func TestBurst(t *testing.T) {
 func TestDeterministic(t *testing.T) {
 	run := func() [32]byte {
 		w := newWorld(t, 17, 3, 5, func(m *Machine) { m.delta = 300 })
-		w.nodes[2].tamper = w.liar(2, flip)
+		w.nodes[2].tamper = w.byzantine(2, flip)
 		var ids []requestID
 		for i := range byte(4) {
 			ids = append(ids, reqID(i))
@@ -321,7 +323,7 @@ func TestDeterministic(t *testing.T) {
 	}
 }
 
-// What one signature costs on the network: READY, SIGN, PSIG, DONE.
+// TestTraffic checks the network cost of one signature: READY, SIGN, PSIG and DONE.
 func TestTraffic(t *testing.T) {
 	for _, row := range []struct{ t, n, messages, bytes int }{
 		{3, 4, 10, 0}, {4, 5, 14, 0}, {7, 10, 30, 0}, {34, 50, 164, 0},

@@ -14,9 +14,9 @@ import (
 // Config configures a [Machine].
 type Config struct {
 	Self       protocols.NodeID
-	Members    []protocols.NodeID // ordered
-	Federation [32]byte           // part of each statement that a signer vouches for; the ID of the committee
-	Rand       io.Reader          // cryptographic; the only source of nonces
+	Members    []protocols.NodeID // including Self, in the same order at every member
+	Federation [32]byte           // the ID of the committee; every signed statement includes it
+	Rand       io.Reader          // a cryptographic source of randomness for nonces
 
 	// Sign signs preimage with this member's identity key, and Verify checks such a signature of any member. These
 	// signatures make a wrong partial signature provable to outsiders.
@@ -33,8 +33,8 @@ var ErrConfig = errors.New("sign: invalid config")
 // An Event is [Signed], [Progress], [Failed] or [Wanted].
 type Event interface{ event() }
 
-// Signed says that a request is complete. There is one signature per item, and each was verified under the key
-// and the message that this member approved. They are BIP 340's for a Bitcoin key, else those of RFC 9591.
+// Signed reports that a request is complete. It has one signature for each item, verified under the key and the message
+// that this member approved. The signatures follow BIP 340 for a Bitcoin key and RFC 9591 otherwise.
 type Signed struct {
 	Request    [32]byte
 	Signatures [][]byte
@@ -44,30 +44,31 @@ type Signed struct {
 type Progress struct {
 	Request    [32]byte
 	Session    int                // counts from 1 within the request
-	Have, Need int                // partial signatures received, and t
+	Have, Need int                // the number of partial signatures received, and the threshold t
 	Waiting    []protocols.NodeID // signers of the session that have not answered
 }
 
-// Failed says that this member cannot get the request signed at present. Another member may still succeed.
+// Failed reports that this member cannot get the request signed at present. Another member may still succeed.
 type Failed struct {
 	Request [32]byte
 	Reason  string // one of the Reason constants
 }
 
-// Reasons of Failed.
+// The values of [Failed.Reason].
 const (
-	ReasonUnknownKey   = "unknown_key"   // Approve named a key that was never added
-	ReasonInvalid      = "invalid_items" // no items, too many, or some that the key cannot sign
-	ReasonInconsistent = "inconsistent"  // members computed other items for this request
-	ReasonLiars        = "liars"         // more than n-t members misbehaved
+	ReasonUnknownKey   = "unknown_key"   // the key was never added
+	ReasonInvalid      = "invalid_items" // no items, too many items, or an item that the key cannot sign
+	ReasonInconsistent = "inconsistent"  // other members computed different items for this request
+	ReasonFaulty       = "liars"         // more than n-t members broke the protocol
 )
 
-// Wanted reports that a peer works on a request which this machine does not know. This member may not have approved it,
-// or may have finished it before a restart. If the caller has the signatures, it answers with [Machine.Show].
+// Wanted reports that a peer is working on a request which this machine does not know. This member may not have
+// approved the request, or may have finished it before a restart. If the caller has the signatures, it answers with
+// [Machine.SendSignatures].
 type Wanted struct {
 	Request [32]byte
 	Peer    protocols.NodeID
-	first   int // item of the lot
+	first   int // index of the first item of the batch
 }
 
 func (Signed) event()   {}
@@ -78,44 +79,44 @@ func (Wanted) event()   {}
 // Kinds of Fault that this package reports. FaultBadPartial always has a proof, which [VerifyProof] checks. The other
 // faults cannot be proved to a third party.
 const (
-	FaultBadPartial   = "sign_bad_partial"   // a partial signature that its signer vouched for does not verify
-	FaultBadReply     = "sign_bad_reply"     // partial signatures of a wrong number, or wrong and not vouched for
-	FaultBadNonce     = "sign_bad_nonce"     // public nonces of a wrong number, or invalid
-	FaultBadSession   = "sign_bad_session"   // SIGN with an impossible set of signers or invalid nonces
-	FaultBadSignature = "sign_bad_signature" // DONE with signatures that do not verify
-	FaultMalformed    = "sign_malformed"     // undecodable message
-	FaultStranger     = "sign_stranger"      // the sender is no member
+	FaultBadPartial   = "sign_bad_partial"   // an attested partial signature does not verify
+	FaultBadReply     = "sign_bad_reply"     // PSIG has the wrong size, or is invalid and not attested
+	FaultBadNonce     = "sign_bad_nonce"     // READY has invalid nonces, or the wrong number of nonces
+	FaultBadSession   = "sign_bad_session"   // SIGN has an invalid set of signers or invalid nonces
+	FaultBadSignature = "sign_bad_signature" // DONE has signatures that do not verify
+	FaultMalformed    = "sign_malformed"     // the message does not decode
+	FaultNotMember    = "sign_stranger"      // the sender is not another member
 )
 
 type effects = protocols.Effects[Event]
 
-// Machine is signer and coordinator for one member, over any number of keys.
+// A Machine is one member's signer and coordinator, for any number of keys. It is not safe for concurrent use.
 type Machine struct {
 	cfg             Config
 	self            int
 	index           map[protocols.NodeID]int
-	peers           []*peer // by member
+	peers           []*peer // in the order of Config.Members
 	now             protocols.Time
-	delta, patience protocols.Time // if not 0, tests have replaced the results of turnTime and sessionTime
-	inline          int            // the constant of that name, except in tests
+	delta, patience protocols.Time // tests set these to override turnTime and sessionTime
+	inline          int            // the constant inline, unless a test overrides it
 
 	keys     map[[32]byte]*key
 	requests map[requestID]*request
-	open     []*lot // of these requests, oldest first
-	finished map[lotName]*finished
-	oldest   []*finished // the same, in order
+	open     []*batch // the unfinished batches of all requests, oldest first
+	finished map[batchID]*finished
+	oldest   []*finished // the values of finished, oldest first
 
-	local   []*message // to this member itself, handled before an input ends
-	dirty   []*lot     // to advance before an input ends
+	local   []*message // messages to this member itself; input empties the queue
+	dirty   []*batch   // batches that need a call of advance; input empties the queue
 	jobs    map[string]func(*effects, any)
 	lastJob uint64
 }
 
-// peer is what is known of a member beside its part in requests.
+// A peer is what this member knows about another member, independently of any request.
 type peer struct {
 	id        protocols.NodeID
-	down      bool // it cannot be reached
-	proven    bool // it lied, and that can be proved
+	down      bool // it is unreachable; PeerUp and PeerDown set this
+	faulty    bool // there is a proof that it has broken a protocol
 	early     []early
 	earlySize int
 }
@@ -133,13 +134,13 @@ func New(cfg Config) (*Machine, error) {
 		cfg: cfg, self: self, index: index, inline: inline,
 		peers: protocols.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
 		keys:  make(map[[32]byte]*key), requests: make(map[requestID]*request),
-		finished: make(map[lotName]*finished), jobs: make(map[string]func(*effects, any)),
+		finished: make(map[batchID]*finished), jobs: make(map[string]func(*effects, any)),
 	}
 	return m, nil
 }
 
-// input runs one input to its end: messages to oneself are handled, and coordinators do what they can, before it
-// returns.
+// input runs f, which handles one call from outside. It then handles the messages that this member has sent to itself,
+// and advances every batch that has changed.
 func (m *Machine) input(now protocols.Time, f func(*effects)) effects {
 	var fx effects
 	m.now = max(m.now, now)
@@ -151,24 +152,24 @@ func (m *Machine) input(now protocols.Time, f func(*effects)) effects {
 			m.local = m.local[1:]
 			m.handle(&fx, m.self, msg)
 		case len(m.dirty) > 0:
-			l := m.dirty[0]
+			b := m.dirty[0]
 			m.dirty = m.dirty[1:]
-			m.advance(&fx, l)
+			m.advance(&fx, b)
 		default:
 			return fx
 		}
 	}
 }
 
-// Step handles a message of a peer.
+// Step handles a message from a peer. The transport must have authenticated the sender.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
 		i, member := m.index[from]
 		if !member || i == m.self {
-			fx.Blame(from, FaultStranger, "the sender is no other member")
+			fx.Blame(from, FaultNotMember, "the sender is not another member")
 			return
 		}
-		msg, err := decode(bytes.Clone(raw)) // parts of it are kept
+		msg, err := decode(bytes.Clone(raw)) // cloned because the machine retains parts of the message
 		if err != nil {
 			fx.Blame(from, FaultMalformed, err.Error())
 			return
@@ -178,19 +179,19 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) pr
 }
 
 func (m *Machine) handle(fx *effects, from int, msg *message) {
-	if f := m.finished[msg.lot]; f != nil {
+	if f := m.finished[msg.batch]; f != nil {
 		if msg.kind == kindReady || msg.kind == kindNeed || msg.kind == kindSign {
 			m.serve(fx, from, f)
 		}
 		return
 	}
-	r := m.requests[msg.lot.request]
+	r := m.requests[msg.batch.request]
 	if r == nil {
 		if from == m.self {
 			return
 		}
 		if m.keep(from, msg); msg.kind != kindDone {
-			fx.Out = append(fx.Out, Wanted{msg.lot.request, m.peers[from].id, msg.lot.first})
+			fx.Out = append(fx.Out, Wanted{msg.batch.request, m.peers[from].id, msg.batch.first})
 		}
 		return
 	}
@@ -198,31 +199,31 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 		m.keep(from, msg)
 		return
 	}
-	place, participant := r.key.place(from)
-	if !participant || msg.lot.first >= len(r.items) || r.lots[msg.lot.first/maxLot].over {
+	signerID, participant := r.key.signerID(from)
+	if !participant || msg.batch.first >= len(r.items) || r.batches[msg.batch.first/maxBatch].closed {
 		return
 	}
-	switch l := r.lots[msg.lot.first/maxLot]; msg.kind {
+	switch b := r.batches[msg.batch.first/maxBatch]; msg.kind {
 	case kindReady:
-		m.onReady(fx, l, place, msg)
+		m.onReady(fx, b, signerID, msg)
 	case kindNeed:
-		m.offer(fx, l, place)
+		m.offer(fx, b, signerID)
 	case kindSign:
-		m.onSign(fx, l, place, msg)
+		m.onSign(fx, b, signerID, msg)
 	case kindPSig:
-		m.onPSig(fx, l, place, msg)
+		m.onPSig(fx, b, signerID, msg)
 	case kindDone:
-		m.onDone(fx, l, place, msg)
+		m.onDone(fx, b, signerID, msg)
 	}
 }
 
-// Tick does what is due.
+// Tick handles the time-outs that have expired. The caller calls it at [Machine.Deadline].
 func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
-		for _, l := range slices.Clone(m.open) {
-			m.announce(fx, l)
-			if l.wake <= m.now {
-				m.mark(l)
+		for _, b := range slices.Clone(m.open) {
+			m.announce(fx, b)
+			if b.wake <= m.now {
+				m.markDirty(b)
 			}
 		}
 	})
@@ -231,13 +232,13 @@ func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
 // Deadline returns when Tick must be called next.
 func (m *Machine) Deadline() protocols.Time {
 	at := protocols.Never
-	for _, l := range m.open {
-		at = min(at, l.wake, l.announceAt())
+	for _, b := range m.open {
+		at = min(at, b.wake, b.announceAt())
 	}
 	return at
 }
 
-// Done brings the result of a Job.
+// Done handles the result of a job that the caller has run.
 func (m *Machine) Done(now protocols.Time, jobID string, result any) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
 		if then := m.jobs[jobID]; then != nil {
@@ -247,20 +248,21 @@ func (m *Machine) Done(now protocols.Time, jobID string, result any) protocols.E
 	})
 }
 
-// Distrust reports that a member has provably cheated, so the machine asks it last. The machine does not exclude that
-// member, because it may be needed to reach t, and a bad answer does no more harm than no answer.
+// Distrust informs the machine that a member has provably cheated, so that the machine selects it last. The machine
+// does not exclude that member, because it may be needed to reach t, and a bad answer does no more harm than no answer.
 func (m *Machine) Distrust(peer protocols.NodeID) {
 	if i, member := m.index[peer]; member && i != m.self {
-		m.peers[i].proven = true
+		m.peers[i].faulty = true
 	}
 }
 
-// PeerUp hints that a member can be reached.
+// PeerUp informs the machine that a member is reachable.
 func (m *Machine) PeerUp(now protocols.Time, peer protocols.NodeID) protocols.Effects[Event] {
 	return m.hint(now, peer, false)
 }
 
-// PeerDown hints that a member cannot be reached: nobody waits for it, neither as signer nor as coordinator.
+// PeerDown informs the machine that a member is unreachable. The machine then does not wait for that member, either as
+// a signer or as a coordinator.
 func (m *Machine) PeerDown(now protocols.Time, peer protocols.NodeID) protocols.Effects[Event] {
 	return m.hint(now, peer, true)
 }
@@ -272,12 +274,12 @@ func (m *Machine) hint(now protocols.Time, peer protocols.NodeID, down bool) eff
 			return
 		}
 		m.peers[i].down = down
-		for _, l := range slices.Clone(m.open) {
-			if place, ok := l.key.place(i); ok && down && l.turn > 0 && l.ranks[l.turn-1] == place {
-				l.next = m.now
-				m.announce(fx, l)
+		for _, b := range slices.Clone(m.open) {
+			if signerID, ok := b.key.signerID(i); ok && down && b.turn > 0 && b.ranks[b.turn-1] == signerID {
+				b.next = m.now
+				m.announce(fx, b)
 			}
-			m.mark(l)
+			m.markDirty(b)
 		}
 	})
 }
@@ -289,44 +291,44 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 		if !member || i == m.self {
 			return
 		}
-		for _, l := range m.open {
-			place, ok := l.key.place(i)
+		for _, b := range m.open {
+			signerID, ok := b.key.signerID(i)
 			if !ok {
 				continue
 			}
-			if l.offers[place] != nil || slices.Contains(l.ranks[:l.turn], place) {
-				m.tell(fx, l, place)
+			if b.offers[signerID] != nil || slices.Contains(b.ranks[:b.turn], signerID) {
+				m.sendStatus(fx, b, signerID)
 			}
-			switch seat := &l.seats[place]; {
-			case l.pending(place) && seat.session.signings != nil:
-				m.send(fx, l, place, seat.session.asks[seat.session.position(place)])
-			case seat.needed:
-				m.send(fx, l, place, &message{kind: kindNeed, lot: l.name})
+			switch state := &b.states[signerID]; {
+			case b.pending(signerID) && state.session.signings != nil:
+				m.send(fx, b, signerID, state.session.asks[state.session.position(signerID)])
+			case state.needed:
+				m.send(fx, b, signerID, &message{kind: kindNeed, batch: b.name})
 			}
 		}
 		for _, f := range m.oldest {
-			delete(f.served, i) // it may ask again
+			delete(f.served, i) // the member may ask for the batch again
 		}
 		for _, f := range m.oldest[max(0, len(m.oldest)-maxResync):] {
-			m.sendDone(fx, i, f.lot, f.sigs)
+			m.sendDone(fx, i, f.batch, f.sigs)
 		}
 	})
 }
 
-// inline is the cost, in units of about 0.1 ms, up to which work is done at once.
+// inline is the highest cost of a computation that runs directly instead of as a job. The unit is about 0.1 ms.
 const inline = 32
 
-// work runs a pure function for a lot: here if its cost is small, else as a Job of the driver. then gets the result as
-// part of an input, unless the lot is over by then.
-func work[T any](m *Machine, fx *effects, l *lot, cost int, run func() T, then func(*effects, T)) {
+// work runs the pure function run for a batch: directly if its cost is small, and otherwise as a job. It passes the
+// result to then, unless the batch has been closed in the meantime.
+func work[T any](m *Machine, fx *effects, b *batch, cost int, run func() T, then func(*effects, T)) {
 	done := func(fx *effects, result any) {
-		if !l.over {
+		if !b.closed {
 			then(fx, result.(T))
 		} else if unused, ok := result.(nonces); ok {
 			wipe(unused.secrets)
 		}
 	}
-	if cost <= m.inline && !l.key.slow() {
+	if cost <= m.inline && !b.key.slow() {
 		done(fx, run())
 		return
 	}
@@ -336,21 +338,23 @@ func work[T any](m *Machine, fx *effects, l *lot, cost int, run func() T, then f
 	fx.Work = append(fx.Work, protocols.Job{ID: id, Run: func() any { return run() }})
 }
 
-// mark has a lot advanced before the input ends.
-func (m *Machine) mark(l *lot) {
-	if !slices.Contains(m.dirty, l) {
-		m.dirty = append(m.dirty, l)
+// markDirty queues a batch, so that input calls advance for it before returning.
+func (m *Machine) markDirty(b *batch) {
+	if !slices.Contains(m.dirty, b) {
+		m.dirty = append(m.dirty, b)
 	}
 }
 
-func (m *Machine) send(fx *effects, l *lot, to int, msg *message) {
-	if to == l.key.self {
+func (m *Machine) send(fx *effects, b *batch, to int, msg *message) {
+	if to == b.key.self {
 		m.local = append(m.local, msg)
 		return
 	}
-	fx.Send = append(fx.Send, protocols.Envelope{To: m.peers[l.key.members[to]].id, Protocol: protocols.Sign, Body: msg.encode()})
+	receiver := m.peers[b.key.members[to]].id
+	fx.Send = append(fx.Send, protocols.Envelope{To: receiver, Protocol: protocols.Sign, Body: msg.encode()})
 }
 
-func (m *Machine) fault(fx *effects, l *lot, place int, kind, detail string, proof []byte) {
-	fx.Faults = append(fx.Faults, protocols.Fault{Culprit: m.peers[l.key.members[place]].id, Kind: kind, Detail: detail, Proof: proof})
+func (m *Machine) fault(fx *effects, b *batch, signerID int, kind, detail string, proof []byte) {
+	culprit := m.peers[b.key.members[signerID]].id
+	fx.Faults = append(fx.Faults, protocols.Fault{Culprit: culprit, Kind: kind, Detail: detail, Proof: proof})
 }

@@ -38,7 +38,7 @@ func TestNamedCoordinatorSignsInThreeHops(t *testing.T) {
 func TestNamedCoordinatorLeadsEveryLot(t *testing.T) {
 	w := newWorld(t, 1, 2, 3, nil)
 	id := reqID(1)
-	w.approveWithCoordinator(id, w.items(maxLot+1), 2)
+	w.approveWithCoordinator(id, w.items(maxBatch+1), 2)
 	w.Run(1_000)
 	w.mustSign(id)
 	for i, want := range []int{0, 0, 2} {

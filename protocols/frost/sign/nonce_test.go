@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// In these tests a hostile coordinator is played by hand: member 0 of 2-of-3, against the signer member 1.
+// A duel lets a test play a Byzantine coordinator, member 0 of a 2-of-3 key, against the honest signer, member 1.
 type duel struct {
 	*world
 	id     requestID
@@ -26,7 +26,7 @@ func newDuel(t *testing.T, keys []Key, items int) *duel {
 	return d
 }
 
-// nonces are such as a member would make, for each item.
+// nonces returns valid public nonces of a member, one pair for each item.
 func (d *duel) nonces(member int) (out [][]byte) {
 	targets, err := d.nodes[member].M.keys[d.keys[member].ID].bind(d.items)
 	if err != nil {
@@ -53,7 +53,7 @@ func (d *duel) answers(c int, fx effects) (out []message, faults []protocols.Fau
 			d.Fatal(err)
 		}
 		if msg.kind == kindReady {
-			d.pubs[pairsHash(msg.list)] = msg.list
+			d.pubs[noncesHash(msg.list)] = msg.list
 		}
 		if env.To == name(c) {
 			out = append(out, msg)
@@ -73,7 +73,7 @@ func (d *duel) ask(c int, msg message) ([]message, []protocols.Fault) {
 func (d *duel) offer(c int) message {
 	d.Helper()
 	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items)
-	got, faults := d.ask(c, message{kind: kindNeed, lot: lotName{request: d.id}})
+	got, faults := d.ask(c, message{kind: kindNeed, batch: batchID{request: d.id}})
 	if len(got) != 1 || got[0].kind != kindReady || len(got[0].list) != len(d.items) || len(faults) > 0 {
 		d.Fatalf("%d answers to NEED, faults %v", len(got), faults)
 	}
@@ -82,13 +82,13 @@ func (d *duel) offer(c int) message {
 
 // craft makes the SIGN of an honest coordinator.
 func (d *duel) craft(ready message) message {
-	msg := message{kind: kindSign, lot: ready.lot, ref: pairsHash(ready.list), signers: []int{0, 1}}
+	msg := message{kind: kindSign, batch: ready.batch, ref: noncesHash(ready.list), signers: []int{0, 1}}
 	for i := range ready.list {
-		gathered, err := d.signer.keys[d.keys[1].ID].gather([][]byte{d.others[i], ready.list[i]})
+		aggNonces, err := d.signer.keys[d.keys[1].ID].aggregateNonces([][]byte{d.others[i], ready.list[i]})
 		if err != nil {
 			d.Fatal(err)
 		}
-		msg.list = append(msg.list, gathered)
+		msg.list = append(msg.list, aggNonces)
 	}
 	return msg
 }
@@ -115,7 +115,7 @@ func duelKeys(t *testing.T) map[string][]Key {
 	return map[string][]Key{"bip445": dealBitcoin(1, 2, 3, all(3)), "rfc9591": dealSuite(t, rfc9591.Ed25519, 2, 3)}
 }
 
-// A pair of nonces signs once. The same SIGN again gets the same bytes again; any other one gets fresh nonces.
+// A pair of nonces signs once. A repeated SIGN gets the same answer, and any different SIGN gets fresh nonces.
 func TestNoncesSignOnce(t *testing.T) {
 	for what, keys := range duelKeys(t) {
 		t.Run(what, func(t *testing.T) {
@@ -146,7 +146,8 @@ func TestNoncesSignOnce(t *testing.T) {
 	}
 }
 
-// Nonces are made for one coordinator, lot and process. Named for another one they get no signature.
+// Nonces belong to one coordinator, one batch and one process. A SIGN that refers to them from elsewhere gets no
+// partial signature.
 func TestNoncesAreBound(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
 	ready := d.offer(0)
@@ -156,9 +157,10 @@ func TestNoncesAreBound(t *testing.T) {
 		t.Errorf("another coordinator: %v", kinds(got))
 	}
 	other := msg
-	other.lot.request = reqID(10)
-	d.signer.Approve(d.Now, other.lot.request, d.keys[1].ID, d.items)
-	if got, _ := d.ask(0, other); !bytes.Equal(kinds(got), []byte{kindReady}) || bytes.Equal(got[0].list[0], ready.list[0]) {
+	other.batch.request = reqID(10)
+	d.signer.Approve(d.Now, other.batch.request, d.keys[1].ID, d.items)
+	if got, _ := d.ask(0, other); !bytes.Equal(kinds(got), []byte{kindReady}) ||
+		bytes.Equal(got[0].list[0], ready.list[0]) {
 		t.Errorf("another request: %v", kinds(got))
 	}
 	d.Start(1)
@@ -167,7 +169,8 @@ func TestNoncesAreBound(t *testing.T) {
 		t.Errorf("before the approval: %v, %v", kinds(got), faults)
 	}
 	got, faults := d.answers(0, d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items))
-	if len(got) == 0 || slices.Contains(kinds(got), kindPSig) || len(faults) != 0 || bytes.Equal(got[0].list[0], ready.list[0]) {
+	if len(got) == 0 || slices.Contains(kinds(got), kindPSig) ||
+		len(faults) != 0 || bytes.Equal(got[0].list[0], ready.list[0]) {
 		t.Errorf("another process: %v, %v", kinds(got), faults)
 	}
 }
@@ -204,8 +207,8 @@ func TestImpossibleSessions(t *testing.T) {
 	}
 }
 
-// A sum of nonces at infinity is legal: the session goes on with R = G, and whoever cancelled the others' nonces is found
-// by its partial signature.
+// An aggregate nonce at infinity is valid. The session continues with R = G, and the signer that cancelled the other
+// nonces is identified by its partial signature.
 func TestInfiniteSum(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
 	msg := d.craft(d.offer(0))
@@ -215,8 +218,8 @@ func TestInfiniteSum(t *testing.T) {
 	}
 }
 
-// A coordinator that asks without end gets as many signatures as a run can need, and costs others nothing: member 2 has
-// what it wants all the same.
+// A coordinator that sends SIGN without end gets only a bounded number of partial signatures, and does not use up the
+// quota of member 2.
 func TestSessionsOfACoordinatorAreBounded(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
 	signed := 0
@@ -225,9 +228,9 @@ func TestSessionsOfACoordinatorAreBounded(t *testing.T) {
 		if wantFault(t, faults); !bytes.Equal(kinds(got), []byte{kindPSig}) {
 			t.Fatalf("answers %v", kinds(got))
 		}
-		ready, _ = d.ask(0, message{kind: kindNeed, lot: ready[0].lot})
+		ready, _ = d.ask(0, message{kind: kindNeed, batch: ready[0].batch})
 	}
-	if limit := d.signer.requests[d.id].lots[0].maxSessions(); signed != limit {
+	if limit := d.signer.requests[d.id].batches[0].maxSessions(); signed != limit {
 		t.Errorf("%d sessions answered, want %d", signed, limit)
 	}
 	d.nodes[2].tamper = nil
@@ -237,14 +240,17 @@ func TestSessionsOfACoordinatorAreBounded(t *testing.T) {
 	d.mustSign(d.id, 1, 2)
 }
 
-// What a member says of requests that this one has not approved takes a bounded share of memory, its own.
+// Each member has its own bounded quota of memory for messages about requests that are not approved yet.
 func TestEarlyMessagesAreBounded(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
-	said := message{kind: kindReady, lot: lotName{request: d.id}, digest: digestItems([32]byte{1}, d.id, d.signer.keys[d.keys[1].ID].group, d.items), list: d.nonces(2)}
+	said := message{
+		kind: kindReady, batch: batchID{request: d.id},
+		digest: digestItems([32]byte{1}, d.id, d.signer.keys[d.keys[1].ID].group, d.items), list: d.nonces(2),
+	}
 	d.signer.Step(d.Now, name(2), said.encode())
-	flood := message{kind: kindDone, list: slices.Repeat([][]byte{make([]byte, 64)}, maxLot)}
+	flood := message{kind: kindDone, list: slices.Repeat([][]byte{make([]byte, 64)}, maxBatch)}
 	for i := range 500 {
-		flood.lot.request = requestID{byte(i), byte(i >> 8)}
+		flood.batch.request = requestID{byte(i), byte(i >> 8)}
 		d.signer.Step(d.Now, name(0), flood.encode())
 	}
 	size := 0
@@ -255,7 +261,7 @@ func TestEarlyMessagesAreBounded(t *testing.T) {
 		t.Errorf("%d bytes kept for one member, counted as %d", size, d.signer.peers[0].earlySize)
 	}
 	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items)
-	if !d.signer.requests[d.id].lots[0].seats[2].approves || d.signer.peers[2].earlySize != 0 {
+	if !d.signer.requests[d.id].batches[0].states[2].approves || d.signer.peers[2].earlySize != 0 {
 		t.Error("what another member said is lost")
 	}
 }

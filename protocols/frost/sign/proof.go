@@ -10,93 +10,96 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A signer vouches for each PSIG with its identity key, over all that decides whether its partial signatures are right:
-// the key, the items, the nonces that the coordinator gathered, as it was given them, and its own public nonces.
-// Whether they are right is then plain to anyone, and nothing that the coordinator says enters. See the package
+// A signer attests to each PSIG with its identity key. The attestation covers every input to the verification of its
+// partial signatures: the key, the items, the aggregate nonces that it received from the coordinator, and its own
+// public nonces. Anybody can therefore check the partial signatures without trusting the coordinator. See the package
 // comment.
 
-// ErrProof is wrapped by the errors of VerifyProof: the proof shows nothing.
+// ErrProof is wrapped by the errors that [VerifyProof] returns for an invalid proof.
 var ErrProof = errors.New("invalid proof of a bad partial signature")
 
-// Conviction is what a proof shows: Culprit vouched for a partial signature that does not verify.
+// A Conviction is the result of a valid proof: Culprit attested to a partial signature that does not verify.
 type Conviction struct {
 	Culprit   protocols.NodeID
-	PublicKey []byte // encoded, before tweaks
+	PublicKey []byte // the encoded threshold key, before tweaks
 	Request   [32]byte
-	Item      int // its index in the request
+	Item      int // the index of the item in the request
 	Message   []byte
 }
 
-// statement is what a signer vouches for, as a proof shows it:
+// A statement is the data that a signer attests to. In a proof it is encoded as follows, with lengths in bytes:
 //
-//	federation 32 | signer 1+len | group 32 | lot | u 1 | u * place 1 | k 1 |
-//	k * (message 3+len | v 1 | v * (tweak 32, mode 1) | gathered 2+len | public nonce 1+len | psig 32)
+//	federation 32 | signer 1+len | group 32 | batch | u 1 | u * signer ID 1 | k 1 |
+//	k * (message 3+len | v 1 | v * (tweak 32, mode 1) | aggregate nonce 2+len | public nonce 1+len | psig 32)
 //
-// signer is the member, place a participant of the key. group is the hash of the public part of the key:
+// signer is the node ID of the attesting member. group is the hash of the public part of the key:
 //
-//	key 32 | n 1 | n * member 1+len | the key, as its scheme encodes it
+//	key ID 32 | n 1 | n * member 1+len | the key, as its scheme encodes it
 type statement struct {
 	federation [32]byte
 	signer     protocols.NodeID
 	group      [32]byte
-	lot        lotName
-	places     []int
+	batch      batchID
+	signerIDs  []int
 	parts      []part
 }
 
-// part is one item of a statement.
+// A part is one item of a statement.
 type part struct {
-	item     Item
-	gathered []byte
-	nonce    []byte
-	psig     []byte
+	item      Item
+	aggNonces []byte
+	nonce     []byte
+	psig      []byte
 }
 
 const (
-	vouchTag     = "frostfed/v1/sign/psig"
-	groupTag     = "frostfed/v1/sign/group"
-	proofVersion = 2
+	attestationTag = "frostfed/v1/sign/psig"
+	groupTag       = "frostfed/v1/sign/group"
+	proofVersion   = 2
 )
 
-// vouchFor returns what a signer signs with its identity key: the tag, and under it the hash of
+// attestationPreimage returns the bytes that a signer signs with its identity key. They are the tag, followed by the
+// tagged hash of
 //
 //	signer 1+len | digest 32, as in its READY | ref 32, as in its PSIG | k * psig 32
 //
-// The digest is of the key and the items, and ref is the hash of the SIGN, which names the signer's nonces by their hash.
-func vouchFor(signer protocols.NodeID, digest, ref [32]byte, psigs [][]byte) []byte {
-	h := memberkey.Hash(vouchTag, []byte{byte(len(signer))}, []byte(signer), digest[:], ref[:], slices.Concat(psigs...))
-	return append([]byte(vouchTag), h[:]...)
+// The digest covers the key and the items. ref is the hash of the SIGN, which contains the hash of the signer's nonces.
+func attestationPreimage(signer protocols.NodeID, digest, ref [32]byte, psigs [][]byte) []byte {
+	h := memberkey.Hash(attestationTag, []byte{byte(len(signer))}, []byte(signer), digest[:], ref[:],
+		slices.Concat(psigs...))
+	return append([]byte(attestationTag), h[:]...)
 }
 
-// preimage is vouchFor for the messages that the statement follows from.
+// preimage rebuilds the READY digest and the SIGN message from the statement, and returns their attestationPreimage.
 func (s *statement) preimage() []byte {
 	items := protocols.Map(s.parts, func(p part) Item { return p.item })
-	gathered := protocols.Map(s.parts, func(p part) []byte { return p.gathered })
+	aggNonces := protocols.Map(s.parts, func(p part) []byte { return p.aggNonces })
 	nonces := protocols.Map(s.parts, func(p part) []byte { return p.nonce })
 	psigs := protocols.Map(s.parts, func(p part) []byte { return p.psig })
-	ask := message{kind: kindSign, lot: s.lot, ref: pairsHash(nonces), signers: s.places, list: gathered}
-	return vouchFor(s.signer, digestItems(s.federation, s.lot.request, s.group, items), ask.hash(), psigs)
+	ask := message{kind: kindSign, batch: s.batch, ref: noncesHash(nonces), signers: s.signerIDs, list: aggNonces}
+	return attestationPreimage(s.signer, digestItems(s.federation, s.batch.request, s.group, items), ask.hash(), psigs)
 }
 
-func (s *statement) encode() []byte { return codec.Write(s.form) } // Config bounds names, wire.go the rest, and the composer messages
+// encode cannot fail: Config limits the length of node IDs, the caller that of messages, and wire.go all other lengths.
+func (s *statement) encode() []byte { return codec.Write(s.form) }
 
 func (s *statement) form(c *codec.Codec) {
 	c.Fixed(s.federation[:])
 	codec.Bytes(c, 1, &s.signer)
 	c.Fixed(s.group[:])
-	s.lot.form(c)
-	formPlaces(c, &s.places)
+	s.batch.form(c)
+	formSignerIDs(c, &s.signerIDs)
 	codec.List(c, 1, &s.parts, func(p *part) {
 		codec.Bytes(c, 3, &p.item.Message)
 		formTweaks(c, &p.item)
-		codec.Bytes(c, 2, &p.gathered)
+		codec.Bytes(c, 2, &p.aggNonces)
 		codec.Bytes(c, 1, &p.nonce)
 		c.Next(psigSize, &p.psig)
 	})
-	c.Check(len(s.parts) <= maxLot)
+	c.Check(len(s.parts) <= maxBatch)
 }
 
-// formTweaks is the tweaks of an item.
+// formTweaks encodes or decodes the tweaks of an item.
 func formTweaks(c *codec.Codec, it *Item) {
 	i := 0
 	codec.List(c, 1, &it.Tweaks, func(tweak *[32]byte) {
@@ -110,7 +113,7 @@ func formTweaks(c *codec.Codec, it *Item) {
 	c.Check(len(it.Tweaks) <= maxTweaks)
 }
 
-// encodeInfo returns the public part of a key, as a statement means it.
+// encodeInfo returns the public part of a key, whose hash is the group of a statement.
 func encodeInfo(id [32]byte, participants []protocols.NodeID, s scheme) []byte {
 	key := s.Encode()
 	return codec.Write(func(c *codec.Codec) { formInfo(c, &id, &participants, &key) })
@@ -134,12 +137,12 @@ func formInfo(c *codec.Codec, id *[32]byte, participants *[]protocols.NodeID, ke
 	c.Rest(key)
 }
 
-// encodeProof makes a Proof.
+// encodeProof returns the Proof of a FaultBadPartial. It cannot fail, because info has at most 41 KiB.
 func encodeProof(info, statement []byte, sig [64]byte) []byte {
-	return codec.Write(func(c *codec.Codec) { formProof(c, &info, &statement, &sig) }) // a key has at most 41 KiB
+	return codec.Write(func(c *codec.Codec) { formProof(c, &info, &statement, &sig) })
 }
 
-// formProof is:
+// formProof encodes or decodes a proof:
 //
 //	version 1 | signature 64 | key 3+len | statement to the end
 func formProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
@@ -149,9 +152,9 @@ func formProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
 	c.Rest(statement)
 }
 
-// VerifyProof checks the Proof of a FaultBadPartial from scratch. It convinces anyone who can verify signatures of the federation's
-// members, and nothing else is needed: the public part of the key is in the proof, under the culprit's
-// own signature. Errors wrap ErrProof, also if the partial signatures are right.
+// VerifyProof checks the Proof of a [FaultBadPartial]. It needs only a way to verify the signatures of the federation's
+// members, because the proof contains the public part of the key, signed by the culprit. Errors wrap [ErrProof]. A
+// proof whose partial signatures are valid is an error too.
 func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Conviction, error) {
 	fail := func(why any) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %v", ErrProof, why) }
 	var info, body []byte
@@ -164,45 +167,49 @@ func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Co
 	case !codec.Read(body, st.form):
 		return fail(malformed("statement"))
 	case st.federation != federation:
-		return fail("another federation")
+		return fail("it belongs to another federation")
 	case st.group != memberkey.Hash(groupTag, info):
-		return fail("another key")
+		return fail("the key does not match the statement")
 	case !verify(st.signer, st.preimage(), sig[:]):
-		return fail("signature of the culprit")
+		return fail("the attestation is invalid")
 	}
 	participants, key, err := parseInfo(info)
 	if err != nil {
 		return fail(err)
 	}
-	wrong, err := st.wrong(participants, key)
+	wrong, err := st.firstInvalid(participants, key)
 	if err != nil {
 		return fail(err)
 	}
 	if wrong < 0 {
-		return fail("the partial signatures are right")
+		return fail("the partial signatures are valid")
 	}
-	return Conviction{Culprit: st.signer, PublicKey: slices.Clone(key.PublicKey()), Request: st.lot.request,
-		Item: st.lot.first + wrong, Message: slices.Clone(st.parts[wrong].item.Message)}, nil
+	return Conviction{Culprit: st.signer, PublicKey: slices.Clone(key.PublicKey()), Request: st.batch.request,
+		Item: st.batch.first + wrong, Message: slices.Clone(st.parts[wrong].item.Message)}, nil
 }
 
-// wrong returns the first part whose partial signature does not verify, -1 if all do. An error means that the statement
-// makes no sense, which is not the same: no honest signer signs one, but nobody can tell what is wrong with it.
-func (s *statement) wrong(participants []protocols.NodeID, key scheme) (int, error) {
-	position := slices.IndexFunc(s.places, func(p int) bool { return p < len(participants) && participants[p] == s.signer })
+// firstInvalid returns the index of the first part whose partial signature does not verify, or -1 if all verify. It
+// returns an error if the statement cannot be evaluated. No honest signer signs such a statement, but it does not
+// identify an invalid partial signature.
+func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (int, error) {
+	position := slices.IndexFunc(s.signerIDs, func(p int) bool {
+		return p < len(participants) && participants[p] == s.signer
+	})
 	if position < 0 {
-		return 0, errors.New("the culprit is no signer of the session")
+		return 0, errors.New("the culprit is not a signer of the session")
 	}
-	// The hashes that the signer vouched for do not say where one nonce ends. Cut elsewhere, those of an honest one look wrong.
+	// The attested hashes do not fix the boundaries between nonces. Without this check, a forger could split the nonces
+	// of an honest signer differently, so that its partial signatures appear invalid.
 	for _, p := range s.parts {
-		if len(p.nonce) != key.nonceSize() || len(p.gathered) != len(s.parts[0].gathered) {
-			return 0, errors.New("nonces of a wrong length")
+		if len(p.nonce) != key.nonceSize() || len(p.aggNonces) != len(s.parts[0].aggNonces) {
+			return 0, errors.New("a nonce has the wrong length")
 		}
 	}
 	targets, err := key.bind(protocols.Map(s.parts, func(p part) Item { return p.item }))
 	if err != nil {
 		return 0, err
 	}
-	signings, err := key.open(s.places, targets, protocols.Map(s.parts, func(p part) []byte { return p.gathered }))
+	signings, err := key.open(s.signerIDs, targets, protocols.Map(s.parts, func(p part) []byte { return p.aggNonces }))
 	if err != nil {
 		return 0, err
 	}
@@ -214,11 +221,14 @@ func (s *statement) wrong(participants []protocols.NodeID, key scheme) (int, err
 	return -1, nil
 }
 
-// statement is what a participant vouched for, if it vouched for its partial signatures of a lot.
-func (m *Machine) statement(l *lot, place int, signers []int, gathered, nonces, psigs [][]byte) *statement {
-	st := &statement{federation: m.cfg.Federation, signer: m.peers[l.key.members[place]].id, group: l.key.group, lot: l.name, places: signers}
-	for i, it := range l.items[l.name.first:l.end] {
-		st.parts = append(st.parts, part{it, gathered[i], nonces[i], psigs[i]})
+// statement returns the statement that belongs to a participant's partial signatures of a batch.
+func (m *Machine) statement(b *batch, signerID int, signers []int, aggNonces, nonces, psigs [][]byte) *statement {
+	st := &statement{
+		federation: m.cfg.Federation, signer: m.peers[b.key.members[signerID]].id,
+		group: b.key.group, batch: b.name, signerIDs: signers,
+	}
+	for i, it := range b.items[b.name.first:b.end] {
+		st.parts = append(st.parts, part{it, aggNonces[i], nonces[i], psigs[i]})
 	}
 	return st
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// oneProof lets a member lie and returns the fault.
+// oneProof makes a member send an invalid partial signature, and returns the resulting fault.
 func oneProof(tb testing.TB, keys []Key) protocols.Fault {
 	tb.Helper()
 	w := newKeyWorld(tb, 6, keys, nil)
 	id := reqID(1)
-	liar := w.ranked(id)[1]
-	w.nodes[liar].tamper = w.liar(liar, func(_ int, m *message) bool { m.list[1][9] ^= 1; return true })
-	w.hurry(liar)
+	culprit := w.ranked(id)[1]
+	w.nodes[culprit].tamper = w.byzantine(culprit, func(_ int, m *message) bool { m.list[1][9] ^= 1; return true })
+	w.hurry(culprit)
 	w.approveAll(id, w.items(2))
 	w.Run(30_000)
 	for _, nd := range w.nodes {
@@ -32,7 +32,7 @@ func oneProof(tb testing.TB, keys []Key) protocols.Fault {
 	return protocols.Fault{}
 }
 
-// A proof proves exactly what it is: one bit changed, and it proves nothing.
+// Changing any bit of a proof makes it invalid.
 func TestProofIsExact(t *testing.T) {
 	for what, keys := range duelKeys(t) {
 		proof := oneProof(t, keys).Proof
@@ -55,11 +55,11 @@ func TestProofIsExact(t *testing.T) {
 	}
 }
 
-// While partial signatures are right, nobody looks whether they are vouched for.
-func TestRightAnswerNeedsNoVouch(t *testing.T) {
+// A valid partial signature is accepted without a valid attestation.
+func TestValidAnswerNeedsNoAttestation(t *testing.T) {
 	w := newWorld(t, 6, 3, 3, nil)
 	for i := range w.nodes {
-		w.nodes[i].tamper = func(_ int, m *message) []*message { m.vouch[3] ^= 1; return []*message{m} }
+		w.nodes[i].tamper = func(_ int, m *message) []*message { m.attestation[3] ^= 1; return []*message{m} }
 	}
 	w.approveAll(reqID(1), w.items(2))
 	w.Run(30_000)
@@ -67,8 +67,8 @@ func TestRightAnswerNeedsNoVouch(t *testing.T) {
 	w.mustNotBlame()
 }
 
-// lyingCoordinator is member 0 of 2-of-3: it sends member 1 any SIGN it likes, and then makes the most of the answers.
-// Whatever it does, no stranger believes that member 1 lied.
+// lyingCoordinator plays member 0 of a 2-of-3 key. It sends arbitrary SIGN messages to the honest member 1, and tries
+// to build a proof against member 1 from the answers. No such proof may verify.
 func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 	var s [32]byte
 	binary.BigEndian.PutUint64(s[:], seed)
@@ -76,11 +76,11 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 	d := newDuel(t, keys, 2)
 	ready := []message{d.offer(0)}
 	key := d.signer.keys[d.keys[1].ID]
-	// gathered is what one of two signers could have been given, or could not.
-	gathered := func(own []byte) []byte {
+	// aggNonces returns a valid or invalid aggregate nonce for a session of two signers.
+	aggNonces := func(own []byte) []byte {
 		other := d.nonces(0)[rng.IntN(2)]
 		switch rng.IntN(5) {
-		case 0: // its own nonce negated, so that R is infinite, or only the liar's
+		case 0: // its own nonce negated, so that R is infinite, or only the culprit's
 			if len(own) == 66 {
 				other = bytes.Clone(own)
 				other[0], other[33] = other[0]^1, other[33]^1
@@ -88,7 +88,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 		case 1:
 			other = own
 		}
-		out, err := key.gather([][]byte{other, own})
+		out, err := key.aggregateNonces([][]byte{other, own})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,7 +102,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 	for range 4 {
 		msg := d.craft(ready[0])
 		for j := range msg.list {
-			msg.list[j] = gathered(ready[0].list[j])
+			msg.list[j] = aggNonces(ready[0].list[j])
 		}
 		if rng.IntN(2) == 0 {
 			msg.signers = []int{1, 2}
@@ -114,16 +114,18 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 		}
 		answers, _ := d.ask(0, msg)
 		for _, p := range answers {
-			st := &statement{federation: [32]byte{1}, signer: name(1), group: key.group, lot: p.lot, places: msg.signers}
+			st := &statement{
+				federation: [32]byte{1}, signer: name(1), group: key.group, batch: p.batch, signerIDs: msg.signers,
+			}
 			for j := range p.list {
 				st.parts = append(st.parts, part{d.items[j], msg.list[j], ready[0].list[j], p.list[j]})
 			}
-			if !verifyHost(name(1), st.preimage(), p.vouch[:]) {
+			if !verifyHost(name(1), st.preimage(), p.attestation[:]) {
 				t.Fatal("the signer vouched for something else")
 			}
-			statements, sigs = append(statements, st), append(sigs, p.vouch)
+			statements, sigs = append(statements, st), append(sigs, p.attestation)
 		}
-		if ready, _ = d.ask(0, message{kind: kindNeed, lot: msg.lot}); len(ready) != 1 {
+		if ready, _ = d.ask(0, message{kind: kindNeed, batch: msg.batch}); len(ready) != 1 {
 			t.Fatal("no fresh nonces")
 		}
 	}
@@ -131,7 +133,8 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 		t.Fatal("no answer")
 	}
 	innocent := func(st *statement, sig [64]byte) {
-		if c, err := VerifyProof([32]byte{1}, encodeProof(key.info, st.encode(), sig), verifyHost); !errors.Is(err, ErrProof) {
+		c, err := VerifyProof([32]byte{1}, encodeProof(key.info, st.encode(), sig), verifyHost)
+		if !errors.Is(err, ErrProof) {
 			t.Fatalf("seed %d: an honest signer is convicted: %v, %v", seed, c, err)
 		}
 	}
@@ -145,7 +148,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 			q := other.parts[rng.IntN(len(other.parts))]
 			switch rng.IntN(8) {
 			case 0:
-				p.gathered = q.gathered
+				p.aggNonces = q.aggNonces
 			case 1:
 				p.nonce = q.nonce
 			case 2:
@@ -153,11 +156,11 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 			case 3:
 				p.item.Message = bytes.Repeat([]byte{1}, 32)
 			case 4:
-				forged.places = []int{0, 1, 2}
+				forged.signerIDs = []int{0, 1, 2}
 			case 5:
 				forged.signer = name(rng.IntN(3))
 			case 6:
-				forged.lot.first += maxLot
+				forged.batch.first += maxBatch
 			case 7:
 				forged.parts = append(forged.parts, q)
 			}
@@ -167,12 +170,13 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 	// Another key under its name.
 	swapped := slices.Clone(d.keys[1].Participants)
 	swapped[0], swapped[1] = swapped[1], swapped[0]
-	if _, err := VerifyProof([32]byte{1}, encodeProof(encodeInfo(d.keys[1].ID, swapped, key.scheme), statements[0].encode(), sigs[0]), verifyHost); !errors.Is(err, ErrProof) {
+	if _, err := VerifyProof([32]byte{1}, encodeProof(encodeInfo(d.keys[1].ID, swapped, key.scheme),
+		statements[0].encode(), sigs[0]), verifyHost); !errors.Is(err, ErrProof) {
 		t.Fatal("convicted under another key")
 	}
 }
 
-// A lying coordinator gets no honest signer convicted. Key generation has its own test of this.
+// A Byzantine coordinator cannot get an honest signer convicted.
 func TestLyingCoordinatorConvictsNobody(t *testing.T) {
 	keys := duelKeys(t)
 	for seed := range uint64(8) {
@@ -181,8 +185,8 @@ func TestLyingCoordinatorConvictsNobody(t *testing.T) {
 	}
 }
 
-// The hashes that a signer vouches for do not say where one nonce ends and the next begins. Cut in another place, its nonces
-// make its partial signatures look wrong.
+// The attested hashes do not fix the boundaries between nonces. A proof that splits an honest signer's nonces
+// differently must not verify.
 func TestCutNoncesConvictNobody(t *testing.T) {
 	for what, keys := range duelKeys(t) {
 		d := newDuel(t, keys, 3)
@@ -194,19 +198,23 @@ func TestCutNoncesConvictNobody(t *testing.T) {
 		}
 		key := d.signer.keys[d.keys[1].ID]
 		for field, nonce := range map[string]func(p *part) *[]byte{
-			"own": func(p *part) *[]byte { return &p.nonce }, "gathered": func(p *part) *[]byte { return &p.gathered },
+			"own":       func(p *part) *[]byte { return &p.nonce },
+			"aggregate": func(p *part) *[]byte { return &p.aggNonces },
 		} {
-			st := &statement{federation: [32]byte{1}, signer: name(1), group: key.group, lot: ask.lot, places: ask.signers}
+			st := &statement{
+				federation: [32]byte{1}, signer: name(1), group: key.group, batch: ask.batch, signerIDs: ask.signers,
+			}
 			for j, psig := range answers[0].list {
 				st.parts = append(st.parts, part{d.items[j], ask.list[j], ready.list[j], psig})
 			}
 			a, b := nonce(&st.parts[1]), nonce(&st.parts[2])
 			end := len(*a) - 1
 			*a, *b = (*a)[:end], slices.Concat((*a)[end:], *b)
-			if !verifyHost(name(1), st.preimage(), answers[0].vouch[:]) {
+			if !verifyHost(name(1), st.preimage(), answers[0].attestation[:]) {
 				t.Fatalf("%s, %s nonces: the signature does not fit, so this shows nothing", what, field)
 			}
-			if c, err := VerifyProof([32]byte{1}, encodeProof(key.info, st.encode(), answers[0].vouch), verifyHost); !errors.Is(err, ErrProof) {
+			if c, err := VerifyProof([32]byte{1}, encodeProof(key.info, st.encode(), answers[0].attestation),
+				verifyHost); !errors.Is(err, ErrProof) {
 				t.Errorf("%s, %s nonces: an honest signer is convicted: %v, %v", what, field, c, err)
 			}
 		}
@@ -225,9 +233,11 @@ func FuzzLyingCoordinator(f *testing.F) {
 	})
 }
 
-// FuzzVerifyProof: no input convicts anybody but the proofs there are.
+// FuzzVerifyProof checks that only the genuine proofs convict a member.
 func FuzzVerifyProof(f *testing.F) {
-	proofs := [][]byte{oneProof(f, dealBitcoin(1, 2, 3, all(3))).Proof, oneProof(f, dealSuite(f, rfc9591.Ed25519, 2, 3)).Proof}
+	proofs := [][]byte{
+		oneProof(f, dealBitcoin(1, 2, 3, all(3))).Proof, oneProof(f, dealSuite(f, rfc9591.Ed25519, 2, 3)).Proof,
+	}
 	for _, proof := range proofs {
 		f.Add(proof)
 		f.Add(proof[:100])

@@ -9,58 +9,60 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// request is a request that this member has approved, or prepared, and that is not finished.
+// A request is an unfinished request that this member has approved or prepared.
 type request struct {
 	id       requestID
-	approved bool // else it was only prepared: nothing is signed
+	approved bool // false while the request is only prepared, and this member signs nothing
 	key      *key
 	items    []Item
 	targets  []target // by item
-	sigs     [][]byte // by item, as lots are signed
-	lots     []*lot
-	left     int            // lots that are not signed
-	sessions int            // opened by this member
-	out      map[int]string // participants with whom it cannot be signed here, with the reason of Failed
-	failed   bool           // Failed was said
+	sigs     [][]byte // by item; filled in as batches are signed
+	batches  []*batch
+	left     int            // the number of batches that are not signed yet
+	sessions int            // the number of sessions that this member has opened
+	excluded map[int]string // participants that this member no longer selects, each with a Reason constant
+	failed   bool           // Failed has been emitted
 }
 
-// lot is up to maxLot items of a request. Each lot is signed by itself, with its own order of coordinators.
-type lot struct {
+// A batch is up to maxBatch items of a request. Each batch is signed independently, with its own order of coordinators.
+type batch struct {
 	*request
-	name   lotName
-	end    int      // items name.first to end-1 of the request
-	digest [32]byte // of these items, see digestItems
-	over   bool
+	name   batchID
+	end    int      // the batch has the items name.first to end-1 of the request
+	digest [32]byte // digestItems of these items
+	closed bool     // the batch is signed, or its request was cancelled
 
-	// As signer, see signer.go.
-	ranks  []int          // participants in their order as coordinators
-	turn   int            // ranks[:turn] know that this member approves
-	next   protocols.Time // when the next one is told
-	led    bool           // one of them got nonces
-	offers map[int]*offer // by coordinator
+	// This member's state as a signer; see signer.go.
+	ranks   []int          // the participants, in the order in which they coordinate
+	turn    int            // READY has been sent to ranks[:turn]
+	next    protocols.Time // when READY is due for ranks[turn]
+	offered bool           // announce has offered nonces to a coordinator
+	offers  map[int]*offer // by coordinator
 
-	// As coordinator, see coordinator.go.
-	seats    []seat         // by participant
-	received int            // nonces, of any of them
-	live     []*session     // that may still complete
-	hold     protocols.Time // until then only trusted members are asked to sign; 0: there was no need yet
-	wake     protocols.Time // when advance has something to do
+	// This member's state as a coordinator; see coordinator.go.
+	states   []signerState  // by signer ID
+	received int            // the number of READY messages with nonces so far
+	live     []*session     // the sessions that may still complete
+	hold     protocols.Time // until this time only reliable members are selected; 0 until first needed
+	wake     protocols.Time // when advance must be called next
 
-	checked map[int]bool // participants whose DONE is being verified, or was false
+	checked map[int]bool // participants whose DONE is being verified or was invalid
 }
 
-// size is the number of items.
-func (l *lot) size() int { return l.end - l.name.first }
+// size returns the number of items in the batch.
+func (b *batch) size() int { return b.end - b.name.first }
 
 // Approve makes this member sign and coordinate a request from now on. The caller has validated the request and
-// computed the items itself, and must not modify them afterwards. The first approval of a request counts, whatever was
-// prepared before it. Approving a finished request emits [Signed] again. The caller must limit the number of approved
-// requests. The members in without are known not to approve, and coordinate last.
-func (m *Machine) Approve(now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID) protocols.Effects[Event] {
+// computed the items itself, and must not modify them afterwards. The first approval of a request fixes its items and
+// replaces any items that were prepared. Approving a finished request emits [Signed] again. The caller must limit the
+// number of approved requests. The members in without are known not to approve, and coordinate last.
+func (m *Machine) Approve(
+	now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID,
+) protocols.Effects[Event] {
 	return m.begin(now, id, keyID, items, preference{last: without}, true)
 }
 
-// ApproveWithCoordinator is Approve with a chosen first coordinator for all lots, which is then the first member to
+// ApproveWithCoordinator is Approve with a chosen first coordinator for all batches, which is then the first member to
 // have the signatures. All members should name the same coordinator; otherwise signing is slower, but no less safe.
 // If coordinator is empty or has no share of the key, the order is that of Approve.
 func (m *Machine) ApproveWithCoordinator(
@@ -86,10 +88,12 @@ func (p preference) rank(member protocols.NodeID) int {
 	return 0
 }
 
-// Prepare is for a request that this member expects to approve soon. The members exchange nonces and a coordinator opens
-// the first session, but this member signs nothing before Approve, and Cancel wipes its nonces. It reports no failure:
-// Approve does.
-func (m *Machine) Prepare(now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID) protocols.Effects[Event] {
+// Prepare starts a request that this member expects to approve soon. The members exchange nonces and a coordinator
+// opens the first session, but this member signs nothing before [Machine.Approve]. [Machine.Cancel] wipes the nonces.
+// Prepare never emits [Failed]; a failure is reported when the request is approved.
+func (m *Machine) Prepare(
+	now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID,
+) protocols.Effects[Event] {
 	return m.begin(now, id, keyID, items, preference{last: without}, false)
 }
 
@@ -97,17 +101,17 @@ func (m *Machine) begin(
 	now protocols.Time, id, keyID [32]byte, items []Item, prefer preference, approved bool,
 ) effects {
 	return m.input(now, func(fx *effects) {
-		if r := m.requests[id]; r != nil && (r.approved || r.asks(m.keys[keyID], items)) {
+		if r := m.requests[id]; r != nil && (r.approved || r.matches(m.keys[keyID], items)) {
 			if approved && !r.approved {
 				r.approved = true
-				m.replay(fx, id) // it may have been asked to sign
-				for _, l := range r.lots {
-					m.mark(l) // it may have failed already
+				m.replay(fx, id) // a SIGN may have arrived before the approval
+				for _, b := range r.batches {
+					m.markDirty(b) // the request may have failed already
 				}
 			}
 			return
 		}
-		m.drop(id) // other items were prepared: nothing of that may be signed
+		m.drop(id) // different items may have been prepared, and must not be signed
 		r, failed := m.newRequest(id, keyID, items)
 		switch {
 		case !approved && (failed != "" || r.left == 0):
@@ -121,16 +125,16 @@ func (m *Machine) begin(
 		}
 		r.approved = approved
 		m.requests[id] = r
-		rank := func(place int) int { return prefer.rank(m.peers[r.key.members[place]].id) }
-		for _, l := range r.lots {
-			slices.SortStableFunc(l.ranks, func(a, b int) int { return rank(a) - rank(b) })
-			if !l.over {
-				m.open = append(m.open, l)
+		rank := func(signerID int) int { return prefer.rank(m.peers[r.key.members[signerID]].id) }
+		for _, b := range r.batches {
+			slices.SortStableFunc(b.ranks, func(i, j int) int { return rank(i) - rank(j) })
+			if !b.closed {
+				m.open = append(m.open, b)
 			}
 		}
 		m.replay(fx, id)
-		for _, l := range r.lots {
-			m.announce(fx, l)
+		for _, b := range r.batches {
+			m.announce(fx, b)
 		}
 	})
 }
@@ -144,63 +148,68 @@ func (m *Machine) newRequest(id, keyID [32]byte, items []Item) (r *request, fail
 	if err != nil || len(items) == 0 || len(items) > maxItems {
 		return nil, ReasonInvalid
 	}
-	r = &request{id: id, key: k, items: items, targets: targets, sigs: make([][]byte, len(items)), out: make(map[int]string)}
+	r = &request{
+		id: id, key: k, items: items, targets: targets,
+		sigs: make([][]byte, len(items)), excluded: make(map[int]string),
+	}
 	ranks := m.coordinators(id, k)
-	for first := 0; first < len(items); first += maxLot {
-		turn := len(r.lots) % len(ranks) // so that members share the work
-		l := &lot{
-			request: r, name: lotName{id, first}, end: min(first+maxLot, len(items)), next: m.now, wake: protocols.Never,
+	for first := 0; first < len(items); first += maxBatch {
+		turn := len(r.batches) % len(ranks) // rotate the order, so that members share the work of coordinating
+		b := &batch{
+			request: r, name: batchID{id, first}, end: min(first+maxBatch, len(items)),
+			next: m.now, wake: protocols.Never,
 			ranks: slices.Concat(ranks[turn:], ranks[:turn]), offers: make(map[int]*offer),
-			seats: make([]seat, k.N()), checked: make(map[int]bool),
+			states: make([]signerState, k.N()), checked: make(map[int]bool),
 		}
-		l.digest = digestItems(m.cfg.Federation, id, k.group, items[first:l.end])
-		r.lots = append(r.lots, l)
+		b.digest = digestItems(m.cfg.Federation, id, k.group, items[first:b.end])
+		r.batches = append(r.batches, b)
 		r.left++
-		if f := m.finished[l.name]; f != nil {
-			if f.digest != l.digest {
+		if f := m.finished[b.name]; f != nil {
+			if f.digest != b.digest {
 				return nil, ReasonInconsistent
 			}
-			r.signed(l, f.sigs)
+			r.signed(b, f.sigs)
 		}
 	}
 	return r, ""
 }
 
-// signed notes the signatures of a lot.
-func (r *request) signed(l *lot, sigs [][]byte) {
-	copy(r.sigs[l.name.first:l.end], sigs)
-	l.over = true
+// signed records the signatures of a batch.
+func (r *request) signed(b *batch, sigs [][]byte) {
+	copy(r.sigs[b.name.first:b.end], sigs)
+	b.closed = true
 	r.left--
 }
 
-// Cancel drops a request: this member no longer signs or coordinates it. What was signed is not undone.
+// Cancel drops a request, so that this member no longer signs or coordinates it. Partial signatures that this member
+// has already sent remain valid.
 func (m *Machine) Cancel(now protocols.Time, id [32]byte) protocols.Effects[Event] {
 	return m.input(now, func(*effects) { m.drop(id) })
 }
 
 func (m *Machine) drop(id requestID) {
 	if r := m.requests[id]; r != nil {
-		for _, l := range r.lots {
-			m.forget(l)
+		for _, b := range r.batches {
+			m.forget(b)
 		}
 		delete(m.requests, id)
 	}
 }
 
-// asks reports whether a request is to sign these items with a key.
-func (r *request) asks(k *key, items []Item) bool {
+// matches reports whether the request has exactly this key and these items.
+func (r *request) matches(k *key, items []Item) bool {
 	return r.key == k && slices.EqualFunc(r.items, items, func(a, b Item) bool {
 		return bytes.Equal(a.Message, b.Message) && slices.Equal(a.Tweaks, b.Tweaks) && slices.Equal(a.XOnly, b.XOnly)
 	})
 }
 
-// forget ends a lot. Its secret nonces are wiped.
-func (m *Machine) forget(l *lot) {
-	l.over = true
-	for _, o := range l.offers {
+// forget closes a batch and wipes its secret nonces.
+func (m *Machine) forget(b *batch) {
+	b.closed = true
+	for _, o := range b.offers {
 		wipe(o.secrets)
 	}
-	m.open = slices.DeleteFunc(m.open, func(o *lot) bool { return o == l })
+	m.open = slices.DeleteFunc(m.open, func(o *batch) bool { return o == b })
 }
 
 // early is a message about a request that this member has not approved yet.
@@ -209,29 +218,30 @@ type early struct {
 	raw     []byte
 }
 
-// maxEarly bounds the bytes of such messages, for each member. The oldest are dropped. That can cost time, and not the
-// signature: of the members that approve, the first one hears the others after it has approved.
+// maxEarly limits the bytes of early messages from each member. The oldest messages are dropped first. That can delay a
+// signature but cannot prevent it: the first member to approve receives the READY of all other members after its own
+// approval, and can coordinate.
 const maxEarly = 256 << 10
 
-// size is what holding the message costs.
+// size estimates the bytes of memory that the message occupies.
 func (e *early) size() int { return len(e.raw) + 96 }
 
 // keep stores a message until its request is approved.
 func (m *Machine) keep(from int, msg *message) {
 	p := m.peers[from]
-	e := early{msg.lot.request, msg.encode()}
+	e := early{msg.batch.request, msg.encode()}
 	p.early, p.earlySize = append(p.early, e), p.earlySize+e.size()
 	if p.earlySize <= maxEarly {
 		return
 	}
 	n := 0
-	for ; p.earlySize > maxEarly/2; n++ { // half at once, since it moves the rest
+	for ; p.earlySize > maxEarly/2; n++ { // drop half at once, because Delete moves all remaining messages
 		p.earlySize -= p.early[n].size()
 	}
 	p.early = slices.Delete(p.early, 0, n)
 }
 
-// replay handles what was kept about a request.
+// replay handles the early messages about a request.
 func (m *Machine) replay(fx *effects, id requestID) {
 	for from, p := range m.peers {
 		var due []early
@@ -243,16 +253,16 @@ func (m *Machine) replay(fx *effects, id requestID) {
 			return e.request == id
 		})
 		for _, e := range due {
-			msg, _ := decode(e.raw) // it did before
+			msg, _ := decode(e.raw) // keep has encoded it, so it decodes
 			m.handle(fx, from, &msg)
 		}
 	}
 }
 
-// digestItems is what coordinator and signers of a lot compare. Items do not travel; each member uses its own. group names
-// the key, as in a statement.
+// digestItems returns the digest by which the coordinator and the signers of a batch compare their items. The items
+// themselves are never sent. group identifies the key, as in a statement. The digest is the tagged hash of
 //
-//	H[frostfed/v1/sign/items](federation | request | group | for each item: message 4+len | v 1 | v * (tweak 32, mode 1))
+//	federation | request | group | for each item: message 4+len | v 1 | v * (tweak 32, mode 1)
 func digestItems(federation, request, group [32]byte, items []Item) [32]byte {
 	list := codec.Write(func(c *codec.Codec) {
 		for i := range items {
@@ -263,14 +273,14 @@ func digestItems(federation, request, group [32]byte, items []Item) [32]byte {
 	return memberkey.Hash("frostfed/v1/sign/items", federation[:], request[:], group[:], list)
 }
 
-// coordinators returns the participants in the order in which they coordinate a request, which is that of a hash over
-// request and member. No member can place itself first without choosing the request.
+// coordinators returns the participants in the order in which they coordinate a request. They are sorted by a hash of
+// the request and the member, so a member cannot put itself first unless it chooses the request.
 func (m *Machine) coordinators(id requestID, k *key) []int {
 	hashes := make([][32]byte, k.N())
 	order := make([]int, k.N())
-	for place, member := range k.members {
-		hashes[place] = memberkey.Hash("frostfed/v1/coord", id[:], []byte(m.cfg.Members[member]))
-		order[place] = place
+	for signerID, member := range k.members {
+		hashes[signerID] = memberkey.Hash("frostfed/v1/coord", id[:], []byte(m.cfg.Members[member]))
+		order[signerID] = signerID
 	}
 	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(hashes[a][:], hashes[b][:]) })
 	return order

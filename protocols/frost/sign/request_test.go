@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A finished request is served, and not signed again.
+// The machine answers messages about a finished request with its signatures, and does not sign it again.
 func TestHistory(t *testing.T) {
 	w := newWorld(t, 16, 2, 3, nil)
 	id, items := reqID(4), w.items(1)
@@ -24,13 +24,13 @@ func TestHistory(t *testing.T) {
 	}
 	w.Do(0, fx)
 	w.mustSign(id, 0)
-	// Other items under the same name are not what was signed.
+	// Approving the same request ID with different items fails.
 	fx = m.Approve(w.Now, id, w.keys[0].ID, w.items(1))
 	if f, ok := fx.Out[0].(Failed); !ok || f.Reason != ReasonInconsistent {
 		t.Errorf("got %+v", fx.Out)
 	}
-	// Asking is answered, not without end, until who asks has been away again.
-	ask := message{kind: kindReady, lot: lotName{request: id}}
+	// A peer gets a limited number of answers, and Resync resets the limit.
+	ask := message{kind: kindReady, batch: batchID{request: id}}
 	for range 2 {
 		served := 0
 		for range 10 {
@@ -42,15 +42,15 @@ func TestHistory(t *testing.T) {
 		w.Do(0, m.Resync(w.Now, name(1)))
 	}
 	for i := range maxHistory {
-		m.remember(&finished{lot: lotName{request: requestID{1, byte(i), byte(i >> 8)}}})
+		m.remember(&finished{batch: batchID{request: requestID{1, byte(i), byte(i >> 8)}}})
 	}
-	if len(m.finished) != maxHistory || len(m.oldest) != maxHistory || m.finished[lotName{request: id}] != nil {
-		t.Errorf("%d lots are kept", len(m.finished))
+	if len(m.finished) != maxHistory || len(m.oldest) != maxHistory || m.finished[batchID{request: id}] != nil {
+		t.Errorf("%d batches are kept", len(m.finished))
 	}
 }
 
-// All that signed have restarted. A member that comes late gets the signatures from what they kept.
-func TestShown(t *testing.T) {
+// After all signers have restarted, a late member gets the signatures that their callers have stored.
+func TestLateMemberGetsStoredSignatures(t *testing.T) {
 	w := newWorld(t, 17, 2, 4, nil)
 	id, items := reqID(1), w.items(70)
 	w.Stop(3)
@@ -82,7 +82,7 @@ func TestServed(t *testing.T) {
 	w.mustNotBlame()
 }
 
-// Approve says why it does not take a request.
+// Approve reports why it rejects a request.
 func TestApproveRefuses(t *testing.T) {
 	w := newWorld(t, 18, 1, 2, nil)
 	m, key := w.nodes[0].M, w.keys[0].ID
@@ -113,21 +113,23 @@ func TestApproveRefuses(t *testing.T) {
 	}
 }
 
-// A key that does not fit together, or not this member, is not added.
+// AddKey rejects a key that is inconsistent, or whose share belongs to another member.
 func TestAddKeyRefuses(t *testing.T) {
 	w := newKeyWorld(t, 20, dealBitcoin(20, 2, 4, []int{0, 1, 3}), nil)
 	foreign := w.keys[1].Share.(BitcoinShare).SecShare
 	for what, change := range map[string]func(*Key, *BitcoinShare){
-		"negated":         func(_ *Key, s *BitcoinShare) { s.ThreshPK[0] ^= 1 },
-		"foreign share":   func(_ *Key, s *BitcoinShare) { s.SecShare = foreign },
-		"zero share":      func(_ *Key, s *BitcoinShare) { s.SecShare = make([]byte, 32) },
-		"short share":     func(_ *Key, s *BitcoinShare) { s.SecShare = s.SecShare[1:] },
-		"fewer shares":    func(_ *Key, s *BitcoinShare) { s.PubShares = s.PubShares[:2] },
-		"threshold":       func(_ *Key, s *BitcoinShare) { s.T = 4 },
-		"not in order":    func(k *Key, _ *BitcoinShare) { slices.Reverse(k.Participants) },
-		"twice":           func(k *Key, _ *BitcoinShare) { k.Participants[2] = k.Participants[1] },
-		"stranger":        func(k *Key, _ *BitcoinShare) { k.Participants[2] = "mallory" },
-		"without me":      func(k *Key, _ *BitcoinShare) { k.Participants = []protocols.NodeID{name(1), name(2), name(3)} },
+		"negated":       func(_ *Key, s *BitcoinShare) { s.ThreshPK[0] ^= 1 },
+		"foreign share": func(_ *Key, s *BitcoinShare) { s.SecShare = foreign },
+		"zero share":    func(_ *Key, s *BitcoinShare) { s.SecShare = make([]byte, 32) },
+		"short share":   func(_ *Key, s *BitcoinShare) { s.SecShare = s.SecShare[1:] },
+		"fewer shares":  func(_ *Key, s *BitcoinShare) { s.PubShares = s.PubShares[:2] },
+		"threshold":     func(_ *Key, s *BitcoinShare) { s.T = 4 },
+		"not in order":  func(k *Key, _ *BitcoinShare) { slices.Reverse(k.Participants) },
+		"twice":         func(k *Key, _ *BitcoinShare) { k.Participants[2] = k.Participants[1] },
+		"non-member":    func(k *Key, _ *BitcoinShare) { k.Participants[2] = "mallory" },
+		"without me": func(k *Key, _ *BitcoinShare) {
+			k.Participants = []protocols.NodeID{name(1), name(2), name(3)}
+		},
 		"nobody":          func(k *Key, _ *BitcoinShare) { k.Participants = nil },
 		"another's place": func(k *Key, s *BitcoinShare) { k.Participants, s.SecShare = k.Participants[:2], foreign },
 	} {
@@ -140,7 +142,8 @@ func TestAddKeyRefuses(t *testing.T) {
 			t.Errorf("%s: accepted", what)
 		}
 	}
-	if s := fmt.Sprintf("%v %+v %#v", w.keys[0], w.keys[0], w.keys[0]); bytes.Contains([]byte(s), []byte(fmt.Sprint(foreign[:4]))) || len(s) > 1000 {
+	if s := fmt.Sprintf("%v %+v %#v", w.keys[0], w.keys[0], w.keys[0]); bytes.Contains([]byte(s),
+		[]byte(fmt.Sprint(foreign[:4]))) || len(s) > 1000 {
 		t.Errorf("a key prints as %s", s)
 	}
 }
@@ -151,7 +154,7 @@ const delta = 4 * protocols.InitialBound
 func TestConfig(t *testing.T) {
 	w := newWorld(t, 7, 2, 2, nil)
 	for what, change := range map[string]func(*Config){
-		"stranger":      func(c *Config) { c.Self = "z" },
+		"non-member":    func(c *Config) { c.Self = "z" },
 		"twice":         func(c *Config) { c.Members[1] = c.Members[0] },
 		"nobody":        func(c *Config) { c.Members = nil },
 		"crowd":         func(c *Config) { c.Members = make([]protocols.NodeID, protocols.MaxMembers+1) },
@@ -168,8 +171,8 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// Members exchange nonces for a request that they only prepared, and none of them signs it. Two messages after its approval,
-// a partial signature and the result, all have it signed. The world holds them to fresh nonces after Cancel.
+// Members exchange nonces for a request that they only prepared, and none of them signs it. Two messages after its
+// approval, a partial signature and the result, all have it signed. The world holds them to fresh nonces after Cancel.
 func TestPrepare(t *testing.T) {
 	w := newWorld(t, 1, 3, 4, nil)
 	w.Delay = func(int, int) protocols.Time { return 50 }
@@ -194,8 +197,8 @@ func TestPrepare(t *testing.T) {
 	w.mustNotBlame()
 }
 
-// What a member approves is signed, not what it prepared before.
-func TestPreparedOtherwise(t *testing.T) {
+// A member signs the items that it approves, and not different items that it prepared earlier.
+func TestApprovalReplacesPreparedItems(t *testing.T) {
 	w := newWorld(t, 1, 3, 4, nil)
 	id, prepared := reqID(1), w.items(2)
 	for i, nd := range w.nodes {

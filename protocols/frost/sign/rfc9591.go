@@ -9,13 +9,14 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 )
 
-// SuiteShare is a share of a key outside Bitcoin. The machine owns Share from now on.
+// SuiteShare is a share of a key in a ciphersuite of RFC 9591. [Machine.AddKey] takes ownership of Share.
 type SuiteShare struct {
 	Key   *rfc9591.Key
 	Share *rfc9591.Share
 }
 
-// suite is the scheme of RFC 9591. The signers of an item get the nonces of all, one after the other.
+// suite implements scheme for RFC 9591. In signerID of an aggregate nonce, the coordinator sends the concatenated
+// commitments of all signers.
 type suite struct {
 	*rfc9591.Key
 	share *rfc9591.Share // nil if only the public part is known
@@ -36,9 +37,9 @@ func parseSuite(b []byte) (scheme, error) {
 	return &suite{Key: public}, nil
 }
 
-func (s *suite) usable(place int) bool { return s.PublicShare(place) != nil }
-func (s *suite) slow() bool            { return true }
-func (s *suite) nonceSize() int        { return 2 * s.Suite().PublicKeySize() }
+func (s *suite) usable(signerID int) bool { return s.PublicShare(signerID) != nil }
+func (s *suite) slow() bool               { return true }
+func (s *suite) nonceSize() int           { return 2 * s.Suite().PublicKeySize() }
 
 func (s *suite) bind(items []Item) ([]target, error) {
 	out := make([]target, len(items))
@@ -66,7 +67,7 @@ func (t *suiteItem) nonce(random io.Reader) (secret, []byte, error) {
 	return t.NewNonce(t.share, random)
 }
 
-func (s *suite) gather(nonces [][]byte) ([]byte, error) {
+func (s *suite) aggregateNonces(nonces [][]byte) ([]byte, error) {
 	for i, b := range nonces {
 		if !s.CheckCommitment(b) {
 			return nil, badNonce(i)
@@ -75,15 +76,15 @@ func (s *suite) gather(nonces [][]byte) ([]byte, error) {
 	return bytes.Join(nonces, nil), nil
 }
 
-var errGathered = errors.New("nonces of another number of signers")
+var errNonceCount = errors.New("the number of nonces differs from the number of signers")
 
-func (s *suite) open(signers []int, targets []target, gathered [][]byte) ([]signing, error) {
+func (s *suite) open(signers []int, targets []target, aggNonces [][]byte) ([]signing, error) {
 	out, size := make([]signing, len(targets)), s.nonceSize()
 	for i := range targets {
-		if len(gathered[i]) != len(signers)*size {
-			return nil, errGathered
+		if len(aggNonces[i]) != len(signers)*size {
+			return nil, errNonceCount
 		}
-		nonces := slices.Collect(slices.Chunk(gathered[i], size))
+		nonces := slices.Collect(slices.Chunk(aggNonces[i], size))
 		one, err := s.NewSession(signers, nonces, targets[i].(*suiteItem).message)
 		if err != nil {
 			return nil, err

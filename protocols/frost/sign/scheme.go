@@ -10,53 +10,53 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// scheme is the cryptography of one key: BIP 445 for Bitcoin keys, RFC 9591 for the others. It names the
-// participants of the key by their place. It does not change, so that jobs may use it.
+// A scheme is the cryptography of one key: BIP 445 for Bitcoin keys and RFC 9591 for other keys. It identifies the
+// key's participants by signer IDs from 0 to n-1. A scheme is immutable, so jobs may use it.
 type scheme interface {
 	// Encode returns the public part of the key, for parseScheme.
 	Encode() []byte
 	// PublicKey returns the encoded key that signatures verify under, before any tweak.
 	PublicKey() []byte
-	T() int // signers that are needed
-	N() int // participants
-	// usable reports whether the share at a place can sign.
-	usable(place int) bool
-	// slow reports whether a single operation already takes too long for the loop.
+	T() int // the threshold
+	N() int // the number of participants
+	// usable reports whether a participant's share can sign.
+	usable(signerID int) bool
+	// slow reports whether even a single operation is so slow that it must run as a job.
 	slow() bool
-	// bind returns the items as targets under this key, or an error if it cannot sign one of them.
+	// bind returns the items as targets under this key, or an error if the key cannot sign an item.
 	bind(items []Item) ([]target, error)
-	// nonceSize returns the length of the public half of one pair of nonces.
+	// nonceSize returns the length in bytes of one signer's public nonces for one item.
 	nonceSize() int
-	// gather returns what the signers of one item need to know of each other's public nonces. It returns a
-	// badNonce for one that is invalid.
-	gather(nonces [][]byte) ([]byte, error)
-	// open returns how signers, which ascend, sign each of the targets together.
-	open(signers []int, targets []target, gathered [][]byte) ([]signing, error)
-	// verify reports whether these are the signatures of the targets, one for each.
+	// aggregateNonces combines the signers' public nonces for one item into the value that SIGN carries. It returns a
+	// badNonce error if a nonce is invalid.
+	aggregateNonces(nonces [][]byte) ([]byte, error)
+	// open computes the session values for each target. signers must be in ascending order.
+	open(signers []int, targets []target, aggNonces [][]byte) ([]signing, error)
+	// verify reports whether signatures has a valid signature for each target.
 	verify(targets []target, signatures [][]byte) bool
 }
 
-// target is one item under its key.
+// A target is one item together with the tweaked key that signs it.
 type target interface {
-	// nonce makes a fresh pair of nonces for this item. It reads at most seedSize bytes of random.
+	// nonce generates a fresh pair of nonces for this item. It reads at most seedSize bytes from random.
 	nonce(random io.Reader) (secret, []byte, error)
 }
 
-// signing is one item signed by one set of signers with one set of nonces.
+// A signing holds the session values for one item, one set of signers and one set of nonces.
 type signing interface {
-	// sign uses a secret up, whatever it returns. It verifies its result before it returns it.
+	// sign returns this member's partial signature, after verifying it. It consumes the secret nonces even if it fails.
 	sign(secret) ([]byte, error)
-	// check reports whether psig is the partial signature of the signer at that position, whose public nonce
-	// is given.
+	// check reports whether psig is a valid partial signature of the signer at the given position in the set, whose
+	// public nonce is nonce.
 	check(position int, nonce, psig []byte) bool
-	// add returns the signature, after verifying it, from the partial signatures of all signers.
+	// add aggregates the partial signatures of all signers and verifies the resulting signature.
 	add(psigs [][]byte) ([]byte, error)
 }
 
-// secret is a pair of secret nonces. It signs once and has no encoder.
+// A secret is a pair of secret nonces. It signs once and cannot be encoded.
 type secret interface{ Wipe() }
 
-// badNonce is the position of a signer whose public nonce is invalid.
+// badNonce is the error for an invalid public nonce. Its value is the position of the signer in the set.
 type badNonce int
 
 func (b badNonce) Error() string {
@@ -66,10 +66,11 @@ func (b badNonce) Error() string {
 // psigSize is the length of a partial signature, in every scheme.
 const psigSize = 32
 
-// seedSize is the randomness of one pair of nonces: 32 bytes for each of the two, as RFC 9591 wants them.
+// seedSize is the number of random bytes for one pair of nonces. RFC 9591 requires 32 bytes for each nonce.
 const seedSize = 64
 
-// parseScheme decodes the public part of a key. The first byte is 0 for BIP 445, else the suite of RFC 9591.
+// parseScheme decodes the public part of a key. The first byte is 0 for BIP 445, and otherwise the number of an RFC
+// 9591 ciphersuite.
 func parseScheme(b []byte) (scheme, error) {
 	if len(b) > 0 && b[0] == 0 {
 		return parseBitcoin(b)
@@ -77,10 +78,10 @@ func parseScheme(b []byte) (scheme, error) {
 	return parseSuite(b)
 }
 
-// Item asks for one signature. Everything in it must come from this member's own computation, never from a peer.
+// An Item is one message to sign. This member must compute all its fields itself, and never accept them from a peer.
 type Item struct {
 	Message []byte // signed exactly as given; 32 bytes for a Bitcoin key
-	// Tweaks are applied in order to a Bitcoin key, as BIP 445 ApplyTweak; XOnly has one mode per tweak.
+	// Tweaks are applied to a Bitcoin key in order, as by ApplyTweak of BIP 445. XOnly[i] is the mode of Tweaks[i].
 	Tweaks [][32]byte
 	XOnly  []bool
 }
@@ -93,26 +94,26 @@ type Key struct {
 	Share        Share
 }
 
-// Share is the public part of a key with this member's secret share: a BitcoinShare or a SuiteShare.
+// A Share is the public part of a key with this member's secret share. It is a [BitcoinShare] or a [SuiteShare].
 type Share interface {
-	// open returns the scheme for the participant at place self.
+	// open returns the scheme for the participant with the signer ID self.
 	open(self int) (scheme, error)
 }
 
-// key is a Key that was checked.
+// key is a Key that AddKey has validated.
 type key struct {
 	scheme
-	members []int // that are participants, ascending: place i is participant i
-	self    int   // place of this member
+	members []int // maps each signer ID to an index into Config.Members; ascending
+	self    int   // this member's signer ID
 	info    []byte
-	group   [32]byte // hash of info, see statement
+	group   [32]byte // the hash of info; see statement
 }
 
-// place returns which participant a member is.
-func (k *key) place(member int) (int, bool) { return slices.BinarySearch(k.members, member) }
+// signerID returns the signer ID of a member, or false if the member has no share of the key.
+func (k *key) signerID(member int) (int, bool) { return slices.BinarySearch(k.members, member) }
 
-// AddKey makes a key usable, so that Approve can name it. A key added twice stays as it was. An error means that
-// the parts of the key do not fit each other or this member.
+// AddKey adds a key that requests can refer to by its ID. Adding the same ID again has no effect. AddKey returns an
+// error if the participants, the public shares and this member's secret share are inconsistent.
 func (m *Machine) AddKey(k Key) error {
 	if m.keys[k.ID] != nil {
 		return nil
@@ -126,7 +127,7 @@ func (m *Machine) AddKey(k Key) error {
 		added.members = append(added.members, i)
 	}
 	var ok bool
-	if added.self, ok = added.place(m.self); !ok {
+	if added.self, ok = added.signerID(m.self); !ok {
 		return errParticipants
 	}
 	var err error
@@ -142,4 +143,4 @@ func (m *Machine) AddKey(k Key) error {
 	return nil
 }
 
-var errParticipants = errors.New("add key: the participants do not fit the key, the members or this member")
+var errParticipants = errors.New("add key: the participants do not match the key and the members, or omit this member")

@@ -7,21 +7,21 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// session is one attempt at a lot, by exactly t signers.
+// A session is one attempt to sign a batch with exactly t signers.
 type session struct {
-	number   int // within the request
-	signers  []int
-	publics  [][][]byte // by position among the signers, then item
-	gathered [][]byte   // by item
-	signings []signing  // by item; nil until they are computed
-	asks     []*message // by position: SIGN
-	answers  []*message // by position: PSIG
-	checked  []bool     // by position: the answer was verified, or is being verified
-	started  protocols.Time
+	number    int // counts from 1 within the request
+	signers   []int
+	publics   [][][]byte // public nonces, by position among the signers and then by item
+	aggNonces [][]byte   // by item
+	signings  []signing  // by item; nil until they are computed
+	asks      []*message // the SIGN messages, by position
+	answers   []*message // the PSIG messages, by position; nil until received
+	checked   []bool     // by position: the answer has been verified or is being verified
+	started   protocols.Time
 }
 
-func (s *session) position(place int) int {
-	position, _ := slices.BinarySearch(s.signers, place)
+func (s *session) position(signerID int) int {
+	position, _ := slices.BinarySearch(s.signers, signerID)
 	return position
 }
 
@@ -29,101 +29,103 @@ func (s *session) position(place int) int {
 func (s *session) answered() bool { return !slices.Contains(s.answers, nil) }
 
 // abandon gives up a session that cannot complete.
-func (m *Machine) abandon(l *lot, s *session) {
-	l.live = slices.DeleteFunc(l.live, func(o *session) bool { return o == s })
-	m.mark(l)
+func (m *Machine) abandon(b *batch, s *session) {
+	b.live = slices.DeleteFunc(b.live, func(o *session) bool { return o == s })
+	m.markDirty(b)
 }
 
-// start opens a session. The signers' nonces are used up by it.
-func (m *Machine) start(fx *effects, l *lot, signers []int) {
-	l.sessions++
+// start opens a session, which consumes the signers' public nonces.
+func (m *Machine) start(fx *effects, b *batch, signers []int) {
+	b.sessions++
 	t := len(signers)
-	s := &session{number: l.sessions, signers: slices.Sorted(slices.Values(signers)), answers: make([]*message, t),
+	s := &session{number: b.sessions, signers: slices.Sorted(slices.Values(signers)), answers: make([]*message, t),
 		checked: make([]bool, t), started: m.now}
 	for _, i := range s.signers {
-		seat := &l.seats[i]
-		s.publics = append(s.publics, seat.publics)
-		seat.publics, seat.session = nil, s
+		state := &b.states[i]
+		s.publics = append(s.publics, state.publics)
+		state.publics, state.session = nil, s
 	}
-	l.live = append(l.live, s)
+	b.live = append(b.live, s)
 	type opened struct {
-		gathered [][]byte
-		signings []signing
-		err      error
+		aggNonces [][]byte
+		signings  []signing
+		err       error
 	}
-	scheme, targets := l.key.scheme, l.targets[l.name.first:l.end]
-	work(m, fx, l, l.size()*(1+t/8), func() (r opened) {
+	scheme, targets := b.key.scheme, b.targets[b.name.first:b.end]
+	work(m, fx, b, b.size()*(1+t/8), func() (r opened) {
 		nonces := make([][]byte, t)
 		for item := range targets {
 			for pos := range nonces {
 				nonces[pos] = s.publics[pos][item]
 			}
-			gathered, err := scheme.gather(nonces)
+			aggNonces, err := scheme.aggregateNonces(nonces)
 			if err != nil {
 				return opened{err: err}
 			}
-			r.gathered = append(r.gathered, gathered)
+			r.aggNonces = append(r.aggNonces, aggNonces)
 		}
-		r.signings, r.err = scheme.open(s.signers, targets, r.gathered)
+		r.signings, r.err = scheme.open(s.signers, targets, r.aggNonces)
 		return r
 	}, func(fx *effects, r opened) {
-		if r.err != nil || !slices.Contains(l.live, s) {
-			m.takeBack(fx, l, s, r.err)
+		if r.err != nil || !slices.Contains(b.live, s) {
+			m.abortUnsent(fx, b, s, r.err)
 			return
 		}
-		s.gathered, s.signings = r.gathered, r.signings
-		m.progress(fx, l, s)
+		s.aggNonces, s.signings = r.aggNonces, r.signings
+		m.progress(fx, b, s)
 		for pos, i := range s.signers {
-			s.asks = append(s.asks, &message{kind: kindSign, lot: l.name, ref: pairsHash(s.publics[pos]), signers: s.signers, list: s.gathered})
-			m.send(fx, l, i, s.asks[pos])
+			s.asks = append(s.asks, &message{
+				kind: kindSign, batch: b.name, ref: noncesHash(s.publics[pos]), signers: s.signers, list: s.aggNonces,
+			})
+			m.send(fx, b, i, s.asks[pos])
 		}
 	})
 }
 
-// takeBack ends a session of which no signer has heard, since one of its nonces is invalid or was lost in a restart. The
-// others are still unused.
-func (m *Machine) takeBack(fx *effects, l *lot, s *session, err error) {
-	m.abandon(l, s)
+// abortUnsent ends a session before any SIGN has been sent, because one signer's nonces are invalid or were lost in a
+// restart. The nonces of the other signers are still unused, so they become available again.
+func (m *Machine) abortUnsent(fx *effects, b *batch, s *session, err error) {
+	m.abandon(b, s)
 	for pos, i := range s.signers {
-		if seat := &l.seats[i]; seat.session == s {
-			seat.session = nil
-			if seat.publics == nil {
-				seat.publics = s.publics[pos]
+		if state := &b.states[i]; state.session == s {
+			state.session = nil
+			if state.publics == nil {
+				state.publics = s.publics[pos]
 			}
 		}
 	}
 	if bad, ok := errors.AsType[badNonce](err); ok {
-		m.convict(fx, l, s.signers[bad], FaultBadNonce, "invalid nonce", nil)
+		m.convict(fx, b, s.signers[bad], FaultBadNonce, "invalid nonce", nil)
 	}
 }
 
-// onPSig takes the answer of a signer.
-func (m *Machine) onPSig(fx *effects, l *lot, from int, msg *message) {
-	seat := &l.seats[from]
-	s := seat.session
-	if !l.pending(from) || s.signings == nil || s.asks[s.position(from)].hash() != msg.ref {
-		seat.approves = true // repeated, or to an earlier life of this member
-		m.mark(l)
+// onPSig handles PSIG, a signer's answer to SIGN.
+func (m *Machine) onPSig(fx *effects, b *batch, from int, msg *message) {
+	state := &b.states[from]
+	s := state.session
+	if !b.pending(from) || s.signings == nil || s.asks[s.position(from)].hash() != msg.ref {
+		state.approves = true // a duplicate, or an answer to a SIGN from before this member's restart
+		m.markDirty(b)
 		return
 	}
-	if !msg.holds(l.size(), psigSize) {
-		m.abandon(l, s)
-		m.convict(fx, l, from, FaultBadReply, "wrong number or length of partial signatures", nil)
+	if !msg.hasList(b.size(), psigSize) {
+		m.abandon(b, s)
+		m.convict(fx, b, from, FaultBadReply, "wrong number or length of partial signatures", nil)
 		return
 	}
 	s.answers[s.position(from)] = msg
-	m.progress(fx, l, s)
-	if s.answered() && slices.Contains(l.live, s) {
-		m.complete(fx, l, s)
+	m.progress(fx, b, s)
+	if s.answered() && slices.Contains(b.live, s) {
+		m.complete(fx, b, s)
 	}
-	m.mark(l)
+	m.markDirty(b)
 }
 
-// complete adds up the answers of all signers. Nothing is verified but the result: if that is right, so is everything
-// that matters.
-func (m *Machine) complete(fx *effects, l *lot, s *session) {
-	work(m, fx, l, l.size(), func() [][]byte {
-		sigs := make([][]byte, l.size())
+// complete aggregates the partial signatures of all signers. It verifies individual partial signatures only if an
+// aggregate signature is invalid.
+func (m *Machine) complete(fx *effects, b *batch, s *session) {
+	work(m, fx, b, b.size(), func() [][]byte {
+		sigs := make([][]byte, b.size())
 		psigs := make([][]byte, len(s.signers))
 		for item := range sigs {
 			for pos, answer := range s.answers {
@@ -137,25 +139,25 @@ func (m *Machine) complete(fx *effects, l *lot, s *session) {
 		return sigs
 	}, func(fx *effects, sigs [][]byte) {
 		if sigs != nil {
-			m.finish(fx, l, sigs)
+			m.finish(fx, b, sigs)
 			return
 		}
-		m.abandon(l, s)
+		m.abandon(b, s)
 		for _, i := range s.signers {
-			m.prove(fx, l, s, i)
+			m.verifyAnswer(fx, b, s, i)
 		}
 	})
 }
 
-// prove verifies what a signer has answered in a session. If it is wrong, the signer is convicted.
-func (m *Machine) prove(fx *effects, l *lot, s *session, place int) {
-	pos := s.position(place)
+// verifyAnswer verifies a signer's partial signatures in a session, and convicts the signer if any is invalid.
+func (m *Machine) verifyAnswer(fx *effects, b *batch, s *session, signerID int) {
+	pos := s.position(signerID)
 	if s.checked[pos] {
 		return
 	}
 	s.checked[pos] = true
 	answer := s.answers[pos]
-	work(m, fx, l, l.size(), func() bool {
+	work(m, fx, b, b.size(), func() bool {
 		for item, one := range s.signings {
 			if !one.check(pos, s.publics[pos][item], answer.list[item]) {
 				return false
@@ -163,37 +165,41 @@ func (m *Machine) prove(fx *effects, l *lot, s *session, place int) {
 		}
 		return true
 	}, func(fx *effects, valid bool) {
-		if seat := &l.seats[place]; seat.session == s {
-			seat.session = nil
+		if state := &b.states[signerID]; state.session == s {
+			state.session = nil
 		}
 		if !valid {
-			m.abandon(l, s)
-			m.accuse(fx, l, s, pos)
+			m.abandon(b, s)
+			m.accuse(fx, b, s, pos)
 		}
-		m.mark(l)
+		m.markDirty(b)
 	})
 }
 
-// accuse convicts a signer of a wrong answer. Only now its host signature is checked: while answers are right nobody
-// needs it. Without it this member alone knows who sent them.
-func (m *Machine) accuse(fx *effects, l *lot, s *session, pos int) {
-	place, answer := s.signers[pos], s.answers[pos]
-	signer := m.peers[l.key.members[place]]
-	st := m.statement(l, place, s.signers, s.gathered, s.publics[pos], answer.list)
-	if place == l.key.self || !m.cfg.Verify(signer.id, st.preimage(), answer.vouch[:]) {
-		m.convict(fx, l, place, FaultBadReply, "partial signature neither verifies nor is vouched for", nil)
+// accuse convicts a signer of an invalid partial signature. The attestation is verified only here, because valid
+// answers do not need it. If the attestation is invalid too, this member has no proof for third parties.
+func (m *Machine) accuse(fx *effects, b *batch, s *session, pos int) {
+	signerID, answer := s.signers[pos], s.answers[pos]
+	signer := m.peers[b.key.members[signerID]]
+	st := m.statement(b, signerID, s.signers, s.aggNonces, s.publics[pos], answer.list)
+	if signerID == b.key.self || !m.cfg.Verify(signer.id, st.preimage(), answer.attestation[:]) {
+		m.convict(fx, b, signerID, FaultBadReply, "partial signature does not verify and has no valid attestation", nil)
 		return
 	}
-	signer.proven = true
-	m.convict(fx, l, place, FaultBadPartial, "partial signature does not verify", encodeProof(l.key.info, st.encode(), answer.vouch))
+	signer.faulty = true
+	proof := encodeProof(b.key.info, st.encode(), answer.attestation)
+	m.convict(fx, b, signerID, FaultBadPartial, "partial signature does not verify", proof)
 }
 
-func (m *Machine) progress(fx *effects, l *lot, s *session) {
+func (m *Machine) progress(fx *effects, b *batch, s *session) {
 	var waiting []protocols.NodeID
 	for pos, i := range s.signers {
 		if s.answers[pos] == nil {
-			waiting = append(waiting, m.peers[l.key.members[i]].id)
+			waiting = append(waiting, m.peers[b.key.members[i]].id)
 		}
 	}
-	fx.Out = append(fx.Out, Progress{Request: l.id, Session: s.number, Have: len(s.signers) - len(waiting), Need: len(s.signers), Waiting: waiting})
+	fx.Out = append(fx.Out, Progress{
+		Request: b.id, Session: s.number,
+		Have: len(s.signers) - len(waiting), Need: len(s.signers), Waiting: waiting,
+	})
 }

@@ -19,10 +19,10 @@ func TestSignatures(t *testing.T) {
 			w.Run(60_000)
 			w.mustSign(id)
 			w.mustNotBlame()
-			lots := (row.items + maxLot - 1) / maxLot
+			batches := (row.items + maxBatch - 1) / maxBatch
 			for i, nd := range w.nodes {
-				// Lots go to the members in turn.
-				want := (lots + row.n - 1 - slices.Index(w.ranked(id), i)) / row.n
+				// Batches go to the members in turn.
+				want := (batches + row.n - 1 - slices.Index(w.ranked(id), i)) / row.n
 				if nd.sessions[id] != want {
 					t.Errorf("member %d started %d sessions, want %d", i, nd.sessions[id], want)
 				}

@@ -9,24 +9,24 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// offer is what this member, as signer, has between itself and one coordinator of a lot: nonces for one session. They
-// live in memory only, and die with the process.
+// An offer is this member's state as a signer towards one coordinator of a batch. It holds the nonces for one session.
+// They exist only in memory, so a restart loses them.
 type offer struct {
 	nonces
-	asked  [32]byte // hash of the SIGN that used them
-	answer *message // to it
-	made   int      // how often nonces were made
-	busy   bool     // a job makes some, or signs
+	asked  [32]byte // the hash of the last SIGN that consumed nonces
+	answer *message // the PSIG for that SIGN; nil again once new nonces exist
+	made   int      // how many times nonces have been generated
+	busy   bool     // a job is generating nonces or signing
 }
 
-// nonces are pairs of nonces, one per item.
+// nonces holds one pair of nonces for each item of a batch.
 type nonces struct {
 	secrets []secret // nil once they are used
-	publics [][]byte // their public halves
+	publics [][]byte // the corresponding public nonces
 }
 
-// pairsHash names the pairs of one offer. A SIGN thereby names what it wants to be used, and nothing else can be.
-func pairsHash(publics [][]byte) [32]byte { return sha256.Sum256(bytes.Join(publics, nil)) }
+// noncesHash identifies the nonces of one offer. SIGN contains this hash, and the signer signs only with those nonces.
+func noncesHash(publics [][]byte) [32]byte { return sha256.Sum256(bytes.Join(publics, nil)) }
 
 func wipe(secrets []secret) {
 	for _, s := range secrets {
@@ -34,76 +34,77 @@ func wipe(secrets []secret) {
 	}
 }
 
-// announce tells the coordinators whose turn has come that this member approves. The first one gets nonces at once, the
-// others when they ask: most signatures need only one coordinator. In the end all know, so that the first member that
-// approved hears of all others that do.
-func (m *Machine) announce(fx *effects, l *lot) {
-	for !l.over && l.turn < len(l.ranks) && l.next <= m.now {
-		to := l.ranks[l.turn]
-		l.turn++
-		if !m.trusts(l, to) || m.lags(l, to) {
-			m.tell(fx, l, to) // nobody waits for it
+// announce sends READY to each coordinator whose turn has come. The first coordinator gets nonces at once, and the
+// later coordinators only on request, because most signatures need only one coordinator. Eventually every participant
+// gets READY, so the first member that approved learns of all other approvals.
+func (m *Machine) announce(fx *effects, b *batch) {
+	for !b.closed && b.turn < len(b.ranks) && b.next <= m.now {
+		to := b.ranks[b.turn]
+		b.turn++
+		if !m.reliable(b, to) || m.lags(b, to) {
+			m.sendStatus(fx, b, to) // and continue with the next coordinator at once
 			continue
 		}
-		if l.led {
-			m.tell(fx, l, to)
+		if b.offered {
+			m.sendStatus(fx, b, to)
 		} else {
-			l.led = true
-			m.offer(fx, l, to)
+			b.offered = true
+			m.offer(fx, b, to)
 		}
-		l.next = m.now + m.turnTime(l)
+		b.next = m.now + m.turnTime(b)
 	}
 }
 
-// announceAt is when announce has something to do.
-func (l *lot) announceAt() protocols.Time {
-	if l.turn == len(l.ranks) {
+// announceAt returns when announce must be called next.
+func (b *batch) announceAt() protocols.Time {
+	if b.turn == len(b.ranks) {
 		return protocols.Never
 	}
-	return l.next
+	return b.next
 }
 
-// tell says to a coordinator how far this member is with it: that it approves, with its unused nonces, or its answer.
-func (m *Machine) tell(fx *effects, l *lot, to int) {
-	ready := &message{kind: kindReady, lot: l.name, digest: l.digest}
-	switch o := l.offers[to]; {
+// sendStatus sends a coordinator this member's current message: its PSIG if it has signed, and otherwise READY with any
+// unused nonces.
+func (m *Machine) sendStatus(fx *effects, b *batch, to int) {
+	ready := &message{kind: kindReady, batch: b.name, digest: b.digest}
+	switch o := b.offers[to]; {
 	case o == nil:
-		m.send(fx, l, to, ready)
-	case o.busy: // the result tells it
+		m.send(fx, b, to, ready)
+	case o.busy: // the job will send its result
 	case o.answer != nil:
-		m.send(fx, l, to, o.answer)
+		m.send(fx, b, to, o.answer)
 	default:
 		if o.secrets != nil {
 			ready.list = o.publics
 		}
-		m.send(fx, l, to, ready)
+		m.send(fx, b, to, ready)
 	}
 }
 
-// offer gives a coordinator fresh nonces, or again those that it has not used.
-func (m *Machine) offer(fx *effects, l *lot, to int) {
-	o := l.offers[to]
+// offer sends a coordinator fresh nonces, or repeats the nonces that this coordinator has not used yet.
+func (m *Machine) offer(fx *effects, b *batch, to int) {
+	o := b.offers[to]
 	if o == nil {
 		o = new(offer)
-		l.offers[to] = o
+		b.offers[to] = o
 	}
 	switch {
 	case o.busy:
 		return
-	case o.secrets != nil || !l.key.usable(l.key.self):
-		m.tell(fx, l, to)
+	case o.secrets != nil || !b.key.usable(b.key.self):
+		m.sendStatus(fx, b, to)
 		return
-	case o.made == l.maxSessions():
-		return // it has had all that it can need
+	case o.made == b.maxSessions():
+		return // an honest coordinator never needs more nonces
 	}
-	random := make([]byte, seedSize*l.size())
+	random := make([]byte, seedSize*b.size())
 	if _, err := io.ReadFull(m.cfg.Rand, random); err != nil {
 		return // other members can sign
 	}
 	o.made++
 	o.busy = true
-	targets := l.targets[l.name.first:l.end]
-	work(m, fx, l, l.size(), func() (out nonces) {
+	targets := b.targets[b.name.first:b.end]
+	work(m, fx, b, b.size(), func() (out nonces) {
 		defer clear(random)
 		source := bytes.NewReader(random)
 		for _, t := range targets {
@@ -118,41 +119,42 @@ func (m *Machine) offer(fx *effects, l *lot, to int) {
 	}, func(fx *effects, out nonces) {
 		o.busy, o.answer = false, nil
 		o.nonces = out
-		m.tell(fx, l, to)
+		m.sendStatus(fx, b, to)
 	})
 }
 
-// maxSessions bounds the sessions of one coordinator: those that ROAST needs, and what restarts can spoil.
-func (l *lot) maxSessions() int {
-	n := l.key.N()
-	return n - l.key.T() + 1 + maxStrikes*n
+// maxSessions bounds the sessions of one coordinator. ROAST needs n-t+1 sessions, and each loss of nonces adds one.
+func (b *batch) maxSessions() int {
+	n := b.key.N()
+	return n - b.key.T() + 1 + maxNonceLosses*n
 }
 
-// onSign signs once with the nonces that the SIGN names. If there are none, because this process is younger than they
-// are or because they were used, the coordinator gets others: that is nobody's fault.
-func (m *Machine) onSign(fx *effects, l *lot, from int, msg *message) {
+// onSign handles SIGN by signing once with the nonces whose hash it contains. If those nonces were already used, or
+// were lost in a restart, the coordinator gets fresh nonces and no fault is reported.
+func (m *Machine) onSign(fx *effects, b *batch, from int, msg *message) {
 	asked := msg.hash()
-	o := l.offers[from]
+	o := b.offers[from]
 	switch {
 	case o != nil && o.asked == asked:
-		m.tell(fx, l, from)
+		m.sendStatus(fx, b, from)
 		return
-	case o == nil || o.secrets == nil || pairsHash(o.publics) != msg.ref:
-		m.offer(fx, l, from)
+	case o == nil || o.secrets == nil || noncesHash(o.publics) != msg.ref:
+		m.offer(fx, b, from)
 		return
 	}
-	if !slices.Contains(msg.signers, l.key.self) || len(msg.signers) != l.key.T() || msg.signers[len(msg.signers)-1] >= l.key.N() || len(msg.list) != l.size() {
-		m.fault(fx, l, from, FaultBadSession, "signers or number of items", nil)
+	if !slices.Contains(msg.signers, b.key.self) || len(msg.signers) != b.key.T() ||
+		msg.signers[len(msg.signers)-1] >= b.key.N() || len(msg.list) != b.size() {
+		m.fault(fx, b, from, FaultBadSession, "invalid set of signers or wrong number of items", nil)
 		return
 	}
 	secrets := o.secrets
 	o.secrets, o.asked, o.busy = nil, asked, true
-	scheme, targets := l.key.scheme, l.targets[l.name.first:l.end]
+	scheme, targets := b.key.scheme, b.targets[b.name.first:b.end]
 	type signed struct {
-		invalid bool     // nonces of other signers
-		psigs   [][]byte // nil: trouble of this member's own
+		invalid bool     // the coordinator sent an invalid aggregate nonce or set of signers
+		psigs   [][]byte // nil after any failure
 	}
-	work(m, fx, l, 2*l.size(), func() signed {
+	work(m, fx, b, 2*b.size(), func() signed {
 		defer wipe(secrets)
 		sessions, err := scheme.open(msg.signers, targets, msg.list)
 		if err != nil {
@@ -168,16 +170,16 @@ func (m *Machine) onSign(fx *effects, l *lot, from int, msg *message) {
 	}, func(fx *effects, r signed) {
 		o.busy = false
 		if r.invalid {
-			m.fault(fx, l, from, FaultBadSession, "invalid nonces of other signers", nil)
+			m.fault(fx, b, from, FaultBadSession, "invalid nonces of other signers", nil)
 		}
 		if r.psigs == nil {
 			return
 		}
-		o.answer = &message{kind: kindPSig, lot: l.name, ref: asked, list: r.psigs}
-		if from != l.key.self { // nobody proves anything against itself
-			// Without a signature the partial signatures are as good.
-			o.answer.vouch, _ = m.cfg.Sign(vouchFor(m.cfg.Self, l.digest, asked, r.psigs))
+		o.answer = &message{kind: kindPSig, batch: b.name, ref: asked, list: r.psigs}
+		if from != b.key.self { // this member needs no proof against itself
+			// The error is ignored, because the partial signatures are valid without an attestation.
+			o.answer.attestation, _ = m.cfg.Sign(attestationPreimage(m.cfg.Self, b.digest, asked, r.psigs))
 		}
-		m.tell(fx, l, from)
+		m.sendStatus(fx, b, from)
 	})
 }

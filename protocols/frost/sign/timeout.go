@@ -12,26 +12,26 @@ import (
 // itemsPerMillisecond gives a large request more time, because its signers compute for longer than messages travel.
 const itemsPerMillisecond = 4
 
-// pace returns how fast a quorum answers this member.
+// pace returns the estimated round-trip times between this member and a quorum.
 func (m *Machine) pace() protocols.Pace { return m.cfg.Estimate.Pace(m.cfg.Self, m.cfg.Members) }
 
 // roundTrip returns a time that an exchange between a coordinator and its signers rarely exceeds.
-func (m *Machine) roundTrip(l *lot) protocols.Time {
-	return m.pace().Bound + protocols.Time(len(l.items)/itemsPerMillisecond)
+func (m *Machine) roundTrip(b *batch) protocols.Time {
+	return m.pace().Bound + protocols.Time(len(b.items)/itemsPerMillisecond)
 }
 
 // sessionTime returns how long a coordinator lets a session run alone before it opens another session, and how long it
 // waits for other signers before it asks a member that it does not trust.
-func (m *Machine) sessionTime(l *lot) protocols.Time { return cmp.Or(m.patience, m.roundTrip(l)) }
+func (m *Machine) sessionTime(b *batch) protocols.Time { return cmp.Or(m.patience, m.roundTrip(b)) }
 
 // turnTime returns how long a signer waits for a coordinator before it also turns to the next coordinator. That is
 // enough for the first session to fail and a second session to succeed.
-func (m *Machine) turnTime(l *lot) protocols.Time { return cmp.Or(m.delta, 4*m.roundTrip(l)) }
+func (m *Machine) turnTime(b *batch) protocols.Time { return cmp.Or(m.delta, 4*m.roundTrip(b)) }
 
 // lags reports whether a participant answers so much later than a quorum that another coordinator would be faster. If
 // no quorum answers in time, this member is probably overloaded itself, and more coordinators would add to the load.
-func (m *Machine) lags(l *lot, place int) bool {
+func (m *Machine) lags(b *batch, signerID int) bool {
 	pace := m.pace()
 	lags := func(member int) bool { return member != m.self && pace.LagsFrom(m.peers[member].id) <= m.now }
-	return lags(l.key.members[place]) && protocols.Count(l.key.members, lags) <= l.key.N()-l.key.T()
+	return lags(b.key.members[signerID]) && protocols.Count(b.key.members, lags) <= b.key.N()-b.key.T()
 }

@@ -10,18 +10,19 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Wire form, all integers big-endian. The first byte is the kind.
+// The kinds of messages, and their encodings. The first byte is the kind. The other numbers are lengths in bytes, and
+// integers are big-endian.
 //
-//	READY 1 | lot | digest 32 | list of public nonces, or an empty one
-//	NEED  2 | lot
-//	SIGN  3 | lot | ref 32 | u 1 | u * place 1 | list of gathered nonces
-//	PSIG  4 | lot | ref 32 | vouch 64 | list of partial signatures
-//	DONE  5 | lot | list of signatures
-//	lot   request 32 | first item 4
+//	READY 1 | batch | digest 32 | list of public nonces, which may be empty
+//	NEED  2 | batch
+//	SIGN  3 | batch | ref 32 | u 1 | u * signer ID 1 | list of aggregate nonces
+//	PSIG  4 | batch | ref 32 | attestation 64 | list of partial signatures
+//	DONE  5 | batch | list of signatures
+//	batch request 32 | first item 4
 //	list  k 1 | size 2 | k * size
 //
-// A list has one element per item of the lot. Decoding accepts exactly what encoding produces: places ascend, counts
-// are within limits, nothing trails. What the elements mean is checked when the key is known.
+// A list has one element for each item of the batch. The decoder accepts only canonical encodings: signer IDs ascend,
+// counts are within their limits, and no bytes follow. The elements are validated later, when the key is known.
 const (
 	kindReady byte = 1 + iota
 	kindNeed
@@ -31,29 +32,29 @@ const (
 )
 
 const (
-	maxLot   = 64                        // items in one lot: READY, SIGN and PSIG of a Bitcoin key stay under 5 KiB
+	maxBatch = 64                        // items in a batch; keeps the messages for a Bitcoin key under 5 KiB
 	maxItems = 8192                      // items in one request
-	maxSize  = 66 * protocols.MaxMembers // bytes of an element: the nonces of all signers, for one item
+	maxSize  = 66 * protocols.MaxMembers // bytes in a list element; fits the nonces of all signers for one item
 )
 
-// requestID names a request: the composer's hash of what is to be signed.
+// A requestID identifies a request. The caller chooses it, as a hash of the data to sign.
 type requestID = [32]byte
 
-// lotName names a lot by its request and first item.
-type lotName struct {
+// A batchID identifies a batch by its request and the index of its first item.
+type batchID struct {
 	request requestID
 	first   int
 }
 
-// message is any message. Which fields it has depends on its kind.
+// A message is a decoded message. Its kind determines which fields are set.
 type message struct {
-	kind    byte
-	lot     lotName
-	digest  [32]byte // READY: of the items, see digestItems
-	ref     [32]byte // SIGN: hash of the receiver's public nonces, which names them; PSIG: hash of the SIGN
-	signers []int    // SIGN: places, ascending
-	vouch   [64]byte // PSIG: host-key signature, see statement; zero to oneself
-	list    [][]byte
+	kind        byte
+	batch       batchID
+	digest      [32]byte // READY: digestItems of the batch
+	ref         [32]byte // SIGN: noncesHash of the receiver's nonces; PSIG: the hash of the SIGN
+	signers     []int    // SIGN: the signer IDs, ascending
+	attestation [64]byte // PSIG: see attestationPreimage; zero in a message to this member itself
+	list        [][]byte
 }
 
 // ErrMalformed is wrapped by every decoding error.
@@ -61,16 +62,16 @@ var ErrMalformed = errors.New("malformed message")
 
 func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
 
-// holds reports whether a message has k elements of a size.
-func (m *message) holds(k, size int) bool { return len(m.list) == k && len(m.list[0]) == size }
+// hasList reports whether the message's list has k elements of size bytes each. k must be positive.
+func (m *message) hasList(k, size int) bool { return len(m.list) == k && len(m.list[0]) == size }
 
-// hash names a message.
+// hash returns the SHA-256 hash of the encoded message.
 func (m *message) hash() [32]byte { return sha256.Sum256(m.encode()) }
 
-// encode cannot fail: the machine builds messages within the limits only.
+// encode cannot fail, because the machine builds only messages that are within the limits.
 func (m *message) encode() []byte { return codec.Write(m.form) }
 
-// decode parses a message, which keeps parts of raw.
+// decode parses a message. The result aliases raw.
 func decode(raw []byte) (message, error) {
 	var m message
 	if !codec.Read(raw, m.form) {
@@ -82,7 +83,7 @@ func decode(raw []byte) (message, error) {
 func (m *message) form(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	c.Check(m.kind >= kindReady && m.kind <= kindDone)
-	m.lot.form(c)
+	m.batch.form(c)
 	switch m.kind {
 	case kindReady:
 		c.Fixed(m.digest[:])
@@ -90,31 +91,31 @@ func (m *message) form(c *codec.Codec) {
 		return
 	case kindSign:
 		c.Fixed(m.ref[:])
-		formPlaces(c, &m.signers)
+		formSignerIDs(c, &m.signers)
 	case kindPSig:
-		c.Fixed(m.ref[:], m.vouch[:])
+		c.Fixed(m.ref[:], m.attestation[:])
 	}
 	formList(c, &m.list)
 	c.Check(len(m.list) > 0 || m.kind == kindReady)
 }
 
-func (l *lotName) form(c *codec.Codec) {
-	c.Fixed(l.request[:])
-	codec.Int(c, 4, &l.first)
-	c.Check(l.first < maxItems && l.first%maxLot == 0)
+func (b *batchID) form(c *codec.Codec) {
+	c.Fixed(b.request[:])
+	codec.Int(c, 4, &b.first)
+	c.Check(b.first < maxItems && b.first%maxBatch == 0)
 }
 
-// formPlaces is a set of participants.
-func formPlaces(c *codec.Codec, places *[]int) {
-	raw := protocols.EncodeSet(*places)
+// formSignerIDs encodes or decodes a non-empty set of signer IDs.
+func formSignerIDs(c *codec.Codec, signerIDs *[]int) {
+	raw := protocols.EncodeSet(*signerIDs)
 	if codec.Bytes(c, 1, &raw); c.Reading() {
 		var ok bool
-		*places, ok = protocols.DecodeSet(raw, protocols.MaxMembers)
+		*signerIDs, ok = protocols.DecodeSet(raw, protocols.MaxMembers)
 		c.Check(ok && len(raw) > 0)
 	}
 }
 
-// formList is elements of one size. An empty list has size 0.
+// formList encodes or decodes a list whose elements all have the same size. An empty list has size 0.
 func formList(c *codec.Codec, list *[][]byte) {
 	k, size := len(*list), 0
 	if k > 0 {
@@ -122,7 +123,7 @@ func formList(c *codec.Codec, list *[][]byte) {
 	}
 	codec.Int(c, 1, &k)
 	codec.Int(c, 2, &size)
-	c.Check(k <= maxLot && size <= maxSize && (k == 0) == (size == 0))
+	c.Check(k <= maxBatch && size <= maxSize && (k == 0) == (size == 0))
 	all := slices.Concat(*list...)
 	if c.Next(k*size, &all); c.Reading() && len(all) > 0 {
 		*list = slices.Collect(slices.Chunk(all, size))

@@ -13,10 +13,10 @@ import (
 	"github.com/frostfed/frostfed/test/drivetest"
 )
 
-// world is members that sign. Links keep their order, as the machine for acknowledged messages does.
+// A world is a simulated network of signing members. Links preserve the order of messages, as package acked does.
 type world struct {
 	*drivetest.World[*Machine, Event]
-	rng   *rand.ChaCha8 // of machines and liars
+	rng   *rand.ChaCha8 // for the machines and the Byzantine members
 	nodes []*node
 	keys  []Key // by member; Share is nil in those that have none
 	tune  func(*Machine)
@@ -25,9 +25,10 @@ type world struct {
 	sent, bytes int // messages on the network, and their length
 
 	asked map[requestID][]Item
-	made  map[string]string     // public nonce of an honest member -> process, coordinator and lot that it was made for
-	pubs  map[[32]byte][][]byte // public nonces in sight, by hash
-	signs map[[32]byte]*message // SIGN in sight, by hash
+	// public nonce of an honest member -> process, coordinator and batch that it was made for
+	made  map[string]string
+	pubs  map[[32]byte][][]byte // the public nonces seen on the network, by hash
+	signs map[[32]byte]*message // the SIGN messages seen on the network, by hash
 	spent map[string][32]byte   // public nonces of an honest member -> the SIGN that they answered
 	valid map[string]bool       // signatures that were verified, with what they sign
 }
@@ -54,7 +55,8 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 	var s [32]byte
 	binary.BigEndian.PutUint64(s[:], seed)
 	w := &world{
-		World: drivetest.New[*Machine, Event](tb, seed, protocols.Map(all(len(keys)), name)...), rng: rand.NewChaCha8(s), tune: tune, keys: keys,
+		World: drivetest.New[*Machine, Event](tb, seed, protocols.Map(all(len(keys)), name)...),
+		rng:   rand.NewChaCha8(s), tune: tune, keys: keys,
 		asked: make(map[requestID][]Item), made: make(map[string]string), pubs: make(map[[32]byte][][]byte),
 		signs: make(map[[32]byte]*message), spent: make(map[string][32]byte), valid: make(map[string]bool),
 	}
@@ -118,8 +120,8 @@ func (w *world) boot(i int, _ []protocols.Record) (*Machine, effects) {
 	return m, effects{}
 }
 
-// restart is a crash and a start, of which the others are told. Requests are approved again, as its composer has them
-// on disk.
+// restart crashes and restarts a member, and informs the other members. It approves the given requests again, as a
+// caller would from its disk.
 func (w *world) restart(i int, approved ...requestID) {
 	w.Stop(i)
 	w.Start(i)
@@ -133,7 +135,7 @@ func (w *world) restart(i int, approved ...requestID) {
 	}
 }
 
-// cutOff loses all that is on its way from and to a member, of which both ends are told.
+// cutOff drops all messages in flight from and to a member, and informs both ends.
 func (w *world) cutOff(i int) {
 	w.Lose(func(from, to int) bool { return from == i || to == i })
 	for j, nd := range w.nodes {
@@ -162,7 +164,7 @@ func (w *world) send(i, to int, env protocols.Envelope) {
 		w.sent, w.bytes = w.sent+1, w.bytes+len(body)
 		switch msg.kind {
 		case kindReady:
-			w.pubs[pairsHash(msg.list)] = msg.list
+			w.pubs[noncesHash(msg.list)] = msg.list
 		case kindSign:
 			w.signs[msg.hash()] = msg
 		}
@@ -177,7 +179,7 @@ func (w *world) event(i int, ev Event) {
 		nd.signed[ev.Request] = ev.Signatures
 		w.hash(ev.Signatures...)
 	case Wanted:
-		w.Do(i, nd.M.Show(w.Now, ev, nd.signed[ev.Request]))
+		w.Do(i, nd.M.SendSignatures(w.Now, ev, nd.signed[ev.Request]))
 	case Failed:
 		nd.failed[ev.Request] = ev.Reason
 	case Progress:
@@ -185,8 +187,8 @@ func (w *world) event(i int, ev Event) {
 	}
 }
 
-// watch holds honest members to the rule that keeps shares secret: a pair of nonces is made for one coordinator and lot
-// and never again, and it answers once.
+// watch checks the rule that keeps shares secret: an honest member offers each pair of nonces to only one coordinator
+// for one batch, and signs with it only once.
 func (w *world) watch(from, to int, msg *message) {
 	w.Helper()
 	if _, measured := w.TB.(*testing.B); measured {
@@ -195,7 +197,7 @@ func (w *world) watch(from, to int, msg *message) {
 	switch msg.kind {
 	case kindReady:
 		for i, public := range msg.list {
-			purpose := fmt.Sprint(from, w.nodes[from].boots, to, msg.lot, i)
+			purpose := fmt.Sprint(from, w.nodes[from].boots, to, msg.batch, i)
 			if before, known := w.made[string(public)]; known && before != purpose {
 				w.Fatalf("member %d hands out a pair of nonces twice", from)
 			}
@@ -211,23 +213,25 @@ func (w *world) watch(from, to int, msg *message) {
 			w.Fatalf("member %d used a pair of nonces for two challenges", from)
 		}
 		w.spent[pairs] = msg.ref
-		if st := w.statement(from, msg); st != nil && !verifyHost(name(from), st.preimage(), msg.vouch[:]) {
+		if st := w.statement(from, msg); st != nil && !verifyHost(name(from), st.preimage(), msg.attestation[:]) {
 			w.Fatalf("member %d does not vouch for its partial signatures", from)
 		}
 	}
 }
 
-// statement is what the signer of a PSIG must vouch for, from what was seen on the network and the items of the test
-// alone.
+// statement returns the statement that the signer of a PSIG must attest to. It uses only the observed messages and the
+// test's own items.
 func (w *world) statement(signer int, msg *message) *statement {
-	sign, items := w.signs[msg.ref], w.asked[msg.lot.request]
+	sign, items := w.signs[msg.ref], w.asked[msg.batch.request]
 	if sign == nil || items == nil {
 		return nil // the test itself plays the coordinator
 	}
 	key := w.nodes[signer].M.keys[w.keys[signer].ID]
-	st := &statement{federation: [32]byte{1}, signer: name(signer), group: key.group, lot: msg.lot, places: sign.signers}
+	st := &statement{
+		federation: [32]byte{1}, signer: name(signer), group: key.group, batch: msg.batch, signerIDs: sign.signers,
+	}
 	for i := range min(len(msg.list), len(sign.list)) {
-		st.parts = append(st.parts, part{items[msg.lot.first+i], sign.list[i], w.pubs[sign.ref][i], msg.list[i]})
+		st.parts = append(st.parts, part{items[msg.batch.first+i], sign.list[i], w.pubs[sign.ref][i], msg.list[i]})
 	}
 	return st
 }
@@ -264,7 +268,8 @@ func (w *world) mustSign(id requestID, members ...int) {
 	for _, i := range members {
 		sigs := w.nodes[i].signed[id]
 		if len(sigs) != len(items) {
-			w.Fatalf("member %d has %d signatures, want %d; failed: %q", i, len(sigs), len(items), w.nodes[i].failed[id])
+			w.Fatalf("member %d has %d signatures, want %d; failed: %q",
+				i, len(sigs), len(items), w.nodes[i].failed[id])
 		}
 		for j := 0; j < len(items); j += 1 + len(items)/20 {
 			what := fmt.Sprint(items[j], sigs[j])
@@ -285,9 +290,8 @@ func (w *world) mustNotSign(id requestID) {
 	}
 }
 
-// mustBlame checks that honest members accuse the given ones, and nobody else, and that they can prove what they say they
-// can.
-func (w *world) mustBlame(kind string, liars ...int) {
+// mustBlame checks that the honest members blame exactly the given members, and that their proofs verify.
+func (w *world) mustBlame(kind string, culprits ...int) {
 	w.Helper()
 	found := make(map[int]bool)
 	for i, nd := range w.nodes {
@@ -296,7 +300,7 @@ func (w *world) mustBlame(kind string, liars ...int) {
 		}
 		for _, f := range nd.faults {
 			found[index(f.Culprit)] = true
-			if f.Kind != kind || !slices.Contains(liars, index(f.Culprit)) {
+			if f.Kind != kind || !slices.Contains(culprits, index(f.Culprit)) {
 				w.Errorf("member %d blames %q: %s (%s)", i, f.Culprit, f.Kind, f.Detail)
 			}
 			if (f.Kind == FaultBadPartial) != (f.Proof != nil) {
@@ -307,8 +311,8 @@ func (w *world) mustBlame(kind string, liars ...int) {
 			}
 		}
 	}
-	if len(found) != len(liars) {
-		w.Errorf("%d members are blamed, want %v", len(found), liars)
+	if len(found) != len(culprits) {
+		w.Errorf("%d members are blamed, want %v", len(found), culprits)
 	}
 }
 
@@ -317,7 +321,7 @@ func (w *world) mustNotBlame() {
 	w.mustBlame("")
 }
 
-// mustProve reads a proof as a stranger would.
+// mustProve verifies a proof as a third party would.
 func (w *world) mustProve(f protocols.Fault) {
 	w.Helper()
 	c, err := VerifyProof([32]byte{1}, f.Proof, verifyHost)
@@ -325,7 +329,8 @@ func (w *world) mustProve(f protocols.Fault) {
 		w.Fatalf("proof against %q: %v", f.Culprit, err)
 	}
 	items := w.asked[c.Request]
-	if c.Culprit != f.Culprit || !bytes.Equal(c.PublicKey, publicKey(w.keys[index(f.Culprit)])) || c.Item >= len(items) ||
+	if c.Culprit != f.Culprit || !bytes.Equal(c.PublicKey, publicKey(w.keys[index(f.Culprit)])) ||
+		c.Item >= len(items) ||
 		!bytes.Equal(c.Message, items[c.Item].Message) {
 		w.Errorf("the proof shows %v", c)
 	}
@@ -333,7 +338,7 @@ func (w *world) mustProve(f protocols.Fault) {
 
 func (w *world) items(k int) []Item { return makeItems(w.keys, w.rng, k) }
 
-// ranked returns the order of coordinators for the first lot of a request, as members.
+// ranked returns the order of coordinators for the first batch of a request, as members.
 func (w *world) ranked(id requestID) (members []int) {
 	for i, k := range w.keys {
 		if k.Share != nil {
@@ -360,19 +365,19 @@ func (w *world) hurry(members ...int) {
 
 func reqID(b byte) requestID { return sha256.Sum256([]byte{b}) }
 
-// mute is a member that hears everything and says nothing.
+// mute drops all messages that a member sends.
 func mute(int, *message) []*message { return nil }
 
-// liar makes a member lie in its partial signatures, and vouch for them: change rewrites a PSIG, or drops it by
-// returning false.
-func (w *world) liar(i int, change func(to int, msg *message) bool) func(int, *message) []*message {
+// byzantine makes a member send modified partial signatures with a valid attestation. change rewrites a PSIG, or drops
+// it by returning false.
+func (w *world) byzantine(i int, change func(to int, msg *message) bool) func(int, *message) []*message {
 	return func(to int, msg *message) []*message {
 		if msg.kind == kindPSig {
 			if !change(to, msg) {
 				return nil
 			}
 			if st := w.statement(i, msg); st != nil {
-				copy(msg.vouch[:], hostSign(name(i), st.preimage()))
+				copy(msg.attestation[:], hostSign(name(i), st.preimage()))
 			}
 		}
 		return []*message{msg}

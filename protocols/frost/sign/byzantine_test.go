@@ -11,12 +11,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// impatient has coordinators open a session whenever t members are ready, as ROAST is written.
+// impatient makes a coordinator open a session whenever t members are ready, exactly as in the ROAST paper.
 func impatient(m *Machine) { m.patience = -1 }
 
-// A member that sends a wrong partial signature is named, exactly, and the signature completes.
-func TestLiarIsNamed(t *testing.T) {
-	lies := map[string]func(*message){
+// A member that sends an invalid partial signature is identified, no other member is blamed, and signing completes.
+func TestInvalidPartialSignatureIsAttributed(t *testing.T) {
+	attacks := map[string]func(*message){
 		"one bit":      func(m *message) { m.list[0][9] ^= 1 },
 		"not a scalar": func(m *message) { m.list[1] = bytes.Repeat([]byte{255}, 32) },
 		"swapped":      func(m *message) { slices.Reverse(m.list) },
@@ -29,14 +29,14 @@ func TestLiarIsNamed(t *testing.T) {
 			s.Negate().PutBytesUnchecked(m.list[0])
 		},
 	}
-	for what, lie := range lies {
+	for what, attack := range attacks {
 		for _, tune := range []func(*Machine){nil, impatient} {
 			t.Run(what, func(t *testing.T) {
 				w := newWorld(t, 6, 4, 5, tune)
 				id := reqID(1)
-				liar := w.ranked(id)[1]
-				w.nodes[liar].tamper = w.liar(liar, func(_ int, m *message) bool { lie(m); return true })
-				w.hurry(liar)
+				culprit := w.ranked(id)[1]
+				w.nodes[culprit].tamper = w.byzantine(culprit, func(_ int, m *message) bool { attack(m); return true })
+				w.hurry(culprit)
 				w.approveAll(id, w.items(2))
 				w.Run(30_000)
 				w.mustSign(id)
@@ -44,40 +44,42 @@ func TestLiarIsNamed(t *testing.T) {
 				if what == "one too few" || what == "too long" {
 					kind = FaultBadReply
 				}
-				w.mustBlame(kind, liar)
+				w.mustBlame(kind, culprit)
 			})
 		}
 	}
 }
 
-// A wrong share under a key outside Bitcoin is proved alike.
-func TestLiarOfASuite(t *testing.T) {
+// An invalid signature share is also provable in the suites of RFC 9591.
+func TestInvalidSignatureShareIsProvable(t *testing.T) {
 	for _, suite := range rfc9591.Suites() {
 		w := newKeyWorld(t, 3, dealSuite(t, suite, 3, 4), nil)
 		id := reqID(1)
-		liar := w.ranked(id)[1]
-		w.nodes[liar].tamper = w.liar(liar, flip)
-		w.hurry(liar)
+		culprit := w.ranked(id)[1]
+		w.nodes[culprit].tamper = w.byzantine(culprit, flip)
+		w.hurry(culprit)
 		w.approveAll(id, w.items(1))
 		w.Run(30_000)
 		w.mustSign(id)
-		w.mustBlame(FaultBadPartial, liar)
+		w.mustBlame(FaultBadPartial, culprit)
 	}
 }
 
-// lies are what a hostile member sends in place of an honest one's message.
-var lies = map[string]func(w *world, from, to int, msg *message) []*message{
+// attacks lists the ways in which a Byzantine member replaces an honest message.
+var attacks = map[string]func(w *world, from, to int, msg *message) []*message{
 	"silent":            func(*world, int, int, *message) []*message { return nil },
 	"never answers":     func(_ *world, _, _ int, msg *message) []*message { return drop(msg, kindPSig) },
 	"never coordinates": func(_ *world, _, _ int, msg *message) []*message { return drop(msg, kindSign) },
 	"keeps the result":  func(_ *world, _, _ int, msg *message) []*message { return drop(msg, kindDone) },
-	"lies to some": func(w *world, from, to int, msg *message) []*message {
-		return w.liar(from, func(to int, msg *message) bool { return to%2 == 0 || flip(to, msg) })(to, msg)
+	"cheats some": func(w *world, from, to int, msg *message) []*message {
+		return w.byzantine(from, func(to int, msg *message) bool { return to%2 == 0 || flip(to, msg) })(to, msg)
 	},
-	"lies now and then": func(w *world, from, to int, msg *message) []*message {
-		return w.liar(from, func(to int, msg *message) bool { return w.rng.Uint64()%2 == 0 || flip(to, msg) })(to, msg)
+	"cheats sometimes": func(w *world, from, to int, msg *message) []*message {
+		return w.byzantine(from, func(to int, msg *message) bool {
+			return w.rng.Uint64()%2 == 0 || flip(to, msg)
+		})(to, msg)
 	},
-	"does not vouch": func(_ *world, _, _ int, msg *message) []*message {
+	"does not attest": func(_ *world, _, _ int, msg *message) []*message {
 		if msg.kind == kindPSig {
 			msg.list[0][3] ^= 1
 		}
@@ -98,8 +100,8 @@ var lies = map[string]func(w *world, from, to int, msg *message) []*message{
 	"restarts for ever": func(w *world, from, to int, msg *message) []*message {
 		if msg.kind == kindPSig { // fresh nonces instead of an answer
 			m := w.nodes[from].M
-			r := m.requests[msg.lot.request]
-			msg = &message{kind: kindReady, lot: msg.lot, digest: r.lots[msg.lot.first/maxLot].digest}
+			r := m.requests[msg.batch.request]
+			msg = &message{kind: kindReady, batch: msg.batch, digest: r.batches[msg.batch.first/maxBatch].digest}
 			for _, target := range r.targets {
 				_, public, _ := target.nonce(w.rng)
 				msg.list = append(msg.list, public)
@@ -108,10 +110,10 @@ var lies = map[string]func(w *world, from, to int, msg *message) []*message{
 		return []*message{msg}
 	},
 	"false signatures": func(_ *world, _, _ int, msg *message) []*message {
-		return []*message{msg, {kind: kindDone, lot: msg.lot, list: [][]byte{make([]byte, 64), make([]byte, 64)}}}
+		return []*message{msg, {kind: kindDone, batch: msg.batch, list: [][]byte{make([]byte, 64), make([]byte, 64)}}}
 	},
 	"unasked answers": func(_ *world, _, _ int, msg *message) []*message {
-		return []*message{msg, {kind: kindPSig, lot: msg.lot, ref: [32]byte{1}, list: [][]byte{{1}, {2}}}}
+		return []*message{msg, {kind: kindPSig, batch: msg.batch, ref: [32]byte{1}, list: [][]byte{{1}, {2}}}}
 	},
 	"other nonces to each": func(w *world, _, to int, msg *message) []*message {
 		if msg.kind == kindSign && len(w.pubs) > 3 {
@@ -149,33 +151,35 @@ func drop(msg *message, kind byte) []*message {
 	return []*message{msg}
 }
 
-// As many members as may lie do so at once, everywhere, in every way, those that coordinate first among them. The others
-// sign, with no more sessions than ROAST needs, and blame nobody else.
-func TestLiars(t *testing.T) {
-	for what, lie := range lies {
+// The largest tolerated number of members is Byzantine, including the first coordinators. The honest members sign
+// within ROAST's bound on sessions, and blame no honest member.
+func TestByzantineMembersCannotPreventSigning(t *testing.T) {
+	for what, attack := range attacks {
 		t.Run(what, func(t *testing.T) {
 			for seed := uint64(0); seed < 4; seed += *every {
 				w := newWorld(t, seed, 3, 5, []func(*Machine){nil, impatient}[seed%2])
 				id := reqID(byte(seed))
-				liars := w.ranked(id)[seed%3 : seed%3+2]
-				for _, i := range liars {
-					w.nodes[i].tamper = func(to int, msg *message) []*message { return lie(w, i, to, msg) }
+				culprits := w.ranked(id)[seed%3 : seed%3+2]
+				for _, i := range culprits {
+					w.nodes[i].tamper = func(to int, msg *message) []*message { return attack(w, i, to, msg) }
 				}
 				w.approveAll(id, w.items(2))
 				w.Run(120_000)
 				w.mustSign(id)
 				limit := 5 - 3 + 1
 				if what == "restarts for ever" {
-					limit += maxStrikes * len(liars)
+					limit += maxNonceLosses * len(culprits)
 				}
 				for i, nd := range w.nodes {
 					for _, f := range nd.faults {
-						if nd.tamper == nil && !slices.Contains(liars, index(f.Culprit)) {
-							t.Errorf("seed %d: honest member %d is blamed: %s, %s", seed, index(f.Culprit), f.Kind, f.Detail)
+						if nd.tamper == nil && !slices.Contains(culprits, index(f.Culprit)) {
+							t.Errorf("seed %d: honest member %d is blamed: %s, %s",
+								seed, index(f.Culprit), f.Kind, f.Detail)
 						}
 					}
 					if nd.sessions[id] > limit {
-						t.Errorf("seed %d: member %d started %d sessions, want at most %d", seed, i, nd.sessions[id], limit)
+						t.Errorf("seed %d: member %d started %d sessions, want at most %d",
+							seed, i, nd.sessions[id], limit)
 					}
 				}
 			}
@@ -183,24 +187,24 @@ func TestLiars(t *testing.T) {
 	}
 }
 
-// Some honest members are much slower than the others, and impatient coordinators are lied to: still at most n-t+1
-// sessions.
+// A coordinator opens at most n-t+1 sessions, even without delays between sessions, with Byzantine members, and with
+// some honest members that are much slower than the rest.
 func TestSessionBound(t *testing.T) {
 	for seed := range uint64(40) {
 		n := 3 + int(seed%6)
 		threshold := 1 + int(seed/6)%n
 		w := newWorld(t, seed, threshold, n, impatient)
 		slow := w.Delay
-		liars := int(w.rng.Uint64() % uint64(n-threshold+1))
+		culprits := int(w.rng.Uint64() % uint64(n-threshold+1))
 		w.Delay = func(from, to int) protocols.Time {
-			if from < liars {
+			if from < culprits {
 				return 1
 			}
 			d := slow(from, to)
 			return d * d
 		}
-		for i := range liars {
-			w.nodes[i].tamper = w.liar(i, func(to int, m *message) bool {
+		for i := range culprits {
+			w.nodes[i].tamper = w.byzantine(i, func(to int, m *message) bool {
 				return w.rng.Uint64()%2 == 0 || flip(to, m) && w.rng.Uint64()%4 != 0
 			})
 		}
@@ -210,10 +214,11 @@ func TestSessionBound(t *testing.T) {
 		w.mustSign(id)
 		for i, nd := range w.nodes {
 			if nd.sessions[id] > n-threshold+1 {
-				t.Errorf("seed %d, %d of %d, %d liars: member %d started %d sessions", seed, threshold, n, liars, i, nd.sessions[id])
+				t.Errorf("seed %d, %d of %d, %d culprits: member %d started %d sessions",
+					seed, threshold, n, culprits, i, nd.sessions[id])
 			}
 			for _, f := range nd.faults {
-				if index(f.Culprit) >= liars {
+				if index(f.Culprit) >= culprits {
 					t.Errorf("seed %d: honest member blamed: %s", seed, f.Kind)
 				}
 			}
@@ -221,7 +226,7 @@ func TestSessionBound(t *testing.T) {
 	}
 }
 
-// A member computes other items. It is told apart, and nobody is blamed; if too many do, the request fails and says so.
+// A member that computes different items is excluded but not blamed. If too many members do so, the request fails.
 func TestInconsistentItems(t *testing.T) {
 	for _, odd := range []int{1, 2} {
 		w := newWorld(t, 11, 2, 3, nil)
@@ -253,14 +258,14 @@ func TestInconsistentItems(t *testing.T) {
 	}
 }
 
-// Once a member is proved to lie, it is not asked to sign while others are there; if it takes its signature, it is.
-func TestProvenLiarIsAskedLast(t *testing.T) {
+// A provably faulty member is asked to sign only if the threshold cannot be reached without it.
+func TestFaultyMemberIsAskedLast(t *testing.T) {
 	w := newWorld(t, 6, 3, 5, nil)
-	const liar = 2
+	const culprit = 2
 	lied := 0
-	w.nodes[liar].tamper = w.liar(liar, func(to int, m *message) bool { lied++; return flip(to, m) })
+	w.nodes[culprit].tamper = w.byzantine(culprit, func(to int, m *message) bool { lied++; return flip(to, m) })
 	for _, nd := range w.nodes {
-		nd.M.Distrust(name(liar))
+		nd.M.Distrust(name(culprit))
 	}
 	for k := range byte(6) {
 		w.approveAll(reqID(k), w.items(1))
@@ -268,9 +273,9 @@ func TestProvenLiarIsAskedLast(t *testing.T) {
 		w.mustSign(reqID(k))
 	}
 	if lied > 0 {
-		t.Errorf("a proven liar was asked %d times", lied)
+		t.Errorf("a proven culprit was asked %d times", lied)
 	}
-	w.nodes[liar].tamper = nil
+	w.nodes[culprit].tamper = nil
 	w.Stop(0)
 	w.Stop(1)
 	w.approveAll(reqID(9), w.items(1))
@@ -278,9 +283,9 @@ func TestProvenLiarIsAskedLast(t *testing.T) {
 	w.mustSign(reqID(9))
 }
 
-// The first n-t coordinators lead nobody, and others lie in other ways: everybody else has a thousand signatures. Without
-// -full, twenty, by 10 members.
-func TestThousandSignaturesDespiteLiars(t *testing.T) {
+// The honest members get a thousand signatures although the first coordinators are Byzantine. Without -full, 10 members
+// sign twenty items.
+func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 	n, faulty, items := 10, 3, 20
 	if *full {
 		n, faulty, items = 50, 16, 1000
@@ -289,13 +294,13 @@ func TestThousandSignaturesDespiteLiars(t *testing.T) {
 	id := reqID(1)
 	bad := w.ranked(id)[:faulty]
 	w.hurry(bad...)
-	ways := []string{"silent", "lies to some", "lies now and then", "does not vouch"}
+	ways := []string{"silent", "cheats some", "cheats sometimes", "does not attest"}
 	for k, i := range bad {
 		w.nodes[i].tamper = func(to int, msg *message) []*message {
 			if msg.kind == kindSign {
 				return nil
 			}
-			return lies[ways[k%len(ways)]](w, i, to, msg)
+			return attacks[ways[k%len(ways)]](w, i, to, msg)
 		}
 	}
 	w.approveAll(id, w.items(items))
@@ -313,7 +318,7 @@ func TestThousandSignaturesDespiteLiars(t *testing.T) {
 		}
 	}
 	if named == 0 {
-		t.Error("no liar was named")
+		t.Error("no culprit was named")
 	}
 	t.Logf("%d of %d faulty, %d signatures after %d s of the members' clock", faulty, n, items, w.Now/1000)
 }
@@ -324,7 +329,7 @@ func TestFalseSignaturesOfAMemberAreVerifiedOnce(t *testing.T) {
 	id := reqID(1)
 	w.approve(0, id, w.items(1))
 	w.Run(100)
-	done := message{kind: kindDone, lot: lotName{request: id}, list: [][]byte{make([]byte, 64)}}
+	done := message{kind: kindDone, batch: batchID{request: id}, list: [][]byte{make([]byte, 64)}}
 	for range 10 {
 		w.Do(0, w.nodes[0].M.Step(w.Now, name(1), done.encode()))
 		w.Run(100)
