@@ -22,16 +22,16 @@ var (
 // Limits are what one member's operator allows (V1). Members may have different limits. An amount of 0 means no limit,
 // so the zero value allows everything.
 type Limits struct {
-	// Payee is the most that one spend may pay to one script.
+	// Payee is the largest amount that one spend may pay to one scriptPubKey.
 	Payee bitcoin.Sat
 
-	// Spend is the most that may leave in one spend, including its fee.
+	// Spend is the largest amount that one spend may take out of the federation, including its fee.
 	Spend bitcoin.Sat
 
-	// Daily is the most that may leave within 144 blocks, over all modules and including fees (V3).
+	// Daily is the largest amount that all modules together may spend within 144 blocks, including fees (V3).
 	Daily bitcoin.Sat
 
-	// Fee is the most that one spend may pay as its fee; see [Spend.Fee]. Fee bumps are not subject to it.
+	// Fee is the largest fee that one spend may pay; see [Spend.Fee]. The limit does not apply to fee bumps.
 	Fee bitcoin.Sat
 
 	// Allowed lists the scriptPubKeys that a member's request may pay. If it is empty, all scripts are allowed. It does
@@ -39,7 +39,7 @@ type Limits struct {
 	Allowed [][]byte
 }
 
-// Validate returns an error if an amount is negative or exceeds all bitcoin.
+// Validate returns an error if an amount is negative or exceeds bitcoin.MaxMoney.
 func (l Limits) Validate() error {
 	for _, amount := range []bitcoin.Sat{l.Payee, l.Spend, l.Daily, l.Fee} {
 		if amount != 0 && !amount.Valid() {
@@ -60,7 +60,7 @@ func (l Limits) sorted() Limits {
 	return l
 }
 
-// check returns the limit that a spend exceeds on its own, or nil. l must be sorted.
+// check returns an error if the spend exceeds a limit by itself, regardless of other spends. l must be sorted.
 func (l Limits) check(network bitcoin.Network, s Spend) error {
 	if exceeds(s.Fee, l.Fee) {
 		return fmt.Errorf("the fee of %v is %w, %v", s.Fee, ErrFeeLimit, l.Fee)

@@ -13,19 +13,20 @@ import (
 
 // Reasons for which this member has not yet voted on a spend.
 const (
-	WaitHeld       = "spending_held" // a pause, an unknown spend, or this member's node
+	WaitHeld       = "spending_held" // spending is paused, or this member's Bitcoin node is not ready
 	WaitDailyLimit = "daily_limit"   // other spends use up the limit
 	WaitValidator  = "validator"     // the validator has not answered, or has answered Later
-	WaitOperator   = "operator"      // this member has no validator
+	WaitOperator   = "operator"      // this member has no validator, so its operator must approve
 )
 
 // A Wallet reports how much the federation has spent recently. *wallet.Module is a Wallet.
 type Wallet interface {
-	// Outflow returns what the open payments and the payments of the last 144 blocks take out, including fees.
+	// Outflow returns the amount that the unconfirmed payments and the payments of the last 144 blocks take out of the
+	// federation, including fees.
 	Outflow() bitcoin.Sat
 }
 
-// A Guard tells whether this member may vote for any spend at present. *wallet.Reactor is a Guard.
+// A Guard reports whether this member may vote for any spend at present. *wallet.Reactor is a Guard.
 type Guard interface {
 	MaySpend(local module.Local) error
 }
@@ -41,16 +42,17 @@ type ReactorConfig struct {
 	// Limits must pass [Limits.Validate]. [Reactor.SetLimits] changes them.
 	Limits Limits
 
-	// HasValidator says that the driver answers [Validate] events.
+	// HasValidator is true if the application checks spends. The driver must then answer [Validate] events.
 	HasValidator bool
 }
 
-// A Reactor is one member's policy for the spends of all modules. It persists nothing: what counts against a limit is
-// read from the replicated state, so a restart or an old backup does not reset a limit (V3).
+// A Reactor is one member's policy for the spends of all modules. It persists nothing. It reads the amounts that count
+// against a limit from the replicated state, so a restart or an old backup does not reset a limit (V3).
 type Reactor struct {
 	cfg ReactorConfig
 
-	// queues report what modules have decided to pay and have not yet handed to the wallet.
+	// queues holds the functions that AddQueue has registered. Each returns the amount that a module has decided to pay
+	// and has not yet handed to the wallet.
 	queues []func() bitcoin.Sat
 
 	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
@@ -62,7 +64,7 @@ type Reactor struct {
 	// promised is the sum of review.promised.
 	promised bitcoin.Sat
 
-	// tickets holds the questions that the validator has not answered, also those about requests that have ended.
+	// tickets holds the [Validate] events that the validator has not answered, even if their requests have ended.
 	tickets    map[Ticket]*review
 	lastTicket Ticket
 
@@ -82,8 +84,8 @@ type review struct {
 	// refusal is why this member votes no. It never changes once it is set (V2).
 	refusal error
 
-	// promised is what the spend takes out if this member's vote is yes, and 0 otherwise. The vote may still be on its
-	// way into the log.
+	// promised is the amount that the spend counts against the daily limit: Spend.Leaving if this member votes yes, and
+	// 0 otherwise. The vote need not have reached the log yet.
 	promised bitcoin.Sat
 
 	// approved is true once ReviewSpend has returned nil.
@@ -101,8 +103,8 @@ func NewReactor(cfg ReactorConfig) *Reactor {
 	return &Reactor{cfg: cfg, consented: make(map[module.RequestID]bool), tickets: make(map[Ticket]*review)}
 }
 
-// AddQueue registers a module's queue with the daily limit. queued returns the sum that the module has decided to pay
-// and for which no payment has begun. It is called often, so it should not scan.
+// AddQueue makes a module's queued payouts count against the daily limit. queued returns the sum that the module has
+// decided to pay and for which no payment has begun. queued is called often, so it must be fast.
 func (r *Reactor) AddQueue(queued func() bitcoin.Sat) { r.queues = append(r.queues, queued) }
 
 // Limits returns the limits in force.
@@ -118,15 +120,16 @@ func (r *Reactor) SetLimits(limits Limits) error {
 	return nil
 }
 
-// Approve records the operator's approval of an open request, which a member without a validator waits for (V4). Unlike
-// the operator's vote, it overrides no limit, pause or validator. It is not stored, so a restart forgets it.
+// Approve records the operator's approval of an open request. A member without a validator needs this approval before
+// it votes yes (V4). Limits, pauses and the validator still apply, whereas a direct vote of the operator overrides
+// them. The approval is not stored, so it is lost in a restart.
 func (r *Reactor) Approve(id module.RequestID) { r.consented[id], r.changed = true, true }
 
-// Check returns the limit that a spend exceeds on its own, or nil. It has no effect, so a member can try its own
-// request before it opens the request.
+// Check returns an error if the spend exceeds a limit by itself, regardless of other spends. Check changes nothing, so
+// a member can test its own request before it opens the request.
 func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Network, spend) }
 
-// Used returns what counts against the daily limit at present (V3).
+// Used returns the amount that counts against the daily limit at present (V3).
 func (r *Reactor) Used() bitcoin.Sat {
 	used := r.cfg.Wallet.Outflow() + r.promised
 	for _, queued := range r.queues {
@@ -178,8 +181,8 @@ func (r *Reactor) ReviewSpend(local module.Local, request module.Proposal, spend
 	return nil
 }
 
-// obstacle returns what keeps this member from approving a spend that is within its limits. The reason is empty if
-// nothing does.
+// obstacle returns the reason why this member cannot yet approve a spend that is within its limits. The Reason field is
+// empty if the member can approve the spend.
 func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 	wait := func(reason, until string, args ...any) module.Wait { return ownWait(local, reason, until, args...) }
 	if hold := r.Hold(local, v.spend); hold.Reason == WaitHeld || hold.Reason != "" && !v.approved {
@@ -199,8 +202,8 @@ func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 	return wait(WaitValidator, "the validator answers")
 }
 
-// Hold returns the wait that a spend would have now because of a pause, this member's node or the daily limit. The
-// reason is empty if none of these holds the spend back.
+// Hold reports whether a pause, this member's Bitcoin node or the daily limit would delay the spend now. If so, the
+// result describes the delay. Otherwise its Reason field is empty.
 func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
 	if err := r.cfg.Guard.MaySpend(local); err != nil {
 		return ownWait(local, WaitHeld, "this member may spend again (%v)", err)
@@ -214,8 +217,8 @@ func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
 	return module.Wait{}
 }
 
-// NeedsOperator reports whether this member votes for a spend only after a call of [Reactor.Approve] that has not been
-// made (V4). The author is empty for a draft.
+// NeedsOperator reports whether this member's vote for a request still depends on a call of [Reactor.Approve] (V4).
+// author is empty for a draft, which is a request that a module has opened.
 func (r *Reactor) NeedsOperator(id module.RequestID, author module.MemberID) bool {
 	return !r.cfg.HasValidator && author != "" && !r.consented[id]
 }
@@ -250,7 +253,7 @@ func (r *Reactor) add(request module.Proposal, spend Spend) *review {
 	return v
 }
 
-// promise sets whether a spend counts against the daily limit as an open vote.
+// promise sets whether a spend counts against the daily limit because this member has voted for it.
 func (r *Reactor) promise(v *review, yes bool) {
 	r.promised -= v.promised
 	if v.promised = 0; yes {
@@ -259,7 +262,8 @@ func (r *Reactor) promise(v *review, yes bool) {
 	r.promised += v.promised
 }
 
-// forgetEnded drops the requests that have ended. A decided spend counts on as part of a queue or of the outflow.
+// forgetEnded drops the requests that have ended. A decided spend still counts against the daily limit, as part of a
+// module's queue or of the wallet's outflow.
 func (r *Reactor) forgetEnded(view module.View) {
 	maps.DeleteFunc(r.consented, func(id module.RequestID, _ bool) bool { return !view.IsOpen(id) })
 	r.reviews = slices.DeleteFunc(r.reviews, func(v *review) bool {
@@ -292,7 +296,7 @@ func (r *Reactor) Start([]protocols.Record) error { return nil }
 // Handle implements [module.Service].
 func (r *Reactor) Handle(module.Local, module.Input) (fx module.Effects) { return fx }
 
-// Advance implements [module.Service]. It emits the questions to the validator.
+// Advance implements [module.Service]. It emits the [Validate] and [ValidationCancelled] events that are due.
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
 	r.forgetEnded(local)
 	for _, ticket := range r.cancelled {

@@ -13,19 +13,19 @@ import (
 const (
 	KindPayout = "payout" // a list of payees that a member has proposed
 	KindPSBT   = "psbt"   // a transaction that a member has proposed
-	KindSweep  = "sweep"  // a transfer to the current key, drafted by the state
-	KindPayday = "payday" // the payment of a pool's miners, drafted by the state
+	KindSweep  = "sweep"  // a transfer to the current key, which a module requests by a fixed rule
+	KindPayday = "payday" // the payment of a pool's miners, which a module requests by a fixed rule
 )
 
-// A Spend says what a request would take out of the federation. All amounts are at least 0, and add up to at most
-// bitcoin.MaxMoney.
+// A Spend describes the funds that a request would take out of the federation. All amounts are at least 0, and add up
+// to at most bitcoin.MaxMoney.
 type Spend struct {
 	Kind string
 
 	// Reference is the name under which the spend appears in the ledger. It may be empty.
 	Reference string
 
-	// Payees lists the outputs that leave. Change is not among them, so a sweep has no payees.
+	// Payees lists the outputs that leave the federation. It excludes change, so a sweep has no payees.
 	Payees []bitcoin.Payee
 
 	// Rest is the scriptPubKey that gets the remaining balance, or nil. Its amount is unknown at the vote.
@@ -43,7 +43,7 @@ type Spend struct {
 	Context []byte
 }
 
-// Leaving returns the sum of the payees' amounts and the fee. It does not include the rest.
+// Leaving returns the sum of the payees' amounts and the fee. It does not include the amount that Rest receives.
 func (s Spend) Leaving() bitcoin.Sat {
 	leaving := s.Fee
 	for _, payee := range s.Payees {

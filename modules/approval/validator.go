@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// MaxValidations is the number of one author's requests that the validator is asked about at a time. Drafts count
-	// as the requests of one more author.
+	// MaxValidations is the largest number of one author's requests that the validator checks concurrently. All drafts
+	// together count as the requests of one additional author.
 	MaxValidations = 16
 
 	// MaxReason is the number of characters to which the reason of a verdict is cut.
@@ -38,10 +38,10 @@ type Validate struct {
 // interrupt the validator.
 type ValidationCancelled struct{ Ticket Ticket }
 
-// A Ticket names one [Validate] event within one process.
+// A Ticket identifies one [Validate] event within one process.
 type Ticket uint64
 
-// A Vote is what a validator says about a spend.
+// A Vote is a validator's answer about a spend.
 type Vote uint8
 
 const (
@@ -72,13 +72,13 @@ type validation struct {
 	// approved is true once the validator has approved. A refusal is kept in review.refusal.
 	approved bool
 
-	// retryAt is when the validator may be asked again, backoff is the delay that led to that time, and reason is what
-	// the validator said with its last Later.
+	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time. reason is the
+	// reason that the validator gave when it last answered Later.
 	retryAt, backoff protocols.Time
 	reason           string
 }
 
-// ask emits the questions that are due, oldest first, and returns when the next question is due.
+// ask emits the [Validate] events that are due, oldest request first, and returns when the next event is due.
 func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 	asking := make(map[module.MemberID]int)
 	for _, v := range r.tickets {
@@ -101,7 +101,7 @@ func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 }
 
 // Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
-// as Refuse. The effects are empty: the vote follows from the next review.
+// as Refuse. The returned effects are empty, because the member votes in the next call of [Reactor.ReviewSpend].
 func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (fx module.Effects) {
 	v := r.tickets[ticket]
 	if v == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Store puts the blobs of the items that have changed since the last call. env must belong to the module that lists
+// Store writes a new blob for each leaf that has changed since the last call. env must belong to the module that lists
 // the map's blobs.
 func (m *Map[V]) Store(env module.Env) {
 	if !m.changed {
@@ -23,7 +23,7 @@ func (m *Map[V]) Store(env module.Env) {
 	}
 }
 
-// merge joins small neighbours, so that the number of blobs shrinks with the number of items.
+// merge joins small adjacent leaves, so that the number of blobs shrinks with the number of items.
 func (m *Map[V]) merge() {
 	var merged []*leaf[V]
 	for _, l := range m.leaves {
@@ -46,8 +46,8 @@ func (m *Map[V]) Blobs() []module.Hash {
 	return hashes
 }
 
-// Restore replaces the map by the map for which Blobs has returned these hashes. Until Load has succeeded, only Blobs
-// may be called.
+// Restore resets the map to the content that blobs identifies. blobs must be an earlier result of [Map.Blobs]. Until
+// Load has succeeded, only Blobs may be called.
 func (m *Map[V]) Restore(blobs []module.Hash) {
 	m.leaves, m.length, m.changed = nil, 0, false
 	for _, hash := range blobs {
@@ -55,8 +55,8 @@ func (m *Map[V]) Restore(blobs []module.Hash) {
 	}
 }
 
-// Load decodes the blobs that Restore has named. It returns an error if a blob is missing or does not decode. The map
-// must then be restored again.
+// Load decodes the blobs whose hashes were passed to Restore. It returns an error if a blob is missing or does not
+// decode. The map must then be restored again.
 func (m *Map[V]) Load(view module.View) error {
 	m.length = 0
 	previous := ""

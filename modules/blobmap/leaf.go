@@ -10,7 +10,7 @@ import (
 // Sizes of leaves, in bytes. Small leaves make a change cheap, and large leaves keep the list of hashes short.
 const (
 	splitSize = 32 << 10 // a larger leaf is split, unless it has only one item
-	mergeSize = 16 << 10 // neighbours that are smaller together are merged
+	mergeSize = 16 << 10 // adjacent leaves are merged if their total size is smaller
 )
 
 // An item is a key with its value.
@@ -69,7 +69,7 @@ func (l *leaf[V]) split() []*leaf[V] {
 	return append(left.split(), right.split()...)
 }
 
-// store puts the leaf's blob.
+// store encodes the leaf and stores it as a blob.
 func (l *leaf[V]) store(env module.Env) {
 	blob := codec.Append(make([]byte, 0, l.size), l.form)
 	end := 0

@@ -23,7 +23,8 @@ func (m *Module) prepareBlocks(encoded []byte) (action, error) {
 	return func(env module.Env) { m.extend(env, blocks) }, nil
 }
 
-// A partialBlock is the beginning of a filtered block. It is zero if there is none.
+// A partialBlock holds the parts that have been decided so far of a filtered block that is too large for one finding.
+// It is zero if no such block is in progress.
 type partialBlock struct {
 	hash  chainhash.Hash
 	parts []module.Hash // blobs of maxPayload bytes each
@@ -89,7 +90,7 @@ func (m *Module) prune() {
 	}
 }
 
-// connect makes a block the tip.
+// connect appends a block to the chain, and updates the tracked outputs.
 func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 	block := &Block{Height: m.tip().height + 1, Hash: filtered.hash, Time: filtered.time}
 	m.headers = append(m.headers, header{height: block.Height, hash: block.Hash, time: block.Time})
@@ -125,7 +126,7 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 		}
 	}
 	if ignored.Count > 0 {
-		m.changeFilter() // the members' filters expect these outputs to be tracked
+		m.changeFilter() // members have filtered later blocks as if the ignored outputs were tracked
 		env.Emit(ignored)
 	}
 	return block
@@ -141,14 +142,14 @@ func (m *Module) track(r record) (isNew bool) {
 	return true
 }
 
-// spend marks the inputs of a transaction in the tip as spent, and returns them.
+// spend marks the tracked outputs that tx spends as spent in the tip block, and returns them.
 func (m *Module) spend(tx filteredTx) []Output {
 	var spends []Output
 	for _, op := range tx.spends {
 		key := outputKey(op)
 		r, ok := m.outputs.Get(key)
 		if !ok || r.IsSpent() {
-			continue // an output of the same block that was ignored
+			continue // the input spends an output of the same block that was too small to be tracked
 		}
 		r.SpentBy, r.SpentAt, r.spentBy = tx.id, m.tip().height, tx.position
 		m.putOutput(key, r)

@@ -28,11 +28,11 @@ type OutputsIgnored struct {
 	Total  bitcoin.Sat
 }
 
-// ImportEnded reports the members' answer to the import of one output (C4).
+// ImportEnded reports the result of the import of one output, which the members have looked up in their nodes (C4).
 type ImportEnded struct {
 	OutPoint wire.OutPoint
 
-	// Request is the operator's request, or 0 if a module has asked.
+	// Request is the ID of the operator's request, or 0 if a module started the import.
 	Request module.RequestID
 
 	// Found is true if the output is unspent and has the expected script. The state then tracks it.

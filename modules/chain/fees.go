@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A report is this module's only statement: what one member says about fees. The values in force have the same shape.
+// A report is this module's only statement. It holds one member's fee estimate, fee limit and relay policy. The state
+// stores the values that it derives from all reports in the same type.
 type report struct {
 	rate       bitcoin.SatPerKWU // 0 if the member's node has no estimate
 	feeMax     bitcoin.SatPerKWU
@@ -78,7 +79,8 @@ func (m *Module) Switch(env module.Env) {
 	m.reports = slices.DeleteFunc(m.reports, func(r memberReport) bool { return !env.Committee().Has(r.member) })
 }
 
-// setFees puts the members' reports into force, if there is a threshold of them (C5, C7).
+// setFees derives the federation's fee rate, fee limit and relay policy from the members' reports. It does nothing
+// until a threshold of members have reported (C5, C7).
 func (s *state) setFees(committee module.Committee) {
 	t := committee.Threshold()
 	if len(s.reports) < t {

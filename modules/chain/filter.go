@@ -10,12 +10,12 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// An addressBook holds the scripts of the watched branches. Deriving an address is slow, so the book outlives filters.
-// Only jobs use it, one at a time.
+// An addressBook caches the scripts of the watched BIP 32 branches. Deriving an address is slow, so successive filters
+// share one cache. Only jobs use it, one job at a time.
 type addressBook struct {
 	addresses map[string]address // by script
 
-	// derived tells for each branch of each key how many addresses the book holds. The index in the path is 0.
+	// derived holds the number of cached addresses for each branch of each key. The address index in its map keys is 0.
 	derived map[address]uint32
 }
 
@@ -28,7 +28,7 @@ func newAddressBook() *addressBook {
 	return &addressBook{addresses: make(map[string]address), derived: make(map[address]uint32)}
 }
 
-// cover derives the watched addresses of a key that the book lacks.
+// cover derives and caches the watched addresses of key that are not cached yet.
 func (book *addressBook) cover(network bitcoin.Network, key watchedKey) error {
 	for _, b := range key.branches {
 		first := address{key: key.public, path: bitcoin.Path{Branch: b.number}}
@@ -51,8 +51,8 @@ func (book *addressBook) cover(network bitcoin.Network, key watchedKey) error {
 	return nil
 }
 
-// A filter picks the federation's transactions from consecutive blocks. It is a copy of what the state watches, and
-// belongs to the job that runs it.
+// A filter picks the federation's transactions from consecutive blocks. It holds a copy of the state's watched scripts
+// and UTXOs, and belongs to the job that runs it.
 type filter struct {
 	network bitcoin.Network
 	book    *addressBook
@@ -95,7 +95,7 @@ func (f *filter) deriveAddresses() error {
 	return nil
 }
 
-// match returns the watch of a script. A branch takes precedence over a single script (C3).
+// match returns the Watch that covers script. A watched branch takes precedence over WatchScript (C3).
 func (f *filter) match(script []byte) (Watch, bool) {
 	if a, ok := f.book.addresses[string(script)]; ok {
 		// The book also holds the addresses of retired keys.

@@ -16,8 +16,9 @@ const (
 	// maxPayload is the number of bytes that a finding has for filtered blocks. The rest is room for its other fields.
 	maxPayload = module.MaxBlobSize - 1<<10
 
-	// maxParts bounds the parts of one block. A block has at most 32,258 outputs that pay an address. In a filtered
-	// block an output takes less than 400 bytes, even with a watch of its own.
+	// maxParts is the largest number of parts into which one filtered block is split. A block has at most 32,258
+	// outputs that pay an address, and each takes less than 400 bytes in a filtered block, even if it needs its own
+	// Watch.
 	maxParts = 32
 )
 
@@ -30,18 +31,19 @@ const (
 	kindFound                         // the answer to an import (C4)
 )
 
-// A finding is what a member has read from its node. Its kind tells which fields it has.
+// A finding is a fact that a member has read from its Bitcoin node. Its kind determines which fields are set.
 type finding struct {
 	kind findingKind
 
-	// tip and filter name the state that the finding applies to. An answer to an import does not depend on the filter.
+	// tip and filter are the state's tip and filter version for which the finding is valid. The answer to an import
+	// does not depend on the filter.
 	tip    chainhash.Hash
 	filter uint64
 
 	// blocks holds encoded filtered blocks, one after the other. For kindPart it holds a piece of one block.
 	blocks []byte
 
-	// block, part and isLast tell which piece of which block that is.
+	// For kindPart, block is the hash of the block, part is the index of the piece, and isLast marks the last piece.
 	block  chainhash.Hash
 	part   int
 	isLast bool
@@ -86,14 +88,14 @@ func (f *finding) form(c *codec.Codec) {
 
 func (f finding) encode() []byte { return codec.Write(f.form) }
 
-// A filteredBlock is what is left of a block after the filter. All members that have the same block and the same
+// A filteredBlock holds the parts of a block that match the filter. All members that have the same block and the same
 // version of the filter compute the same bytes.
 type filteredBlock struct {
 	hash chainhash.Hash
 	time int64
 
-	// watches holds each watch that the block pays, once. So the module derives no address, and an output takes only a
-	// few bytes.
+	// watches lists each watched script that the block pays, without duplicates. The module therefore need not derive
+	// addresses, and an output refers to its script by a short index.
 	watches []Watch
 
 	txs []filteredTx

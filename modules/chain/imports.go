@@ -12,10 +12,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// MaxImports is the number of outputs that operators can be importing at a time.
+// MaxImports is the largest number of outputs whose import by operators can be pending at a time.
 const MaxImports = 100
 
-// An Import names an output that the state has missed, and the address that it pays.
+// An Import identifies an output that the state has missed, and the address that it pays.
 type Import struct {
 	OutPoint wire.OutPoint
 
@@ -49,10 +49,10 @@ func ParseRequest(body []byte) ([]Import, error) {
 	return imports, nil
 }
 
-// A pendingImport waits for the members' answer.
+// A pendingImport is an output that the members have yet to look up in their nodes.
 type pendingImport struct {
 	number   uint64
-	request  module.RequestID // 0 if a module has asked
+	request  module.RequestID // 0 if a module started the import
 	outPoint wire.OutPoint
 	watch    Watch
 }
@@ -64,12 +64,12 @@ func (p *pendingImport) form(c *codec.Codec) {
 	p.watch.form(c)
 }
 
-// RequestImport asks the members whether an output is unspent and has the script of w. If so, the state tracks it and
-// calls [Observer.Imported]. Whatever they answer, the script is watched from then on, so an output that confirms later
-// is tracked too (C4).
+// RequestImport makes the members look up whether the output op is unspent and pays w.Script. If so, the state tracks
+// the output and calls [Observer.Imported]. In either case the script is watched from then on, so an output that
+// confirms later is tracked too (C4).
 //
-// It does nothing if the same import is pending, or if the script is longer than MaxScriptSize. The caller must bound
-// the number of its pending imports.
+// RequestImport does nothing if the same import is pending, or if the script is longer than MaxScriptSize. The caller
+// must bound the number of its pending imports.
 func (m *Module) RequestImport(w Watch, op wire.OutPoint) {
 	isPending := slices.ContainsFunc(m.imports, func(p pendingImport) bool {
 		return p.outPoint == op && bytes.Equal(p.watch.Script, w.Script)
@@ -125,7 +125,8 @@ func (m *Module) prepareImport(p module.Proposal) (action, error) {
 	}, nil
 }
 
-// prepareFound checks the answer to an import. The answer holds at the state's tip, so no spend can be missed.
+// prepareFound checks the answer to an import. The answer must describe the output as of the state's tip, so that the
+// state cannot miss a spend of the output.
 func (m *Module) prepareFound(f finding) (action, error) {
 	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == f.number })
 	switch {

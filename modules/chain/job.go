@@ -21,11 +21,11 @@ type nodeView struct {
 	NodeStatus
 	err error
 
-	// replaced is the lowest block of the polled chain at whose height the node has another block, or nil.
+	// replaced is the lowest block of the state for whose height the node has a different block, or nil.
 	replaced *header
 }
 
-// poll asks a node for its status, and compares its best chain with consecutive blocks.
+// poll asks the node for its status, and compares the node's best chain with blocks, which must be consecutive.
 func poll(node Node, blocks []header) nodeView {
 	status, err := node.Status()
 	view := nodeView{NodeStatus: status, err: err}
@@ -61,7 +61,8 @@ type scannedBlock struct {
 // blocks, so the member votes soon, and little work is lost if the filter changes.
 const maxScanWork = 25_000
 
-// scan filters the blocks that follow last, up to a height. It also returns the blocks that precede an error.
+// scan filters the blocks that follow last, up to the height until. After an error it still returns the blocks that it
+// has filtered so far.
 func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlock, error) {
 	if err := f.deriveAddresses(); err != nil {
 		return nil, err
@@ -91,7 +92,8 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 	return scanned, nil
 }
 
-// lookUp answers imports at a tip, which must be the node's tip. It returns one finding for each import.
+// lookUp looks up the imported outputs in the node, whose best block must be tip. It returns one finding for each
+// import.
 func lookUp(node Node, tip chainhash.Hash, imports []pendingImport) ([]finding, error) {
 	var answers []finding
 	for _, p := range imports {
@@ -105,7 +107,7 @@ func lookUp(node Node, tip chainhash.Hash, imports []pendingImport) ([]finding, 
 		}
 		answers = append(answers, answer)
 	}
-	// The node had this tip at the last poll. If it still has, the answers belong to that tip.
+	// The node had this tip at the last poll. If its tip is unchanged, the answers are valid for that tip.
 	status, err := node.Status()
 	switch {
 	case err != nil:

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// sweepFactor is how many times its own fee an output must be worth for the federation to sweep it.
+// An output is worth sweeping if its value is at least sweepFactor times the fee for spending it.
 const sweepFactor = 10
 
 // A watchedKey is a usable treasury key with its watched addresses.
@@ -40,7 +40,8 @@ func (s *state) watchedKey(public [33]byte) *watchedKey {
 	return nil
 }
 
-// Key returns a live and usable treasury key as the root of its addresses. Jobs may use the result.
+// Key returns the BIP 32 root of the treasury key with this public key. It returns false unless the key is usable and
+// has not been retired. Jobs may use the result.
 func (m *Module) Key(public [33]byte) (bitcoin.Key, bool) {
 	key := m.watchedKey(public)
 	if key == nil {
@@ -74,7 +75,7 @@ func (m *Module) TreasuryKeys() [][33]byte {
 	return publics
 }
 
-// followKeys makes m.treasury equal to the usable treasury keys.
+// followKeys updates m.treasury to the usable treasury keys of the keys module.
 func (m *Module) followKeys(env module.Env) {
 	var live []*watchedKey
 	for _, key := range m.keys.Keys() {

@@ -24,7 +24,7 @@ var (
 	ErrLimit     = errors.New("chain: too many imports")
 )
 
-// Keys is what this module needs from the module that makes the keys. *keys.Module implements it.
+// Keys is the interface through which this module uses the keys module. *keys.Module implements it.
 type Keys interface {
 	// Keys returns the live keys, oldest first.
 	Keys() []keys.Key
@@ -46,7 +46,7 @@ type Module struct {
 	// outputs holds the tracked outputs by outputKey. Only putOutput and dropOutput change it.
 	outputs *blobmap.Map[record]
 
-	// unspent holds the UTXOs among them, by ownerKey and outputKey. It follows from outputs.
+	// unspent indexes the unspent elements of outputs, by ownerKey and outputKey. It is derived from outputs.
 	unspent *blobmap.Map[Output]
 
 	// scripts holds the watches that WatchScript has added, by script.
@@ -65,8 +65,8 @@ var _ interface {
 
 // state is the part of a Module that a snapshot holds directly.
 type state struct {
-	// headers holds the last final block and the blocks above it, oldest first. The last header is the tip. The
-	// birthday counts as final.
+	// headers holds the last final block and the blocks above it, oldest first. The last header is the tip. The block
+	// at Params.Birthday counts as final.
 	headers []header
 
 	// maxHeight is the greatest height that the tip has had.
@@ -76,10 +76,12 @@ type state struct {
 	revision uint64
 
 	// filter is the version of the block filter. It increases whenever the watched scripts change, and whenever the
-	// UTXO set changes other than a filtered block has said. Blocks that were filtered before must be filtered again.
+	// UTXO set changes in a way that the filtered blocks do not predict. Members must then filter the pending blocks
+	// again.
 	filter uint64
 
-	// branches holds what the current key and future keys watch, in the order of the calls to WatchBranch.
+	// branches holds the address ranges that are watched for the current key and for future keys, in the order of the
+	// calls to WatchBranch.
 	branches []branch
 
 	// outliers holds, for each branch, 1 more than the highest index of an address that WatchScript has added. It
@@ -99,11 +101,12 @@ type state struct {
 	// reports holds the last report of each member of the committee that has sent any, ordered by member.
 	reports []memberReport
 
-	// fees is in force. It is zero until a threshold of members have reported.
+	// fees holds the values that setFees has derived from the reports. It is zero until a threshold of members have
+	// reported.
 	fees report
 }
 
-// A header is what the state remembers of a block.
+// A header holds the data that the state keeps about a block.
 type header struct {
 	height bitcoin.Height
 	hash   chainhash.Hash
@@ -170,14 +173,15 @@ func (m *Module) Tip() (bitcoin.Height, chainhash.Hash) { return m.tip().height,
 
 func (s *state) tip() header { return s.headers[len(s.headers)-1] }
 
-// MaxHeight returns the greatest height that the tip has had. Ages count from it, because it never decreases (C1).
+// MaxHeight returns the greatest height that the tip has had. Modules measure the age of things by this height, because
+// a reorganisation does not decrease it (C1).
 func (m *Module) MaxHeight() bitcoin.Height { return m.maxHeight }
 
 // Depth returns the number of confirmations of the block at a height: 1 for the tip, and 0 above the tip.
 func (m *Module) Depth(height bitcoin.Height) int { return max(0, int(m.tip().height)-int(height)+1) }
 
-// Header returns the hash and the timestamp of a block of the state, in Unix seconds. It returns false above the tip,
-// and for a block that has been more than FinalDepth deep. The birthday has the timestamp 0.
+// Header returns the hash and the timestamp, in Unix seconds, of the block at height. It returns false above the tip,
+// and for a block that has ever been more than FinalDepth deep. The block at Params.Birthday has the timestamp 0.
 func (m *Module) Header(height bitcoin.Height) (hash chainhash.Hash, time int64, ok bool) {
 	if height < m.headers[0].height || height > m.tip().height {
 		return hash, 0, false

@@ -28,13 +28,14 @@ type Node interface {
 	Submit(tx *wire.MsgTx) error
 }
 
-// NodeStatus is what a [Node] says about itself.
+// NodeStatus is the status that a [Node] reports.
 type NodeStatus struct {
-	// Height and Hash name the tip of the node's best chain.
+	// Height and Hash identify the tip of the node's best chain.
 	Height bitcoin.Height
 	Hash   chainhash.Hash
 
-	// Synced is false while the node knows that it is behind the network. Progress may then say how far it is.
+	// Synced is false while the node knows that it is behind the network. Progress may then describe how far it has
+	// synced.
 	Synced   bool
 	Progress string
 
@@ -51,7 +52,7 @@ type UTXO struct {
 	Value  bitcoin.Sat
 	Script []byte
 
-	// Height is the block that created the output. Coinbase tells whether that block's coinbase did.
+	// Height is the height of the block that created the output. Coinbase is true for an output of a coinbase.
 	Height   bitcoin.Height
 	Coinbase bool
 

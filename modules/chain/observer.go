@@ -24,8 +24,8 @@ type Tx struct {
 	ID       chainhash.Hash
 	Coinbase bool
 
-	// Spends and Creates hold only tracked outputs, ordered by outpoint. They show each output as this transaction left
-	// it: an output in Spends is spent, and an output in Creates is not, even if the same block spends it.
+	// Spends and Creates hold only tracked outputs, ordered by outpoint. Each output is shown as it was directly after
+	// this transaction. So an output in Creates is unspent, even if a later transaction of the same block spends it.
 	Spends, Creates []Output
 }
 

@@ -19,7 +19,7 @@ type Output struct {
 	Value    bitcoin.Sat
 	Watch
 
-	// Height is the block that created the output. Coinbase tells whether that block's coinbase did.
+	// Height is the height of the block that created the output. Coinbase is true for an output of a coinbase.
 	Height   bitcoin.Height
 	Coinbase bool
 
@@ -90,7 +90,8 @@ func (m *Module) dropOutput(key string) {
 	}
 }
 
-// ownerKey returns the prefix of an owner's keys in Module.unspent. It is a hash, because a name can fill a whole key.
+// ownerKey returns the prefix of an owner's keys in Module.unspent. The prefix is a hash of the owner's name, because
+// the name alone can be as long as the longest key.
 func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner))) }
 
 // newIndex returns an ordered map that is never stored.
@@ -121,9 +122,10 @@ const (
 // being flooded with outputs (C8).
 func (m *Module) MinValue() bitcoin.Sat { return minValue(m.outputs.Len()) }
 
-// ExemptFromMinimum sets the function that tells which outputs are tracked although they are below MinValue. It gets
-// the transaction with its Spends. Only a decision may make it true for an output, or the state would have no bound.
-// The wallet sets it before the log starts.
+// ExemptFromMinimum sets the function that selects outputs to be tracked although their value is below MinValue. The
+// function receives the transaction with its Spends field set. It may return true only for outputs that result from a
+// decision of the members, because otherwise outsiders could grow the state without bound. The wallet calls
+// ExemptFromMinimum before the log starts.
 func (m *Module) ExemptFromMinimum(isExempt func(tx Tx, output wire.OutPoint) bool) {
 	m.isExempt = isExempt
 }

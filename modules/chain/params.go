@@ -14,25 +14,26 @@ const Name = "chain"
 
 // Depths of a block. The tip is 1 deep.
 const (
-	// SafeDepth is the depth from which the federation relies on a third party's transaction.
+	// SafeDepth is the number of confirmations from which the federation relies on a third party's transaction.
 	SafeDepth = 6
 
-	// FinalDepth is the depth from which the state never disconnects a block (C11).
+	// FinalDepth is the number of confirmations from which the state never disconnects a block (C11).
 	FinalDepth = 100
 )
 
 const (
-	// DefaultMargin is the margin of a charter that names none.
+	// DefaultMargin is the gap limit that applies if the charter sets no Params.Margin.
 	DefaultMargin = 1000
 
-	// MaxMargin is the largest margin. Each member derives every watched address once after each start.
+	// MaxMargin is the largest gap limit. It bounds the start-up time, because a member derives every watched address
+	// after each start.
 	MaxMargin = 100_000
 )
 
 // Params are the settings that all members share. The charter holds them.
 type Params struct {
-	// Birthday and BirthdayHash name the state's first block. Only later blocks are read. The state cannot disconnect
-	// this block, so it should be deep.
+	// Birthday and BirthdayHash are the height and the hash of the state's first block. Only later blocks are read. The
+	// state cannot disconnect this block, so it should have many confirmations.
 	Birthday     bitcoin.Height
 	BirthdayHash chainhash.Hash
 
@@ -51,7 +52,7 @@ func (p *Params) form(c *codec.Codec) {
 // Encode returns the 40 bytes that the charter holds.
 func (p Params) Encode() []byte { return codec.Write(p.form) }
 
-// DecodeParams reads what Encode wrote. It refuses an impossible height, and a margin above MaxMargin.
+// DecodeParams decodes the result of [Params.Encode]. It refuses an impossible height, and a margin above MaxMargin.
 func DecodeParams(raw []byte) (Params, error) {
 	var p Params
 	if err := codec.Parse(raw, p.form); err != nil {

@@ -19,7 +19,7 @@ const (
 	DefaultPoll   protocols.Time    = 5000
 )
 
-// maxLookUps is the number of imports that a member answers at a time.
+// maxLookUps is the largest number of imported outputs that one job looks up in the node.
 const maxLookUps = 32
 
 // ReactorConfig holds one member's own settings.
@@ -35,8 +35,8 @@ type ReactorConfig struct {
 	Poll protocols.Time
 }
 
-// A Reactor compares one member's node with the state, and votes for what the node shows. It runs one job at a time,
-// and stores nothing.
+// A Reactor compares one member's Bitcoin node with the state, and votes for the blocks, reorganisations and imported
+// outputs that the node reports. It runs one job at a time, and stores nothing.
 type Reactor struct {
 	state *Module
 	cfg   ReactorConfig
@@ -76,7 +76,7 @@ var _ interface {
 	module.Describer
 } = (*Reactor)(nil)
 
-// A lookahead is a chain of filtered blocks.
+// A lookahead holds consecutive blocks above the state's tip that this member has filtered in advance.
 type lookahead struct {
 	// version is the state's version of the filter.
 	version uint64
@@ -214,7 +214,7 @@ func (r *Reactor) needsBlocks() bool {
 	return !isFull && r.node.Height > r.ahead.last().height
 }
 
-// batch returns the first blocks, as many as one finding holds, and whether no further block would fit.
+// batch returns as many of the first blocks as fit into one finding. isFull is true if no further block would fit.
 func (l *lookahead) batch() (blocks []scannedBlock, isFull bool) {
 	size := 0
 	for i, b := range l.blocks {

@@ -32,8 +32,8 @@ func (m *Module) rewind(env module.Env, fork bitcoin.Height) {
 	env.Emit(Rewound{From: from, Height: fork, Hash: m.tip().hash})
 }
 
-// txsAbove returns the transactions of each block above a height. They follow from the outputs, so the state needs no
-// undo records.
+// txsAbove returns the transactions of each block above fork. It reconstructs them from the tracked outputs, so the
+// state needs no undo records.
 func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 	type place struct {
 		height bitcoin.Height
@@ -52,7 +52,7 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 			all = append(all, byPlace[p])
 		}
 		tx := byPlace[p]
-		tx.position = max(tx.position, position) // an imported output does not know the position
+		tx.position = max(tx.position, position) // the position is not recorded for an imported output
 		return tx
 	}
 	for _, r := range m.outputs.All() {
@@ -79,7 +79,7 @@ func (r record) unspent() record {
 	return r
 }
 
-// disconnect removes the tip, which is block.
+// disconnect removes block, which must be the tip.
 func (m *Module) disconnect(block *Block) {
 	for _, tx := range block.Txs {
 		for _, output := range tx.Spends {

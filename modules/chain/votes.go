@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Desired returns this member's report about fees if the state lacks it, and the findings that its node supports.
+// Desired returns this member's fee report if the state does not have it yet, and the findings that follow from this
+// member's Bitcoin node.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil
@@ -26,7 +27,7 @@ func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	return statements, findings
 }
 
-// report returns what this member says about fees, and whether the state should learn it.
+// report returns this member's current fee report, and whether the member should submit it to the log.
 func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 	if errors.Is(r.node.err, errNotPolled) {
 		return report{}, false
@@ -35,7 +36,7 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 	if i, ok := r.state.findReport(self); ok {
 		last = r.state.reports[i].report
 	}
-	next = last // what a node has said stands while that node is down
+	next = last // the last report stays valid while the node is down
 	next.feeMax = r.cfg.FeeMax
 	if r.isNodeUsable() {
 		next.relaysTRUC = r.node.RelaysTRUC
@@ -43,7 +44,8 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 		if rate != 0 {
 			rate = clampRate(rate)
 		}
-		// A mempool's floor drifts all the time. A small change waits for a block, which costs a command anyway.
+		// A mempool's minimum fee rate drifts all the time. A small change is therefore reported only with the next
+		// block, for which the member must send a command anyway.
 		isLarge := max(rate-last.rate, last.rate-rate) > last.rate/8
 		if isLarge || r.node.Height > r.state.tip().height {
 			next.rate = rate
@@ -52,8 +54,9 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 	return next, next != last
 }
 
-// rewinds returns the votes to disconnect blocks that the node has replaced (C11). The second vote removes only the
-// tip. Members agree on that vote even if their nodes have left the state's chain at different blocks.
+// rewinds returns the votes to disconnect blocks that the node has replaced (C11). The first vote removes all replaced
+// blocks, and the second vote removes only the tip. Members agree on the second vote even if their nodes fork from the
+// state's chain at different heights.
 func (r *Reactor) rewinds() []finding {
 	fork, tip := r.fork(), r.state.tip()
 	if fork == nil || fork.height == r.state.headers[0].height {
@@ -68,8 +71,9 @@ func (r *Reactor) rewinds() []finding {
 	return findings
 }
 
-// nextBlocks returns the votes for the blocks above the tip (C2, C9). A batch comes first, and the first decision voids
-// the other vote. Members agree on the single block even if their nodes have different tips.
+// nextBlocks returns the votes for the blocks above the tip (C2, C9): first a vote for a batch of blocks, then a vote
+// for the next block alone. The first of them to be decided invalidates the other vote. Members agree on the single
+// block even if their nodes have different tips.
 func (r *Reactor) nextBlocks() []finding {
 	if r.ahead == nil || len(r.ahead.blocks) == 0 {
 		return nil

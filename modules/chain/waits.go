@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxLead is the number of blocks by which a member's node may be ahead of the state while the member spends (C6).
+// maxLead is the number of blocks by which a member's node may be ahead of the state before the member stops voting for
+// spends and signing them (C6).
 const maxLead = 2
 
 // The reasons for which this module waits.
@@ -26,8 +27,9 @@ const (
 // ErrNotReady is wrapped by the errors of [Reactor.Ready].
 var ErrNotReady = errors.New("the chain is not up to date")
 
-// Ready returns nil if this member may vote for a spend or sign one: its node is synced, has replaced no block of the
-// state, and is at most two blocks ahead of the state (C6). Otherwise the error says what the member waits for.
+// Ready returns nil if this member may vote for spends and sign them. That requires that its node is synced, has
+// replaced no block of the state, and is at most two blocks ahead of the state (C6). Otherwise the error describes the
+// condition that is not met.
 func (r *Reactor) Ready() error {
 	if r.isNodeUsable() && r.fork() == nil && r.node.Height <= r.state.tip().height+maxLead {
 		return nil
@@ -72,7 +74,8 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 	return module.Wait{}, false
 }
 
-// Waits returns what keeps the state from the node's tip, and what fees, imports and small payments wait for (C12).
+// Waits explains why the state's tip differs from the node's tip, why there is no fee rate, which imports are pending,
+// and whether small payments are being ignored (C12).
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	if wait, ok := r.nodeWait(); ok {

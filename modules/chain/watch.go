@@ -11,7 +11,7 @@ import (
 // MaxScriptSize is the size in bytes of the longest script that can be watched. Every address has a shorter script.
 const MaxScriptSize = 64
 
-// A Watch names a script whose outputs the state tracks, and says whose they are.
+// A Watch specifies a script whose outputs the state tracks, and the module that owns these outputs.
 type Watch struct {
 	// Script is the scriptPubKey.
 	Script []byte
@@ -65,11 +65,12 @@ func findBranch(branches []branch, number bitcoin.Branch) branch {
 func (m *Module) Margin() uint32 { return m.params.Margin }
 
 // WatchBranch watches the key-path-only addresses with the indexes 0 to count-1 on a branch of the current treasury key
-// and of each future key. Older keys keep their ranges, and a range never shrinks. A branch belongs to the owner that
-// names it first (C3).
+// and of each future key. Older keys keep their ranges, and a range never shrinks. A branch belongs to the first owner
+// that watches it (C3).
 //
-// A wider range voids the votes for the next block. So call this method only in a constructor, in an [Observer] or
-// after a decision, and never because of one member's statement. The same holds for WatchScript and UnwatchScript.
+// Widening a range invalidates the members' votes for the next block. So call this method only in a constructor, in an
+// [Observer] or after a decision. If one member's statement could cause a call, that member could stall the chain. The
+// same holds for WatchScript and UnwatchScript.
 func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) {
 	i := slices.IndexFunc(m.branches, func(b branch) bool { return b.number == number })
 	switch {
@@ -146,7 +147,7 @@ func (m *Module) scriptAt(public [33]byte, path bitcoin.Path) []byte {
 	return derived.Script
 }
 
-// changeFilter voids all blocks that members have filtered and that are not connected yet.
+// changeFilter invalidates all blocks that members have filtered and that are not connected yet.
 func (s *state) changeFilter() {
 	s.filter++
 	s.partial = partialBlock{}

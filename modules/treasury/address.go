@@ -25,7 +25,7 @@ type Address struct {
 	// Text is the address in bech32m.
 	Text string
 
-	// Member has reserved the address with Token.
+	// Member is the member that reserved the address, and Token is the idempotency key that it used.
 	Member module.MemberID
 	Token  string
 	Label  string

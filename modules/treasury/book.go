@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// volumeSize is the size in bytes from which the records of ended payouts are moved into a volume.
+// volumeSize is the total size in bytes of ended payout records at which they are moved into an archive blob, called a
+// volume.
 const volumeSize = 448 << 10
 
 // A book holds every payout that was ever accepted (T6).
@@ -20,7 +21,7 @@ const volumeSize = 448 << 10
 // are cheap, and would need a hash for every few dozen payouts. So records that no longer change move into volumes,
 // which are large blobs that are written once. A million payouts then add about 12 kB to the snapshot.
 type book struct {
-	// payouts holds the records that are in no volume, by number.
+	// payouts holds the records that have not been moved into a volume, by number.
 	payouts *blobmap.Map[*payout]
 
 	// lists holds the payees of each payout that has not ended, by the payout's number. A PSBT has no list.
@@ -33,13 +34,15 @@ type book struct {
 	// all holds every record. Record i has the number i+1.
 	all []*payout
 
-	// byReference holds the newest number of each reference. Only an expired payout leaves its reference to another.
+	// byReference maps each reference to the number of its newest payout. A reference can be reused only after its
+	// payout has expired.
 	byReference map[string]uint64
 
 	// byClass holds the numbers of the payouts of each class, in ascending order.
 	byClass map[Class][]uint64
 
-	// begun and waiting hold the numbers of the payouts with queued rows, in ascending order.
+	// begun and waiting hold the numbers of the payouts that have queued rows, in ascending order. A payout is in begun
+	// if a payment has been started for it, and in waiting otherwise.
 	begun, waiting []uint64
 
 	// queuedAmount is the sum of payout.queuedAmount.
@@ -75,8 +78,8 @@ func (b *book) list(number uint64) bitcoin.PayoutList {
 	return list
 }
 
-// queue returns the payouts with queued rows in the order in which they are served. A payout that has begun comes
-// first, because it began only when the funds covered all its rows.
+// queue returns the payouts with queued rows in the order in which they are paid. Payouts that have begun come first,
+// because a payout begins only when the funds cover all its rows.
 func (b *book) queue() []uint64 { return slices.Concat(b.begun, b.waiting) }
 
 // put adds the record with the next number, or replaces a record that has not ended.
@@ -118,7 +121,7 @@ func withNumber(list []uint64, number uint64) []uint64 {
 	return slices.Insert(list, i, number)
 }
 
-// withoutNumber deletes a number that a sorted list holds.
+// withoutNumber deletes number from the sorted list, which must contain it.
 func withoutNumber(list []uint64, number uint64) []uint64 {
 	i, _ := slices.BinarySearch(list, number)
 	return slices.Delete(list, i, i+1)

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
-// minSplit is the smallest half into which change is split.
+// minSplit is the smallest value of each output when change is split into two outputs.
 const minSplit bitcoin.Sat = 100_000
 
 // errShort means that the inputs do not pay for the payees and the fee.
@@ -29,11 +29,12 @@ type builder struct {
 	note   note
 	inputs []wallet.Input
 
-	// payees holds the rows with amounts. rest is the script of the rest, which never shares a payment with other rows.
+	// payees holds the rows that have fixed amounts. rest is the script that receives the remaining balance. Such a row
+	// never shares a payment with other rows.
 	payees []bitcoin.Payee
 	rest   []byte
 
-	// change holds one address at the current key, or two if the note says so.
+	// change holds one change address at the current key, or two addresses if note.split is set.
 	change []chain.Watch
 }
 
@@ -79,9 +80,9 @@ func (m *Module) firstAttempt(n note, coins []chain.Output) (wallet.Attempt, err
 	return b.build(func() []chain.Output { return nil })
 }
 
-// nextAttempt returns an attempt that pays what the newest attempt of a payment pays, apart from dropped rows. It
-// spends the inputs that are left, and further UTXOs if it needs them. The newest attempt must not pay a PSBT that is
-// not dropped.
+// nextAttempt returns an attempt that pays the same rows as the newest attempt of p, except the rows of cancelled
+// payouts. It spends the inputs that are still unspent, and adds further UTXOs if necessary. If the newest attempt is a
+// PSBT, that PSBT's payout must have been cancelled.
 func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	n := noteOf(p.Newest())
 	n.shares = slices.DeleteFunc(n.shares, m.isDropped)
@@ -100,7 +101,7 @@ func (b *builder) addInput(coin chain.Output) error {
 	return err
 }
 
-// spare returns what the inputs hold beyond the amounts of the payees.
+// spare returns the value of the inputs minus the amounts of the payees.
 func (b *builder) spare() bitcoin.Sat {
 	amount, _ := measure(b.payees)
 	spare := -amount
@@ -110,8 +111,8 @@ func (b *builder) spare() bitcoin.Sat {
 	return spare
 }
 
-// build returns the attempt. moreCoins lists the UTXOs that it may add, largest first, and is called only if it needs
-// any.
+// build returns the attempt. moreCoins returns the UTXOs that build may add as inputs, largest first. It is called only
+// if the present inputs are not enough.
 func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error) {
 	switch {
 	case b.rest != nil:
@@ -153,7 +154,7 @@ func (b *builder) chooseCoin(largestFirst []chain.Output) int {
 	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)
 }
 
-// atQuote returns the attempt with the whole fee that the quote asks for, or errShort.
+// atQuote returns the attempt with the full fee of the quote, or errShort if the inputs cannot pay that fee.
 func (b *builder) atQuote() (wallet.Attempt, error) {
 	if len(b.change) == 2 && b.attempt(0, 0).Weight() <= wallet.MaxTRUCWeight {
 		if fee, err := b.fee(2, bitcoin.MaxMoney); err == nil && b.spare()-fee >= 2*minSplit {
@@ -178,7 +179,7 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 	return b.attempt(), nil
 }
 
-// atBudget returns the attempt that pays all that its inputs can spare.
+// atBudget returns the attempt with the highest fee that its inputs can pay.
 func (b *builder) atBudget() (wallet.Attempt, error) {
 	switch spare := b.spare(); {
 	case spare < 0:
@@ -206,8 +207,8 @@ func (b *builder) fee(changeOutputs int, budget bitcoin.Sat) (bitcoin.Sat, error
 	return b.quote.Fee(b.attempt(make([]bitcoin.Sat, changeOutputs)...).Weight(), budget)
 }
 
-// attempt returns the attempt with these amounts of change. Its outputs are in the order of BIP 69, which does not
-// give the change away.
+// attempt returns the attempt with these amounts of change. Its outputs are sorted as in BIP 69, so that their order
+// does not reveal which outputs are change.
 func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 	outputs := make([]*wire.TxOut, 0, len(b.payees)+len(change))
 	for _, payee := range b.payees {

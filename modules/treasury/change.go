@@ -5,8 +5,9 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 )
 
-// ChangeAddresses is the number of addresses of each key to which the treasury sends its change in turn. So the number
-// of watched scripts does not grow with the number of payments, and a wallet with the gap limit of BIP 44 finds them.
+// ChangeAddresses is the number of change addresses of each key, which the treasury uses in rotation. The number of
+// watched scripts therefore does not grow with the number of payments, and a wallet with the gap limit of BIP 44 finds
+// all change.
 const ChangeAddresses = 20
 
 // A changeCache holds the watched change addresses of one key, by script.
@@ -25,8 +26,8 @@ func (m *Module) changeAddress(index uint32) (chain.Watch, error) {
 	return chain.Watch{Script: derived.Script, Owner: Name, Key: key.PublicKey(), Path: derived.Path}, err
 }
 
-// findChange returns the watched change address of the current key that has a script. More of them are watched than the
-// treasury uses, because a wallet that composes a PSBT takes the next unused address.
+// findChange returns the watched change address of the current key that has this script. The chain watches more change
+// addresses than the treasury uses, because an external wallet that composes a PSBT picks the next unused address.
 func (m *Module) findChange(script []byte) (chain.Watch, bool) {
 	if form, _ := bitcoin.FormOf(script); form != bitcoin.P2TR {
 		return chain.Watch{}, false

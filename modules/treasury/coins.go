@@ -13,14 +13,16 @@ import (
 
 // Weights of the parts of a signed transaction.
 const (
-	// overheadWeight is version, lock time, marker and flag, and the counts of up to 252 inputs and 65,535 outputs.
+	// overheadWeight covers the version, the lock time, the segwit marker and flag, and the counts of up to 252 inputs
+	// and 65,535 outputs.
 	overheadWeight bitcoin.Weight = 4*(4+4+1+3) + 2
 
 	inputWeight  bitcoin.Weight = 4*(36+1+4) + 1 + 1 + 64 // a Taproot key-path spend
 	changeWeight bitcoin.Weight = 4 * (8 + 1 + 34)        // a Taproot output
 )
 
-// MaxInputs is the number of UTXOs that a first attempt spends at most. They fit into wallet.FirstWeight.
+// MaxInputs is the largest number of UTXOs that the first attempt of a payment spends. This many inputs fit into
+// wallet.FirstWeight.
 const MaxInputs = 150
 
 // measure returns the sum of the payees' amounts, and the weight of their outputs.
@@ -32,7 +34,7 @@ func measure(payees []bitcoin.Payee) (amount bitcoin.Sat, weight bitcoin.Weight)
 	return amount, weight
 }
 
-// txWeight returns the weight of a transaction with a number of inputs, and with outputs of a weight.
+// txWeight returns the weight of a transaction, given its number of inputs and the total weight of its outputs.
 func txWeight(inputs int, outputs bitcoin.Weight) bitcoin.Weight {
 	return overheadWeight + bitcoin.Weight(inputs)*inputWeight + outputs
 }
@@ -44,7 +46,7 @@ func value(coins []chain.Output) (sum bitcoin.Sat) {
 	return sum
 }
 
-// netValue returns what UTXOs are worth after the fee of their inputs.
+// netValue returns the total value of the UTXOs minus the fee for spending them at rate.
 func netValue(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return value(coins) - rate.Fee(bitcoin.Weight(len(coins))*inputWeight)
 }
@@ -73,12 +75,12 @@ type selection struct {
 	amount bitcoin.Sat
 	weight bitcoin.Weight // of the outputs, without change
 
-	// inputs is how many UTXOs are taken from the beginning of a list, and value is their sum.
+	// inputs is the number of selected UTXOs, counted from the beginning of the list of candidates. value is their sum.
 	inputs int
 	value  bitcoin.Sat
 }
 
-// A limit is what keeps a selection from taking a further payee.
+// A limit is the reason why no further payee can be added to a selection.
 type limit uint8
 
 const (
@@ -87,8 +89,8 @@ const (
 	coinLimit
 )
 
-// add takes payees in order for as long as the UTXOs pay for them and the transaction is small enough. It returns the
-// new selection, the number of payees that it has taken, and what stopped it.
+// add appends payees in order for as long as the UTXOs cover them and the transaction is small enough. It returns the
+// new selection, the number of payees that it has added, and the limit that stopped it.
 func (s selection) add(payees []bitcoin.Payee, coins []chain.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
 	for i := range payees {
 		next := s
@@ -114,7 +116,7 @@ func (s selection) add(payees []bitcoin.Payee, coins []chain.Output, rate bitcoi
 
 // pendingChange is the change of the treasury's payments that can confirm in the next block.
 type pendingChange struct {
-	// payments is their number, and oldest is the first of them. It includes payments without change.
+	// payments is the number of these payments, including payments without change. oldest is the oldest of them.
 	payments int
 	oldest   wallet.PaymentID
 

@@ -33,13 +33,13 @@ func (m *Module) prepareDrop(reference string) (effect, error) {
 
 func (m *Module) isDropped(s share) bool { return m.book.get(s.number).dropped }
 
-// paysDropped reports whether the newest attempt of a payment pays rows of a dropped payout.
+// paysDropped reports whether the newest attempt of p pays rows of a payout that a Drop request has cancelled.
 func (m *Module) paysDropped(p wallet.Payment) bool {
 	return slices.ContainsFunc(noteOf(p.Newest()).shares, m.isDropped)
 }
 
-// replaceDropped adds an attempt without the dropped rows to each unconfirmed payment that needs such an attempt. If
-// that fails, the payout's status shows why, and the next change of the wallet brings another try.
+// replaceDropped replaces each unconfirmed transaction that pays a cancelled payout by an attempt without that payout's
+// rows. If a replacement fails, the payout's status shows why, and the module tries again when the wallet has changed.
 func (m *Module) replaceDropped(env module.Env) {
 	for _, p := range m.wallet.Unconfirmed(Name) {
 		if !m.paysDropped(p) {

@@ -9,8 +9,8 @@ var (
 	ErrWatch     = errors.New("treasury: invalid limits on addresses")
 
 	// ErrDuplicate means that the same list or transaction was accepted before, under the same reference. A caller that
-	// repeats a request can take it for success. ErrReferenceUsed means that the reference names something else, or a
-	// payout that was cancelled.
+	// repeats a request can treat this error as success. ErrReferenceUsed means that the reference belongs to a
+	// different payout, or to a payout that was cancelled.
 	ErrDuplicate     = errors.New("treasury: this payout was accepted before")
 	ErrReferenceUsed = errors.New("treasury: the reference is taken")
 

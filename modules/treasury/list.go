@@ -69,7 +69,7 @@ func (m *Module) checkPayees(list bitcoin.PayoutList) error {
 func (m *Module) checkPayee(script []byte) error {
 	problem := ""
 	if _, isChange := m.findChange(script); isChange {
-		problem = "is a change address of the treasury" // the ledger could not tell the payment from change
+		problem = "is a change address of the treasury" // the ledger could not distinguish the payment from change
 	} else if len(script) < minScriptSize {
 		problem = "is too short for a standard transaction"
 	} else {
@@ -92,7 +92,7 @@ func (m *Module) enqueue(proposal module.Proposal, r *decodedRequest) {
 	m.entry.added = append(m.entry.added, p.number)
 }
 
-// expire ends the payouts whose last height has passed before they began.
+// expire ends the payouts for which no payment had begun when their LastHeight passed.
 func (m *Module) expire() {
 	for _, number := range slices.Clone(m.book.waiting) {
 		if p := m.book.get(number); m.hasPassed(p.lastHeight) {

@@ -34,10 +34,10 @@ type Module struct {
 
 	entry entryNotes
 
-	// decoded saves decoding an open request at each review. It is no part of the state.
+	// decoded caches the open requests, so that they are not decoded at each review. It is not replicated.
 	decoded map[module.RequestID]*decodedRequest
 
-	// change saves deriving the change addresses of the current key again. It is no part of the state.
+	// change caches the derived change addresses of the current key. It is not replicated.
 	change changeCache
 }
 
@@ -52,16 +52,19 @@ type state struct {
 	// quota changes only by a Watch request.
 	quota Quota
 
-	// allowances holds what members have reserved, sorted by ID. Every member in it belongs to the committee.
+	// allowances counts the addresses that each member has reserved, sorted by member. It lists only members of the
+	// committee.
 	allowances []allowance
 
 	// nextChange is the index of the next payment's first change address.
 	nextChange uint32
 
-	// plannedFor is what the whole queue was last examined for. While it holds, only new payouts need examining.
+	// plannedFor holds the conditions under which the entire queue was last examined. While the conditions are
+	// unchanged, only new payouts need to be examined.
 	plannedFor conditions
 
-	// blocker is the number of the payout at which that examination stopped, or 0. No payout overtakes it (T3).
+	// blocker is the number of the payout at which the last examination of the queue stopped, or 0. Later payouts are
+	// not paid before this payout (T3).
 	blocker uint64
 
 	sweep sweepState
@@ -73,7 +76,7 @@ type conditions struct {
 	key      [33]byte // the current key
 }
 
-// entryNotes holds what the current entry has done so far. It is empty between entries.
+// entryNotes records the changes that the current log entry has made so far. It is empty between entries.
 type entryNotes struct {
 	// changed holds the payouts for which PayoutChanged is due.
 	changed map[uint64]bool
@@ -116,10 +119,11 @@ type decodedRequest struct {
 	// inputs holds those inputs of the PSBT whose tweaks have been derived.
 	inputs map[wire.OutPoint]wallet.Input
 
-	// passedOn is the basis on which the request has last passed Check, or nil.
+	// passedOn is the relevant state at the time when the request last passed Check, or nil.
 	passedOn *basis
 
-	// spend describes the PSBT at the chain's revision spendAt, or is nil.
+	// spend caches the description of the PSBT for the approval module, or is nil. It is valid for the chain's revision
+	// spendAt.
 	spend   *approval.Spend
 	spendAt uint64
 }
@@ -141,7 +145,7 @@ func decodeRequest(body []byte) (*decodedRequest, error) {
 	return r, nil
 }
 
-// decode returns the content of a request. It remembers an open request, because a list costs a curve operation for
+// decode returns the content of a request. It caches open requests, because decoding a list costs a curve operation for
 // each Taproot payee, and an undecided request is checked again after each entry.
 func (m *Module) decode(p module.Proposal) (*decodedRequest, error) {
 	if p.Kind != module.Request {
@@ -157,7 +161,7 @@ func (m *Module) decode(p module.Proposal) (*decodedRequest, error) {
 	return r, err
 }
 
-// An effect carries out a request that has passed all checks. It fails only if it has changed nothing.
+// An effect carries out a request that has passed all checks. If it returns an error, the state is unchanged.
 type effect func(env module.Env) error
 
 // prepare checks a request against the state, and returns its effect.
@@ -202,8 +206,8 @@ func (m *Module) basisOf(r *decodedRequest) basis {
 }
 
 // Check implements [module.Module]. Members check each undecided request after each entry, and one member can keep
-// megabytes of requests open. So an open list or PSBT is checked again only when its basis has changed. Decide does not
-// rely on that.
+// megabytes of requests open. So Check examines an open list or PSBT again only when the state that it depends on has
+// changed. Decide always repeats the full check.
 func (m *Module) Check(_ module.View, p module.Proposal) error {
 	r, err := m.decode(p)
 	if err != nil {
@@ -262,7 +266,7 @@ func (m *Module) conditions() conditions {
 	return now
 }
 
-// put stores a new or changed payout, and has it reported at the end of the entry.
+// put stores a new or changed payout, and marks it so that PayoutChanged is emitted at the end of the entry.
 func (m *Module) put(p *payout) {
 	if p.hasEnded() {
 		p.approvers = nil

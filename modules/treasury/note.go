@@ -10,10 +10,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A note says what an attempt pays. The wallet keeps it with the attempt, so the attempt that confirms tells by itself
-// which rows are paid.
+// A note records which payout rows an attempt pays. The wallet stores it with the attempt, so whichever attempt
+// confirms determines which rows are paid.
 type note struct {
-	// shares is empty if the attempt pays all its inputs back.
+	// shares lists the rows that the attempt pays. It is empty if the attempt only pays back to the treasury.
 	shares []share
 
 	// isSweep marks the attempts of a sweep.
@@ -35,7 +35,7 @@ type share struct {
 	number uint64
 	span
 
-	// amount is what the rows get.
+	// amount is the total that the rows receive.
 	amount bitcoin.Sat
 }
 
@@ -67,8 +67,8 @@ func noteOf(a wallet.Attempt) (n note) {
 	return n
 }
 
-// findShare returns the share with which an attempt pays a part of a payout. It decodes only that share, because each
-// of the hundreds of payouts in a batch asks for its share.
+// findShare returns the share of a that pays the given part of payout number. It decodes only that share, because it is
+// called for each of the hundreds of payouts that one transaction can pay.
 func findShare(a wallet.Attempt, number uint64, part Part) (s share, ok bool) {
 	count := int(binary.BigEndian.Uint16(a.Note))
 	for raw := range slices.Chunk(a.Note[2:][:count*shareSize], shareSize) {

@@ -14,7 +14,7 @@ const (
 	KindPayout = approval.KindPayout
 	KindPSBT   = approval.KindPSBT
 	KindSweep  = approval.KindSweep
-	KindCancel = "cancellation" // an attempt that pays its inputs back after Drop
+	KindCancel = "cancellation" // an attempt that pays back to the treasury in order to cancel a payout
 )
 
 // owner implements wallet.Owner. It is a type of its own so that the hooks are not part of the Module's API.
@@ -32,14 +32,15 @@ func (o owner) Attempted(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
 func (o owner) Confirmed(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
 func (o owner) Unconfirmed(_ module.Env, p wallet.Payment) { o.m.touch(p) }
 
-// touch has the payouts of a payment reported at the end of the entry.
+// touch marks the payouts of p so that PayoutChanged is emitted for them at the end of the entry.
 func (m *Module) touch(p wallet.Payment) {
 	for _, number := range payoutsOf(p) {
 		m.entry.changed[number] = true
 	}
 }
 
-// Ended closes the parts of a payment (T5). The attempt that has settled, if any, says which of them are paid.
+// Ended updates the payouts of a payment that has ended (T5). If the payment has settled, the note of the confirmed
+// attempt determines which rows are paid.
 func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 	for _, number := range payoutsOf(payment) {
 		p := o.m.book.get(number).clone()
@@ -66,7 +67,8 @@ func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 	}
 }
 
-// settledShare returns the share that has paid a part, if the payment is settled and has paid it.
+// settledShare returns the share of the confirmed attempt that paid part. It returns false unless the payment has
+// settled with an attempt that pays part.
 func settledShare(payment wallet.Payment, number uint64, part Part) (share, bool) {
 	if payment.State != wallet.Settled {
 		return share{}, false

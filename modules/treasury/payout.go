@@ -27,24 +27,27 @@ type payout struct {
 	// because they would triple the size of a record that is kept for ever.
 	approvers []module.MemberID
 
-	// fixedRows is the number of rows that have an amount. The rest, if there is one, is the row after them.
+	// fixedRows is the number of rows with a fixed amount. If the list has a row for the remaining balance, that row
+	// has the index fixedRows.
 	fixedRows int
 
-	// queued holds the rows that wait for a payment, in ascending order. The rest always has a span of its own.
-	// queuedAmount and queuedWeight are the amounts and the outputs of the other rows. Only setQueued writes all three.
+	// queued holds the rows that wait for a payment, in ascending order. The row for the remaining balance always has
+	// its own span. queuedAmount and queuedWeight are the total amount and output weight of the other queued rows. Only
+	// setQueued writes these three fields.
 	queued       []span
 	queuedAmount bitcoin.Sat
 	queuedWeight bitcoin.Weight
 
-	// parts holds the rows that have left the queue. An open part has the state Paying and no txid here, because the
-	// wallet knows how its payment stands.
+	// parts holds the rows that have left the queue. A part whose payment is still open is stored with the state Paying
+	// and without a txid, because the wallet holds the current state of that payment.
 	parts []Part
 
-	// begun becomes true with the first part, and stays true if that part returns to the queue.
+	// begun becomes true when the first payment for this payout begins. It stays true even if that payment dies and its
+	// rows return to the queue.
 	begun, dropped, expired bool
 }
 
-// A span is the rows from the first number up to, but not including, the second number.
+// A span is the half-open range of rows [from, to).
 type span struct{ from, to int }
 
 func (s *span) form(c *codec.Codec) {
@@ -106,7 +109,7 @@ func (p *payout) hasEnded() bool {
 	return len(p.queued) == 0 && !slices.ContainsFunc(p.parts, func(part Part) bool { return part.State == Paying })
 }
 
-// setQueued replaces the queued rows. list is the payout's list, and may be empty if spans is.
+// setQueued replaces the queued rows. list is the payout's list, and may be empty if spans is empty.
 func (p *payout) setQueued(list bitcoin.PayoutList, spans []span) {
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
 	p.queued, p.queuedAmount, p.queuedWeight = spans, 0, 0

@@ -6,12 +6,13 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
-// maxOlderCoins is the number of coins at older keys that are spent before larger coins. Anybody can pay an old
-// address, so without a bound a stranger could fill every payment with small inputs.
+// maxOlderCoins is the largest number of UTXOs at older keys that are spent in preference to larger UTXOs. Anybody can
+// pay an old address, so without this bound an attacker could fill every payment with small inputs.
 const maxOlderCoins = 20
 
-// funds is what the treasury can pay with at one moment. Its methods decide what becomes of queued rows, for the state
-// machine and for the status alike, so a status always shows the true reason.
+// funds holds the UTXOs and the pending change that are available to the treasury at one moment. Its methods decide
+// whether queued rows can be paid. Both the state machine and the status use these methods, so a status always shows
+// the actual reason for a delay.
 type funds struct {
 	rate bitcoin.SatPerKWU
 
@@ -21,7 +22,7 @@ type funds struct {
 
 	pending pendingChange
 
-	// sorted is coins by descending value, or nil if nobody has needed that order yet.
+	// sorted holds the same UTXOs by descending value. It is nil until that order is first needed.
 	sorted []chain.Output
 }
 
@@ -52,19 +53,19 @@ type obstacle uint8
 
 const (
 	noObstacle obstacle = iota
-	tooSmall            // the fee would be out of proportion
+	tooSmall            // the fee would exceed half of the amount
 	lacksFunds          // all UTXOs and all pending change are not enough
 	needsSweep          // the UTXOs are enough, but too many for one transaction
-	coinsBusy           // pending change must confirm first; no payout overtakes these rows
+	coinsBusy           // pending change must confirm first, and later payouts wait too
 )
 
-// isWorth reports whether an amount is worth a fee: the fee is at most half of the amount (T2).
+// isWorth reports whether fee is at most half of amount (T2).
 func isWorth(amount, fee bitcoin.Sat) bool { return fee <= amount/2 }
 
-// aloneWeight returns the weight of the smallest usual transaction with outputs of a weight.
+// aloneWeight returns the weight of a transaction that has the given outputs, one input and one change output.
 func aloneWeight(outputs bitcoin.Weight) bitcoin.Weight { return txWeight(1, outputs+changeWeight) }
 
-// isDue reports whether a payout is paid even if it is alone in its transaction.
+// isDue reports whether p is paid even if no other payout shares its transaction and its fee.
 func (f *funds) isDue(p *payout) bool {
 	return p.begun || p.hasRest || isWorth(p.queuedAmount, f.rate.Fee(aloneWeight(p.queuedWeight)))
 }
@@ -72,14 +73,15 @@ func (f *funds) isDue(p *payout) bool {
 // missing returns the amount by which all UTXOs and the pending change fall short of paying for outputs. It is at most
 // 0 if they are enough.
 func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat {
-	// Each further transaction of a large list costs its overhead, and change that is then spent again. Half of
-	// FirstWeight leaves room for the inputs.
+	// A large list needs several transactions. Each further transaction adds its fixed overhead, and change outputs
+	// that must be spent again. The estimate assumes that outputs fill half of FirstWeight, and inputs the other half.
 	extra := outputs / (wallet.FirstWeight / 2) * txWeight(2, 2*changeWeight)
 	weight := txWeight(len(f.coins)+f.pending.outputs, outputs+extra)
 	return amount + f.rate.Fee(weight) - f.value - f.pending.value
 }
 
-// toBegin returns what a payout needs before it may begin (T2). A rest needs its dust limit, and a transaction.
+// toBegin returns the amount and the output weight that the funds must cover before p may begin (T2). A row for the
+// remaining balance counts as the dust limit plus a transaction of its own.
 func toBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
 	if p.hasRest {
 		return p.queuedAmount + bitcoin.P2PKH.Dust(), p.queuedWeight + aloneWeight(changeWeight)
@@ -87,8 +89,8 @@ func toBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
 	return p.queuedAmount, p.queuedWeight
 }
 
-// admit returns what keeps a payout from beginning, given that the outputs of a selection are paid first. It takes
-// constant time, because it is asked about every waiting payout after every block.
+// admit returns the obstacle that prevents p from beginning, assuming that the outputs in before are paid first. It
+// runs in constant time, because it is called for every waiting payout after every block.
 func (f *funds) admit(p *payout, before selection) obstacle {
 	amount, weight := toBegin(p)
 	switch {
@@ -101,12 +103,13 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 	return noObstacle
 }
 
-// cut returns how many payees the next transaction pays if it pays nobody else, and with which UTXOs (T3).
+// cut returns how many of payees fit into a transaction that pays no other payout, and the UTXOs that this transaction
+// spends (T3).
 func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
 	coins := f.coins
 	s, count, stop := selection{}.add(payees, coins, f.rate)
 	if count == 0 && stop == sizeLimit {
-		// Small UTXOs at older keys must not keep a large UTXO from paying.
+		// Preferring small UTXOs at older keys must not block a payment that a large UTXO could fund.
 		coins = f.largestFirst()
 		s, count, stop = selection{}.add(payees, coins, f.rate)
 	}
@@ -124,11 +127,11 @@ func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
 	return 0, nil, needsSweep
 }
 
-// restMissing returns the amount by which the UTXOs fall short of paying a row with the amount "rest". It is at most 0
-// if they are enough.
+// restMissing returns the amount that the treasury lacks for a row that receives the remaining balance. The result is 0
+// or negative if the UTXOs are enough.
 func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(), changeWeight) }
 
-// admitRest returns why a row with the amount "rest" cannot be paid yet (T3).
+// admitRest returns why a row that receives the remaining balance cannot be paid yet (T3).
 func (f *funds) admitRest() obstacle {
 	switch {
 	case f.restMissing() > 0:
@@ -143,8 +146,8 @@ func (f *funds) admitRest() obstacle {
 	return noObstacle
 }
 
-// Estimate returns the fee of a list at the present fee rate, and the amount that the treasury would lack for the list
-// after paying all queued rows. The fee is that of a single transaction with change.
+// Estimate returns the fee of list at the present fee rate, and the amount that the treasury would lack for list after
+// paying all queued rows. The fee assumes a single transaction with change.
 func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 	f := m.funds()
 	amount, weight := measure(list.Payees)

@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// preparePSBT checks a transaction that was composed elsewhere (T7). It begins a payment, or becomes the next attempt
-// of an earlier PSBT's payment.
+// preparePSBT checks a transaction that was composed outside the federation (T7). The transaction either begins a new
+// payment, or replaces an earlier PSBT as the next attempt of that PSBT's payment.
 func (m *Module) preparePSBT(proposal module.Proposal, r *decodedRequest) (effect, error) {
 	earlier, replaces := m.replacedBy(r.packet.Tx())
 	p, err := m.recordOfPSBT(r, earlier)
@@ -59,7 +59,8 @@ func (m *Module) preparePSBT(proposal module.Proposal, r *decodedRequest) (effec
 	}, nil
 }
 
-// replacedBy returns the payment of an earlier PSBT whose conflict input a transaction spends.
+// replacedBy returns the payment of an earlier PSBT that tx replaces, which is the payment whose conflict input tx
+// spends.
 func (m *Module) replacedBy(tx *wire.MsgTx) (wallet.Payment, bool) {
 	for _, in := range tx.TxIn {
 		p, ok := m.wallet.ReservedBy(in.PreviousOutPoint)
@@ -70,8 +71,9 @@ func (m *Module) replacedBy(tx *wire.MsgTx) (wallet.Payment, bool) {
 	return wallet.Payment{}, false
 }
 
-// recordOfPSBT returns the record that a PSBT will have. That is a new record, unless the PSBT keeps the reference of a
-// PSBT that it replaces: then at most one of the two transactions can confirm.
+// recordOfPSBT returns the payout record for a PSBT. If the PSBT replaces an earlier PSBT with the same reference, it
+// reuses that record, which is safe because at most one of the two transactions can confirm. Otherwise the record is
+// new.
 func (m *Module) recordOfPSBT(r *decodedRequest, replaced wallet.Payment) (*payout, error) {
 	p := m.book.find(r.Reference)
 	if p != nil && p.isPSBT && !p.dropped && p.parts[0].Payment == replaced.ID && p.id != r.id {
@@ -111,14 +113,15 @@ func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
 		}
 		attempt.Inputs = append(attempt.Inputs, input)
 	}
-	// An output to an older key counts as a payee, so that limits and validators see it: former members can spend it.
+	// Former members hold shares of older keys. So an output to an older key counts as a payee, to which limits and
+	// validators apply.
 	changeOutputs := 0
 	for _, out := range tx.TxOut {
 		watch, isChange := m.findChange(out.PkScript)
 		if !isChange {
 			continue
 		}
-		// No limit applies to change, so one member could otherwise turn the coins into dust.
+		// Spending limits do not apply to change, so without this bound one member could split the funds into dust.
 		if changeOutputs++; changeOutputs > ChangeAddresses {
 			return wallet.Attempt{}, fmt.Errorf("%w: it has more than %d change outputs", ErrPSBT, ChangeAddresses)
 		}
@@ -137,7 +140,7 @@ func (m *Module) ownInput(r *decodedRequest, i int, coin chain.Output) (wallet.I
 	case in.SighashType != txscript.SigHashDefault && in.SighashType != txscript.SigHashAll:
 		return wallet.Input{}, bitcoin.ErrSighashType
 	case claimed != nil && (claimed.Value != int64(coin.Value) || !bytes.Equal(claimed.PkScript, coin.Script)):
-		// The author of the PSBT would believe in another fee than the one that is paid.
+		// The actual fee would differ from the fee that the author of the PSBT has calculated.
 		return wallet.Input{}, fmt.Errorf("it claims another amount or script than the coin of %v has", coin.Value)
 	}
 	// Deriving the tweaks is the slow part of a check, and an undecided request is checked after each entry.

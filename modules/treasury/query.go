@@ -38,7 +38,8 @@ func (p *payout) class() Class {
 
 // A Query selects payouts. The zero value selects all payouts, oldest first.
 type Query struct {
-	// After is the Number of the last payout that the reader has, or 0. With NewestFirst, older payouts follow it.
+	// After is the Number of the last payout that the caller has already read, or 0. The result continues with newer
+	// payouts, or with older payouts if NewestFirst is set.
 	After       uint64
 	NewestFirst bool
 
@@ -46,8 +47,8 @@ type Query struct {
 	Selects func(Class) bool
 }
 
-// Select returns the payouts of a query. It never visits a payout of another class, so the time for each payout does
-// not depend on the length of the history.
+// Select returns the payouts that match q. It uses an index and never visits payouts of other classes, so the time for
+// each result does not depend on the length of the history.
 func (m *Module) Select(q Query) iter.Seq[Payout] {
 	return func(yield func(Payout) bool) {
 		var lists [][]uint64 // their order has no effect on the result

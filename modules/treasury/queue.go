@@ -12,16 +12,16 @@ const fewCoins = 4
 // terms are the terms of all payments of the treasury.
 var terms = wallet.Terms{Owner: Name}
 
-// A pass goes through queued payouts once, and begins payments for them (T3).
+// A pass is one iteration over the queued payouts, which begins payments for them (T3).
 type pass struct {
 	m     *Module
 	env   module.Env
 	funds *funds
 
-	// batch is the next payment. Its inputs are the first of funds.coins.
+	// batch collects the rows of the next payment. Its inputs are a prefix of funds.coins.
 	batch batch
 
-	// wantsSweep is true once rows were found that need more inputs than fit.
+	// wantsSweep is true once the pass has found rows that need more inputs than fit into one transaction.
 	wantsSweep bool
 }
 
@@ -30,12 +30,12 @@ type batch struct {
 	selection
 	shares []share
 
-	// isDue is true if the batch has a payout that would be paid alone too.
+	// isDue is true if funds.isDue holds for at least one payout of the batch.
 	isDue bool
 }
 
-// serve makes payments of payouts, in order, until a payout waits for pending change. It returns nil if no payment can
-// begin at all.
+// serve begins payments for the payouts in numbers, in order. It stops at the first payout that must wait for pending
+// change to confirm. It returns nil if the wallet accepts no new payment at all.
 func (m *Module) serve(env module.Env, numbers []uint64) *pass {
 	if m.canBegin() != nil {
 		return nil
@@ -60,7 +60,8 @@ func (m *Module) canBegin() error {
 	return m.wallet.CanBegin(terms)
 }
 
-// take puts the queued rows of a payout into the batch or into payments of their own, until it meets an obstacle.
+// take adds the queued rows of p to the batch, or begins separate payments for them. It returns the obstacle that
+// stopped it.
 func (s *pass) take(p *payout) obstacle {
 	if found := s.funds.admit(p, s.batch.selection); found != noObstacle {
 		return found
@@ -117,7 +118,7 @@ func (s *pass) takeRest(p *payout, row span) obstacle {
 	return noObstacle
 }
 
-// flush makes a payment of the batch, unless all its payouts together are too small. Rows that get no payment stay in
+// flush begins a payment for the batch, unless its total amount is too small for its fee. In that case the rows stay in
 // the queue.
 func (s *pass) flush() {
 	b := s.batch

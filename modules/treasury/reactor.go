@@ -10,23 +10,25 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// ReactorConfig configures a [Reactor] with the same member's reactors of lower modules.
+// ReactorConfig holds the reactors that a [Reactor] depends on. They must all belong to the same member.
 type ReactorConfig struct {
 	Approval *approval.Reactor
 	Wallet   *wallet.Reactor
 }
 
-// A Reactor passes the treasury's spends to one member's policy, and explains what waits. It stores nothing.
+// A Reactor passes the treasury's spends to one member's approval policy, and explains why requests and payouts are
+// delayed. It stores nothing.
 type Reactor struct {
 	m   *Module
 	cfg ReactorConfig
 
-	// funds is what the treasury could pay with under fundsFor. It saves sorting the UTXOs for each status.
+	// funds caches the available funds, so that the UTXOs are not sorted again for each status. The cache is valid
+	// while the module's conditions equal fundsFor.
 	funds    *funds
 	fundsFor conditions
 
-	// tied is the value of the coins that payments hold and are not about to spend, under fundsFor. tiedBy is the
-	// oldest of those payments.
+	// tied is the value of the UTXOs that are reserved by payments but not spent by a pending attempt. tiedBy is the
+	// oldest of those payments. Both are cached together with funds.
 	tied   bitcoin.Sat
 	tiedBy wallet.PaymentID
 }

@@ -11,14 +11,14 @@ import (
 
 // Sizes in bytes.
 const (
-	// MaxContext bounds what a proposer can attach for the validators.
+	// MaxContext is the largest size of Request.Context, which a proposer attaches for the validators.
 	MaxContext = 16 << 10
 
-	// MaxPSBT bounds a PSBT in binary.
+	// MaxPSBT is the largest size of a PSBT in its binary encoding.
 	MaxPSBT = 1 << 20
 )
 
-// An Action is what a request asks for.
+// An Action is the kind of a request to this module.
 type Action uint8
 
 // The actions.
@@ -38,8 +38,8 @@ type Request struct {
 	// characters.
 	Reference string
 
-	// List and LastHeight belong to PayList. The payout expires unless it has begun when the state's tip is at
-	// LastHeight. 0 means never.
+	// List and LastHeight are set for PayList. The payout expires if no payment for it has begun by the time that the
+	// state's tip is at LastHeight. If LastHeight is 0, the payout never expires.
 	List       bitcoin.PayoutList
 	LastHeight bitcoin.Height
 
@@ -90,7 +90,7 @@ func (r *Request) formList(c *codec.Codec) {
 	}
 }
 
-// check returns what is wrong with a request, whatever the state is.
+// check validates the fields of a request without consulting the state.
 func (r *Request) check() error {
 	switch {
 	case r.Action == Watch:
@@ -114,8 +114,8 @@ func (r *Request) encode() ([]byte, error) {
 	return codec.Write(r.form), nil
 }
 
-// ListReference returns the reference under which [PayoutRequest] queues a list: the list's own, or its ID in
-// hexadecimal if it has none. So a list without a reference is paid once too.
+// ListReference returns the reference under which [PayoutRequest] queues list. That is the list's own reference, or the
+// list's ID in hexadecimal if it has no reference. So even a list without a reference is paid at most once.
 func ListReference(list bitcoin.PayoutList) string {
 	if list.Reference == "" {
 		return list.ID().String()

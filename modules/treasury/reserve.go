@@ -26,7 +26,7 @@ type Quota struct {
 	// is at most chain.MaxMargin.
 	Lookahead uint32
 
-	// Unpaid is the number of addresses without a payment that one member may hold.
+	// Unpaid is the largest number of addresses that one member may have reserved without their receiving a payment.
 	Unpaid uint32
 }
 
@@ -48,7 +48,8 @@ func (q Quota) PerBlock(committee module.Committee) uint32 {
 	return max(1, q.Lookahead/uint32(len(committee.Members)))
 }
 
-// QuotaUsed returns the number of a member's addresses since the last block, and of its addresses without a payment.
+// QuotaUsed returns how many addresses member has reserved since the last block, and how many of its addresses have
+// received no payment.
 func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
 	if i, found := m.findAllowance(member); found {
 		return m.allowances[i].inBlock, m.allowances[i].unpaid
@@ -75,7 +76,7 @@ func (m *Module) findAllowance(member module.MemberID) (int, bool) {
 	})
 }
 
-// Apply reserves an address, which is the only statement (T9).
+// Apply executes the module's only statement, which reserves an address (T9).
 func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
 	var r reservation
 	if !codec.Read(statement, r.form) {
@@ -160,10 +161,10 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 }
 
 // watchAddresses keeps the watched range ahead of the reserved addresses. It runs only after a block or a decision,
-// because a change of the watched scripts voids the members' votes for the next block (R7).
+// because a change of the watched scripts invalidates the members' votes for the next block (R7).
 //
-// The range grows in steps, because a change also ends a batch of blocks. Otherwise a member that reserves one address
-// in each entry would make a federation that is behind read one block at a time.
+// The range grows in large steps, because each change also interrupts a batch of blocks. Otherwise a member that
+// reserves one address in each entry could force a federation that is catching up to read one block at a time.
 func (m *Module) watchAddresses() {
 	step := max(1, m.quota.Lookahead/2)
 	steps := (uint32(m.addresses.Len()) + step - 1) / step
@@ -207,7 +208,8 @@ func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {
 			}
 			address.PaidAt = to
 			m.addresses.Set(numberKey(uint64(address.Index)), address)
-			// A member that has left and joined again starts from 0, so its count can be lower than its addresses.
+			// The counter of a member that has left and joined again restarts at 0, so it can be lower than the number
+			// of that member's unpaid addresses.
 			if i, ok := m.findAllowance(address.Member); ok && to == 0 {
 				m.allowances[i].unpaid++
 			} else if ok && m.allowances[i].unpaid > 0 {

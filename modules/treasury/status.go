@@ -11,18 +11,18 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A State tells how far a payout, or a part of it, has come.
+// A State describes the progress of a payout, or of a part of a payout.
 type State uint8
 
 // The states. Paid and all later states are final.
 const (
-	Queued     State = iota + 1 // no transaction pays any row
-	Paying                      // a transaction exists, and some row is not in a block
-	Confirmed                   // every row is in a block, and some block is less than 100 deep
-	Paid                        // every row is 100 deep
-	PartlyPaid                  // some rows are 100 deep, and Drop has cancelled the other rows
+	Queued     State = iota + 1 // no transaction exists for any row yet
+	Paying                      // a transaction exists, and at least one row is unconfirmed
+	Confirmed                   // all rows are confirmed, but some have fewer than 100 confirmations
+	Paid                        // all rows have at least 100 confirmations
+	PartlyPaid                  // some rows are paid, and a Drop request has cancelled the other rows
 	Cancelled                   // no row was paid, or ever will be
-	Expired                     // the last height passed before the payout began; its reference is free again
+	Expired                     // LastHeight passed before a payment began; the reference can be reused
 )
 
 // String returns the name of the state in snake_case.
@@ -52,18 +52,19 @@ type Payout struct {
 	Request module.RequestID
 	Author  module.MemberID
 
-	// Rows is the number of payees. They are numbered from 0 in the order of the list's Payees, and the rest comes
-	// last. A PSBT counts as one row.
+	// Rows is the number of payees. They are numbered from 0 in the order of the list's Payees, and the row for the
+	// remaining balance comes last. A PSBT counts as one row.
 	Rows int
 
-	// Amount is the sum of the rows, without the row that gets the remaining balance. Queued is the share of it that no
-	// payment holds.
+	// Amount is the sum of the rows, without the row that receives the remaining balance. Queued is the part of Amount
+	// that still waits for a payment.
 	Amount, Queued bitcoin.Sat
 	HasRest        bool
 
 	LastHeight bitcoin.Height
 
-	// Dropped is true once Drop was decided. Parts that had begun may be paid all the same (T8).
+	// Dropped is true once the members have decided a Drop request for this payout. Rows whose payment had already
+	// begun may still be paid (T8).
 	Dropped bool
 
 	// Parts lists the rows that have left the queue, in the order in which they left.
@@ -78,7 +79,8 @@ type Part struct {
 	// State is Paying, Confirmed, Paid or Cancelled.
 	State State
 
-	// Amount is what the rows get. For the rest it is what the transaction TxID pays.
+	// Amount is the total that the rows receive. For the row with the remaining balance, it is the amount that the
+	// transaction TxID pays.
 	Amount bitcoin.Sat
 
 	Payment wallet.PaymentID
@@ -94,18 +96,21 @@ type Part struct {
 // bump or a reorganisation.
 type PayoutChanged struct{ Payout Payout }
 
-// A Balance divides up the treasury's unspent outputs: Confirmed, Immature and Reserved add up to their value.
+// A Balance breaks down the value of the treasury's unspent outputs. Confirmed, Immature and Reserved add up to that
+// value.
 type Balance struct {
-	// Confirmed is in outputs that are deep enough to be spent, and that no payment holds.
+	// Confirmed is the value of the outputs that have enough confirmations to be spent, and that no payment has
+	// reserved.
 	Confirmed bitcoin.Sat
 
-	// Immature is in outputs that are not yet deep enough.
+	// Immature is the value of the outputs that have too few confirmations to be spent.
 	Immature bitcoin.Sat
 
-	// Reserved is in outputs that open payments hold. Change is the share of it that they will pay back.
+	// Reserved is the value of the outputs that open payments have reserved. Change is the part of that value that
+	// these payments will return to the treasury.
 	Reserved, Change bitcoin.Sat
 
-	// Queued is the sum of the rows that wait for a payment, without any rest. It can exceed all other fields.
+	// Queued is the sum of the fixed amounts of all rows that wait for a payment. It can exceed the treasury's funds.
 	Queued bitcoin.Sat
 }
 
@@ -124,7 +129,7 @@ func (m *Module) Balance() Balance {
 	return balance
 }
 
-// Payout returns the status of the payout with a reference. [Reactor.PayoutWaits] tells what it waits for.
+// Payout returns the status of the payout with this reference. [Reactor.PayoutWaits] explains any delay.
 func (m *Module) Payout(reference string) (Payout, bool) {
 	if p := m.book.find(reference); p != nil {
 		return m.status(p), true
@@ -184,7 +189,7 @@ func (m *Module) status(p *payout) Payout {
 	return status
 }
 
-// openPart adds to a part what the wallet knows about its payment.
+// openPart returns part with the current state, txid and amount of its payment in the wallet.
 func (m *Module) openPart(number uint64, part Part) Part {
 	payment, _ := m.wallet.Payment(part.Payment)
 	if payment.State == wallet.Confirmed {

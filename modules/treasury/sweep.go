@@ -26,15 +26,16 @@ const (
 
 // sweepState is the module's progress with sweeps (T11).
 type sweepState struct {
-	// draft is the open draft, or 0. coins holds the UTXOs that it names.
+	// draft is the ID of the open sweep request, or 0. coins holds the UTXOs that this request would spend.
 	draft module.RequestID
 	coins []wire.OutPoint
 
-	// notBefore is the height before which no draft is made.
+	// notBefore is the lowest height at which the module may open the next sweep request.
 	notBefore bitcoin.Height
 }
 
-// prepareSweep checks a sweep. A member cannot propose a sweep, because others may approve it without their operators.
+// prepareSweep checks a sweep request. Only the module itself may open such a request, because members may approve
+// sweeps without asking their operators.
 func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect, error) {
 	if p.Author != "" || p.ID == 0 || p.ID != m.sweep.draft {
 		return nil, fmt.Errorf("%w: only the module drafts a sweep", ErrMalformed)
@@ -55,8 +56,8 @@ func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect,
 	}, nil
 }
 
-// sweepable returns those of the named UTXOs that are free and worth their input, or an error if they are not worth a
-// sweep.
+// sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
+// if sweeping these UTXOs would cost too much of their value.
 func (m *Module) sweepable(named []wire.OutPoint) (coins []chain.Output, err error) {
 	if err := m.canBegin(); err != nil {
 		return nil, err
@@ -90,15 +91,15 @@ func isWorthSweeping(coins []chain.Output, rate bitcoin.SatPerKWU) bool {
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
 }
 
-// noteRefusedSweep starts the pause if the draft has ended without a payment.
+// noteRefusedSweep suspends sweeps for SweepPause blocks if the sweep request has ended without a payment.
 func (m *Module) noteRefusedSweep(view module.View) {
 	if m.sweep.draft != 0 && !view.IsOpen(m.sweep.draft) {
 		m.sweep = sweepState{notBefore: m.chain.MaxHeight() + SweepPause}
 	}
 }
 
-// updateSweep withdraws a draft that can no longer be carried out, and makes a draft if a sweep is due. s is the pass
-// that has just served the queue, or nil.
+// updateSweep withdraws a sweep request that can no longer be carried out, and opens a new request if a sweep is due. s
+// is the pass that has just processed the queue, or nil.
 func (m *Module) updateSweep(env module.Env, s *pass) {
 	if m.sweep.draft != 0 {
 		if _, err := m.sweepable(m.sweep.coins); err == nil {

@@ -17,8 +17,8 @@ const (
 	WaitVotes     = "votes"      // the request has too few votes
 	WaitFunds     = "funds"      // the UTXOs do not cover the payout
 	WaitUTXOsBusy = "utxos_busy" // change must confirm, or a sweep must consolidate the UTXOs
-	WaitTooSmall  = "too_small"  // the fee would be out of proportion
-	WaitReplaced  = "replaced"   // an attempt without these rows is the newest, or is in a block
+	WaitTooSmall  = "too_small"  // the fee would exceed half of the amount
+	WaitReplaced  = "replaced"   // the newest or the confirmed attempt does not pay these rows
 )
 
 // Waits returns one wait for each reason that holds for open spends and queued payouts, with the details of the oldest.
@@ -70,8 +70,8 @@ func (r *Reactor) RequestWait(local module.Local, request module.OpenRequest) mo
 	return wait
 }
 
-// PayoutWaits returns what a payout waits for: one wait for its queued rows, and one for each part that is not in a
-// block. The result is empty for a payout that is unknown, Confirmed or final.
+// PayoutWaits explains why a payout is not confirmed yet. It returns one wait for the queued rows, and one wait for
+// each unconfirmed part. The result is empty for a payout that is unknown, Confirmed or final.
 func (r *Reactor) PayoutWaits(local module.Local, reference string) (waits []module.Wait) {
 	p := r.m.book.find(reference)
 	if p == nil {
@@ -110,7 +110,7 @@ func waitUntil(reason, format string, args ...any) module.Wait {
 	return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}
 }
 
-// queueWait asks the questions of a pass again, for the first queued rows of one payout.
+// queueWait explains why the first queued rows of p have no payment. It repeats the checks that Module.serve makes.
 func (r *Reactor) queueWait(p *payout) module.Wait {
 	switch err := r.m.canBegin(); {
 	case errors.Is(err, wallet.ErrUnknownSpend):

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// MaxUnconfirmed is the number of unconfirmed payments of one owner at which Begin refuses another.
+	// MaxUnconfirmed is the largest number of unconfirmed payments of one owner. At this limit, Begin fails.
 	MaxUnconfirmed = 256
 
-	// MaxAttempts is the largest number of attempts of a payment. Fee bumps stop at half of that, which leaves room to
-	// cancel or rebuild the payment.
+	// MaxAttempts is the largest number of attempts of a payment. Fee bumps stop at half of this number, which leaves
+	// room to cancel or rebuild the payment.
 	MaxAttempts = 256
 )
 
@@ -29,8 +29,9 @@ var (
 	ErrState           = errors.New("wallet: the payment is not in a state that allows this")
 )
 
-// NewAttempt returns an unsigned transaction that signals replaceability and has the version in force for its weight.
-// The caller adds Change and Note, and may still change the amounts, since they do not affect the weight.
+// NewAttempt returns an attempt whose unsigned transaction signals RBF and has the version that [Module.Version] gives
+// for its weight. The caller adds Change and Note, and may still change the amounts, since they do not affect the
+// weight.
 func (m *Module) NewAttempt(inputs []Input, outputs []*wire.TxOut) Attempt {
 	tx := &wire.MsgTx{TxOut: outputs}
 	for _, in := range inputs {
@@ -49,8 +50,8 @@ func (m *Module) Version(weight bitcoin.Weight) int32 {
 	return 2
 }
 
-// CanBegin returns why Begin would refuse every payment on these terms, or nil. The error wraps ErrUnknownOwner,
-// ErrNoFeeRate, ErrUnknownSpend or ErrTooManyPayments.
+// CanBegin returns an error if Begin would refuse any payment with these terms, whatever its transaction is. The error
+// wraps ErrUnknownOwner, ErrNoFeeRate, ErrUnknownSpend or ErrTooManyPayments.
 func (m *Module) CanBegin(terms Terms) error {
 	if m.owners[terms.Owner] == nil {
 		return fmt.Errorf("%w %q", ErrUnknownOwner, terms.Owner)
@@ -73,8 +74,9 @@ func (m *Module) CheckBegin(terms Terms, first Attempt) error {
 	return err
 }
 
-// Begin opens a payment and reserves the inputs of its first attempt. From now on the attempt counts as signed and
-// broadcast, so the owner must call Begin only because of a decision. An error changes nothing.
+// Begin opens a payment and reserves the inputs of its first attempt. From now on the state assumes that the attempt is
+// signed and can confirm, so the owner must call Begin only as the result of a decision of the members. If Begin
+// returns an error, the state is unchanged.
 func (m *Module) Begin(env module.Env, terms Terms, first Attempt) (PaymentID, error) {
 	p, err := m.checkBegin(terms, first)
 	if err != nil {
@@ -98,8 +100,8 @@ func (m *Module) checkBegin(terms Terms, first Attempt) (Payment, error) {
 	return p, m.checkAttempt(p, first)
 }
 
-// deepest returns the first of the federation's inputs that has the lowest height. It is the least likely to be
-// removed by a reorganisation.
+// deepest returns the federation's input with the most confirmations, or the first such input if there are several. A
+// reorganisation is least likely to remove this input.
 func (m *Module) deepest(inputs []Input) (deepest wire.OutPoint) {
 	lowest := ^bitcoin.Height(0)
 	for _, in := range inputs {
@@ -122,9 +124,9 @@ func (m *Module) CheckAddAttempt(owner string, id PaymentID, next Attempt) error
 	return m.checkAttempt(p, next)
 }
 
-// AddAttempt adds an attempt to a pending or broken payment of this owner, for example to cancel the payment. The
-// attempt must spend the conflict input, and it may have other payees. Any earlier attempt can still confirm in its
-// place. An error changes nothing.
+// AddAttempt adds an attempt to a payment of this owner that is Pending or Broken, for example to cancel the payment.
+// The attempt must spend the payment's conflict input (Terms.Conflict), and it may have different payees. Any earlier
+// attempt can still confirm instead. If AddAttempt returns an error, the state is unchanged.
 func (m *Module) AddAttempt(env module.Env, owner string, id PaymentID, next Attempt) error {
 	if err := m.CheckAddAttempt(owner, id, next); err != nil {
 		return err

@@ -11,9 +11,10 @@ import (
 // maxSubmissions is the number of transactions that one job sends to the node.
 const maxSubmissions = 32
 
-// A Broadcast is what this member's own node has answered about a payment. It never enters the log.
+// A Broadcast holds the results of submitting a payment to this member's own Bitcoin node. It never enters the log.
 type Broadcast struct {
-	// Sent is the txid that the node has last answered about, or zero. Refusal is the node's error, or nil.
+	// Sent is the txid of the last submitted transaction, or zero. Refusal is the node's error for that transaction, or
+	// nil.
 	Sent    chainhash.Hash
 	Refusal error
 
@@ -21,7 +22,7 @@ type Broadcast struct {
 	Accepted chainhash.Hash
 }
 
-// A submission is one transaction for the node, and later the node's answer.
+// A submission is one transaction to submit to the node. The job adds the node's answer.
 type submission struct {
 	payment PaymentID
 	txid    chainhash.Hash
@@ -29,7 +30,7 @@ type submission struct {
 	refusal error
 }
 
-// resend has the signed attempt sent to the node without waiting for a block.
+// resend marks the signed attempt to be submitted to the node again, without waiting for a block.
 func (g *progress) resend() { g.sentAt = chainhash.Hash{} }
 
 // startBroadcast sends the newest signed attempt of each pending payment to the node, once for each tip (W15).

@@ -17,11 +17,11 @@ const (
 	// MaxTRUCWeight is the weight of the largest transaction of version 3: 10,000 vB (BIP 431).
 	MaxTRUCWeight bitcoin.Weight = 4 * 10_000
 
-	// FirstWeight is the weight within which an owner should keep a first attempt: 9,000 vB. That leaves room for the
-	// inputs that fee bumps add.
+	// FirstWeight is the weight that the first attempt of a payment should not exceed: 9,000 vB. That leaves room for
+	// the inputs that fee bumps add.
 	FirstWeight bitcoin.Weight = 4 * 9_000
 
-	// Sequence is the sequence number of every input of an attempt that is not fixed. It signals replaceability.
+	// Sequence is the nSequence of every input of an attempt, unless Attempt.Fixed is set. It signals RBF (BIP 125).
 	Sequence = wire.MaxTxInSequenceNum - 2
 
 	// MaxNoteSize is the size in bytes of the largest Attempt.Note.
@@ -50,8 +50,8 @@ var (
 	ErrFee      = errors.New("wallet: bad fee")
 )
 
-// checkAttempt returns an error unless an attempt may be added to a payment (W12). Whatever the owner does, an attempt
-// that passes conflicts with the payment's other attempts, spends no UTXO of another owner or payment, and is standard.
+// checkAttempt returns an error unless a may be added to p (W12). Even if the owning module has a bug, an attempt that
+// passes conflicts with the payment's other attempts, spends no UTXO of another owner or payment, and is standard.
 func (m *Module) checkAttempt(p Payment, a Attempt) error {
 	if len(p.Attempts) >= MaxAttempts {
 		return fmt.Errorf("%w: payment %d has %d", ErrTooManyAttempts, p.ID, MaxAttempts)
@@ -71,7 +71,7 @@ func (m *Module) checkAttempt(p Payment, a Attempt) error {
 	return m.checkFee(a)
 }
 
-// checkShape checks what all other functions rely on when they read an attempt.
+// checkShape checks the structure of an attempt. All other functions assume that an attempt has passed this check.
 func checkShape(a Attempt) error {
 	if a.Tx == nil || len(a.Tx.TxOut) == 0 || len(a.Inputs) != len(a.Tx.TxIn) ||
 		slices.Contains(a.Tx.TxIn, nil) || slices.Contains(a.Tx.TxOut, nil) {
@@ -194,12 +194,13 @@ func (m *Module) checkFee(a Attempt) error {
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
 		return fmt.Errorf("%w: nodes relay nothing below %v, and it pays %v", ErrFee, least, fee)
 	}
-	// Strangers may pay as much as they like.
+	// The limit applies only to the federation's share of the fee. Foreign inputs may contribute any amount.
 	if min(fee, a.Cost()) > withoutChange(feeMax.Fee(weight+changeWeight)) {
 		return fmt.Errorf("%w: %v for %d vB exceed the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
 	}
 	return nil
 }
 
-// withoutChange returns the most that a fee becomes when the owner adds change that would be dust.
+// withoutChange returns the upper bound of a fee to which the owner has added its change, because a change output would
+// be dust.
 func withoutChange(fee bitcoin.Sat) bitcoin.Sat { return fee + bitcoin.P2TR.Dust() }

@@ -16,16 +16,18 @@ const (
 	// DepositDepth is the depth in blocks from which the wallet spends a UTXO that a third party has created.
 	DepositDepth = 6
 
-	// FinalDepth is the depth in blocks that no reorganisation reaches. A coinbase is spent from this depth, too.
+	// FinalDepth is the number of confirmations from which the wallet assumes that no reorganisation removes a block. A
+	// coinbase output also becomes spendable at this depth.
 	FinalDepth = chain.FinalDepth
 
-	// SweepFactor tells which UTXOs are worth sweeping: those that are worth this many times the fee of their input.
+	// SweepFactor determines which UTXOs are worth sweeping: their value must be this many times the fee for spending
+	// them.
 	SweepFactor = 10
 )
 
-// Spendable returns the UTXOs of an owner that a new attempt may spend and that are worth the fee of their input.
-// UTXOs at older keys come first, then larger UTXOs (W3). Its time grows with the number of the owner's UTXOs, so call
-// it only when there is something to pay and the Revision has changed.
+// Spendable returns the UTXOs of an owner that a new attempt may spend and whose value exceeds the fee for spending
+// them. UTXOs at older keys come first, then larger UTXOs (W3). Its running time grows with the number of the owner's
+// UTXOs, so call it only when there is something to pay and [Module.Revision] has changed.
 func (m *Module) Spendable(owner string) []chain.Output {
 	rate, _ := m.chain.FeeRate()
 	rank := make(map[[33]byte]int)
@@ -50,9 +52,9 @@ func (m *Module) IsFree(coin chain.Output) bool {
 	return coin.SpentAt == 0 && m.reserved[coin.OutPoint] == 0 && m.IsMature(coin)
 }
 
-// IsMature reports whether a UTXO is deep enough to be spent. A coinbase needs FinalDepth. An output of an attempt
-// needs one block, unless a third party has an input in that attempt and so could replace it. Every other output needs
-// DepositDepth.
+// IsMature reports whether a UTXO has enough confirmations to be spent. A coinbase output needs FinalDepth. An output
+// of one of the wallet's own transactions needs one confirmation, unless a third party has an input in that transaction
+// and so could replace it. Every other output needs DepositDepth.
 func (m *Module) IsMature(coin chain.Output) bool {
 	depth := m.chain.Depth(coin.Height)
 	if coin.Coinbase {
@@ -84,8 +86,8 @@ func (m *Module) Input(coin chain.Output) (Input, error) {
 	return Input{coin.OutPoint, coin.Value, coin.Script, coin.Key, derived.Tweaks, derived.XOnly}, nil
 }
 
-// Remaining returns the owner's inputs of an attempt that are unspent at present. It leaves out what the attempt has as
-// a stranger's input, even if that has since confirmed as a UTXO of the federation.
+// Remaining returns the owner's inputs of a that are unspent at present. It omits the inputs that a lists as foreign,
+// even if such an input has since confirmed as a UTXO of the federation.
 func (m *Module) Remaining(a Attempt) []Input {
 	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool {
 		return in.IsForeign() || !m.isUnspent(in.OutPoint)
@@ -97,8 +99,9 @@ func (m *Module) isUnspent(outpoint wire.OutPoint) bool {
 	return ok && output.SpentAt == 0
 }
 
-// InUse implements keys.User. A key is in use while an open payment spends from it or has change at it. It is also
-// in use while a reorganisation can take back a spend that paid it, since the ledger could not undo a write-off then.
+// InUse implements keys.User. A key is in use while an open payment spends from it or sends change to it. A key is also
+// in use while a reorganisation can undo a spend that paid the key: retiring the key writes off its UTXOs, and the
+// ledger cannot undo a write-off.
 func (m *Module) InUse(key keys.Key) error {
 	if key.Kind != keys.Treasury {
 		return nil

@@ -8,10 +8,11 @@ type AttemptAdded struct{ Payment Payment }
 // StateChanged is emitted when a block, a reorganisation or an operator changes the state of a payment.
 type StateChanged struct{ Payment Payment }
 
-// Booked is emitted for each entry of the ledger, when the block with its transaction is connected.
+// Booked is emitted for each new ledger entry, when the block that contains its transaction is connected.
 type Booked struct{ Entry Entry }
 
-// Unbooked is emitted when a reorganisation takes back an entry. The same ID can be booked again later.
+// Unbooked is emitted when a reorganisation removes a ledger entry. An entry with the same ID can be booked again
+// later.
 type Unbooked struct{ Entry Entry }
 
 // PauseChanged is emitted when a member pauses, changes its reason, or ends its pause.

@@ -13,16 +13,16 @@ const BumpAge = 2
 // maxPinWeight is the weight of the largest child that a payee can attach to a TRUC transaction (BIP 431).
 const maxPinWeight bitcoin.Weight = 4 * 1000
 
-// Errors of quotes.
+// Errors of [Module.Quote], [Module.QuoteReplacement] and [Quote.Fee].
 var (
 	ErrNoFeeRate = errors.New("wallet: too few members have reported a fee rate")
 	ErrAtLimit   = errors.New("wallet: the fee is at its limit")
 )
 
-// A Quote tells an owner what fee an attempt pays (W13). The fee depends on the weight and may change which inputs the
-// owner needs, so the owner calls Fee while it builds the attempt.
+// A Quote computes the fee that an attempt must pay (W13). The fee depends on the weight, and a higher fee may require
+// more inputs, so the owner calls Fee repeatedly while it builds the attempt.
 type Quote struct {
-	// Rate is the state's fee rate, and Max is its fee_max.
+	// Rate is the federation's current fee rate, and Max is the highest fee rate that the members allow (fee_max).
 	Rate, Max bitcoin.SatPerKWU
 
 	// replacedFee and replacedWeight describe the attempt to replace. They are 0 if there is none.
@@ -32,7 +32,8 @@ type Quote struct {
 	isBump bool
 }
 
-// Quote returns the quote for a first attempt: the state's fee rate, within the budget. The error is ErrNoFeeRate.
+// Quote returns the quote for the first attempt of a payment, which pays the federation's current fee rate. The only
+// possible error is ErrNoFeeRate.
 func (m *Module) Quote() (Quote, error) {
 	rate, ok := m.chain.FeeRate()
 	if !ok {
@@ -41,20 +42,23 @@ func (m *Module) Quote() (Quote, error) {
 	return Quote{Rate: rate, Max: m.chain.FeeMax()}, nil
 }
 
-// QuoteReplacement returns the quote for an attempt that is given to AddAttempt. It pays the state's fee rate, and
-// enough to replace the newest attempt in a mempool as far as the budget allows. The error is ErrNoFeeRate.
+// QuoteReplacement returns the quote for an attempt that will be passed to AddAttempt. Such an attempt pays at least
+// the current fee rate, and enough to replace the newest attempt by RBF, as far as the owner's budget allows. The only
+// possible error is ErrNoFeeRate.
 func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 	quote, err := m.Quote()
 	quote.replacedFee, quote.replacedWeight = p.Newest().Fee(), p.Newest().Weight()
 	return quote, err
 }
 
-// Fee returns the fee of an attempt with this weight. budget is the most that the owner will pay, such as all that the
-// inputs can spare. Pass bitcoin.MaxMoney to learn the fee that the market asks; fee_max applies in any case.
+// Fee returns the fee of an attempt with this weight. budget is the largest fee that the owner will pay, such as the
+// inputs minus the payees' amounts. Pass bitcoin.MaxMoney to get the fee at the market rate. The fee rate never exceeds
+// q.Max.
 //
-// The error wraps ErrAtLimit and names the limit if nodes would not relay the attempt at any fee within the limits.
+// If nodes would not relay the attempt at any fee within the limits, the error wraps ErrAtLimit and names the limit.
 //
-// If the change would then be dust, the owner may leave out that output and add its value to the fee.
+// If the change that remains after the fee would be dust, the owner may omit the change output and add its value to the
+// fee.
 func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, error) {
 	fee := max(q.Rate.Fee(weight), q.replacementFee(weight))
 	limit, name := budget, "the budget"
@@ -73,7 +77,7 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 	return min(max(fee, q.leastFee(weight)), limit), nil
 }
 
-// leastFee returns the fee below which an attempt is useless.
+// leastFee returns the lowest fee at which nodes accept the attempt.
 func (q Quote) leastFee(weight bitcoin.Weight) bitcoin.Sat {
 	if q.isBump {
 		return max(q.replacementFee(weight), bitcoin.LowestFeeRate.Fee(weight))
@@ -81,8 +85,8 @@ func (q Quote) leastFee(weight bitcoin.Weight) bitcoin.Sat {
 	return bitcoin.LowestFeeRate.Fee(weight)
 }
 
-// replacementFee returns the lowest fee at which nodes accept a replacement. It pays for its own relay on top of the
-// replaced fee, and it has a higher fee rate, which matters if it has added inputs (BIP 125).
+// replacementFee returns the lowest fee at which nodes accept a replacement (BIP 125). The replacement must pay for its
+// own relay in addition to the replaced fee. It must also have a higher fee rate, which matters if it has more inputs.
 func (q Quote) replacementFee(weight bitcoin.Weight) bitcoin.Sat {
 	if q.replacedWeight == 0 {
 		return 0

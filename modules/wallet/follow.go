@@ -11,12 +11,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAncestry bounds the ancestry of a payment. Without a link the wallet may fail to see that an orphaned payment is
-// dead, and operators must abandon the payment. That is never unsafe.
+// maxAncestry is the largest number of links in Payment.ancestry. If links are omitted, the wallet may fail to detect
+// that an orphaned payment can no longer confirm, and operators must abandon that payment. Omitting links never causes
+// a double payment.
 const maxAncestry = 2048
 
-// A link says that an output that a reorganisation has removed can return only if a certain transaction spends a
-// certain output (W8).
+// A link records one dependency of an output that a reorganisation has removed: the output can confirm again only if a
+// specific transaction spends a specific earlier output (W8).
 type link struct {
 	outpoint wire.OutPoint
 	spender  chainhash.Hash
@@ -25,8 +26,8 @@ type link struct {
 // An observer is the wallet as a chain.Observer. It keeps these methods out of the wallet's API.
 type observer struct{ *Module }
 
-// Connected books a block, and changes the payments that it concerns. Its time depends on the block and on the
-// unconfirmed payments alone.
+// Connected adds a block's transactions to the ledger, and updates the payments that the block affects. Its running
+// time depends only on the block and on the number of unconfirmed payments.
 func (m observer) Connected(env module.Env, b *chain.Block) {
 	for _, tx := range b.Txs {
 		m.connect(env, b, tx)
@@ -40,7 +41,7 @@ func (m observer) Connected(env module.Env, b *chain.Block) {
 	m.review(env)
 }
 
-// connect finds out why a transaction spends from each account, and books it.
+// connect classifies tx for each account that it spends from, and adds it to the ledger.
 func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 	var spends []spend
 	isUnknown := false
@@ -68,7 +69,7 @@ func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 	}
 }
 
-// findAttempt returns the payment of an owner that has a transaction as an attempt, with MinedIndex set.
+// findAttempt returns the payment of owner of which tx is an attempt, with MinedIndex set to that attempt.
 func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
 	for _, coin := range tx.Spends {
 		if p, ok := m.ReservedBy(coin.OutPoint); ok && p.Conflict == coin.OutPoint && p.Owner == owner {
@@ -83,8 +84,9 @@ func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
 	return Payment{}, false
 }
 
-// concernsPayment reports whether an output belongs to an attempt, or is an input that returns after a reorganisation.
-// The chain must track these outputs during a flood too, or the wallet would miss change and mined attempts (C8).
+// concernsPayment reports whether output was created by an attempt, or is an attempt's input that confirms again after
+// a reorganisation. The chain module must track such outputs even while it ignores small outputs, or the wallet would
+// miss change and confirmed attempts (C8).
 func (m *Module) concernsPayment(tx chain.Tx, output wire.OutPoint) bool {
 	if m.reserved[output] != 0 {
 		return true
@@ -127,7 +129,7 @@ func (m *Module) finalize(env module.Env, height bitcoin.Height) {
 	}
 }
 
-// end forgets a payment, releases its inputs and tells its owner.
+// end removes a payment from the state, releases its inputs and notifies its owner.
 func (m *Module) end(env module.Env, p Payment, result State) {
 	m.unlist(p)
 	m.payments.Delete(p.ID.key())
@@ -151,7 +153,8 @@ func (m observer) Disconnected(env module.Env, b *chain.Block) {
 		was, _ := m.Payment(id)
 		p := was
 		p.State, p.Height = m.assess(p)
-		// The attempt is usually mined again at once. A bump would void the payments that spend its change.
+		// The attempt usually confirms again in the next block, so the next fee bump is delayed. A bump would change
+		// the txid, and so invalidate the payments that spend the attempt's change.
 		p.MinedIndex, p.NextBump = 0, m.chain.MaxHeight()+BumpAge
 		m.put(p)
 		env.Emit(StateChanged{Payment: p})
@@ -171,7 +174,8 @@ func (m observer) Disconnected(env module.Env, b *chain.Block) {
 	m.review(env)
 }
 
-// traceAncestry adds the inputs of each transaction of a disconnected block from which the conflict input descends.
+// traceAncestry looks for ancestors of the payment's conflict input in the disconnected block b, and adds their inputs
+// to p.ancestry.
 func (m *Module) traceAncestry(p Payment, b *chain.Block) {
 	ancestors := map[chainhash.Hash]bool{p.Conflict.Hash: true}
 	traced := make(map[chainhash.Hash]bool)

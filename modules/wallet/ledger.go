@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The kinds of entries that the wallet books itself. Owners name their own kinds in memos.
+// The kinds of ledger entries that the wallet creates itself. Owners define further kinds in Memo.Kind.
 const (
 	KindDeposit  = "deposit"         // an output that is not change, including an imported output
 	KindMining   = "mining_reward"   // an output of a coinbase
@@ -29,8 +29,9 @@ const OutflowBlocks = 144
 // maxText is the size in bytes at which the texts of a memo are cut.
 const maxText = 255
 
-// An Entry is one movement of money in one account. Change is neither income nor spending, so a sweep has only a fee.
-// For each account, the sum of In - Out - Fee over all booked entries is the sum of its unspent outputs (W18).
+// An Entry is one movement of money in one account of the ledger. Change counts as neither income nor spending, so the
+// entry of a sweep has only a fee. For each account, the sum of In - Out - Fee over all booked entries equals the sum
+// of its unspent outputs (W18).
 type Entry struct {
 	// ID is unique among the booked entries. It is the outpoint of a deposit, and "txid/account/n" for a spend.
 	ID string
@@ -45,7 +46,7 @@ type Entry struct {
 	Account string
 	Kind    string
 
-	// In, Out and Fee are never negative. The first entry of a transaction has its whole fee.
+	// In, Out and Fee are never negative. If a transaction has several entries, the first entry carries the entire fee.
 	In, Out, Fee bitcoin.Sat
 
 	// Script is the scriptPubKey that a deposit paid.
@@ -70,8 +71,8 @@ func (m *Module) Balance(owner string) (balance bitcoin.Sat) {
 }
 
 // OpeningEntries returns one entry with the present balance of each account. A member that starts from a snapshot has
-// missed the earlier events, and begins its ledger with these entries. A reorganisation can still unbook an entry that
-// such a member never saw booked; its Net must then be subtracted all the same.
+// missed the earlier events, and begins its ledger with these entries. After a reorganisation, such a member can
+// receive Unbooked for an entry for which it never received Booked. It must still subtract that entry's Net.
 func (m *Module) OpeningEntries() []Entry {
 	height, _ := m.chain.Tip()
 	return protocols.Map(m.accounts(), func(account string) Entry {
@@ -92,18 +93,19 @@ func deposit(coin chain.Output, time int64) Entry {
 	}
 }
 
-// A spend is what one transaction takes out of one account.
+// A spend describes the funds that one transaction takes out of one account.
 type spend struct {
 	account string
 	payment PaymentID
 	memos   []Memo
 	fee     bitcoin.Sat
 
-	// isChange tells which outputs to the same account are set off against the inputs.
+	// isChange reports whether an output to the same account is change, which is subtracted from the inputs and does
+	// not count as a deposit.
 	isChange func(script []byte) bool
 }
 
-// book emits the entries of a transaction, given what it takes out of each account that it spends from.
+// book emits the ledger entries of tx, given a spend for each account from which tx spends.
 func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spend) {
 	net := make(map[string]bitcoin.Sat, len(spends))
 	for _, coin := range tx.Spends {
@@ -129,7 +131,8 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 	}
 }
 
-// entries divides what leaves an account among the memos. The entries add up to net, whatever the memos say.
+// entries returns one ledger entry for each memo. The entries always add up to net, even if the amounts in the memos do
+// not.
 func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []Entry {
 	entries := make([]Entry, len(s.memos))
 	for i, memo := range s.memos {
@@ -153,8 +156,8 @@ func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []E
 
 func cut(text string) string { return text[:min(len(text), maxText)] }
 
-// unbook takes back the entries of a transaction. The entries of a transaction that spends nothing follow from its
-// outputs, so they are not stored, and a flood of deposits costs the wallet no space.
+// unbook removes the ledger entries of tx. If tx spends no UTXO of the federation, its entries are recomputed from its
+// outputs. Such entries are not stored, so a flood of deposits does not grow the wallet's state.
 func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 	var entries []Entry
 	for key, entry := range m.booked.Prefix(heightKey(b.Height) + string(tx.ID[:])) {
@@ -189,14 +192,15 @@ func entryKey(height bitcoin.Height, txid chainhash.Hash, n int) string {
 	return heightKey(height) + string(binary.BigEndian.AppendUint32(txid[:], uint32(n)))
 }
 
-// A blockOutflow is the cost of the payments in one block that are not exempt.
+// A blockOutflow is the total cost of the payments that confirmed in one block, except those with Terms.Exempt.
 type blockOutflow struct {
 	height bitcoin.Height
 	cost   bitcoin.Sat
 }
 
-// Outflow returns what leaves the federation by payments that are not exempt, including their fees: the payments in the
-// last OutflowBlocks blocks, and each unconfirmed payment with its most expensive attempt.
+// Outflow returns the amount that has recently left the federation or is about to leave it, including fees. It counts
+// the payments in the last OutflowBlocks blocks, and the most expensive attempt of each unconfirmed payment. It ignores
+// payments with Terms.Exempt.
 func (m *Module) Outflow() (total bitcoin.Sat) {
 	for _, block := range m.outflow {
 		total += block.cost

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Keys is what the wallet needs of [keys.Module].
+// Keys is the interface through which the wallet uses [keys.Module].
 type Keys interface {
 	AddUser(user keys.User)
 }
@@ -36,8 +36,8 @@ type Module struct {
 	payments *blobmap.Map[*Payment]
 	attempts *blobmap.Map[Attempt]
 
-	// booked holds the ledger's entries for the spends of the last FinalDepth blocks, by entryKey, so that a
-	// reorganisation takes back exactly what was booked.
+	// booked holds the ledger entries for the spends of the last FinalDepth blocks, by entryKey, so that a
+	// reorganisation removes exactly the entries that were added.
 	booked *blobmap.Map[Entry]
 }
 
@@ -72,7 +72,7 @@ type state struct {
 
 // An index finds payments in constant time. It follows from the open payments, so Load computes it anew.
 type index struct {
-	// reserved holds each own input of each attempt.
+	// reserved maps each of the federation's inputs in any attempt to the payment that reserves it.
 	reserved map[wire.OutPoint]PaymentID
 
 	// unconfirmed is sorted, and unconfirmedOf counts its elements by owner.
@@ -207,7 +207,8 @@ func withoutID(sorted []PaymentID, id PaymentID) []PaymentID {
 	return slices.Delete(sorted, i, i+1)
 }
 
-// EndEntry rebuilds the broken payments, if anything has changed that could make that possible.
+// EndEntry tries to build new attempts for the payments that have lost an input (state Broken). It does so only if the
+// wallet has changed since the last try.
 func (m *Module) EndEntry(env module.Env) {
 	if rate, _ := m.chain.FeeRate(); rate != m.rate || m.chain.FeeMax() != m.feeMax {
 		m.rate, m.feeMax = rate, m.chain.FeeMax()

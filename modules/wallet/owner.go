@@ -22,8 +22,8 @@ type Owner interface {
 	Bump(p Payment, quote Quote) (Attempt, error)
 
 	// Rebuild returns the next attempt of a payment whose newest attempt has lost an input other than the conflict
-	// input. See [Module.Remaining]. Rebuild must not change any state. After an error the wallet asks again when its
-	// [Module.Revision] has changed.
+	// input. See [Module.Remaining]. Rebuild must not change any state. After an error the wallet calls Rebuild again
+	// when [Module.Revision] has changed.
 	Rebuild(p Payment, quote Quote) (Attempt, error)
 
 	// Attempted reports that the wallet has added the result of Bump or Rebuild, which is now p.Newest().
@@ -39,27 +39,29 @@ type Owner interface {
 	// the payment. Only after Dead may the owner pay the same payees with a new payment.
 	Ended(env module.Env, p Payment)
 
-	// Describe returns what p.Mined() pays, for the ledger. It is called before Confirmed. Each memo becomes one entry.
+	// Describe returns the purposes of the transaction p.Mined(). Each memo becomes one ledger entry. Describe is
+	// called before Confirmed.
 	Describe(p Payment) []Memo
 
-	// Spent reports a transaction that spends UTXOs of the owner and is not an attempt, such as a will or the exit of a
-	// bond. If the owner does not expect the transaction, it returns false, and all members pause. The owner may record
-	// the spend, and undoes that in its own chain.Observer.
+	// Spent reports a transaction that spends UTXOs of the owner and is not an attempt, such as a last will or a
+	// member's withdrawal of its bond. If the owner does not expect the transaction, it returns false, and all members
+	// pause spending. If the owner records the spend, it must undo that record in its own chain.Observer after a
+	// reorganisation.
 	Spent(env module.Env, block *chain.Block, tx chain.Tx) (Explanation, bool)
 }
 
-// A Memo tells the ledger what a transaction, or a part of it, is for.
+// A Memo describes the purpose of a transaction, or of a part of it, for the ledger.
 type Memo struct {
-	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's name for what is paid, such
-	// as a payout's reference, and may be empty. The ledger keeps the first 255 bytes of each.
+	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's identifier for the payment,
+	// such as a payout's reference, and may be empty. The ledger keeps the first 255 bytes of each field.
 	Kind, Reference string
 
-	// Amount is what the payees of this part receive. The last memo of a transaction gets all that the other memos
-	// leave, so a single memo needs no amount.
+	// Amount is the amount that the payees of this part receive. The last memo of a transaction is assigned the
+	// remainder that the other memos do not cover, so a single memo needs no amount.
 	Amount bitcoin.Sat
 
-	// Request and Approvers are the ID and the Voters of the module.Proposal that was decided. Both are zero if a rule
-	// made the spend.
+	// Request and Approvers are the ID and the Voters of the module.Proposal that was decided. Both are zero if the
+	// spend followed from a fixed rule and not from a request.
 	Request   module.RequestID
 	Approvers []module.MemberID
 }
@@ -68,7 +70,8 @@ type Memo struct {
 type Explanation struct {
 	Memo
 
-	// Fee is the transaction's fee, or 0 if the owner does not know it. The rest of what leaves counts as paid out.
+	// Fee is the transaction's fee, or 0 if the owner does not know it. The ledger records the rest of the amount that
+	// leaves the account as Entry.Out.
 	Fee bitcoin.Sat
 }
 

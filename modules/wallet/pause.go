@@ -19,7 +19,7 @@ const MaxReasonSize = 200
 // maxUnknownSpends is the number of unknown spends that the state lists. The ledger has all of them.
 const maxUnknownSpends = 16
 
-// Errors that tell why a member spends nothing.
+// Errors that explain why a member neither votes for spends nor signs them.
 var (
 	ErrPaused       = errors.New("wallet: this member is paused")
 	ErrUnknownSpend = errors.New("wallet: an unknown transaction has spent UTXOs")
@@ -29,7 +29,7 @@ var (
 // ErrReason is returned for a reason that is too long or not printable.
 var ErrReason = errors.New("wallet: invalid reason")
 
-// A Pause is a member's statement that it votes for no spend and signs none (W11).
+// A Pause is a member's statement that it will neither vote for spends nor sign them (W11).
 type Pause struct {
 	Member module.MemberID
 	Reason string
@@ -44,8 +44,8 @@ type UnknownSpend struct {
 // Pauses returns the paused members, sorted by ID.
 func (m *Module) Pauses() []Pause { return slices.Clone(m.pauses) }
 
-// UnknownSpends returns the newest unknown spends since the last Resume, oldest first. While there is one, all members
-// act as paused.
+// UnknownSpends returns the newest unknown spends since the last Resume, oldest first. While the list is not empty, all
+// members behave as if they were paused.
 func (m *Module) UnknownSpends() []UnknownSpend { return slices.Clone(m.unknown) }
 
 func (m *Module) checkUnknownSpends() error {
@@ -60,7 +60,7 @@ func (m *Module) noteUnknownSpend(env module.Env, spend UnknownSpend) {
 	env.Emit(UnknownSpendSeen{Spend: spend})
 }
 
-// A pauseStatement sets whether its sender is paused. The reason is empty if it is not.
+// A pauseStatement sets whether its sender is paused. The reason is empty if the sender is not paused.
 type pauseStatement struct {
 	paused bool
 	reason string
@@ -89,7 +89,7 @@ func (m *Module) pauseOf(member module.MemberID) pauseStatement {
 	return pauseStatement{}
 }
 
-// Apply sets whether a member is paused, which is the only statement.
+// Apply executes the module's only statement, which sets whether the sender is paused.
 func (m *Module) Apply(env module.Env, from module.MemberID, raw []byte) error {
 	var s pauseStatement
 	if !codec.Read(raw, s.form) {
@@ -124,7 +124,7 @@ func (r *Reactor) Pause(reason string) error {
 	return nil
 }
 
-// Unpause ends this member's pause, as soon as [Module.Pauses] shows that.
+// Unpause ends this member's pause. It takes effect once the log has applied it, which [Module.Pauses] then shows.
 func (r *Reactor) Unpause() { r.ordered = &pauseStatement{} }
 
 // MaySpend returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
@@ -139,7 +139,8 @@ func (r *Reactor) MaySpend(local module.Local) error {
 	return r.MaySpendExempt()
 }
 
-// MaySpendExempt is MaySpend for a spend that no pause holds back. The error wraps ErrChainBehind.
+// MaySpendExempt is like MaySpend, but for a payment with Terms.Exempt, to which pauses do not apply. The error wraps
+// ErrChainBehind.
 func (r *Reactor) MaySpendExempt() error {
 	if err := r.cfg.Chain.Ready(); err != nil {
 		return fmt.Errorf("%w: %w", ErrChainBehind, err)

@@ -18,7 +18,7 @@ type PaymentID uint64
 // key returns a key of a blobmap.Map that sorts as the numbers do.
 func (id PaymentID) key() string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
 
-// A State tells whether a payment is confirmed, or can still confirm.
+// A State describes whether a payment is confirmed, or can still confirm.
 type State uint8
 
 // The states. In the first three, a payment is called unconfirmed.
@@ -40,39 +40,40 @@ func (s State) String() string {
 // IsUnconfirmed reports whether the state is Pending, Broken or Orphaned.
 func (s State) IsUnconfirmed() bool { return s == Pending || s == Broken || s == Orphaned }
 
-// Terms are what an owner fixes when it begins a payment.
+// Terms are the properties of a payment that its owner sets in Begin. They never change.
 type Terms struct {
 	// Owner is the name that was given to AddOwner.
 	Owner string
 
-	// Conflict is the input that every attempt spends. If it is zero, Begin chooses the owner's deepest input.
+	// Conflict is the conflict input: the input that every attempt spends, so that at most one attempt can confirm. If
+	// it is zero, Begin chooses the owner's input with the most confirmations.
 	Conflict wire.OutPoint
 
-	// Exempt marks a payment that follows a fixed rule and protects the funds, such as a renewal. No pause and no
-	// unknown spend holds it back, and it is not part of the Outflow.
+	// Exempt marks a payment that follows a fixed rule and protects the funds, such as the renewal of a time lock.
+	// Members sign it even during a pause or after an unknown spend, and it is not part of [Module.Outflow].
 	Exempt bool
 }
 
-// A Payment is a set of conflicting transactions, of which one is to confirm. It shares memory with the state, so the
-// caller must not modify its attempts.
+// A Payment is a set of conflicting transactions, called attempts, of which at most one can confirm. It shares memory
+// with the state, so the caller must not modify its attempts.
 type Payment struct {
 	ID PaymentID
 	Terms
 
-	// Attempts holds 1 to MaxAttempts attempts, oldest first. None is ever removed.
+	// Attempts holds 1 to MaxAttempts attempts, oldest first. Attempts are never removed.
 	Attempts []Attempt
 
 	State State
 
-	// Height is the block that holds the attempt or the conflict. It is 0 while the payment is unconfirmed, and after
-	// it was abandoned.
+	// Height is the height of the block that contains the confirmed attempt or the conflicting transaction. It is 0
+	// while the payment is unconfirmed, and after it was abandoned.
 	Height bitcoin.Height
 
 	// MinedIndex is the index of the attempt in the block. It is valid in the states Confirmed and Settled.
 	MinedIndex int
 
-	// NextBump is the chain's MaxHeight from which a fee bump is due. It lies BumpAge after the newest attempt was
-	// added, or after a reorganisation took an attempt out of its block, whichever was later.
+	// NextBump is the value of the chain's MaxHeight from which a fee bump is due. It is BumpAge blocks after the
+	// newest attempt was added, or after a reorganisation unconfirmed an attempt, whichever was later.
 	NextBump bitcoin.Height
 
 	// ancestry holds the inputs of the disconnected transactions from which a missing conflict input descends. It is
@@ -114,7 +115,7 @@ type Attempt struct {
 	Since bitcoin.Height
 }
 
-// An Input is an output that an attempt spends, with all that it takes to sign for it.
+// An Input is an output that an attempt spends, with the data that is needed to sign for it.
 type Input struct {
 	OutPoint wire.OutPoint
 	Value    bitcoin.Sat
@@ -142,7 +143,8 @@ func (a Attempt) Fee() (fee bitcoin.Sat) {
 	return fee
 }
 
-// Cost returns what leaves the owner's account, including the fee: its inputs minus its change, and at least 0.
+// Cost returns the amount that leaves the owner's account, including the fee. That is the owner's inputs minus its
+// change, or 0 if the change is larger.
 func (a Attempt) Cost() (cost bitcoin.Sat) {
 	for _, in := range a.Inputs {
 		if !in.IsForeign() {
@@ -176,7 +178,7 @@ func (a Attempt) IsChange(script []byte) bool {
 	return slices.ContainsFunc(a.Change, func(w chain.Watch) bool { return bytes.Equal(w.Script, script) })
 }
 
-// Spends reports whether the attempt has an input.
+// Spends reports whether outpoint is an input of the attempt.
 func (a Attempt) Spends(outpoint wire.OutPoint) bool {
 	return slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.OutPoint == outpoint })
 }

@@ -17,7 +17,7 @@ var (
 	ErrStale     = errors.New("wallet: it is about an earlier state")
 )
 
-// An Action is what a request asks for. Only operators vote for these requests.
+// An Action is the kind of a request to this module. Members vote on these requests only when their operators do.
 type Action uint8
 
 const (
@@ -42,7 +42,8 @@ type Request struct {
 	// Rate is the fee rate of a bump. It is positive.
 	Rate bitcoin.SatPerKWU
 
-	// TxID is the newest unknown spend that the operators have seen. Resume is refused if another has followed.
+	// TxID is the newest unknown spend that the operators have seen. Resume is refused if another unknown spend has
+	// occurred since.
 	TxID chainhash.Hash
 }
 
@@ -67,12 +68,13 @@ func AbandonRequest(id PaymentID) []byte {
 	return codec.Write((&Request{Action: Abandon, Payment: id}).form)
 }
 
-// ResumeRequest encodes the request to resume, given the last element of [Module.UnknownSpends].
+// ResumeRequest encodes the request to resume spending. txid must be that of the last element of
+// [Module.UnknownSpends].
 func ResumeRequest(txid chainhash.Hash) []byte {
 	return codec.Write((&Request{Action: Resume, TxID: txid}).form)
 }
 
-// BumpRequest encodes the request to raise the fee rate of a payment. The rate must be positive.
+// BumpRequest encodes the request to bump a payment to the fee rate rate, which must be positive.
 func BumpRequest(id PaymentID, rate bitcoin.SatPerKWU) []byte {
 	return codec.Write((&Request{Action: Bump, Payment: id, Rate: rate}).form)
 }
@@ -86,8 +88,8 @@ func ParseRequest(body []byte) (Request, error) {
 	return r, nil
 }
 
-// A bumpFinding says that a payment is due for a fee bump. It does not name the fee, so it stays the same while blocks
-// change the fee rate.
+// A bumpFinding states that a payment is due for a fee bump. It does not contain the fee, so the members' votes stay
+// valid when a block changes the fee rate.
 type bumpFinding struct {
 	payment PaymentID
 
@@ -106,7 +108,7 @@ func (m *Module) Check(_ module.View, p module.Proposal) error {
 	return err
 }
 
-// Decide bumps a fee, abandons a payment or resumes.
+// Decide bumps a fee, abandons a payment, or resumes spending after an unknown spend.
 func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	execute, err := m.prepare(p)
 	if err == nil {

@@ -12,11 +12,12 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxBumpFindings is the number of fee bumps that a member votes for at once, oldest payment first. It leaves most of
-// a command's findings to the modules above. The next bumps follow as soon as these are decided.
+// maxBumpFindings is the largest number of fee bumps that a member votes for at once, oldest payment first. A command
+// holds a limited number of findings, and this limit leaves most of them to other modules. The next bumps follow as
+// soon as these bumps are decided.
 const maxBumpFindings = 64
 
-// ChainReactor is what the wallet's reactor needs of [chain.Reactor].
+// ChainReactor is the interface through which the wallet's reactor uses [chain.Reactor].
 type ChainReactor interface {
 	// Ready returns an error unless this member's node is synced and the state has read nearly all its blocks.
 	Ready() error
@@ -44,7 +45,7 @@ type ReactorConfig struct {
 // yet, or nil. It is called often, so it must be fast. The Local is the wallet's.
 type Hold func(local module.Local, p Payment) error
 
-// SetHold sets the hold for the payments of an owner.
+// SetHold registers hold as the [Hold] for the payments of owner.
 func (r *Reactor) SetHold(owner string, hold Hold) { r.holds[owner] = hold }
 
 // A Reactor is one member's part in all payments: it signs, broadcasts and votes for fee bumps. It implements
@@ -56,12 +57,12 @@ type Reactor struct {
 	cfg    ReactorConfig
 	holds  map[string]Hold
 
-	// ordered is what the operator last told this process about the pause, or nil. It is never stored, so that an old
-	// disk cannot end a pause. reported is its value at the last Advance.
+	// ordered is the operator's last call of Pause or Unpause in this process, or nil. It is never stored, so that
+	// restoring an old disk cannot end a pause. reported is the value of ordered at the last Advance.
 	ordered, reported *pauseStatement
 
-	// progress holds what this member has done for unconfirmed payments. Advance removes the other payments, and
-	// prunedAt is the module's revision when it last did so.
+	// progress holds this member's signing and broadcast state for each unconfirmed payment. Advance removes all other
+	// payments, and prunedAt is the module's revision when it last did so.
 	progress map[PaymentID]*progress
 	prunedAt uint64
 
@@ -82,17 +83,19 @@ var _ interface {
 
 // A progress is this member's local state for one unconfirmed payment.
 type progress struct {
-	// attempts is the number of attempts that the next three fields are about.
+	// attempts is the number of attempts that the payment had when the next three fields were last reset.
 	attempts int
 
 	// signed is the index of the newest attempt whose signatures this member has, or -1.
 	signed int
 
-	// tasks signs the newest attempt. It is nil until the job that isHashing stands for has computed it.
+	// tasks holds the signing tasks of the newest attempt. It is nil until a job has computed the sighashes, and
+	// isHashing is true while that job runs.
 	tasks     []module.SigningTask
 	isHashing bool
 
-	// sentAt is the state's tip when this member last sent the signed attempt to its node. It is zero if that is due.
+	// sentAt is the state's tip when this member last sent the signed attempt to its node. It is zero if the attempt
+	// must be sent now.
 	sentAt chainhash.Hash
 	Broadcast
 
@@ -114,7 +117,7 @@ func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
 // Start loads the signatures that earlier processes have stored.
 func (r *Reactor) Start(records []protocols.Record) error { return r.signatures.load(records) }
 
-// progressOf returns the progress of an unconfirmed payment, brought up to its newest attempt.
+// progressOf returns this member's state for an unconfirmed payment, after updating it for the newest attempt.
 func (r *Reactor) progressOf(p Payment) *progress {
 	g := r.progress[p.ID]
 	if g == nil {
@@ -127,7 +130,8 @@ func (r *Reactor) progressOf(p Payment) *progress {
 	return g
 }
 
-// Desired returns the operator's pause if the state lacks it, and the fee bumps that this member votes for.
+// Desired returns the statement that pauses or unpauses this member, if the state does not reflect the operator's last
+// order. It also returns the fee bumps that this member votes for.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	if r.ordered != nil && *r.ordered != r.module.pauseOf(local.Self()) {
 		statements = append(statements, codec.Write(r.ordered.form))

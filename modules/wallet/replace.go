@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// Errors that tell why a payment gets no further attempt.
+// Errors that explain why no attempt can be added to a payment.
 var (
 	ErrFixed  = errors.New("wallet: the transaction was built elsewhere, so the wallet cannot change it")
 	ErrNotDue = errors.New("wallet: no fee bump is due")
@@ -37,7 +37,7 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 	return m.bumpTo(p, rate)
 }
 
-// bumpTo returns the next attempt of a pending payment. It takes rate for the market's fee rate if that is higher.
+// bumpTo returns the next attempt of a pending payment, at rate or at the market's fee rate, whichever is higher.
 func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	newest := p.Newest()
 	switch {
@@ -64,7 +64,8 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	return next, checkBump(newest, next, quote)
 }
 
-// checkBump checks that an owner has used a fee bump for nothing else. No policy sees a bump.
+// checkBump checks that next differs from previous only as a fee bump may. The check is needed because the members'
+// spending policies do not review fee bumps.
 func checkBump(previous, next Attempt, quote Quote) error {
 	scripts, total := previous.payees()
 	if nextScripts, nextTotal := next.payees(); next.Fixed || !slices.Equal(scripts, nextScripts) || nextTotal > total {
@@ -94,8 +95,8 @@ func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 	return scripts, total
 }
 
-// rebuild returns the next attempt of a broken payment (W6). Nodes have dropped the newest attempt, so the fee starts
-// anew.
+// rebuild returns the next attempt of a payment that has lost an input (W6). Nodes have dropped the newest attempt from
+// their mempools, so the new attempt need not pay a higher fee.
 func (m *Module) rebuild(p Payment) (Attempt, error) {
 	if p.Newest().Fixed {
 		return Attempt{}, ErrFixed

@@ -13,7 +13,7 @@ import (
 
 const tagTask = "frostfed/v1/wallet/attempt"
 
-// taskID names the signatures that one key gives to one attempt.
+// taskID returns the ID of the task that signs the inputs of one attempt with one key.
 func (p Payment) taskID(attempt int, key [33]byte) module.Hash {
 	return module.Sum(tagTask, slices.Concat([]byte(attemptKey(p.ID, attempt)), p.Attempts[attempt].TxID[:], key[:]))
 }
@@ -50,7 +50,8 @@ func (p Payment) tasks() []module.SigningTask {
 	})
 }
 
-// hashed is the result of the job that computes the tasks of a payment with that number of attempts.
+// hashed is the result of the job that computes a payment's signing tasks. It is valid only while the payment has the
+// same number of attempts.
 type hashed struct {
 	payment  PaymentID
 	attempts int
@@ -69,8 +70,8 @@ func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 	}
 }
 
-// Signing returns the tasks for the newest attempt of each pending payment, as far as this member lacks signatures.
-// How this member voted plays no part (W4).
+// Signing returns the tasks for the newest attempt of each pending payment, except the tasks whose signatures this
+// member has. A member signs a decided payment even if it voted against that payment (W4).
 func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
 	for _, p := range r.module.Unconfirmed("") {
 		g := r.progressOf(p)

@@ -11,9 +11,9 @@ import (
 // Reasons why a payment waits (W20).
 const (
 	WaitSignature    = "signature"         // the newest attempt, or a fee bump, waits for members that may sign
-	WaitUnconfirmed  = "unconfirmed"       // the attempt is signed, and no block has taken it
+	WaitUnconfirmed  = "unconfirmed"       // the attempt is signed, but not yet in a block
 	WaitAtLimit      = "at_limit"          // a fee bump is due, but a limit forbids it
-	WaitReorganised  = "reorganised"       // an input is gone
+	WaitReorganised  = "reorganised"       // a reorganisation has removed an input
 	WaitChainBehind  = "chain_behind"      // the state or this member's node has not reached the tip
 	WaitUnknownSpend = "unknown_spend"     // all members pause after an unknown spend
 	WaitPaymentLimit = "too_many_payments" // an owner has MaxUnconfirmed payments, and can begin no more
@@ -23,7 +23,7 @@ const (
 type Status struct {
 	Payment
 
-	// Signed tells whether this member has the signatures of the newest attempt.
+	// Signed is true if this member has the signatures of the newest attempt.
 	Signed bool
 
 	// Broadcast is zero unless the payment is unconfirmed.
@@ -138,7 +138,8 @@ func (r *Reactor) refusalWait(err error) module.Wait {
 	return module.Wait{Reason: WaitChainBehind, Until: "the state has read the blocks: " + err.Error()}
 }
 
-// membersWait returns a wait that names the paused members and their reasons, unless pauses do not apply.
+// membersWait returns a wait with the given reason and text. Unless isExempt is set, the wait also lists the paused
+// members and their reasons.
 func (r *Reactor) membersWait(reason, until string, isExempt bool) module.Wait {
 	wait := module.Wait{Reason: reason, Until: until}
 	if isExempt || len(r.module.pauses) == 0 {

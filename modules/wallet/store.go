@@ -17,12 +17,12 @@ type signatureStore struct {
 	byTask    map[module.Hash][][]byte
 	byPayment map[PaymentID][]module.Hash
 
-	// reminders has one element for each key of byPayment, sorted by height. It spares prune from looking at all the
-	// confirmed payments with each block.
+	// reminders has one element for each key of byPayment, sorted by height. With it, prune need not check every
+	// confirmed payment after each block.
 	reminders []reminder
 }
 
-// A reminder says at which height of the tip to look whether a payment has ended.
+// A reminder holds the height at which prune next checks whether a payment has ended.
 type reminder struct {
 	height  bitcoin.Height
 	payment PaymentID

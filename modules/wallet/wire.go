@@ -40,7 +40,7 @@ func (s *snapshot) form(c *codec.Codec) {
 	}
 }
 
-// form leaves out the attempts.
+// form encodes or decodes the payment without its attempts, which are stored separately.
 func (p *Payment) form(c *codec.Codec) {
 	codec.Int(c, 8, &p.ID)
 	codec.Bytes(c, 1, &p.Owner)
@@ -96,7 +96,7 @@ func (a *Attempt) form(c *codec.Codec) {
 	}
 }
 
-// form leaves out the outpoint, which the transaction has.
+// form encodes or decodes the input without its outpoint, which is part of the transaction.
 func (in *Input) form(c *codec.Codec) {
 	codec.Int(c, 8, &in.Value)
 	codec.Bytes(c, 1, &in.Script)
@@ -150,7 +150,7 @@ func decodeAttempt(raw []byte) (a Attempt, err error) {
 	return a, err
 }
 
-// DecodeEntry reads what [Entry.Encode] has written.
+// DecodeEntry decodes the result of [Entry.Encode].
 func DecodeEntry(raw []byte) (e Entry, err error) {
 	err = codec.Parse(raw, e.form)
 	return e, err

@@ -19,7 +19,7 @@ type Committee struct {
 	// Federation is the hash of the charter.
 	Federation Hash
 
-	// Number is 0 for the founders and increases by one with each switch.
+	// Number is 0 for the founders and increases by one each time a new committee takes over.
 	Number uint32
 
 	// Members is in the same order at every member and has no duplicates. The log refers to members by index.

@@ -19,8 +19,8 @@ type Module interface {
 	// a value ("my estimate is 5") rather than change a value ("add 5").
 	Apply(env Env, from MemberID, statement []byte) error
 
-	// Check returns the error that Decide would return in the current state, without changing the state.
-	// Members vote only for proposals that pass Check.
+	// Check returns the error that Decide would return in the current state, without changing the state. Members vote
+	// only for proposals that pass Check.
 	Check(view View, p Proposal) error
 
 	// Decide executes a proposal that has reached the threshold.
@@ -38,8 +38,9 @@ type Module interface {
 	Restore(snapshot []byte) error
 }
 
-// ErrForged is wrapped by the error that [Module.Apply] returns for a false signature or proof. The rest of that
-// command is then skipped, so that a single command cannot cost thousands of failed verifications (R3).
+// ErrForged is wrapped by the error that [Module.Apply] returns for an invalid signature or proof. The log then skips
+// the remaining operations of that command, so that a single command cannot cost thousands of failed verifications
+// (R3).
 var ErrForged = errors.New("invalid signature or proof")
 
 // A Proposal is something that members vote on.
@@ -55,20 +56,23 @@ type Proposal struct {
 	Author MemberID
 
 	// Voters holds the members that have approved a request, in the order of the committee. It is set only for Decide,
-	// and serves for records alone: whether Decide succeeds must not depend on it.
+	// and only for bookkeeping: whether Decide succeeds must not depend on it.
 	Voters []MemberID
 }
 
-// A Kind tells how a proposal came to the vote. A module must refuse a proposal of the wrong kind.
+// A Kind distinguishes the two kinds of proposals, requests and findings. A module must refuse a proposal of the wrong
+// kind.
 type Kind uint8
 
 const (
 	// A Request is something that a member asks for, such as an admission or a payout. The member puts it into the log,
-	// where it gets a number. Policies and operators answer yes or no, and it ends once (R4).
+	// where it gets a number. Each member's policy or operator votes yes or no. A request that has ended is never
+	// reopened, so it takes effect at most once (R4).
 	Request Kind = iota + 1
 
-	// A Finding is a fact that each member works out for itself, such as the next block. It must name the state that it
-	// applies to, so that it no longer passes Check once it has been decided (R5).
+	// A Finding is a fact that each member observes independently, such as the next Bitcoin block. It is decided when a
+	// threshold of members report identical bytes. A finding must identify the state that it applies to, so that it no
+	// longer passes Check once it has been decided (R5).
 	Finding
 )
 
@@ -115,14 +119,14 @@ type Env interface {
 	// Draft opens a request in the name of this module. Members review it like any other request.
 	Draft(request []byte) RequestID
 
-	// Withdraw ends a draft of this module. It does nothing for any other request.
+	// Withdraw cancels a request that this module has opened with Draft. It does nothing for any other request.
 	Withdraw(id RequestID)
 }
 
 // A Switcher is a Module whose state refers to members.
 type Switcher interface {
-	// Switch is called when env.Committee has taken over, before anything is decided under it. The module must forget
-	// what departed members have reported (M6).
+	// Switch is called when env.Committee has replaced the previous committee, before the new committee decides
+	// anything. The module must discard the reports of members that have left (M6).
 	Switch(env Env)
 }
 
@@ -133,8 +137,8 @@ type Governor interface {
 }
 
 // A Host is a Module that also accepts statements of guests. A guest is a node that follows the log but is not in the
-// committee, such as an applicant. Members relay these statements, and can replay them until the next switch. So each
-// statement must name what it belongs to, such as the number of a ceremony.
+// committee, such as an applicant. Members relay these statements, and a faulty member can replay them until the
+// committee changes. So each statement must identify its context, for example by the number of a key ceremony.
 type Host interface {
 	// IsGuest reports whether Apply accepts statements of a node that is not in the committee.
 	IsGuest(id MemberID) bool
@@ -154,8 +158,8 @@ type BlobCache interface {
 	// Load decodes the blobs after Restore. It is called for lower modules first, once all modules have been restored.
 	Load(view View) error
 
-	// Store puts the blobs that have changed. It is the last call of each entry, after the EndEntry of all modules, and
-	// must not change any other state.
+	// Store writes the blobs that have changed with [Env.PutBlob]. It is the last call of each entry, after the
+	// EndEntry of all modules, and must not change any other state.
 	Store(env Env)
 }
 

@@ -8,8 +8,8 @@ import (
 
 // A Reactor is one member's private half of a module. It may read the module's state but must not modify it.
 //
-// A reactor tracks no progress. It is asked again whenever something has changed, and the driver sends whatever the log
-// does not yet reflect. The driver retains the returned bytes.
+// A reactor need not remember which statements and votes it has sent. The driver calls it again after every change, and
+// submits each result that the log does not yet reflect. The driver retains the returned bytes.
 //
 // A reactor must not store the operator's votes or requests, because a restored backup would then repeat them (R6).
 type Reactor interface {
@@ -25,7 +25,8 @@ type Reactor interface {
 // ErrUndecided is returned by [Reactor.Review], possibly wrapped, for a request that it neither approves nor refuses.
 var ErrUndecided = errors.New("waiting for the operator")
 
-// A Local is what a reactor knows beyond its module's state. It is valid only during the call that it was passed to.
+// A Local gives a reactor access to this member's identity, its clocks and the open requests. It is valid only during
+// the call that it was passed to.
 type Local interface {
 	View
 
@@ -60,8 +61,9 @@ type Timer interface {
 	Tick(local Local) (deadline protocols.Time)
 }
 
-// Effects is what a [Service] asks its driver to do. The driver keeps the records, messages and jobs of different
-// modules apart. An envelope without a protocol travels on [protocols.Module]. Events are local to this member.
+// Effects lists the actions that a [Service] asks its driver to carry out. The driver keeps the records, messages and
+// jobs of different modules apart. An envelope whose protocol is not set is sent on [protocols.Module]. Events are
+// local to this member.
 type Effects = protocols.Effects[Event]
 
 // A Service is a Reactor that stores records, exchanges messages with the same reactor at other nodes, or runs slow
@@ -71,13 +73,13 @@ type Service interface {
 	// keeps the member from starting.
 	Start(records []protocols.Record) error
 
-	// Handle takes an input: a [Message], [PeerUp], [PeerDown] or [JobDone]. The log may be behind or ahead of the
-	// sender's at that moment.
+	// Handle processes an input: a [Message], [PeerUp], [PeerDown] or [JobDone]. When a message arrives, this member
+	// may have applied fewer or more log entries than the sender.
 	Handle(local Local, input Input) Effects
 
-	// Advance does what is due. It is called after each batch of inputs, entries and reviews, and at the deadline that
-	// it last returned, which is protocols.Never if the service waits for nothing. If it reports that the results of
-	// Desired or Review may have changed, these methods are called again.
+	// Advance performs the work that is due. It is called after each batch of inputs, entries and reviews, and at the
+	// deadline that it last returned. The deadline is protocols.Never if the service has no timer running. If changed
+	// is true, the driver calls Desired and Review again.
 	Advance(local Local) (effects Effects, changed bool, deadline protocols.Time)
 }
 
@@ -91,14 +93,14 @@ type Message struct {
 	Body []byte
 }
 
-// PeerUp reports that a peer has become reachable, or that messages between the two nodes were lost. The service
-// should send again what that peer still needs.
+// PeerUp reports that a peer has become reachable, or that messages between the two nodes were lost. The service should
+// resend the messages that the peer still needs.
 type PeerUp struct{ Peer MemberID }
 
 // PeerDown reports that a peer has become unreachable. Messages to it are lost until PeerUp.
 type PeerDown struct{ Peer MemberID }
 
-// JobDone brings the result of a [protocols.Job].
+// JobDone delivers the result of a [protocols.Job].
 type JobDone struct {
 	ID     string
 	Result any
@@ -117,7 +119,7 @@ type Describer interface {
 
 // A Waiter is a Reactor that can explain what its module is waiting for (R10).
 type Waiter interface {
-	// Waits returns everything that is waiting at present, or nil if the module is idle.
+	// Waits returns the reasons for which the module cannot make progress at present, or nil if the module is idle.
 	Waits(local Local) []Wait
 }
 

@@ -1,10 +1,11 @@
 package module
 
-// A Signer is a Reactor that uses the federation's keys. A signature is made when a threshold of members list
-// the same task. Tasks are declared rather than started, so they survive a restart and a switch of committees.
+// A Signer is a Reactor that uses the federation's keys. A signature is made when a threshold of members list the same
+// task. The reactor lists its tasks anew on every call instead of starting them once, so signing resumes after a
+// restart and after a change of the committee.
 type Signer interface {
-	// Signing returns all that this member should be signing now. A task that is no longer listed is cancelled. The
-	// caller retains the tasks.
+	// Signing returns all tasks that this member should be signing now. A task that is no longer listed is cancelled.
+	// The caller retains the tasks.
 	Signing(local Local) []SigningTask
 
 	// Signed delivers the verified signatures of a task, one for each item. They are in the format of BIP 340 for a

@@ -6,7 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// IsPlainText reports whether a text is UTF-8 without characters that can steer a terminal or reorder a line.
+// IsPlainText reports whether text is valid UTF-8 without characters that can control a terminal or change the
+// direction of the text.
 //
 // A [Module] must use it in place of functions such as unicode.IsPrint. Their tables change with the Go release, so
 // members could disagree about a statement, and their states would diverge.
