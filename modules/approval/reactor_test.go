@@ -301,7 +301,7 @@ func TestOpenVotesCountAfterALostDisk(t *testing.T) {
 	w.wantWait(second, approval.WaitOperator)
 }
 
-// TestWithoutAValidatorOnlyDraftsAreApproved checks rule V4: no member's word alone moves coins.
+// TestWithoutAValidatorOnlyDraftsAreApproved checks rule V4: no member's word alone moves UTXOs.
 func TestWithoutAValidatorOnlyDraftsAreApproved(t *testing.T) {
 	w := newWorld(t, approval.Limits{Spend: 600}, nil)
 	r := w.open("a", 600)

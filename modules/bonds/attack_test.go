@@ -33,8 +33,8 @@ func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	second := w.deposit(faulty)
 	w.mine(50)
 	for _, count := range []int{17_000, 17_000, 16_000} {
-		coin := w.market.Fund(bitcoin.Sat(count) * 400)
-		w.mineTx(w.market.Spend([]wire.OutPoint{coin.OutPoint}, w.dust(faulty, count)...))
+		utxo := w.market.Fund(bitcoin.Sat(count) * 400)
+		w.mineTx(w.market.Spend([]wire.OutPoint{utxo.OutPoint}, w.dust(faulty, count)...))
 	}
 	if got := w.app().chain.MinValue(); got != 2*chain.DustLimit {
 		t.Fatalf("minimum after the flood = %v, want %v", got, 2*chain.DustLimit)

@@ -245,8 +245,8 @@ func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.Msg
 	claims, err := bond.DecodeUTXOs(bond.EncodeUTXOs(claims))
 	w.must(err)
 	claims = slices.DeleteFunc(claims, func(u bond.UTXO) bool {
-		coin, ok := w.market.Coin(u.OutPoint)
-		return !ok || coin.SpentAt != 0 || u.Lock.Path != path
+		utxo, ok := w.market.Coin(u.OutPoint)
+		return !ok || utxo.SpentAt != 0 || u.Lock.Path != path
 	})
 	if len(claims) != 1 {
 		w.t.Fatalf("%v has %d unspent claims at %v, want 1", m, len(claims), path)
@@ -291,8 +291,8 @@ func (w *world) verify(length int) []bond.Verified {
 	if err != nil || len(history) != length {
 		w.t.Fatalf("an outsider verifies %d transitions with error %v, want %d", len(history), err, length)
 	}
-	if coin, _ := w.market.Coin(history[length-1].OutPoint()); coin.SpentAt != 0 {
-		w.t.Fatalf("the state output of the last verified transition is spent at height %d", coin.SpentAt)
+	if utxo, _ := w.market.Coin(history[length-1].OutPoint()); utxo.SpentAt != 0 {
+		w.t.Fatalf("the state output of the last verified transition is spent at height %d", utxo.SpentAt)
 	}
 
 	booked := make(map[string]bitcoin.Sat)

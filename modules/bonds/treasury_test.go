@@ -34,14 +34,14 @@ func (w *world) payOut(payee string, value bitcoin.Sat) {
 	}
 }
 
-// TestPaymentsContinueDuringEveryChange checks rule B2: transitions spend no treasury coin, so a payout confirms in the
+// TestPaymentsContinueDuringEveryChange checks rule B2: transitions spend no treasury UTXO, so a payout confirms in the
 // next block at every stage of a join and a departure.
 func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 	w := newBonded(t, 4)
 	income := w.market.Pay(w.firstAddress(), 10_000_000)
 	newcomer, _ := w.apply()
 	if spends(w.pending(), income) {
-		t.Fatal("the transition spends a coin of the treasury")
+		t.Fatal("the transition spends a UTXO of the treasury")
 	}
 	w.Holds.Ceremonies = true
 	w.payOut("beside the transition", 10_000)

@@ -70,8 +70,8 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndSwitches(t *testing.T) {
 
 		want := make(map[wire.OutPoint]bitcoin.Sat)
 		for _, script := range scripts {
-			for _, coin := range bitcoins.Received(script) {
-				want[coin.OutPoint] = coin.Value
+			for _, utxo := range bitcoins.Received(script) {
+				want[utxo.OutPoint] = utxo.Value
 			}
 		}
 		for i, m := range c.Members {

@@ -82,7 +82,7 @@ func TestKeyWithACoinWorthSweepingCannotBeRetired(t *testing.T) {
 	payment := payTx(c.to(0, worthSweeping-20), c.to(1, worthSweeping+20))
 	c.mine(payment)
 	if err := user.InUse(c.keys.add()); err != nil {
-		t.Errorf("InUse of a key without coins = %v", err)
+		t.Errorf("InUse of a key without UTXOs = %v", err)
 	}
 	if err := user.InUse(keys.Key{Kind: keys.Signer, Public: make([]byte, 32)}); err != nil {
 		t.Errorf("InUse of a signer key = %v", err)

@@ -374,18 +374,18 @@ func (w *world) wantIdle() {
 // wantPaid fails unless a miner has received one output, worth an amount less at most a percentage.
 func (w *world) wantPaid(name string, amount bitcoin.Sat, percent int64) {
 	w.t.Helper()
-	coins := w.market.Received(market.Script(name))
+	utxos := w.market.Received(market.Script(name))
 	least := amount - amount*bitcoin.Sat(percent)/100
-	if len(coins) != 1 || coins[0].Value > amount || coins[0].Value < least {
+	if len(utxos) != 1 || utxos[0].Value > amount || utxos[0].Value < least {
 		w.t.Fatalf("%s received %v, want one output of %d to %d sat; waits: %v",
-			name, coins, least, amount, w.Running()[0].Waits())
+			name, utxos, least, amount, w.Running()[0].Waits())
 	}
 }
 
 func (w *world) wantUnpaid(name string) {
 	w.t.Helper()
-	if coins := w.market.Received(market.Script(name)); len(coins) > 0 {
-		w.t.Fatalf("%s received %v, want nothing", name, coins)
+	if utxos := w.market.Received(market.Script(name)); len(utxos) > 0 {
+		w.t.Fatalf("%s received %v, want nothing", name, utxos)
 	}
 }
 
@@ -410,12 +410,12 @@ func (w *world) check(index int, name string) *pool.Report {
 type utxoSet struct{ market *market.Market }
 
 func (s utxoSet) Output(op wire.OutPoint) (*pool.Unspent, error) {
-	coin, ok := s.market.Coin(op)
-	if !ok || coin.SpentAt != 0 {
+	utxo, ok := s.market.Coin(op)
+	if !ok || utxo.SpentAt != 0 {
 		return nil, nil
 	}
-	confirmations := uint32(s.market.Height()-coin.Height) + 1
-	return &pool.Unspent{Value: coin.Value, Script: coin.Script, Confirmations: confirmations}, nil
+	confirmations := uint32(s.market.Height()-utxo.Height) + 1
+	return &pool.Unspent{Value: utxo.Value, Script: utxo.Script, Confirmations: confirmations}, nil
 }
 
 // A keeper copies one member's folder, and sends wills to a market.
@@ -459,16 +459,16 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 	}
 	for id := range lost {
 		if script := id.Script(); script != nil {
-			for _, coin := range w.market.Received(script) {
-				lost[id] -= coin.Value
+			for _, utxo := range w.market.Received(script) {
+				lost[id] -= utxo.Value
 			}
 		}
 	}
 	var held, booked bitcoin.Sat
 	for _, u := range w.hub().UTXOs() {
 		table := w.hub().Table(u.OutPoint)
-		if coin, ok := w.market.Coin(u.OutPoint); !ok || coin.SpentAt != 0 || coin.Value != u.Value {
-			w.t.Fatalf("the hub holds %+v, and the market has %+v", u, coin)
+		if utxo, ok := w.market.Coin(u.OutPoint); !ok || utxo.SpentAt != 0 || utxo.Value != u.Value {
+			w.t.Fatalf("the hub holds %+v, and the market has %+v", u, utxo)
 		}
 		if sum := table.Sum(); sum != u.Value && (u.State != pool.Undecided || sum != 0) {
 			w.t.Fatalf("the table of %+v adds up to %d", u, sum)

@@ -106,12 +106,12 @@ func (m *Module) draftPayday(env module.Env) {
 // paydayInputs returns the largest spendable UTXOs that are provisional or carry. In the order of age, enough small
 // rewards would fill every draft, and no later reward would ever be paid.
 func (m *Module) paydayInputs() (inputs []record) {
-	coins := m.wallet.Spendable(Name)
-	slices.SortStableFunc(coins, func(a, b chain.Output) int {
+	utxos := m.wallet.Spendable(Name)
+	slices.SortStableFunc(utxos, func(a, b chain.Output) int {
 		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(a.Height, b.Height))
 	})
-	for _, coin := range coins {
-		r, _ := m.record(coin.OutPoint)
+	for _, utxo := range utxos {
+		r, _ := m.record(utxo.OutPoint)
 		if (r.state == pool.Provisional || r.state == pool.Carry) && len(inputs) < pool.MaxPaydayInputs {
 			inputs = append(inputs, r)
 		}
@@ -122,8 +122,8 @@ func (m *Module) paydayInputs() (inputs []record) {
 // checkInputs returns an error if an input of a draft is no longer free, or has another table.
 func (m *Module) checkInputs(p payday) error {
 	for i, op := range p.inputs {
-		coin, exists := m.chain.Output(op)
-		if r, _ := m.record(op); !exists || !m.wallet.IsFree(coin) || r.table != p.tables[i] {
+		utxo, exists := m.chain.Output(op)
+		if r, _ := m.record(op); !exists || !m.wallet.IsFree(utxo) || r.table != p.tables[i] {
 			return fmt.Errorf("%w: input %v of the payday has changed", ErrStale, op)
 		}
 	}
@@ -192,11 +192,11 @@ func (m *Module) decidePayday(env module.Env, proposal module.Proposal) error {
 func (m *Module) payPages(env module.Env) {
 	m.queued = 0
 	for _, r := range m.records.All() {
-		coin, exists := m.unspent(r.outPoint)
+		utxo, exists := m.unspent(r.outPoint)
 		if _, isReserved := m.wallet.ReservedBy(r.outPoint); r.state != pool.Page || !exists || isReserved {
 			continue
 		}
-		first, err := m.pageAttempt(r, coin)
+		first, err := m.pageAttempt(r, utxo)
 		if err == nil {
 			_, err = m.begin(env, first)
 		}
@@ -218,8 +218,8 @@ func (m *Module) payPages(env module.Env) {
 }
 
 // pageAttempt returns the first attempt to pay a page, or why the page must wait.
-func (m *Module) pageAttempt(r record, coin chain.Output) (wallet.Attempt, error) {
-	if !m.wallet.IsMature(coin) {
+func (m *Module) pageAttempt(r record, utxo chain.Output) (wallet.Attempt, error) {
+	if !m.wallet.IsMature(utxo) {
 		return wallet.Attempt{}, wallet.ErrImmature
 	}
 	return m.firstAttempt(note{kind: page, payday: r.payday}, []wire.OutPoint{r.outPoint})

@@ -99,8 +99,8 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	}
 	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.form)}
 	for _, op := range inputs {
-		coin, _ := m.chain.Output(op)
-		in, err := m.wallet.Input(coin)
+		utxo, _ := m.chain.Output(op)
+		in, err := m.wallet.Input(utxo)
 		if err != nil {
 			return wallet.Attempt{}, err
 		}

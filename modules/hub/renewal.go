@@ -18,16 +18,16 @@ var errRenewalTooExpensive = errors.New("hub: a renewal would cost more than 1 %
 
 // isDue reports whether a free UTXO should be renewed (P13). hasWill is false if its table is too small for a will.
 func (m *Module) isDue(r record, hasWill bool) bool {
-	coin, exists := m.chain.Output(r.outPoint)
-	if !exists || r.state == pool.Page || !m.wallet.IsFree(coin) {
+	utxo, exists := m.chain.Output(r.outPoint)
+	if !exists || r.state == pool.Page || !m.wallet.IsFree(utxo) {
 		return false
 	}
 	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury
-	return len(r.replaced) > 0 || r.isLate || m.isOld(coin) && (hasWill || isAtOlderKey)
+	return len(r.replaced) > 0 || r.isLate || m.isOld(utxo) && (hasWill || isAtOlderKey)
 }
 
-func (m *Module) isOld(coin chain.Output) bool {
-	return m.chain.MaxHeight() >= coin.Height+bitcoin.Height(m.params.RenewAfter)
+func (m *Module) isOld(utxo chain.Output) bool {
+	return m.chain.MaxHeight() >= utxo.Height+bitcoin.Height(m.params.RenewAfter)
 }
 
 // checkRenewal returns the first attempt of a renewal. It takes every table to have a will, because only the reactors

@@ -233,8 +233,8 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	if r.table != noTable {
 		r.replaced = append(slices.Clip(r.replaced), r.table)
 	}
-	coin, exists := m.chain.Output(op)
-	r.table, r.state, r.isLate = w.table, pool.Provisional, w.table != noTable && exists && m.isOld(coin)
+	utxo, exists := m.chain.Output(op)
+	r.table, r.state, r.isLate = w.table, pool.Provisional, w.table != noTable && exists && m.isOld(utxo)
 	if w.table == noTable {
 		r.state = pool.Undecided
 	} else if len(r.fees) > 0 {

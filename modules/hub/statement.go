@@ -47,8 +47,8 @@ func (m *Module) listing() (list []listed) {
 		}
 	}
 	for _, r := range m.records.All() {
-		if coin, exists := m.unspent(r.outPoint); exists {
-			list = append(list, listed{r, coin.Height})
+		if utxo, exists := m.unspent(r.outPoint); exists {
+			list = append(list, listed{r, utxo.Height})
 		} else if isExpected[r.outPoint.Hash] && r.parent != noOutPoint {
 			list = append(list, listed{r, 0})
 		}

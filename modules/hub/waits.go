@@ -119,7 +119,7 @@ func (r *Reactor) outputWaits(l *waitList) {
 	m := r.state
 	draft, _ := m.payday(m.draft)
 	for _, u := range m.listing() {
-		coin, exists := m.unspent(u.outPoint)
+		utxo, exists := m.unspent(u.outPoint)
 		if _, isReserved := m.wallet.ReservedBy(u.outPoint); !exists || isReserved {
 			continue
 		}
@@ -130,14 +130,14 @@ func (r *Reactor) outputWaits(l *waitList) {
 		}
 		switch {
 		case u.state == pool.Undecided || slices.Contains(draft.inputs, u.outPoint):
-		case !m.wallet.IsMature(coin):
+		case !m.wallet.IsMature(utxo):
 			depth := bitcoin.Height(wallet.DepositDepth)
-			if coin.Coinbase {
+			if utxo.Coinbase {
 				depth = wallet.FinalDepth
 			}
-			l.addf(WaitImmature, nil, "block %d makes %v spendable", coin.Height+depth-1, u.outPoint)
+			l.addf(WaitImmature, nil, "block %d makes %v spendable", utxo.Height+depth-1, u.outPoint)
 		case u.state == pool.Page:
-			if _, err := m.pageAttempt(u.record, coin); err != nil {
+			if _, err := m.pageAttempt(u.record, utxo); err != nil {
 				l.addf(refusalReason(err), nil, "the page %v can be paid: %v", u.outPoint, err)
 			}
 		case m.blocked:

@@ -292,10 +292,10 @@ func vanish(w *world, k *keeper, evicted bool, when string) {
 		if !a.Payable() {
 			continue
 		}
-		coins := m.Received(a.ID.Script())
-		if len(coins) != 1 || coins[0].Value > a.Amount || coins[0].Value < a.Amount*7/10 {
+		utxos := m.Received(a.ID.Script())
+		if len(utxos) != 1 || utxos[0].Value > a.Amount || utxos[0].Value < a.Amount*7/10 {
 			w.t.Fatalf("%s: %s received %v, want one output of nearly %d sat",
-				when, a.ID.Text(bitcoin.Regtest), coins, a.Amount)
+				when, a.ID.Text(bitcoin.Regtest), utxos, a.Amount)
 		}
 	}
 }

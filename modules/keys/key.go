@@ -19,7 +19,7 @@ const Bitcoin Suite = 0
 type Kind uint8
 
 const (
-	// Treasury keys hold the federation's coins and sign only what the log has decided. Each committee makes one.
+	// Treasury keys hold the federation's funds and sign only what the log has decided. Each committee makes one.
 	Treasury Kind = iota + 1
 
 	// Signer keys sign what the members' validators approve, outside the log. They are made on request.

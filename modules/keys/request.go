@@ -95,7 +95,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// A User is a module that can depend on a key, as a wallet does while the key holds coins.
+// A User is a module that can depend on a key, as a wallet does while the key holds funds.
 type User interface {
 	// InUse returns why a key must not be retired, or nil. The answer must depend on the replicated state alone.
 	InUse(key Key) error

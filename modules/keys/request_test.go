@@ -72,10 +72,10 @@ func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 	s.want("the key proof", s.apply(0, s.keyProof.encode()), nil)
 	s.want("Retire of the new current key", s.request(9, RetireRequest("treasury/2")), ErrInUse)
 
-	coins := errors.New("it holds coins")
-	veto := coins
+	utxos := errors.New("it holds funds")
+	veto := utxos
 	s.state.AddUser(userFunc(func(Key) error { return veto }))
-	s.want("Retire of a key with coins", s.request(9, RetireRequest("treasury/1")), coins)
+	s.want("Retire of a key with UTXOs", s.request(9, RetireRequest("treasury/1")), utxos)
 	veto = nil
 	s.want("Retire of an empty old key", s.request(9, RetireRequest("treasury/1")), nil)
 	s.want("Retire again", s.request(10, RetireRequest("treasury/1")), ErrUnknown)

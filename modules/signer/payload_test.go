@@ -61,7 +61,7 @@ func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 
 // TestBIP322SignatureIsForTheKeysAddress checks rule G12: the result verifies for the address at the path.
 func TestBIP322SignatureIsForTheKeysAddress(t *testing.T) {
-	message := []byte("we hold these coins")
+	message := []byte("we hold these funds")
 	result := newCluster(t, 4, 4).sign("app", Payload{Kind: BIP322, Data: message, Path: []uint32{0, 5}})
 	address := must(walletKey().Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 5}))
 	if err := bitcoin.VerifyBIP322(address.Script, message, string(result)); err != nil {

@@ -80,8 +80,8 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 		// Even the last address is watched before the very next block.
 		w.market.Pay(scriptOf(last), 10_000)
 		w.mine(1)
-		if a, _ := w.node().treasury.Address(last.Index); len(w.coins()) != round+1 || a.PaidAt != w.market.Height() {
-			t.Fatalf("round %d: the treasury has %d coins, and the paid address is %+v", round, len(w.coins()), a)
+		if a, _ := w.node().treasury.Address(last.Index); len(w.utxos()) != round+1 || a.PaidAt != w.market.Height() {
+			t.Fatalf("round %d: the treasury has %d UTXOs, and the paid address is %+v", round, len(w.utxos()), a)
 		}
 	}
 }

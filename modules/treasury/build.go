@@ -20,7 +20,7 @@ import (
 const minSplit bitcoin.Sat = 100_000
 
 // errShort means that the inputs do not pay for the payees and the fee.
-var errShort = errors.New("treasury: the free coins do not cover the payment")
+var errShort = errors.New("treasury: the free UTXOs do not cover the payment")
 
 // A builder makes one attempt (T4).
 type builder struct {
@@ -62,7 +62,7 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 }
 
 // firstAttempt returns the attempt that spends exactly these UTXOs.
-func (m *Module) firstAttempt(n note, coins []chain.Output) (wallet.Attempt, error) {
+func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, error) {
 	quote, err := m.wallet.Quote()
 	if err != nil {
 		return wallet.Attempt{}, err
@@ -72,8 +72,8 @@ func (m *Module) firstAttempt(n note, coins []chain.Output) (wallet.Attempt, err
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	for _, coin := range coins {
-		if err := b.addInput(coin); err != nil {
+	for _, utxo := range utxos {
+		if err := b.addInput(utxo); err != nil {
 			return wallet.Attempt{}, err
 		}
 	}
@@ -93,8 +93,8 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	return b.build(func() []chain.Output { return largestFirst(m.wallet.Spendable(Name)) })
 }
 
-func (b *builder) addInput(coin chain.Output) error {
-	input, err := b.wallet.Input(coin)
+func (b *builder) addInput(utxo chain.Output) error {
+	input, err := b.wallet.Input(utxo)
 	if err == nil {
 		b.inputs = append(b.inputs, input)
 	}
@@ -111,9 +111,9 @@ func (b *builder) spare() bitcoin.Sat {
 	return spare
 }
 
-// build returns the attempt. moreCoins returns the UTXOs that build may add as inputs, largest first. It is called only
+// build returns the attempt. moreUTXOs returns the UTXOs that build may add as inputs, largest first. It is called only
 // if the present inputs are not enough.
-func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error) {
+func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error) {
 	switch {
 	case b.rest != nil:
 		b.payees = []bitcoin.Payee{{Script: b.rest}}
@@ -133,12 +133,12 @@ func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error)
 	if !errors.Is(err, errShort) {
 		return attempt, err
 	}
-	for coins := moreCoins(); len(coins) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight; {
-		i := b.chooseCoin(coins)
-		if err := b.addInput(coins[i]); err != nil {
+	for utxos := moreUTXOs(); len(utxos) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight; {
+		i := b.chooseUTXO(utxos)
+		if err := b.addInput(utxos[i]); err != nil {
 			return wallet.Attempt{}, err
 		}
-		coins = slices.Delete(coins, i, i+1)
+		utxos = slices.Delete(utxos, i, i+1)
 		if attempt, err := b.atQuote(); !errors.Is(err, errShort) {
 			return attempt, err
 		}
@@ -146,9 +146,9 @@ func (b *builder) build(moreCoins func() []chain.Output) (wallet.Attempt, error)
 	return b.atBudget()
 }
 
-// chooseCoin returns the index of the smallest coin that covers the payees and twice the fee, or else of the largest
-// coin. An added coin stays reserved until the payment ends, even if an earlier attempt confirms.
-func (b *builder) chooseCoin(largestFirst []chain.Output) int {
+// chooseUTXO returns the index of the smallest UTXO that covers the payees and twice the fee, or else of the largest
+// UTXO. An added UTXO stays reserved until the payment ends, even if an earlier attempt confirms.
+func (b *builder) chooseUTXO(largestFirst []chain.Output) int {
 	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just got this fee
 	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
 	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)

@@ -155,7 +155,7 @@ func (w *world) script(branch bitcoin.Branch, index uint32) []byte {
 	return must(key.Derive(bitcoin.Path{Branch: branch, Index: index})).Script
 }
 
-// fund pays coins to the first address of the current key, and waits until they can be spent.
+// fund pays UTXOs to the first address of the current key, and waits until they can be spent.
 func (w *world) fund(values ...bitcoin.Sat) *wire.MsgTx {
 	w.t.Helper()
 	return w.fundAt(w.script(bitcoin.Receive, 0), values...)
@@ -286,7 +286,7 @@ func (w *world) stepUntilConfirmed(reference string, limit int) (blocks int) {
 	return blocks
 }
 
-func (w *world) coins() []chain.Output { return slices.Collect(w.node().chain.Unspent(treasury.Name)) }
+func (w *world) utxos() []chain.Output { return slices.Collect(w.node().chain.Unspent(treasury.Name)) }
 
 // ledger returns the booked entries of a kind.
 func (w *world) ledger(kind string) (entries []wallet.Entry) {
@@ -312,6 +312,6 @@ func scriptOf(address treasury.Address) []byte {
 	return must(bitcoin.ParseAddress(bitcoin.Regtest, address.Text))
 }
 
-func outpoints(coins []chain.Output) []wire.OutPoint {
-	return protocols.Map(coins, func(coin chain.Output) wire.OutPoint { return coin.OutPoint })
+func outpoints(utxos []chain.Output) []wire.OutPoint {
+	return protocols.Map(utxos, func(utxo chain.Output) wire.OutPoint { return utxo.OutPoint })
 }

@@ -19,7 +19,7 @@ func busyWorld(t testing.TB) *world {
 	w := newWorld(t, options{founders: 2})
 	w.fund(btc, btc, btc)
 	must(w.reserve(w.Members[0]))
-	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	w.addForeignInput(packet)
 	w.MustDecide(treasury.Name, psbtRequest("psbt", packet))
 	w.pay(list("paying", 50_000, 60_000))

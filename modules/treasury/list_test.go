@@ -37,9 +37,9 @@ func TestApprovedListIsPaid(t *testing.T) {
 	w.wantState("week 47", treasury.Confirmed)
 	w.mine(1)
 
-	p, coin := w.wantState("week 47", treasury.Paid), w.market.Received(l.Payees[0].Script)[0]
+	p, utxo := w.wantState("week 47", treasury.Paid), w.market.Received(l.Payees[0].Script)[0]
 	want := treasury.Part{
-		To: 2, State: treasury.Paid, Amount: 300_000, Payment: 1, TxID: coin.OutPoint.Hash, Height: coin.Height,
+		To: 2, State: treasury.Paid, Amount: 300_000, Payment: 1, TxID: utxo.OutPoint.Hash, Height: utxo.Height,
 	}
 	if !slices.Equal(p.Parts, []treasury.Part{want}) || p.Request != r.ID || p.Author != w.Members[2].ID {
 		t.Errorf("status = %+v, want the part %+v and request %d of member 2", p, want, r.ID)
@@ -159,7 +159,7 @@ func TestPayoutBeginsOnlyWhenAllOfItIsCovered(t *testing.T) {
 	w.wantPaid(large)
 }
 
-// TestBegunPayoutKeepsItsFunds checks rule T2: an older payout does not take the coins that a begun payout needs.
+// TestBegunPayoutKeepsItsFunds checks rule T2: an older payout does not take the UTXOs that a begun payout needs.
 func TestBegunPayoutKeepsItsFunds(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(10_000_000)
@@ -210,7 +210,7 @@ func TestQueuedPayoutsShareAPaymentAndKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestLargestListIsPaidInParts checks rule T3: one coin pays a list of many transactions, each row once.
+// TestLargestListIsPaidInParts checks rule T3: one UTXO pays a list of many transactions, each row once.
 func TestLargestListIsPaidInParts(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
@@ -229,7 +229,7 @@ func TestLargestListIsPaidInParts(t *testing.T) {
 	t.Logf("%d rows were paid by %d transactions in %d blocks", len(l.Payees), len(parts), blocks)
 }
 
-// TestRestEmptiesTheTreasury checks rule T3: the rest waits for other payments, and leaves no coin.
+// TestRestEmptiesTheTreasury checks rule T3: the rest waits for other payments, and leaves no UTXO.
 func TestRestEmptiesTheTreasury(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc, btc/2, btc/4)
@@ -248,9 +248,9 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 		fees += entry.Fee
 	}
 	got, want, rest := w.market.Balance(l.Rest), btc+btc/2+btc/4-120_000-fees, w.payout("all").Parts[1]
-	if got != want || rest.Amount != want || rest.Amount >= first.Amount || len(w.coins()) > 0 {
-		t.Errorf("the rest got %v, its part shows %v after %v, and %d coins are left; want %v after a bump, and none",
-			got, rest.Amount, first.Amount, len(w.coins()), want)
+	if got != want || rest.Amount != want || rest.Amount >= first.Amount || len(w.utxos()) > 0 {
+		t.Errorf("the rest got %v, its part shows %v after %v, and %d UTXOs are left; want %v after a bump, and none",
+			got, rest.Amount, first.Amount, len(w.utxos()), want)
 	}
 	w.wantWait("later", treasury.WaitFunds, "")
 }
@@ -264,7 +264,7 @@ func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
 	w.pay(list("a", 50_000))
 	attempt, key := w.payment("a").Newest(), must(currentKey(w))
 	if len(attempt.Inputs) != 1 || attempt.Inputs[0].OutPoint.Hash != old.TxHash() {
-		t.Errorf("inputs = %+v, want the coin at the older key", attempt.Inputs)
+		t.Errorf("inputs = %+v, want the UTXO at the older key", attempt.Inputs)
 	}
 	if c := attempt.Change; len(c) != 2 || c[0].Key != key || c[1].Key != key || c[0].Path == c[1].Path {
 		t.Errorf("change = %+v, want two addresses of the current key", c)
@@ -272,7 +272,7 @@ func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
 	w.fund(btc)
 	w.pay(list("b", 50_000))
 	if change := w.payment("b").Newest().Change; len(change) != 1 {
-		t.Errorf("with four coins the change has %d outputs, want 1", len(change))
+		t.Errorf("with four UTXOs the change has %d outputs, want 1", len(change))
 	}
 }
 
@@ -375,7 +375,7 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 func TestNothingBeginsAfterAnUnknownSpend(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
-	w.mineTx(w.market.Spend(outpoints(w.coins()[:1]), market.Output(market.Script("thief"), btc-1000)))
+	w.mineTx(w.market.Spend(outpoints(w.utxos()[:1]), market.Output(market.Script("thief"), btc-1000)))
 	w.pay(list("a", 50_000))
 	w.wantState("a", treasury.Queued)
 	w.wantWait("a", wallet.WaitUnknownSpend, "resume")
@@ -465,7 +465,7 @@ func TestDustAtAnOlderKeyDoesNotPreventBatches(t *testing.T) {
 	}
 }
 
-// TestBumpDoesNotTieUpTheLargestCoin checks rules T4 and T12: if an earlier attempt confirms, the coin that a bump has
+// TestBumpDoesNotTieUpTheLargestCoin checks rules T4 and T12: if an earlier attempt confirms, the UTXO that a bump has
 // added stays reserved for 100 blocks.
 func TestBumpDoesNotTieUpTheLargestCoin(t *testing.T) {
 	w := newWorld(t, options{})

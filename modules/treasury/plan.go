@@ -6,9 +6,9 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
-// maxOlderCoins is the largest number of UTXOs at older keys that are spent in preference to larger UTXOs. Anybody can
+// maxOlderUTXOs is the largest number of UTXOs at older keys that are spent in preference to larger UTXOs. Anybody can
 // pay an old address, so without this bound an attacker could fill every payment with small inputs.
-const maxOlderCoins = 20
+const maxOlderUTXOs = 20
 
 // funds holds the UTXOs and the pending change that are available to the treasury at one moment. Its methods decide
 // whether queued rows can be paid. Both the state machine and the status use these methods, so a status always shows
@@ -16,8 +16,8 @@ const maxOlderCoins = 20
 type funds struct {
 	rate bitcoin.SatPerKWU
 
-	// coins holds the spendable UTXOs in the order in which they are spent (T4). value is their sum.
-	coins []chain.Output
+	// utxos holds the spendable UTXOs in the order in which they are spent (T4). value is their sum.
+	utxos []chain.Output
 	value bitcoin.Sat
 
 	pending pendingChange
@@ -30,20 +30,20 @@ func (m *Module) funds() *funds {
 	rate, _ := m.chain.FeeRate()
 	current := m.conditions().key
 	var older, others []chain.Output
-	for _, coin := range m.wallet.Spendable(Name) {
-		if coin.Key != current && len(older) < maxOlderCoins && isWorthwhile(coin, rate) {
-			older = append(older, coin)
+	for _, utxo := range m.wallet.Spendable(Name) {
+		if utxo.Key != current && len(older) < maxOlderUTXOs && isWorthwhile(utxo, rate) {
+			older = append(older, utxo)
 		} else {
-			others = append(others, coin)
+			others = append(others, utxo)
 		}
 	}
-	coins := append(older, largestFirst(others)...)
-	return &funds{rate: rate, coins: coins, value: value(coins), pending: m.pendingChange()}
+	utxos := append(older, largestFirst(others)...)
+	return &funds{rate: rate, utxos: utxos, value: value(utxos), pending: m.pendingChange()}
 }
 
 func (f *funds) largestFirst() []chain.Output {
 	if f.sorted == nil {
-		f.sorted = largestFirst(f.coins)
+		f.sorted = largestFirst(f.utxos)
 	}
 	return f.sorted
 }
@@ -56,7 +56,7 @@ const (
 	tooSmall            // the fee would exceed half of the amount
 	lacksFunds          // all UTXOs and all pending change are not enough
 	needsSweep          // the UTXOs are enough, but too many for one transaction
-	coinsBusy           // pending change must confirm first, and later payouts wait too
+	utxosBusy           // pending change must confirm first, and later payouts wait too
 )
 
 // isWorth reports whether fee is at most half of amount (T2).
@@ -76,7 +76,7 @@ func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat 
 	// A large list needs several transactions. Each further transaction adds its fixed overhead, and change outputs
 	// that must be spent again. The estimate assumes that outputs fill half of FirstWeight, and inputs the other half.
 	extra := outputs / (wallet.FirstWeight / 2) * txWeight(2, 2*changeWeight)
-	weight := txWeight(len(f.coins)+f.pending.outputs, outputs+extra)
+	weight := txWeight(len(f.utxos)+f.pending.outputs, outputs+extra)
 	return amount + f.rate.Fee(weight) - f.value - f.pending.value
 }
 
@@ -106,23 +106,23 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 // cut returns how many of payees fit into a transaction that pays no other payout, and the UTXOs that this transaction
 // spends (T3).
 func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
-	coins := f.coins
-	s, count, stop := selection{}.add(payees, coins, f.rate)
+	utxos := f.utxos
+	s, count, stop := selection{}.add(payees, utxos, f.rate)
 	if count == 0 && stop == sizeLimit {
 		// Preferring small UTXOs at older keys must not block a payment that a large UTXO could fund.
-		coins = f.largestFirst()
-		s, count, stop = selection{}.add(payees, coins, f.rate)
+		utxos = f.largestFirst()
+		s, count, stop = selection{}.add(payees, utxos, f.rate)
 	}
 	amount, weight := measure(payees[:1])
 	switch {
 	case count == 0 && f.missing(amount, weight) > 0:
 		return 0, nil, lacksFunds
-	case stop == coinLimit && f.pending.outputs > 0:
-		return 0, nil, coinsBusy
+	case stop == utxoLimit && f.pending.outputs > 0:
+		return 0, nil, utxosBusy
 	case count > 0:
-		return count, coins[:s.inputs], noObstacle
-	case f.pending.outputs > 0 && netValue(firstInputs(coins), f.rate)+f.pending.value >= amount:
-		return 0, nil, coinsBusy
+		return count, utxos[:s.inputs], noObstacle
+	case f.pending.outputs > 0 && netValue(firstInputs(utxos), f.rate)+f.pending.value >= amount:
+		return 0, nil, utxosBusy
 	}
 	return 0, nil, needsSweep
 }
@@ -136,11 +136,11 @@ func (f *funds) admitRest() obstacle {
 	switch {
 	case f.restMissing() > 0:
 		return lacksFunds
-	case len(f.coins) > MaxInputs:
+	case len(f.utxos) > MaxInputs:
 		return needsSweep
 	case f.pending.payments > 0:
-		return coinsBusy
-	case !isWorth(f.value, f.rate.Fee(txWeight(len(f.coins), changeWeight))):
+		return utxosBusy
+	case !isWorth(f.value, f.rate.Fee(txWeight(len(f.utxos), changeWeight))):
 		return tooSmall
 	}
 	return noObstacle
@@ -154,8 +154,8 @@ func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 	feeWith := func(inputs int) bitcoin.Sat { return f.rate.Fee(txWeight(max(1, inputs), weight+changeWeight)) }
 	var inputs int
 	var sum bitcoin.Sat
-	for ; inputs < len(f.coins) && (list.Rest != nil || sum < amount+feeWith(inputs)); inputs++ {
-		sum += f.coins[inputs].Value
+	for ; inputs < len(f.utxos) && (list.Rest != nil || sum < amount+feeWith(inputs)); inputs++ {
+		sum += f.utxos[inputs].Value
 	}
 	return feeWith(inputs), max(0, f.missing(m.book.queuedAmount+amount, weight))
 }

@@ -103,8 +103,8 @@ func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
 	for i, in := range tx.TxIn {
 		var input wallet.Input
 		var err error
-		if coin, ok := m.chain.Output(in.PreviousOutPoint); ok {
-			input, err = m.ownInput(r, i, coin)
+		if utxo, ok := m.chain.Output(in.PreviousOutPoint); ok {
+			input, err = m.ownInput(r, i, utxo)
 		} else {
 			input, in.Witness, err = foreignInput(r.packet, i)
 		}
@@ -132,25 +132,25 @@ func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
 	return attempt, nil
 }
 
-func (m *Module) ownInput(r *decodedRequest, i int, coin chain.Output) (wallet.Input, error) {
+func (m *Module) ownInput(r *decodedRequest, i int, utxo chain.Output) (wallet.Input, error) {
 	in, claimed := r.packet.Packet().Inputs[i], r.packet.Spent(i)
 	switch {
-	case coin.Owner != Name:
-		return wallet.Input{}, fmt.Errorf("it spends a coin of the module %s", coin.Owner)
+	case utxo.Owner != Name:
+		return wallet.Input{}, fmt.Errorf("it spends a UTXO of the module %s", utxo.Owner)
 	case in.SighashType != txscript.SigHashDefault && in.SighashType != txscript.SigHashAll:
 		return wallet.Input{}, bitcoin.ErrSighashType
-	case claimed != nil && (claimed.Value != int64(coin.Value) || !bytes.Equal(claimed.PkScript, coin.Script)):
+	case claimed != nil && (claimed.Value != int64(utxo.Value) || !bytes.Equal(claimed.PkScript, utxo.Script)):
 		// The actual fee would differ from the fee that the author of the PSBT has calculated.
-		return wallet.Input{}, fmt.Errorf("it claims another amount or script than the coin of %v has", coin.Value)
+		return wallet.Input{}, fmt.Errorf("it claims another amount or script than the UTXO of %v has", utxo.Value)
 	}
 	// Deriving the tweaks is the slow part of a check, and an undecided request is checked after each entry.
-	input, ok := r.inputs[coin.OutPoint]
-	if ok && input.Key == coin.Key {
+	input, ok := r.inputs[utxo.OutPoint]
+	if ok && input.Key == utxo.Key {
 		return input, nil
 	}
-	input, err := m.wallet.Input(coin)
+	input, err := m.wallet.Input(utxo)
 	if err == nil {
-		r.inputs[coin.OutPoint] = input
+		r.inputs[utxo.OutPoint] = input
 	}
 	return input, err
 }
@@ -166,7 +166,7 @@ func foreignInput(packet *bitcoin.PSBT, i int) (wallet.Input, wire.TxWitness, er
 	return wallet.Input{OutPoint: outpoint, Value: bitcoin.Sat(spent.Value), Script: spent.PkScript}, witness, nil
 }
 
-var errNotFinal = errors.New("it is no confirmed coin of the treasury, " +
+var errNotFinal = errors.New("it is no confirmed UTXO of the treasury, " +
 	"so it must be native SegWit, finalized, and name the output that it spends")
 
 // parseWitness reads a witness of at least one item, as PSBT_IN_FINAL_SCRIPTWITNESS holds it.

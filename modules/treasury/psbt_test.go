@@ -19,10 +19,10 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 )
 
-// compose returns a PSBT that spends a coin of one bitcoin. It pays 50,000 sat to a payee, and has change.
-func (w *world) compose(coin wire.OutPoint, payee string, fee bitcoin.Sat) *psbt.Packet {
+// compose returns a PSBT that spends a UTXO of one bitcoin. It pays 50,000 sat to a payee, and has change.
+func (w *world) compose(utxo wire.OutPoint, payee string, fee bitcoin.Sat) *psbt.Packet {
 	tx := wire.NewMsgTx(2)
-	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin, Sequence: wallet.Sequence})
+	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence})
 	tx.AddTxOut(market.Output(market.Script(payee), 50_000))
 	tx.AddTxOut(market.Output(w.script(bitcoin.Change, treasury.ChangeAddresses+1), btc-50_000-fee))
 	return must(psbt.NewFromUnsignedTx(tx))
@@ -30,11 +30,11 @@ func (w *world) compose(coin wire.OutPoint, payee string, fee bitcoin.Sat) *psbt
 
 // addForeignInput adds a stranger's finalized input, whose value goes to the first output.
 func (w *world) addForeignInput(packet *psbt.Packet) {
-	coin := w.market.Fund(20_000)
-	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin.OutPoint, Sequence: wallet.Sequence})
-	packet.UnsignedTx.TxOut[0].Value += int64(coin.Value)
+	utxo := w.market.Fund(20_000)
+	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo.OutPoint, Sequence: wallet.Sequence})
+	packet.UnsignedTx.TxOut[0].Value += int64(utxo.Value)
 	packet.Inputs = append(packet.Inputs, psbt.PInput{
-		WitnessUtxo: market.Output(coin.Script, coin.Value), FinalScriptWitness: []byte{2, 1, 7, 2, 8, 9},
+		WitnessUtxo: market.Output(utxo.Script, utxo.Value), FinalScriptWitness: []byte{2, 1, 7, 2, 8, 9},
 	})
 }
 
@@ -61,7 +61,7 @@ func TestPSBTIsSignedAsItIs(t *testing.T) {
 		return approval.Approve
 	}})
 	w.fund(btc)
-	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	w.addForeignInput(packet)
 	txid := packet.UnsignedTx.TxHash()
 	w.Members[1].Open(treasury.Name, psbtRequest("", packet))
@@ -81,11 +81,11 @@ func TestPSBTIsSignedAsItIs(t *testing.T) {
 	}
 }
 
-// TestUnsafePSBTIsRefused checks rule T7: the txid must be final, and the PSBT must tell the truth about our coins.
+// TestUnsafePSBTIsRefused checks rule T7: the txid must be final, and the PSBT must tell the truth about our UTXOs.
 func TestUnsafePSBTIsRefused(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
-	reserved := w.coins()[0].OutPoint
+	reserved := w.utxos()[0].OutPoint
 	w.pay(list("a", 50_000))
 	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(99), Floor: 250, Estimate: 500})
 	free := wire.OutPoint{Hash: w.fund(btc).TxHash()}
@@ -96,8 +96,8 @@ func TestUnsafePSBTIsRefused(t *testing.T) {
 		"nothing":               func(*psbt.Packet) {},
 		"another sighash type":  func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone },
 		"a false amount":        func(p *psbt.Packet) { p.Inputs[0].WitnessUtxo = understated },
-		"a coin of a payout":    func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = reserved },
-		"an immature coin":      func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = immature },
+		"a UTXO of a payout":    func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = reserved },
+		"an immature UTXO":      func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = immature },
 		"an unsigned stranger":  func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = nil },
 		"a cut witness":         func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = []byte{2, 1, 7} },
 		"a signature script":    func(p *psbt.Packet) { p.Inputs[1].FinalScriptSig = []byte{1, 1} },
@@ -121,11 +121,11 @@ func TestUnsafePSBTIsRefused(t *testing.T) {
 func TestPSBTOutputToAnOlderKeyIsAPayee(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Later)})
 	w.fund(btc)
-	body := psbtRequest("p", w.compose(w.coins()[0].OutPoint, "alice", 1000))
+	body := psbtRequest("p", w.compose(w.utxos()[0].OutPoint, "alice", 1000))
 	before, _ := w.node().treasury.Spend(body)
 	w.Rotate()
 	if after, _ := w.node().treasury.Spend(body); before.Leaving() != 51_000 || after.Leaving() != btc {
-		t.Errorf("%v leave before the change of key and %v after it, want 51000 sat and the whole coin",
+		t.Errorf("%v leave before the change of key and %v after it, want 51000 sat and the whole UTXO",
 			before.Leaving(), after.Leaving())
 	}
 }
@@ -135,10 +135,10 @@ func TestLaterPSBTIsTheNextAttempt(t *testing.T) {
 	for _, winner := range []int{0, 1, 2} {
 		w := newWorld(t, options{})
 		w.fund(btc)
-		coin := w.coins()[0].OutPoint
-		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(coin, "alice", 200)))
-		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(coin, "alice", 2000)))
-		w.MustDecide(treasury.Name, psbtRequest("b", w.compose(coin, "bob", 4000)))
+		utxo := w.utxos()[0].OutPoint
+		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(utxo, "alice", 200)))
+		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(utxo, "alice", 2000)))
+		w.MustDecide(treasury.Name, psbtRequest("b", w.compose(utxo, "bob", 4000)))
 		w.wantWait("a", treasury.WaitReplaced, "")
 		attempt := w.payment("a").Attempts[winner]
 		w.mineTx(attempt.Tx)
@@ -161,7 +161,7 @@ func TestLaterPSBTIsTheNextAttempt(t *testing.T) {
 func TestLockedPSBTKeepsItsCoinUntilItIsDropped(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc)
-	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	packet.UnsignedTx.LockTime = 2_000_000_000
 	w.MustDecide(treasury.Name, psbtRequest("locked", packet))
 	waiting := w.pay(list("waiting", 60_000))
@@ -184,7 +184,7 @@ func TestLockedPSBTKeepsItsCoinUntilItIsDropped(t *testing.T) {
 func TestRequestsAreDescribedInOneLine(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Later)})
 	w.fund(btc)
-	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	described := func(body []byte, want string) {
 		if got := w.node().reactor.Describe(body); !strings.Contains(got, want) {
 			t.Errorf("description = %q, want %q in it", got, want)
@@ -200,11 +200,11 @@ func TestRequestsAreDescribedInOneLine(t *testing.T) {
 }
 
 // TestDropCancelsAPSBTWhoseForeignInputWasADeposit checks rule T8: a PSBT can present an unconfirmed deposit as a
-// stranger's input. It then never confirms, and Drop must free its coins all the same.
+// stranger's input. It then never confirms, and Drop must free its UTXOs all the same.
 func TestDropCancelsAPSBTWhoseForeignInputWasADeposit(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc)
-	packet := w.compose(w.coins()[0].OutPoint, "alice", 1000)
+	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	w.addForeignInput(packet)
 	packet.UnsignedTx.TxIn[1].PreviousOutPoint = w.market.Pay(w.script(bitcoin.Receive, 0), 330)
 	w.MustDecide(treasury.Name, psbtRequest("trap", packet))
@@ -220,7 +220,7 @@ func TestPSBTCannotTurnCoinsIntoDust(t *testing.T) {
 	w := newWorld(t, options{limits: approval.Limits{Spend: 20_000}, validate: always(approval.Approve)})
 	w.fund(btc)
 	for _, outputs := range []int{2000, treasury.ChangeAddresses + 1, treasury.ChangeAddresses} {
-		packet := w.compose(w.coins()[0].OutPoint, "nobody", 10_000)
+		packet := w.compose(w.utxos()[0].OutPoint, "nobody", 10_000)
 		tx := packet.UnsignedTx
 		change := tx.TxOut[1]
 		change.Value += 50_000 - 330*int64(outputs-1)
@@ -237,15 +237,15 @@ func TestPSBTCannotTurnCoinsIntoDust(t *testing.T) {
 // entry, and one member can keep megabytes of requests open.
 func TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange(t *testing.T) {
 	for name, spoil := range map[string]func(*world){
-		"a payout has taken its coin":      func(w *world) { w.pay(list("other", 50_000)) },
+		"a payout has taken its UTXO":      func(w *world) { w.pay(list("other", 50_000)) },
 		"a payout has taken its reference": func(w *world) { w.pay(list("p", 2*btc)) },
-		"a block has spent its coin": func(w *world) {
-			w.mineTx(w.market.Spend(outpoints(w.coins()), market.Output(market.Script("thief"), 1000)))
+		"a block has spent its UTXO": func(w *world) {
+			w.mineTx(w.market.Spend(outpoints(w.utxos()), market.Output(market.Script("thief"), 1000)))
 		},
 	} {
 		w := newWorld(t, options{})
 		w.fund(btc)
-		packet := w.compose(w.coins()[0].OutPoint, "alice", 10_000)
+		packet := w.compose(w.utxos()[0].OutPoint, "alice", 10_000)
 		for range 100 {
 			packet.UnsignedTx.AddTxOut(market.Output(w.script(bitcoin.Receive, 1), 1000))
 			packet.UnsignedTx.TxOut[1].Value -= 1000

@@ -6,8 +6,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// fewCoins is the number of UTXOs below which change is split in two, so that payouts seldom wait for change.
-const fewCoins = 4
+// fewUTXOs is the number of UTXOs below which change is split in two, so that payouts seldom wait for change.
+const fewUTXOs = 4
 
 // terms are the terms of all payments of the treasury.
 var terms = wallet.Terms{Owner: Name}
@@ -18,7 +18,7 @@ type pass struct {
 	env   module.Env
 	funds *funds
 
-	// batch collects the rows of the next payment. Its inputs are a prefix of funds.coins.
+	// batch collects the rows of the next payment. Its inputs are a prefix of funds.utxos.
 	batch batch
 
 	// wantsSweep is true once the pass has found rows that need more inputs than fit into one transaction.
@@ -44,7 +44,7 @@ func (m *Module) serve(env module.Env, numbers []uint64) *pass {
 	for _, number := range numbers {
 		found := s.take(m.book.get(number))
 		s.wantsSweep = s.wantsSweep || found == needsSweep
-		if found == coinsBusy {
+		if found == utxosBusy {
 			m.blocker = number
 			break
 		}
@@ -82,7 +82,7 @@ func (s *pass) takeRows(p *payout, rows span) obstacle {
 	all := s.m.book.list(p.number).Payees
 	for rows.from < rows.to {
 		payees := all[rows.from:rows.to]
-		if next, _, stop := s.batch.add(payees, s.funds.coins, s.funds.rate); stop == noLimit {
+		if next, _, stop := s.batch.add(payees, s.funds.utxos, s.funds.rate); stop == noLimit {
 			s.batch = batch{
 				selection: next,
 				shares:    append(s.batch.shares, share{p.number, rows, next.amount - s.batch.amount}),
@@ -94,13 +94,13 @@ func (s *pass) takeRows(p *payout, rows span) obstacle {
 			s.flush()
 			continue
 		}
-		count, coins, found := s.funds.cut(payees)
+		count, utxos, found := s.funds.cut(payees)
 		if found != noObstacle {
 			return found
 		}
 		amount, _ := measure(payees[:count])
-		if !s.begin([]share{{p.number, span{rows.from, rows.from + count}, amount}}, coins) {
-			return coinsBusy
+		if !s.begin([]share{{p.number, span{rows.from, rows.from + count}, amount}}, utxos) {
+			return utxosBusy
 		}
 		rows.from += count
 	}
@@ -112,8 +112,8 @@ func (s *pass) takeRest(p *payout, row span) obstacle {
 	if found := s.funds.admitRest(); found != noObstacle {
 		return found
 	}
-	if !s.begin([]share{{number: p.number, span: row}}, s.funds.coins) {
-		return coinsBusy
+	if !s.begin([]share{{number: p.number, span: row}}, s.funds.utxos) {
+		return utxosBusy
 	}
 	return noObstacle
 }
@@ -124,18 +124,18 @@ func (s *pass) flush() {
 	b := s.batch
 	s.batch = batch{}
 	if len(b.shares) > 0 && (b.isDue || isWorth(b.amount, s.funds.rate.Fee(aloneWeight(b.weight)))) {
-		s.begin(b.shares, s.funds.coins[:b.inputs])
+		s.begin(b.shares, s.funds.utxos[:b.inputs])
 	}
 }
 
 // begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
 // unconfirmed.
-func (s *pass) begin(shares []share, coins []chain.Output) bool {
+func (s *pass) begin(shares []share, utxos []chain.Output) bool {
 	m, f := s.m, s.funds
 	if m.canBegin() != nil {
 		return false
 	}
-	attempt, err := m.firstAttempt(note{shares: shares, split: len(f.coins)+f.pending.outputs < fewCoins}, coins)
+	attempt, err := m.firstAttempt(note{shares: shares, split: len(f.utxos)+f.pending.outputs < fewUTXOs}, utxos)
 	if err != nil {
 		return false
 	}
@@ -150,8 +150,8 @@ func (s *pass) begin(shares []share, coins []chain.Output) bool {
 		p.begun = true
 		m.put(p)
 	}
-	f.value -= value(coins)
-	f.coins, f.sorted = without(f.coins, coins), nil
+	f.value -= value(utxos)
+	f.utxos, f.sorted = without(f.utxos, utxos), nil
 	f.pending.add(id, attempt)
 	return true
 }

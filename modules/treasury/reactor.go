@@ -102,8 +102,8 @@ func (m *Module) spend(r *decodedRequest) (approval.Spend, bool) {
 		return spend, true
 	case Sweep:
 		rate, _ := m.chain.FeeRate()
-		coins, _ := m.sweepable(r.Coins)
-		spend.Kind, spend.Fee = KindSweep, sweepFee(coins, rate)
+		utxos, _ := m.sweepable(r.Coins)
+		spend.Kind, spend.Fee = KindSweep, sweepFee(utxos, rate)
 		return spend, true
 	case Drop, Watch:
 	}

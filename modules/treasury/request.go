@@ -72,7 +72,7 @@ func (r *Request) form(c *codec.Codec) {
 	case Watch:
 		r.Quota.form(c)
 	case Sweep:
-		codec.List(c, 1, &r.Coins, func(coin *wire.OutPoint) { bitcoin.FormOutPoint(c, coin) })
+		codec.List(c, 1, &r.Coins, func(utxo *wire.OutPoint) { bitcoin.FormOutPoint(c, utxo) })
 	default:
 		c.Check(false)
 	}

@@ -198,12 +198,12 @@ func (o observer) Forgotten(module.Env, []chain.Output) {}
 // movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
 func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {
 	for _, tx := range b.Txs {
-		for _, coin := range tx.Creates {
-			if coin.Owner != Name || coin.Path.Branch != bitcoin.Receive {
+		for _, utxo := range tx.Creates {
+			if utxo.Owner != Name || utxo.Path.Branch != bitcoin.Receive {
 				continue
 			}
-			address, ok := m.Address(coin.Path.Index)
-			if !ok || address.Key != coin.Key || address.PaidAt != from {
+			address, ok := m.Address(utxo.Path.Index)
+			if !ok || address.Key != utxo.Key || address.PaidAt != from {
 				continue
 			}
 			address.PaidAt = to

@@ -117,13 +117,13 @@ type Balance struct {
 // Balance returns the treasury's balance. Its time grows with the number of unspent outputs.
 func (m *Module) Balance() Balance {
 	balance := Balance{Change: m.pendingChange().value, Queued: m.book.queuedAmount}
-	for coin := range m.chain.Unspent(Name) {
-		if _, isReserved := m.wallet.ReservedBy(coin.OutPoint); isReserved {
-			balance.Reserved += coin.Value
-		} else if m.wallet.IsMature(coin) {
-			balance.Confirmed += coin.Value
+	for utxo := range m.chain.Unspent(Name) {
+		if _, isReserved := m.wallet.ReservedBy(utxo.OutPoint); isReserved {
+			balance.Reserved += utxo.Value
+		} else if m.wallet.IsMature(utxo) {
+			balance.Confirmed += utxo.Value
 		} else {
-			balance.Immature += coin.Value
+			balance.Immature += utxo.Value
 		}
 	}
 	return balance

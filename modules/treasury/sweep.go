@@ -26,9 +26,9 @@ const (
 
 // sweepState is the module's progress with sweeps (T11).
 type sweepState struct {
-	// draft is the ID of the open sweep request, or 0. coins holds the UTXOs that this request would spend.
+	// draft is the ID of the open sweep request, or 0. utxos holds the UTXOs that this request would spend.
 	draft module.RequestID
-	coins []wire.OutPoint
+	utxos []wire.OutPoint
 
 	// notBefore is the lowest height at which the module may open the next sweep request.
 	notBefore bitcoin.Height
@@ -40,12 +40,12 @@ func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect,
 	if p.Author != "" || p.ID == 0 || p.ID != m.sweep.draft {
 		return nil, fmt.Errorf("%w: only the module drafts a sweep", ErrMalformed)
 	}
-	coins, err := m.sweepable(named)
+	utxos, err := m.sweepable(named)
 	if err != nil {
 		return nil, err
 	}
 	return func(env module.Env) error {
-		attempt, err := m.firstAttempt(note{isSweep: true, request: p.ID, approvers: p.Voters}, coins)
+		attempt, err := m.firstAttempt(note{isSweep: true, request: p.ID, approvers: p.Voters}, utxos)
 		if err == nil {
 			_, err = m.begin(env, attempt)
 		}
@@ -58,36 +58,36 @@ func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect,
 
 // sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
 // if sweeping these UTXOs would cost too much of their value.
-func (m *Module) sweepable(named []wire.OutPoint) (coins []chain.Output, err error) {
+func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err error) {
 	if err := m.canBegin(); err != nil {
 		return nil, err
 	}
 	rate, _ := m.chain.FeeRate()
 	for _, outpoint := range named {
-		coin, ok := m.chain.Output(outpoint)
-		_, isLive := m.chain.Key(coin.Key)
-		if ok && isLive && m.wallet.IsFree(coin) && coin.Value > bitcoin.InputFee(rate) {
-			coins = append(coins, coin)
+		utxo, ok := m.chain.Output(outpoint)
+		_, isLive := m.chain.Key(utxo.Key)
+		if ok && isLive && m.wallet.IsFree(utxo) && utxo.Value > bitcoin.InputFee(rate) {
+			utxos = append(utxos, utxo)
 		}
 	}
-	if !isWorthSweeping(coins, rate) {
+	if !isWorthSweeping(utxos, rate) {
 		return nil, ErrSweep
 	}
-	return coins, nil
+	return utxos, nil
 }
 
-func sweepFee(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
-	return rate.Fee(txWeight(len(coins), changeWeight))
+func sweepFee(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+	return rate.Fee(txWeight(len(utxos), changeWeight))
 }
 
 // isWorthwhile reports whether a UTXO is worth spending although no payout needs it.
-func isWorthwhile(coin chain.Output, rate bitcoin.SatPerKWU) bool {
-	return coin.Value >= wallet.SweepFactor*bitcoin.InputFee(rate)
+func isWorthwhile(utxo chain.Output, rate bitcoin.SatPerKWU) bool {
+	return utxo.Value >= wallet.SweepFactor*bitcoin.InputFee(rate)
 }
 
 // isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
-func isWorthSweeping(coins []chain.Output, rate bitcoin.SatPerKWU) bool {
-	moved, fee := value(coins), sweepFee(coins, rate)
+func isWorthSweeping(utxos []chain.Output, rate bitcoin.SatPerKWU) bool {
+	moved, fee := value(utxos), sweepFee(utxos, rate)
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
 }
 
@@ -102,7 +102,7 @@ func (m *Module) noteRefusedSweep(view module.View) {
 // is the pass that has just processed the queue, or nil.
 func (m *Module) updateSweep(env module.Env, s *pass) {
 	if m.sweep.draft != 0 {
-		if _, err := m.sweepable(m.sweep.coins); err == nil {
+		if _, err := m.sweepable(m.sweep.utxos); err == nil {
 			return
 		}
 		env.Withdraw(m.sweep.draft)
@@ -111,15 +111,15 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	if s == nil || m.canBegin() != nil || m.chain.MaxHeight() < m.sweep.notBefore {
 		return
 	}
-	coins := m.chooseSweep(s)
-	if coins == nil {
+	utxos := m.chooseSweep(s)
+	if utxos == nil {
 		return
 	}
 	r := Request{Action: Sweep}
-	for _, coin := range coins {
-		r.Coins = append(r.Coins, coin.OutPoint)
+	for _, utxo := range utxos {
+		r.Coins = append(r.Coins, utxo.OutPoint)
 	}
-	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), coins: r.Coins}
+	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.Coins}
 }
 
 // chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
@@ -131,21 +131,21 @@ func (m *Module) chooseSweep(s *pass) []chain.Output {
 	}
 	// A payout that waits for change will need the free UTXOs too, so a routine sweep leaves them alone.
 	if m.blocker == 0 {
-		worthwhile := slices.DeleteFunc(slices.Clone(f.coins), func(coin chain.Output) bool {
-			return !isWorthwhile(coin, f.rate)
+		worthwhile := slices.DeleteFunc(slices.Clone(f.utxos), func(utxo chain.Output) bool {
+			return !isWorthwhile(utxo, f.rate)
 		})
 		current := m.conditions().key
-		older := slices.DeleteFunc(slices.Clone(worthwhile), func(coin chain.Output) bool {
-			return coin.Key == current
+		older := slices.DeleteFunc(slices.Clone(worthwhile), func(utxo chain.Output) bool {
+			return utxo.Key == current
 		})
 		candidates = append(candidates, older)
 		if len(worthwhile) > ManyCoins {
 			candidates = append(candidates, largestFirst(worthwhile)[len(worthwhile)-MaxInputs:])
 		}
 	}
-	for _, coins := range candidates {
-		if coins = firstInputs(coins); isWorthSweeping(coins, f.rate) {
-			return coins
+	for _, utxos := range candidates {
+		if utxos = firstInputs(utxos); isWorthSweeping(utxos, f.rate) {
+			return utxos
 		}
 	}
 	return nil

@@ -15,9 +15,9 @@ import (
 
 func (w *world) wantAllAtCurrentKey(count int) {
 	w.t.Helper()
-	key, coins := must(currentKey(w)), w.coins()
-	if len(coins) != count || slices.ContainsFunc(coins, func(coin chain.Output) bool { return coin.Key != key }) {
-		w.t.Fatalf("the treasury has the coins %+v, want %d, all at the current key", coins, count)
+	key, utxos := must(currentKey(w)), w.utxos()
+	if len(utxos) != count || slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return utxo.Key != key }) {
+		w.t.Fatalf("the treasury has the UTXOs %+v, want %d, all at the current key", utxos, count)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestFirstAddressIsSweptAfterManyChangesOfMembers(t *testing.T) {
 	}
 }
 
-// TestLatePaymentSurvivesALostDiskAndADeadMember checks rules T9 and T11: no timer gives up an address or a coin.
+// TestLatePaymentSurvivesALostDiskAndADeadMember checks rules T9 and T11: no timer gives up an address or a UTXO.
 func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	address := must(w.reserve(w.Members[0]))
@@ -66,14 +66,14 @@ func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 func TestOneMemberCannotBurnFees(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
-	faulty, coin := w.Members[3], w.coins()[0].OutPoint
-	sweep := append(append([]byte{byte(treasury.Sweep), 1}, coin.Hash[:]...), 0, 0, 0, byte(coin.Index))
-	if r, err := treasury.ParseRequest(sweep); err != nil || !slices.Equal(r.Coins, outpoints(w.coins()[:1])) {
+	faulty, utxo := w.Members[3], w.utxos()[0].OutPoint
+	sweep := append(append([]byte{byte(treasury.Sweep), 1}, utxo.Hash[:]...), 0, 0, 0, byte(utxo.Index))
+	if r, err := treasury.ParseRequest(sweep); err != nil || !slices.Equal(r.Coins, outpoints(w.utxos()[:1])) {
 		t.Fatalf("the forged sweep decodes to %+v, %v", r, err)
 	}
 	w.wantRefusal(sweep, treasury.ErrMalformed)
 
-	toItself := w.compose(coin, "", 20_000)
+	toItself := w.compose(utxo, "", 20_000)
 	toItself.UnsignedTx.TxOut[0].PkScript = w.script(bitcoin.Change, 0)
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
 	for _, body := range [][]byte{
@@ -101,7 +101,7 @@ func TestDustIsNotSwept(t *testing.T) {
 	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
 		t.Fatalf("the module has drafted %d sweeps of dust, want none", len(drafts))
 	}
-	// The dust is spent first, but must not keep the large coins from paying.
+	// The dust is spent first, but must not keep the large UTXOs from paying.
 	l := w.pay(list("a", btc/2))
 	w.mine(1)
 	w.wantPaid(l)
@@ -109,7 +109,7 @@ func TestDustIsNotSwept(t *testing.T) {
 	w.fundAt(old, worthwhile)
 	w.step(3)
 	if sweeps := w.ledger(treasury.KindSweep); len(sweeps) != 1 || sweeps[0].Fee > worthwhile/4 {
-		t.Errorf("sweeps = %+v, want one sweep that costs at most a quarter of its coin", sweeps)
+		t.Errorf("sweeps = %+v, want one sweep that costs at most a quarter of its UTXO", sweeps)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestDraftHoldsNoCoins(t *testing.T) {
 	w.pay(list("a", 50_000))
 	w.Approve(w.Drafts(treasury.Name)[0])
 	if sweep, _ := w.node().wallet.Payment(2); len(sweep.Attempts) != 1 || len(sweep.Newest().Inputs) != 1 {
-		t.Fatalf("the sweep is %+v, want it to spend the coin that is still free", sweep)
+		t.Fatalf("the sweep is %+v, want it to spend the UTXO that is still free", sweep)
 	}
 	w.mine(1)
 	w.wantAllAtCurrentKey(3)
@@ -149,7 +149,7 @@ func TestDraftHoldsNoCoins(t *testing.T) {
 	draft := w.Drafts(treasury.Name)[0]
 	w.pay(listWithRest("all"))
 	if draft.Outcome != replica.Withdrawn {
-		t.Errorf("a draft whose coins are all gone has the outcome %q, want it withdrawn", draft.Outcome)
+		t.Errorf("a draft whose UTXOs are all gone has the outcome %q, want it withdrawn", draft.Outcome)
 	}
 }
 
@@ -181,10 +181,10 @@ func TestManySmallCoinsPayALargeList(t *testing.T) {
 		w.Run(1000)
 		blocks := w.stepUntilConfirmed("a", 4)
 		w.wantPaid(l)
-		if rest := w.market.Balance(market.Script("rest")); l.Rest != nil && len(w.coins()) > 0 {
-			t.Errorf("the rest got %v, and %d coins are left, want none", rest, len(w.coins()))
+		if rest := w.market.Balance(market.Script("rest")); l.Rest != nil && len(w.utxos()) > 0 {
+			t.Errorf("the rest got %v, and %d UTXOs are left, want none", rest, len(w.utxos()))
 		}
-		t.Logf("%d coins: %d sweeps and %d blocks", count, len(w.ledger(treasury.KindSweep)), blocks)
+		t.Logf("%d UTXOs: %d sweeps and %d blocks", count, len(w.ledger(treasury.KindSweep)), blocks)
 	}
 }
 
@@ -193,13 +193,13 @@ func TestSmallestOfManyCoinsAreConsolidated(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(20_000, treasury.ManyCoins)...)
 	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
-		t.Fatalf("%d coins have led to a sweep", treasury.ManyCoins)
+		t.Fatalf("%d UTXOs have led to a sweep", treasury.ManyCoins)
 	}
 	large := w.fund(btc)
 	w.step(3)
-	coins := w.coins()
-	if want := treasury.ManyCoins + 2 - treasury.MaxInputs; len(coins) != want ||
-		!slices.ContainsFunc(coins, func(coin chain.Output) bool { return coin.OutPoint.Hash == large.TxHash() }) {
-		t.Errorf("%d coins are left, want %d with the large coin among them", len(coins), want)
+	utxos := w.utxos()
+	if want := treasury.ManyCoins + 2 - treasury.MaxInputs; len(utxos) != want ||
+		!slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return utxo.OutPoint.Hash == large.TxHash() }) {
+		t.Errorf("%d UTXOs are left, want %d with the large UTXO among them", len(utxos), want)
 	}
 }

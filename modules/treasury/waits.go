@@ -122,7 +122,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	}
 	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
 		r.funds, r.fundsFor = r.m.funds(), now
-		r.tied, r.tiedBy = r.m.tiedCoins()
+		r.tied, r.tiedBy = r.m.tiedUTXOs()
 	}
 	f, rows := r.funds, p.queued[0]
 	found, missing := f.admit(p, selection{}), f.missing(toBegin(p))
@@ -140,7 +140,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	switch found {
 	case lacksFunds:
 		return r.fundsWait(p, missing)
-	case coinsBusy:
+	case utxosBusy:
 		return waitUntil(WaitUTXOsBusy, "payment %d confirms", f.pending.oldest)
 	case needsSweep:
 		return r.sweepWait(f)
@@ -151,7 +151,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	}
 	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
 	if p.isRest(rows) {
-		amount, weight = f.value, txWeight(len(f.coins), changeWeight)
+		amount, weight = f.value, txWeight(len(f.utxos), changeWeight)
 	}
 	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or further payouts share the fee",
 		f.rate, bitcoin.SatPerKWU(amount/2)*bitcoin.PerVByte(1)/bitcoin.SatPerKWU(weight.VBytes()))
@@ -180,13 +180,13 @@ func (r *Reactor) fundsWait(p *payout, missing bitcoin.Sat) module.Wait {
 	return wait
 }
 
-// tiedCoins returns the value of the unspent coins that are reserved although no pending attempt spends them, and the
-// oldest payment that reserves such a coin.
-func (m *Module) tiedCoins() (value bitcoin.Sat, oldest wallet.PaymentID) {
-	for coin := range m.chain.Unspent(Name) {
-		p, ok := m.wallet.ReservedBy(coin.OutPoint)
-		if ok && (p.State != wallet.Pending || !p.Newest().Spends(coin.OutPoint)) {
-			value, oldest = value+coin.Value, min(cmp.Or(oldest, p.ID), p.ID)
+// tiedUTXOs returns the value of the unspent UTXOs that are reserved although no pending attempt spends them, and the
+// oldest payment that reserves such a UTXO.
+func (m *Module) tiedUTXOs() (value bitcoin.Sat, oldest wallet.PaymentID) {
+	for utxo := range m.chain.Unspent(Name) {
+		p, ok := m.wallet.ReservedBy(utxo.OutPoint)
+		if ok && (p.State != wallet.Pending || !p.Newest().Spends(utxo.OutPoint)) {
+			value, oldest = value+utxo.Value, min(cmp.Or(oldest, p.ID), p.ID)
 		}
 	}
 	return value, oldest

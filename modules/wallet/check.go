@@ -43,8 +43,8 @@ const (
 var (
 	ErrForm     = errors.New("wallet: the transaction is malformed or not standard")
 	ErrInput    = errors.New("wallet: bad input")
-	ErrReserved = errors.New("wallet: the coin is reserved")
-	ErrImmature = errors.New("wallet: the coin is not deep enough")
+	ErrReserved = errors.New("wallet: the UTXO is reserved")
+	ErrImmature = errors.New("wallet: the UTXO is not deep enough")
 	ErrConflict = errors.New("wallet: the attempt does not spend the conflict input")
 	ErrOutput   = errors.New("wallet: bad output")
 	ErrFee      = errors.New("wallet: bad fee")
@@ -109,23 +109,23 @@ func checkShape(a Attempt) error {
 func (m *Module) checkInputs(p Payment, a Attempt) error {
 	hasConflict := false
 	for _, in := range a.Inputs {
-		coin, isTracked := m.chain.Output(in.OutPoint)
+		utxo, isTracked := m.chain.Output(in.OutPoint)
 		if in.IsForeign() && !isTracked {
 			continue
 		}
 		_, isLive := m.chain.Key(in.Key)
 		holder := m.reserved[in.OutPoint]
 		switch {
-		case !isTracked || coin.SpentAt != 0 || coin.Owner != p.Owner:
-			return fmt.Errorf("%w: %v is not a confirmed, unspent coin of %s", ErrInput, in.OutPoint, p.Owner)
-		case coin.Value != in.Value || coin.Key != in.Key || !bytes.Equal(coin.Script, in.Script):
+		case !isTracked || utxo.SpentAt != 0 || utxo.Owner != p.Owner:
+			return fmt.Errorf("%w: %v is not a confirmed, unspent UTXO of %s", ErrInput, in.OutPoint, p.Owner)
+		case utxo.Value != in.Value || utxo.Key != in.Key || !bytes.Equal(utxo.Script, in.Script):
 			return fmt.Errorf("%w: %v has another value, script or key", ErrInput, in.OutPoint)
 		case !isLive:
 			return fmt.Errorf("%w: %v is not at a live key", ErrInput, in.OutPoint)
 		case holder != 0 && holder != p.ID:
 			return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holder)
-		case holder == 0 && !m.IsMature(coin):
-			return fmt.Errorf("%w: %v has depth %d", ErrImmature, in.OutPoint, m.chain.Depth(coin.Height))
+		case holder == 0 && !m.IsMature(utxo):
+			return fmt.Errorf("%w: %v has depth %d", ErrImmature, in.OutPoint, m.chain.Depth(utxo.Height))
 		}
 		hasConflict = hasConflict || in.OutPoint == p.Conflict
 	}

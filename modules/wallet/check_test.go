@@ -15,10 +15,10 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 )
 
-// input returns the input for a coin that the state tracks.
+// input returns the input for a UTXO that the state tracks.
 func (t *toy) input(outpoint wire.OutPoint) wallet.Input {
-	coin, _ := t.chain.Output(outpoint)
-	return must(t.wallet.Input(coin))
+	utxo, _ := t.chain.Output(outpoint)
+	return must(t.wallet.Input(utxo))
 }
 
 func addInput(a *wallet.Attempt, in wallet.Input) {
@@ -37,8 +37,8 @@ func addForeignInput(a *wallet.Attempt, outpoint wire.OutPoint, value bitcoin.Sa
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	banks := w.deposit(bank, 500_000)[0]
-	coins := w.fund(shop, 3_000_000, 2_000_000, 1_000_000)
-	spent, reserved, free := coins[0], coins[1], coins[2]
+	utxos := w.fund(shop, 3_000_000, 2_000_000, 1_000_000)
+	spent, reserved, free := utxos[0], utxos[1], utxos[2]
 	toy := w.app().shop
 	spentInput := toy.input(spent)
 	w.pay("alice", 2_900_000)
@@ -58,19 +58,19 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a data output", func(a attempt) { a.Tx.AddTxOut(market.Output([]byte{0x6a, 1, 7}, 0)) }, nil},
 		{"no transaction", func(a attempt) { a.Tx = nil }, wallet.ErrForm},
 		{"an input too few", func(a attempt) { a.Inputs = nil }, wallet.ErrForm},
-		{"another owner's coin", func(a attempt) { addInput(a, toy.input(banks)) }, wallet.ErrInput},
-		{"another owner's coin as a stranger's", func(a attempt) {
+		{"another owner's UTXO", func(a attempt) { addInput(a, toy.input(banks)) }, wallet.ErrInput},
+		{"another owner's UTXO as a stranger's", func(a attempt) {
 			a.Fixed = true
 			addForeignInput(a, banks, 500_000)
 		}, wallet.ErrInput},
-		{"another coin in the transaction", func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }, wallet.ErrInput},
-		{"a stranger's coin", func(a attempt) { addForeignInput(a, wire.OutPoint{Index: 1}, 9) }, wallet.ErrInput},
-		{"one coin twice", func(a attempt) { addInput(a, a.Inputs[0]) }, wallet.ErrInput},
-		{"a spent coin", func(a attempt) { addInput(a, spentInput) }, wallet.ErrInput},
+		{"another UTXO in the transaction", func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }, wallet.ErrInput},
+		{"a stranger's UTXO", func(a attempt) { addForeignInput(a, wire.OutPoint{Index: 1}, 9) }, wallet.ErrInput},
+		{"one UTXO twice", func(a attempt) { addInput(a, a.Inputs[0]) }, wallet.ErrInput},
+		{"a spent UTXO", func(a attempt) { addInput(a, spentInput) }, wallet.ErrInput},
 		{"unconfirmed change", func(a attempt) { addInput(a, unconfirmed) }, wallet.ErrInput},
 		{"a false value", func(a attempt) { a.Inputs[0].Value++ }, wallet.ErrInput},
 		{"a signature script", func(a attempt) { a.Tx.TxIn[0].SignatureScript = []byte{1} }, wallet.ErrInput},
-		{"a reserved coin", func(a attempt) { addInput(a, toy.input(reserved)) }, wallet.ErrReserved},
+		{"a reserved UTXO", func(a attempt) { addInput(a, toy.input(reserved)) }, wallet.ErrReserved},
 		{"a young deposit", func(a attempt) { addInput(a, toy.input(young)) }, wallet.ErrImmature},
 		{"dust", func(a attempt) { a.Tx.AddTxOut(market.Output(market.Script("x"), 293)) }, wallet.ErrOutput},
 		{"a strange script", func(a attempt) { a.Tx.TxOut[0].PkScript = []byte{0x51} }, wallet.ErrOutput},
@@ -101,7 +101,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		}
 	}
 	if err := toy.wallet.CheckAddAttempt(shop, open, valid()); !errors.Is(err, wallet.ErrConflict) {
-		t.Errorf("a second attempt from other coins: %v, want %v", err, wallet.ErrConflict)
+		t.Errorf("a second attempt from other UTXOs: %v, want %v", err, wallet.ErrConflict)
 	}
 	if err := toy.wallet.CheckBegin(wallet.Terms{Owner: "thief"}, valid()); !errors.Is(err, wallet.ErrUnknownOwner) {
 		t.Errorf("a payment of an unknown owner: %v, want %v", err, wallet.ErrUnknownOwner)

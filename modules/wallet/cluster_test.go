@@ -21,7 +21,7 @@ import (
 
 var full = flag.Bool("full", false, "run the longer forms of the tests")
 
-// The two owners of every test. The shop's coins lie on the receive and change branches, the bank's on the pool's.
+// The two owners of every test. The shop's UTXOs lie on the receive and change branches, the bank's on the pool's.
 const (
 	shop = "shop"
 	bank = "bank"
@@ -84,7 +84,7 @@ type toy struct {
 	script *script
 }
 
-var errFunds = errors.New("not enough coins")
+var errFunds = errors.New("not enough UTXOs")
 
 func (t *toy) Name() string                                  { return t.name }
 func (*toy) Apply(module.Env, module.MemberID, []byte) error { return wallet.ErrMalformed }
@@ -137,7 +137,7 @@ func (t *toy) watch(path bitcoin.Path) chain.Watch {
 	return chain.Watch{Script: must(key.Derive(path)).Script, Owner: t.name, Key: key.PublicKey(), Path: path}
 }
 
-// build pays an order from the given inputs, and from as many free coins as it needs. If the coins run out, the fee
+// build pays an order from the given inputs, and from as many free UTXOs as it needs. If the UTXOs run out, the fee
 // takes all that they can spare.
 func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.Attempt, error) {
 	change, free := t.watch(bitcoin.Path{Branch: t.change}), t.wallet.Spendable(t.name)
@@ -258,7 +258,7 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 func (w *world) app() *app              { return w.Members[0].App }
 func (w *world) wallet() *wallet.Module { return w.app().wallet }
 
-// address returns the script at which an owner receives coins under the current key.
+// address returns the script at which an owner receives UTXOs under the current key.
 func (w *world) address(owner string) []byte {
 	if owner == bank {
 		return w.app().bank.watch(bitcoin.Path{Branch: bitcoin.Pool}).Script
@@ -313,21 +313,21 @@ func (w *world) reorg(depth int, txs ...*wire.MsgTx) {
 }
 
 // deposit pays an owner in one block.
-func (w *world) deposit(owner string, values ...bitcoin.Sat) (coins []wire.OutPoint) {
+func (w *world) deposit(owner string, values ...bitcoin.Sat) (utxos []wire.OutPoint) {
 	var txs []*wire.MsgTx
 	for _, value := range values {
-		coins = append(coins, w.market.Pay(w.address(owner), value))
-		txs = append(txs, w.market.Tx(coins[len(coins)-1].Hash))
+		utxos = append(utxos, w.market.Pay(w.address(owner), value))
+		txs = append(txs, w.market.Tx(utxos[len(utxos)-1].Hash))
 	}
 	w.force(txs...)
-	return coins
+	return utxos
 }
 
-// fund gives an owner mature coins.
+// fund gives an owner mature UTXOs.
 func (w *world) fund(owner string, values ...bitcoin.Sat) []wire.OutPoint {
-	coins := w.deposit(owner, values...)
+	utxos := w.deposit(owner, values...)
 	w.skip(wallet.DepositDepth - 1)
-	return coins
+	return utxos
 }
 
 // order decides an order of an owner, and returns the new payment.
@@ -449,7 +449,7 @@ func (w *world) wantBalanced(when string) {
 	}
 	for _, account := range []string{shop, bank} {
 		if want := w.wallet().Balance(account); sums[account] != want {
-			w.t.Fatalf("%s: the ledger of %s adds up to %v, want its coins of %v", when, account, sums[account], want)
+			w.t.Fatalf("%s: the ledger of %s adds up to %v, want its UTXOs of %v", when, account, sums[account], want)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/moduletest"
 )
 
-// TestFloodSparesPaymentsAndNothingElse checks rules C8 and W10. A reorganisation puts a flood before the small coin
+// TestFloodSparesPaymentsAndNothingElse checks rules C8 and W10. A reorganisation puts a flood before the small UTXO
 // that a payment spends. The payment must still be recognised, or operators would abandon it and pay again.
 func TestFloodSparesPaymentsAndNothingElse(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2}, false)
@@ -22,7 +22,7 @@ func TestFloodSparesPaymentsAndNothingElse(t *testing.T) {
 	id := w.pay("alice", 499_850)
 	attempt := w.payment(id).Newest()
 	if len(attempt.Inputs) != 2 || w.payment(id).Conflict.Hash != small.TxHash() {
-		t.Fatalf("the inputs are %+v, want the small coin as the conflict input, and the large coin", attempt.Inputs)
+		t.Fatalf("the inputs are %+v, want the small UTXO as the conflict input, and the large UTXO", attempt.Inputs)
 	}
 	large := w.market.Tx(attempt.Inputs[0].OutPoint.Hash)
 

@@ -45,12 +45,12 @@ func (m observer) Connected(env module.Env, b *chain.Block) {
 func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 	var spends []spend
 	isUnknown := false
-	for _, coin := range tx.Spends {
-		owner := m.owners[coin.Owner]
-		if owner == nil || slices.ContainsFunc(spends, func(s spend) bool { return s.account == coin.Owner }) {
+	for _, utxo := range tx.Spends {
+		owner := m.owners[utxo.Owner]
+		if owner == nil || slices.ContainsFunc(spends, func(s spend) bool { return s.account == utxo.Owner }) {
 			continue
 		}
-		if p, ok := m.findAttempt(coin.Owner, tx); ok {
+		if p, ok := m.findAttempt(utxo.Owner, tx); ok {
 			spends = append(spends, m.confirm(env, p, b.Height))
 			continue
 		}
@@ -59,7 +59,7 @@ func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 			explanation, isUnknown = Explanation{Memo: Memo{Kind: KindUnknown}}, true
 		}
 		spends = append(spends, spend{
-			account: coin.Owner, memos: []Memo{explanation.Memo}, fee: explanation.Fee,
+			account: utxo.Owner, memos: []Memo{explanation.Memo}, fee: explanation.Fee,
 			isChange: func([]byte) bool { return true },
 		})
 	}
@@ -71,8 +71,8 @@ func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 
 // findAttempt returns the payment of owner of which tx is an attempt, with MinedIndex set to that attempt.
 func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
-	for _, coin := range tx.Spends {
-		if p, ok := m.ReservedBy(coin.OutPoint); ok && p.Conflict == coin.OutPoint && p.Owner == owner {
+	for _, utxo := range tx.Spends {
+		if p, ok := m.ReservedBy(utxo.OutPoint); ok && p.Conflict == utxo.OutPoint && p.Owner == owner {
 			for i, a := range slices.Backward(p.Attempts) {
 				if a.TxID == tx.ID {
 					p.MinedIndex = i
@@ -185,8 +185,8 @@ func (m *Module) traceAncestry(p Payment, b *chain.Block) {
 	ancestry := slices.Clip(p.ancestry)
 	for _, tx := range slices.Backward(b.Txs) {
 		if ancestors[tx.ID] && !traced[tx.ID] {
-			for _, coin := range tx.Spends {
-				ancestry, ancestors[coin.OutPoint.Hash] = append(ancestry, link{coin.OutPoint, tx.ID}), true
+			for _, utxo := range tx.Spends {
+				ancestry, ancestors[utxo.OutPoint.Hash] = append(ancestry, link{utxo.OutPoint, tx.ID}), true
 			}
 		}
 	}
@@ -197,11 +197,11 @@ func (m *Module) traceAncestry(p Payment, b *chain.Block) {
 }
 
 // Imported books an output of an earlier block as a deposit.
-func (m observer) Imported(env module.Env, coin chain.Output) {
-	if m.owners[coin.Owner] != nil {
-		entry := deposit(coin, 0)
-		if n := m.countStored(coin); n > 0 {
-			m.booked.Set(entryKey(coin.Height, entry.TxID, n), entry)
+func (m observer) Imported(env module.Env, utxo chain.Output) {
+	if m.owners[utxo.Owner] != nil {
+		entry := deposit(utxo, 0)
+		if n := m.countStored(utxo); n > 0 {
+			m.booked.Set(entryKey(utxo.Height, entry.TxID, n), entry)
 		}
 		env.Emit(Booked{Entry: entry})
 	}
@@ -209,13 +209,13 @@ func (m observer) Imported(env module.Env, coin chain.Output) {
 }
 
 // Forgotten books the UTXOs that remain at a retired key as a loss (W18).
-func (m observer) Forgotten(env module.Env, coins []chain.Output) {
+func (m observer) Forgotten(env module.Env, utxos []chain.Output) {
 	height, _ := m.chain.Tip()
-	for _, coin := range coins {
-		if m.owners[coin.Owner] != nil {
+	for _, utxo := range utxos {
+		if m.owners[utxo.Owner] != nil {
 			env.Emit(Booked{Entry: Entry{
-				ID: coin.OutPoint.String() + "/" + KindWriteOff, TxID: coin.OutPoint.Hash, Height: height,
-				Account: coin.Owner, Kind: KindWriteOff, Out: coin.Value, Script: coin.Script,
+				ID: utxo.OutPoint.String() + "/" + KindWriteOff, TxID: utxo.OutPoint.Hash, Height: height,
+				Account: utxo.Owner, Kind: KindWriteOff, Out: utxo.Value, Script: utxo.Script,
 			}})
 		}
 	}
@@ -247,8 +247,8 @@ func (m *Module) assess(p Payment) (State, bitcoin.Height) {
 	}
 	if !exists {
 		for _, l := range p.ancestry {
-			if coin, ok := m.chain.Output(l.outpoint); ok && coin.SpentAt != 0 && coin.SpentBy != l.spender {
-				return Conflicted, coin.SpentAt
+			if utxo, ok := m.chain.Output(l.outpoint); ok && utxo.SpentAt != 0 && utxo.SpentBy != l.spender {
+				return Conflicted, utxo.SpentAt
 			}
 		}
 		return Orphaned, 0

@@ -11,7 +11,7 @@ import (
 )
 
 // newBusyWorld returns a world in which every kind of operation can succeed. Payment 1 is confirmed, payment 2 is due
-// for a bump that paused members hold back, payment 3 is orphaned, and a thief has spent a coin.
+// for a bump that paused members hold back, payment 3 is orphaned, and a thief has spent a UTXO.
 func newBusyWorld(t testing.TB) *world {
 	w := newWorldWith(t, moduletest.Config{Founders: 2}, false)
 	stolen := w.deposit(bank, 10_000)

@@ -64,8 +64,8 @@ func (e Entry) Net() bitcoin.Sat { return e.In - e.Out - e.Fee }
 
 // Balance returns the sum of an owner's unspent outputs, whether they are reserved and mature or not.
 func (m *Module) Balance(owner string) (balance bitcoin.Sat) {
-	for coin := range m.chain.Unspent(owner) {
-		balance += coin.Value
+	for utxo := range m.chain.Unspent(owner) {
+		balance += utxo.Value
 	}
 	return balance
 }
@@ -82,14 +82,14 @@ func (m *Module) OpeningEntries() []Entry {
 }
 
 // deposit returns the entry for an output that is not change.
-func deposit(coin chain.Output, time int64) Entry {
+func deposit(utxo chain.Output, time int64) Entry {
 	kind := KindDeposit
-	if coin.Coinbase {
+	if utxo.Coinbase {
 		kind = KindMining
 	}
 	return Entry{
-		ID: coin.OutPoint.String(), TxID: coin.OutPoint.Hash, Height: coin.Height, Time: time,
-		Account: coin.Owner, Kind: kind, In: coin.Value, Script: coin.Script,
+		ID: utxo.OutPoint.String(), TxID: utxo.OutPoint.Hash, Height: utxo.Height, Time: time,
+		Account: utxo.Owner, Kind: kind, In: utxo.Value, Script: utxo.Script,
 	}
 }
 
@@ -108,16 +108,16 @@ type spend struct {
 // book emits the ledger entries of tx, given a spend for each account from which tx spends.
 func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spend) {
 	net := make(map[string]bitcoin.Sat, len(spends))
-	for _, coin := range tx.Spends {
-		net[coin.Owner] += coin.Value
+	for _, utxo := range tx.Spends {
+		net[utxo.Owner] += utxo.Value
 	}
 	var deposits, entries []Entry
-	for _, coin := range tx.Creates {
-		hasAsChange := func(s spend) bool { return s.account == coin.Owner && s.isChange(coin.Script) }
+	for _, utxo := range tx.Creates {
+		hasAsChange := func(s spend) bool { return s.account == utxo.Owner && s.isChange(utxo.Script) }
 		if slices.ContainsFunc(spends, hasAsChange) {
-			net[coin.Owner] -= coin.Value
-		} else if m.owners[coin.Owner] != nil {
-			deposits = append(deposits, deposit(coin, b.Time))
+			net[utxo.Owner] -= utxo.Value
+		} else if m.owners[utxo.Owner] != nil {
+			deposits = append(deposits, deposit(utxo, b.Time))
 		}
 	}
 	for _, s := range spends {
@@ -165,9 +165,9 @@ func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 		m.booked.Delete(key)
 	}
 	if len(entries) == 0 {
-		for _, coin := range tx.Creates {
-			if m.owners[coin.Owner] != nil {
-				entries = append(entries, deposit(coin, b.Time))
+		for _, utxo := range tx.Creates {
+			if m.owners[utxo.Owner] != nil {
+				entries = append(entries, deposit(utxo, b.Time))
 			}
 		}
 	}
@@ -177,8 +177,8 @@ func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 }
 
 // countStored returns the number of entries that are stored for the transaction that created a UTXO.
-func (m *Module) countStored(coin chain.Output) (n int) {
-	for range m.booked.Prefix(heightKey(coin.Height) + string(coin.OutPoint.Hash[:])) {
+func (m *Module) countStored(utxo chain.Output) (n int) {
+	for range m.booked.Prefix(heightKey(utxo.Height) + string(utxo.OutPoint.Hash[:])) {
 		n++
 	}
 	return n

@@ -99,7 +99,7 @@ func TestImportedOutputIsUnbookedWithItsBlock(t *testing.T) {
 
 // TestRandomHistoriesPayOnceAndStayBalanced checks rules W2, W7, W8 and W18. An adversary mines any attempt ever
 // signed, double-spends deposits and reorganises. At the end each payment is settled and has paid once, or it is dead
-// or waits for a lost coin and has not paid.
+// or waits for a lost UTXO and has not paid.
 func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 	seeds := uint64(1)
 	if *full {

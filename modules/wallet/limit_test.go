@@ -15,17 +15,17 @@ import (
 	"github.com/frostfed/frostfed/test/moduletest"
 )
 
-// flood begins n payments of the bank in one entry. Each has a coin of its own, and leaves no change.
+// flood begins n payments of the bank in one entry. Each has a UTXO of its own, and leaves no change.
 func (w *world) flood(n int) {
 	w.t.Helper()
 	err := w.decide(func(t *toy, env module.Env) error {
 		if _, ok := env.(dryRun); ok {
 			return nil
 		}
-		coins := t.wallet.Spendable(bank)[:n]
-		in := must(t.wallet.Input(coins[0]))
-		for _, coin := range coins {
-			in.OutPoint = coin.OutPoint
+		utxos := t.wallet.Spendable(bank)[:n]
+		in := must(t.wallet.Input(utxos[0]))
+		for _, utxo := range utxos {
+			in.OutPoint = utxo.OutPoint
 			a := t.wallet.NewAttempt([]wallet.Input{in}, []*wire.TxOut{market.Output(market.Script("x"), in.Value-500)})
 			must(t.wallet.Begin(env, wallet.Terms{Owner: bank}, a))
 		}
@@ -36,7 +36,7 @@ func (w *world) flood(n int) {
 	}
 }
 
-// fundFlood gives the bank n equal coins.
+// fundFlood gives the bank n equal UTXOs.
 func (w *world) fundFlood(n int) {
 	w.force(w.market.PayMany(slices.Repeat([]*wire.TxOut{market.Output(w.address(bank), 10_000)}, n)...))
 	w.skip(wallet.DepositDepth - 1)

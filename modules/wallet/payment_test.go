@@ -96,27 +96,27 @@ func TestUnsignedPaymentNeverTimesOut(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestInputsOfAllAttemptsStayReserved checks rule W2: the deepest input is the conflict input, and a coin that only a
+// TestInputsOfAllAttemptsStayReserved checks rule W2: the deepest input is the conflict input, and a UTXO that only a
 // losing attempt spends is released when the payment ends.
 func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	w := newWorld(t)
 	deepest := w.deposit(shop, 100_000)[0]
-	coins := w.fund(shop, 200_900, 50_000)
+	utxos := w.fund(shop, 200_900, 50_000)
 	id := w.pay("alice", 300_000)
-	if p := w.payment(id); p.Conflict != deepest || p.Newest().Inputs[0].OutPoint != coins[0] {
+	if p := w.payment(id); p.Conflict != deepest || p.Newest().Inputs[0].OutPoint != utxos[0] {
 		t.Fatalf("the conflict input is %v, want %v, which is deepest but not first", p.Conflict, deepest)
 	}
 	w.idle(2)
-	if !w.payment(id).Newest().Spends(coins[1]) {
-		t.Fatal("the bump has not added the last coin, although the others cannot pay for it")
+	if !w.payment(id).Newest().Spends(utxos[1]) {
+		t.Fatal("the bump has not added the last UTXO, although the others cannot pay for it")
 	}
 	w.force(w.signed(w.payment(id).Attempts[0]))
 	w.skip(wallet.FinalDepth - 2)
-	if _, ok := w.wallet().ReservedBy(coins[1]); !ok {
+	if _, ok := w.wallet().ReservedBy(utxos[1]); !ok {
 		t.Error("an input of the second attempt is free while a reorganisation can still confirm that attempt")
 	}
 	w.skip(1)
-	if _, ok := w.wallet().ReservedBy(coins[1]); ok {
+	if _, ok := w.wallet().ReservedBy(utxos[1]); ok {
 		t.Error("an input of the losing attempt is still reserved after the payment has ended")
 	}
 }
@@ -126,9 +126,9 @@ func TestSpendableCoinsAreMatureAndOrdered(t *testing.T) {
 	w := newWorld(t)
 	want := func(when string, values ...bitcoin.Sat) {
 		t.Helper()
-		got := protocols.Map(w.wallet().Spendable(shop), func(coin chain.Output) bitcoin.Sat { return coin.Value })
+		got := protocols.Map(w.wallet().Spendable(shop), func(utxo chain.Output) bitcoin.Sat { return utxo.Value })
 		if !slices.Equal(got, values) {
-			t.Fatalf("%s: the spendable coins are %v, want %v", when, got, values)
+			t.Fatalf("%s: the spendable UTXOs are %v, want %v", when, got, values)
 		}
 	}
 	w.market.SetFeeRate(bitcoin.PerVByte(10))
@@ -144,7 +144,7 @@ func TestSpendableCoinsAreMatureAndOrdered(t *testing.T) {
 	want("with a newer key", 30_000, 20_000, 40_000)
 
 	id := w.pay("alice", 10_000)
-	want("with a reserved coin", 20_000, 40_000)
+	want("with a reserved UTXO", 20_000, 40_000)
 	change := 20_000 - w.payment(id).Newest().Fee()
 	w.mine(1)
 	want("with change in a block", 20_000, 40_000, change)
@@ -183,9 +183,9 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 func TestPaymentDiesWhenAConflictIsFinal(t *testing.T) {
 	w := newWorld(t)
 	w.script.expectsSpends = true
-	coins := w.fund(shop, 200_000, 150_000)
+	utxos := w.fund(shop, 200_000, 150_000)
 	id := w.pay("alice", 300_000)
-	will := w.market.Spend(coins[:1], market.Output(market.Script("heir"), 199_500))
+	will := w.market.Spend(utxos[:1], market.Output(market.Script("heir"), 199_500))
 	w.force(will)
 	w.skip(wallet.FinalDepth - 2)
 	w.wantState("at depth 99", id, wallet.Conflicted)
@@ -196,8 +196,8 @@ func TestPaymentDiesWhenAConflictIsFinal(t *testing.T) {
 	w.force(will)
 	w.skip(wallet.FinalDepth - 1)
 	w.wantState("at depth 100", id, wallet.Dead)
-	if free := w.wallet().Spendable(shop); len(free) != 1 || free[0].OutPoint != coins[1] {
-		t.Errorf("after the payment's death the free coins are %v, want its other input", free)
+	if free := w.wallet().Spendable(shop); len(free) != 1 || free[0].OutPoint != utxos[1] {
+		t.Errorf("after the payment's death the free UTXOs are %v, want its other input", free)
 	}
 	w.wantBalanced("at the end")
 }
@@ -230,13 +230,13 @@ func TestPaymentsDieWithTheirAncestor(t *testing.T) {
 func TestPaymentDiesWithAWillThatHasLost(t *testing.T) {
 	w := newWorld(t)
 	w.script.expectsSpends = true
-	coins := w.fund(shop, 1_000_000)
-	w.force(w.market.Spend(coins, market.Output(w.address(shop), 999_500)))
+	utxos := w.fund(shop, 1_000_000)
+	w.force(w.market.Spend(utxos, market.Output(w.address(shop), 999_500)))
 	w.skip(wallet.DepositDepth - 1)
 	id := w.pay("alice", 100_000)
 	w.reorg(wallet.DepositDepth)
 	w.wantState("while the will can return", id, wallet.Orphaned)
-	w.force(w.market.Spend(coins, market.Output(w.address(shop), 999_000)))
+	w.force(w.market.Spend(utxos, market.Output(w.address(shop), 999_000)))
 	w.skip(wallet.FinalDepth - 1)
 	w.wantState("when the rival is final", id, wallet.Dead)
 	w.wantBalanced("at the end")
@@ -265,12 +265,12 @@ func TestShortReorganisationKeepsAChainOfPayments(t *testing.T) {
 // TestOnlyOperatorsAbandonAnOrphanedPayment checks rule W9.
 func TestOnlyOperatorsAbandonAnOrphanedPayment(t *testing.T) {
 	w := newWorld(t)
-	coin := w.fund(shop, 1_000_000)[0]
+	utxo := w.fund(shop, 1_000_000)[0]
 	id := w.pay("alice", 100_000)
 	if err := w.Decide(wallet.Name, wallet.AbandonRequest(id)).Err; !errors.Is(err, wallet.ErrState) {
 		t.Fatalf("abandoning a pending payment: %v, want %v", err, wallet.ErrState)
 	}
-	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(coin.Hash))
+	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(utxo.Hash))
 	w.skip(2 * wallet.FinalDepth)
 	w.wantWait("long after the deposit was double-spent", id, wallet.WaitReorganised)
 
@@ -313,11 +313,11 @@ func TestReplacementRacesTheEarlierAttempts(t *testing.T) {
 func TestKeyIsRetiredOnlyAfterItsPaymentsHaveEnded(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 400)
-	coin := w.fund(shop, 1_000_000)[0]
+	utxo := w.fund(shop, 1_000_000)[0]
 	old, _ := w.Members[0].Keys.Treasury()
 	w.Rotate()
 	id := w.pay("alice", 300_000)
-	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(coin.Hash))
+	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(utxo.Hash))
 	if err := w.Decide(keys.Name, keys.RetireRequest(old.Name)).Err; !errors.Is(err, keys.ErrInUse) {
 		t.Fatalf("retiring the key of an orphaned payment: %v, want %v", err, keys.ErrInUse)
 	}

@@ -39,7 +39,7 @@ func (e *fakeEscrow) Removing(n Node, isFormer bool) {
 // also accepts a proof against a former node.
 func TestEscrowLearnsOfDepositsAndCauses(t *testing.T) {
 	b, escrow := newBench(t, 4), new(fakeEscrow)
-	replacement := request(AdmitRequestWithDeposit(cardOf(4), idOf(3), []byte("coin")))
+	replacement := request(AdmitRequestWithDeposit(cardOf(4), idOf(3), []byte("UTXO")))
 	b.wantRefusal("a deposit without bonds", replacement, ErrMalformed)
 	b.m.SetGate(escrow)
 	b.wantRefusal("a bad deposit", request(AdmitRequestWithDeposit(cardOf(4), "", []byte("bad"))), errBadDeposit)
@@ -49,7 +49,7 @@ func TestEscrowLearnsOfDepositsAndCauses(t *testing.T) {
 	b.wantTarget()
 	b.leave(2)
 	want := []string{
-		"admitted node4 with coin",
+		"admitted node4 with UTXO",
 		"removing node3 [replaced] true",
 		"removing node3 [replaced cheated (equivocation)] true",
 		"removing node2 [left] false",

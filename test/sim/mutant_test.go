@@ -95,7 +95,7 @@ var mutants = []struct {
 		To:   "if p.State == Orphaned {\nm.end(env, p, Dead)\n}\nif p.State != Broken {",
 	}}},
 	{"a deposit is spent at once", "TestCoinsSurviveALiarAndALeaverWhoSwitchesOff", "I2:", []mutant.Patch{{
-		File: "modules/wallet/coins.go",
+		File: "modules/wallet/utxos.go",
 		From: "depth >= DepositDepth",
 		To:   "depth >= 1",
 	}}},

@@ -34,36 +34,36 @@ func (m *Module) Spendable(owner string) []chain.Output {
 	for i, key := range m.chain.TreasuryKeys() {
 		rank[key] = i
 	}
-	var coins []chain.Output
-	for coin := range m.chain.Unspent(owner) {
-		if _, isLive := rank[coin.Key]; isLive && coin.Value > bitcoin.InputFee(rate) && m.IsFree(coin) {
-			coins = append(coins, coin)
+	var utxos []chain.Output
+	for utxo := range m.chain.Unspent(owner) {
+		if _, isLive := rank[utxo.Key]; isLive && utxo.Value > bitcoin.InputFee(rate) && m.IsFree(utxo) {
+			utxos = append(utxos, utxo)
 		}
 	}
-	slices.SortFunc(coins, func(a, b chain.Output) int {
+	slices.SortFunc(utxos, func(a, b chain.Output) int {
 		return cmp.Or(cmp.Compare(rank[a.Key], rank[b.Key]), cmp.Compare(b.Value, a.Value),
 			bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint))
 	})
-	return coins
+	return utxos
 }
 
 // IsFree reports whether an output is unspent, unreserved and mature.
-func (m *Module) IsFree(coin chain.Output) bool {
-	return coin.SpentAt == 0 && m.reserved[coin.OutPoint] == 0 && m.IsMature(coin)
+func (m *Module) IsFree(utxo chain.Output) bool {
+	return utxo.SpentAt == 0 && m.reserved[utxo.OutPoint] == 0 && m.IsMature(utxo)
 }
 
 // IsMature reports whether a UTXO has enough confirmations to be spent. A coinbase output needs FinalDepth. An output
 // of one of the wallet's own transactions needs one confirmation, unless a third party has an input in that transaction
 // and so could replace it. Every other output needs DepositDepth.
-func (m *Module) IsMature(coin chain.Output) bool {
-	depth := m.chain.Depth(coin.Height)
-	if coin.Coinbase {
+func (m *Module) IsMature(utxo chain.Output) bool {
+	depth := m.chain.Depth(utxo.Height)
+	if utxo.Coinbase {
 		return depth >= FinalDepth
 	}
 	if depth >= DepositDepth {
 		return true
 	}
-	p, ok := m.Payment(m.mined[coin.OutPoint.Hash])
+	p, ok := m.Payment(m.mined[utxo.OutPoint.Hash])
 	return ok && !slices.ContainsFunc(p.Mined().Inputs, Input.IsForeign)
 }
 
@@ -74,16 +74,16 @@ func (m *Module) ReservedBy(outpoint wire.OutPoint) (Payment, bool) {
 
 // Input returns the input that spends a UTXO whose script follows from its key and path alone (BIP 86). The owner of a
 // UTXO with a script path fills in the tweaks itself. The error wraps ErrInput.
-func (m *Module) Input(coin chain.Output) (Input, error) {
-	key, ok := m.chain.Key(coin.Key)
+func (m *Module) Input(utxo chain.Output) (Input, error) {
+	key, ok := m.chain.Key(utxo.Key)
 	if !ok {
-		return Input{}, fmt.Errorf("%w: %v is not at a live key", ErrInput, coin.OutPoint)
+		return Input{}, fmt.Errorf("%w: %v is not at a live key", ErrInput, utxo.OutPoint)
 	}
-	derived, err := key.Derive(coin.Path)
-	if err != nil || !slices.Equal(derived.Script, coin.Script) {
-		return Input{}, fmt.Errorf("%w: the script of %v does not follow from its path", ErrInput, coin.OutPoint)
+	derived, err := key.Derive(utxo.Path)
+	if err != nil || !slices.Equal(derived.Script, utxo.Script) {
+		return Input{}, fmt.Errorf("%w: the script of %v does not follow from its path", ErrInput, utxo.OutPoint)
 	}
-	return Input{coin.OutPoint, coin.Value, coin.Script, coin.Key, derived.Tweaks, derived.XOnly}, nil
+	return Input{utxo.OutPoint, utxo.Value, utxo.Script, utxo.Key, derived.Tweaks, derived.XOnly}, nil
 }
 
 // Remaining returns the owner's inputs of a that are unspent at present. It omits the inputs that a lists as foreign,
@@ -116,9 +116,9 @@ func (m *Module) InUse(key keys.Key) error {
 		}
 	}
 	for _, owner := range m.accounts() {
-		for coin := range m.chain.Unspent(owner) {
-			if coin.Key == public && m.countStored(coin) > 0 {
-				return fmt.Errorf("the spend that created %v is not yet %d blocks deep", coin.OutPoint, FinalDepth)
+		for utxo := range m.chain.Unspent(owner) {
+			if utxo.Key == public && m.countStored(utxo) > 0 {
+				return fmt.Errorf("the spend that created %v is not yet %d blocks deep", utxo.OutPoint, FinalDepth)
 			}
 		}
 	}

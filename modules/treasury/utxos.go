@@ -39,35 +39,35 @@ func txWeight(inputs int, outputs bitcoin.Weight) bitcoin.Weight {
 	return overheadWeight + bitcoin.Weight(inputs)*inputWeight + outputs
 }
 
-func value(coins []chain.Output) (sum bitcoin.Sat) {
-	for _, coin := range coins {
-		sum += coin.Value
+func value(utxos []chain.Output) (sum bitcoin.Sat) {
+	for _, utxo := range utxos {
+		sum += utxo.Value
 	}
 	return sum
 }
 
 // netValue returns the total value of the UTXOs minus the fee for spending them at rate.
-func netValue(coins []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
-	return value(coins) - rate.Fee(bitcoin.Weight(len(coins))*inputWeight)
+func netValue(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+	return value(utxos) - rate.Fee(bitcoin.Weight(len(utxos))*inputWeight)
 }
 
 // largestFirst returns a sorted copy. UTXOs of equal value keep their order.
-func largestFirst(coins []chain.Output) []chain.Output {
-	return slices.SortedStableFunc(slices.Values(coins), func(a, b chain.Output) int {
+func largestFirst(utxos []chain.Output) []chain.Output {
+	return slices.SortedStableFunc(slices.Values(utxos), func(a, b chain.Output) int {
 		return cmp.Compare(b.Value, a.Value)
 	})
 }
 
 // firstInputs returns the first MaxInputs UTXOs.
-func firstInputs(coins []chain.Output) []chain.Output { return coins[:min(len(coins), MaxInputs)] }
+func firstInputs(utxos []chain.Output) []chain.Output { return utxos[:min(len(utxos), MaxInputs)] }
 
-// without returns a copy of coins that lacks the spent UTXOs.
-func without(coins, spent []chain.Output) []chain.Output {
+// without returns a copy of utxos that lacks the spent UTXOs.
+func without(utxos, spent []chain.Output) []chain.Output {
 	isSpent := make(map[wire.OutPoint]bool, len(spent))
-	for _, coin := range spent {
-		isSpent[coin.OutPoint] = true
+	for _, utxo := range spent {
+		isSpent[utxo.OutPoint] = true
 	}
-	return slices.DeleteFunc(slices.Clone(coins), func(coin chain.Output) bool { return isSpent[coin.OutPoint] })
+	return slices.DeleteFunc(slices.Clone(utxos), func(utxo chain.Output) bool { return isSpent[utxo.OutPoint] })
 }
 
 // A selection is the outputs of a transaction, and the UTXOs that pay for them.
@@ -86,12 +86,12 @@ type limit uint8
 const (
 	noLimit limit = iota
 	sizeLimit
-	coinLimit
+	utxoLimit
 )
 
 // add appends payees in order for as long as the UTXOs cover them and the transaction is small enough. It returns the
 // new selection, the number of payees that it has added, and the limit that stopped it.
-func (s selection) add(payees []bitcoin.Payee, coins []chain.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
+func (s selection) add(payees []bitcoin.Payee, utxos []chain.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
 	for i := range payees {
 		next := s
 		amount, weight := measure(payees[i : i+1])
@@ -103,10 +103,10 @@ func (s selection) add(payees []bitcoin.Payee, coins []chain.Output, rate bitcoi
 			if next.value >= next.amount+rate.Fee(txWeight(next.inputs, next.weight)) {
 				break
 			}
-			if next.inputs == len(coins) {
-				return s, i, coinLimit
+			if next.inputs == len(utxos) {
+				return s, i, utxoLimit
 			}
-			next.value += coins[next.inputs].Value
+			next.value += utxos[next.inputs].Value
 			next.inputs++
 		}
 		s = next
