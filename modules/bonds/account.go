@@ -16,14 +16,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An account is what the module knows about one admission of a node. The node's bond is not part of it, because the
-// chain decides which bonds there are.
+// An account holds the module's data about one admission of a node. It does not include the node's bond, because the
+// confirmed transitions alone determine which bonds exist.
 type account struct {
 	holder    bond.Holder
 	admission uint64          // see membership.Node.Admission
 	replaces  module.MemberID // the member whose place the node was admitted to take, or empty
 
-	// These fields follow the membership's reports, and never go back.
+	// These fields record the reports of the membership module. Once set, they are never reset.
 	hasCause bool           // the node is being removed, or will be as soon as there is room
 	isFormer bool           // the node has departed or was dropped
 	hasLeft  bool           // the node has asked to leave
@@ -33,7 +33,7 @@ type account struct {
 	// addresses holds the watched scripts of the node's deposits, oldest first. It is empty for a former node.
 	addresses [][]byte
 
-	// deposit is the deepest output that the last scan found usable as the node's deposit, or zero.
+	// deposit is the usable deposit of this node with the most confirmations at the last scan, or zero.
 	deposit wire.OutPoint
 }
 
@@ -76,7 +76,7 @@ func (s *state) ownerOf(b bond.Bond) *account {
 	return protocols.Find(s.accounts, func(a *account) bool { return a.owns(b) })
 }
 
-// closeAccounts forgets the former nodes that no reorganisation can give a bond again.
+// closeAccounts deletes the accounts of former nodes whose bonds no reorganisation can restore.
 func (m *Module) closeAccounts() {
 	if len(m.payments) == 0 {
 		before := len(m.accounts)
@@ -85,7 +85,7 @@ func (m *Module) closeAccounts() {
 	}
 }
 
-// escrow is the module as the membership sees it.
+// escrow adapts the module to membership.Escrow.
 type escrow struct{ *Module }
 
 var _ membership.Escrow = escrow{}
@@ -117,7 +117,7 @@ func (m escrow) CheckDeposit(raw []byte) error {
 	return nil
 }
 
-// Admitted opens an account, and has the chain look for the applicant's deposit.
+// Admitted opens an account, and asks the chain module to look for the applicant's deposit.
 func (m escrow) Admitted(applicant membership.Node, raw []byte) {
 	a := &account{holder: holderOf(applicant.Card), admission: applicant.Admission, replaces: applicant.Replaces}
 	m.accounts, m.scanned = append(m.accounts, a), 0
@@ -130,7 +130,7 @@ func (m escrow) Admitted(applicant membership.Node, raw []byte) {
 	m.watchDeposits(a, m.key)
 }
 
-// Removing records why a node goes, and whether it has gone.
+// Removing records why a node is being removed, and whether it is now a former node.
 func (m escrow) Removing(node membership.Node, isFormer bool) {
 	a := m.ownerOf(bond.Bond{Holder: holderOf(node.Card), Admission: node.Admission})
 	if a == nil {
@@ -142,7 +142,7 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 			a.hasLeft, a.leftAt = true, m.chain.MaxHeight()
 		}
 		a.offence = m.worse(a.offence, offenceOf(cause))
-		for _, earlier := range m.accounts { // a proof names a node, and not one of its admissions
+		for _, earlier := range m.accounts { // a proof of cheating applies to all admissions of the node
 			if cause.Reason == membership.Cheated && earlier.holder.Identity == a.holder.Identity {
 				earlier.offence = m.worse(earlier.offence, offenceOf(cause))
 			}
@@ -179,7 +179,7 @@ func offenceOf(cause membership.Cause) bond.Offence {
 	return bond.Fault
 }
 
-// worse returns the offence with the higher fine, or the graver offence if the fines are equal.
+// worse returns the offence with the higher fine, or the more serious offence if the fines are equal.
 func (m *Module) worse(a, b bond.Offence) bond.Offence {
 	lesser, graver := min(a, b), max(a, b)
 	if m.params.Fine(lesser, bond.WholeBond) > m.params.Fine(graver, bond.WholeBond) {

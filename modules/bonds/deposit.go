@@ -17,9 +17,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAddresses is the number of deposit addresses that are watched for a node whose bond is final. Each treasury key
-// gives a node a new address. Any other node keeps all its addresses, because its deposit may be on the way to any of
-// them, or a reorganisation may move the deposit to another block.
+// maxAddresses is the number of deposit addresses that are watched for a node whose bond is final. A node gets a new
+// address with each treasury key. For a node without a final bond, all addresses stay watched, because its deposit may
+// be on the way to any of them, or a reorganisation may move the deposit to another block.
 const maxAddresses = 4
 
 // Errors about deposits.
@@ -29,8 +29,9 @@ var (
 	ErrDeposit    = errors.New("bonds: the output cannot serve as a deposit")
 )
 
-// DepositAddress returns the output to which the owner of a card pays at least Params.Deposit(), in a single output.
-// It is under the current treasury key. The error is [ErrNoKey] until the founding ceremony is complete.
+// DepositAddress returns the address to which the owner of card pays its deposit: at least Params.Deposit(), in a
+// single output. The address is derived from the current treasury key. The error is [ErrNoKey] until the founding
+// ceremony is complete.
 func (m *Module) DepositAddress(card *membership.Card) (bond.Output, error) {
 	return depositAddress(m.federation, m.key, card)
 }
@@ -146,7 +147,8 @@ func (m *Module) scan() {
 	}
 }
 
-// considerDeposit keeps the deepest usable output. A deposit does not expire while a transition is spending it.
+// considerDeposit makes output the deposit of a if it is usable and has more confirmations than the present deposit. A
+// deposit does not expire while a transition is spending it.
 func (m *Module) considerDeposit(a *account, output chain.Output) {
 	_, isReserved := m.wallet.ReservedBy(output.OutPoint)
 	if output.Value < m.params.Deposit() || m.isExpired(output.Height) && !isReserved {
@@ -168,13 +170,13 @@ func (m *Module) considerDonation(output chain.Output) {
 	m.donations = m.donations[:min(len(m.donations), bond.MaxDonations)]
 }
 
-// isExpired reports whether a deposit from a height has reached half its delay. The other half is the time that a
-// transition has to confirm before the owner can take the deposit back (B1).
+// isExpired reports whether half of the relative time lock of a deposit that confirmed at height has passed. The other
+// half is reserved for a transition to confirm before the owner can take the deposit back (B1).
 func (m *Module) isExpired(height bitcoin.Height) bool {
 	return m.age(height) >= int(m.params.DepositDelay/2)
 }
 
-// age returns the most confirmations that a block at a height has had, so no reorganisation lowers it.
+// age returns the largest number of confirmations that the block at height has had. A reorganisation does not lower it.
 func (m *Module) age(height bitcoin.Height) int { return int(m.chain.MaxHeight()) - int(height) + 1 }
 
 // newBond returns the bond that a node's deposit can become now.

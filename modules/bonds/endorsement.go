@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An endorsement is this module's only statement: the sender's signature of a first descriptor.
+// An endorsement is this module's only statement. It is a founder's signature on the descriptor of the first
+// transition.
 type endorsement struct {
 	descriptor module.Hash
 	signature  [64]byte
@@ -54,8 +55,8 @@ func (m *Module) endorsementsOf(descriptor module.Hash) (list []bond.Endorsement
 	return list
 }
 
-// dropEndorsements forgets all first descriptors that are not in the history. It is called when a first transition has
-// ended.
+// dropEndorsements deletes the endorsements of all candidates for the first descriptor that have not confirmed. It is
+// called when the payment of a first transition has ended.
 func (m *Module) dropEndorsements() {
 	first := m.record(0)
 	m.firsts = slices.DeleteFunc(m.firsts, func(hash module.Hash) bool {

@@ -15,16 +15,16 @@ type TransitionBuilt struct {
 	Payment wallet.PaymentID
 }
 
-// TransitionConfirmed is emitted when a block holds a transition.
+// TransitionConfirmed is emitted when a transition is included in a block.
 type TransitionConfirmed struct {
 	bond.State
 	Height bitcoin.Height
 }
 
-// TransitionUnconfirmed is emitted when a reorganisation has removed that block.
+// TransitionUnconfirmed is emitted when a reorganisation has removed the block of a transition.
 type TransitionUnconfirmed struct{ bond.State }
 
-// Exited is emitted when a block spends a bond that has reached its delay, by a transaction that is not a transition.
+// Exited is emitted when a transaction other than a transition spends a bond whose time lock has ended.
 type Exited struct {
 	Bond   bond.Bond
 	TxID   chainhash.Hash

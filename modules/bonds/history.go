@@ -76,7 +76,7 @@ type Transition struct {
 	exits        []exit
 }
 
-// An exit tells in which block a released bond was seen spent.
+// An exit records the block in which a member withdrew its bond without the federation.
 type exit struct {
 	bond.Release
 	height bitcoin.Height
@@ -112,9 +112,9 @@ type Blocks interface {
 	Block(hash chainhash.Hash) (*wire.MsgBlock, error)
 }
 
-// Prove returns the proof for outsiders, which [bond.Federation.Verify] checks. It reads the transition's block and the
-// block of each exit, so it must not run in the event loop. The error wraps [bond.ErrInclusion] if the node has another
-// chain than the module had.
+// Prove returns the proof for outsiders, which [bond.Federation.Verify] checks. It fetches the transition's block and
+// the block of each exit, so it must not run in the event loop. The error wraps [bond.ErrInclusion] if the node's best
+// chain differs from the chain that the module has followed.
 func (t Transition) Prove(node Blocks) (*bond.Proof, error) {
 	inclusion, tx, err := findSpend(node, t.Height, t.federation.Inputs(t.spec)[0].OutPoint)
 	if err == nil && tx.TxHash() != t.TxID {

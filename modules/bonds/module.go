@@ -50,8 +50,8 @@ type Module struct {
 	// Confirmed and Unconfirmed change it.
 	history *blobmap.Map[*record]
 
-	// exits holds, by outpoint, the height at which each exit of a bond was last seen. It only tells where to look for
-	// a proof, so a reorganisation does not change it.
+	// exits holds, by outpoint, the height at which each withdrawal of a bond by its owner was last seen. The height is
+	// only a hint where to look for a proof, so a reorganisation does not change it.
 	exits *blobmap.Map[bitcoin.Height]
 
 	// endorsements holds the founders' verified signatures of the descriptors in state.firsts, by endorsementKey.
@@ -73,7 +73,8 @@ type state struct {
 	// payments holds the transitions that the wallet has not ended, oldest first.
 	payments []wallet.PaymentID
 
-	// firsts holds the hashes of the descriptors that are or can become the first of the history.
+	// firsts holds the hashes of the descriptors of all transitions that are, or can still become, the first transition
+	// in the chain.
 	firsts []module.Hash
 
 	// donations holds the largest donations that were free at the last scan, largest first.
@@ -150,7 +151,8 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return nil
 }
 
-// EndEntry follows a new treasury key, and looks for deposits and donations if the chain has changed.
+// EndEntry watches the deposit addresses under a new treasury key, and looks for deposits and donations if the chain
+// has changed.
 func (m *Module) EndEntry(module.Env) {
 	if m.scanned == m.chain.Revision() {
 		return
@@ -161,8 +163,9 @@ func (m *Module) EndEntry(module.Env) {
 	m.closeAccounts()
 }
 
-// InUse vetoes the retirement of the key that holds the state output, however small the fee reserve is. The wallet also
-// vetoes while an open transition uses the key, and the chain while the key has a UTXO worth sweeping.
+// InUse vetoes the retirement of the key that holds the state output, however small the fee reserve in that output is.
+// In addition, the wallet module vetoes while an open transition uses the key, and the chain module vetoes while the
+// key has a UTXO worth sweeping.
 func (m *Module) InUse(key keys.Key) error {
 	if last := m.last(); last != nil && string(key.Public) == string(last.Descriptor.Key[:]) {
 		return fmt.Errorf("it holds the bonds of transition %d", last.Descriptor.Number)

@@ -18,7 +18,7 @@ import (
 const (
 	KindTransition = "bond_transition" // the fee of a transition; the reference is its number
 	KindRefund     = "bond_refund"     // the reference is the holder's name
-	KindExit       = "bond_exit"       // an owner has taken a bond or a deposit
+	KindExit       = "bond_exit"       // an owner has withdrawn a bond or a deposit after its time lock
 )
 
 // A note is the content of wallet.Attempt.Note. With 128 members, bonds and refunds it has 60 kB.
@@ -70,7 +70,7 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 	return a, nil
 }
 
-// owner is the module as the wallet sees it.
+// owner adapts the module to wallet.Owner.
 type owner struct{ *Module }
 
 // Bump is the same as Rebuild, because all inputs of a pending payment are unspent.
@@ -78,8 +78,8 @@ func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error
 	return m.Rebuild(p, quote)
 }
 
-// Rebuild returns the newest attempt without the bonds, deposits and donations that are gone (B6). It adds new
-// donations, so a donation can rescue a transition whose fee has used up the reserve.
+// Rebuild returns the newest attempt without the bonds, deposits and donations that are no longer unspent (B6). It adds
+// new donations, so a donation can rescue a transition whose fee has used up the fee reserve.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	n := noteOf(p.Newest())
 	t := bond.Transition{Descriptor: n.descriptor, Donations: m.withDonations(n.donations)}
@@ -156,7 +156,8 @@ func (m *Module) openAttempts() (attempts []wallet.Attempt) {
 	return attempts
 }
 
-// Describe books the fee and each refund. Entry fees and fines stay in the account, so they make no entries.
+// Describe returns ledger memos for the fee and for each refund. Admission fees and fines stay in the module's account,
+// so they produce no ledger entries.
 func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	d := noteOf(p.Mined()).descriptor
 	memos := []wallet.Memo{{Kind: KindTransition, Reference: strconv.FormatUint(uint64(d.Number), 10)}}
@@ -168,8 +169,9 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	return memos
 }
 
-// Spent accepts as an exit the spend of bonds and deposits that have reached their delay. Only the treasury key can
-// have signed any other spend, so the wallet then pauses all members (B6).
+// Spent accepts a transaction that spends bonds and deposits whose time locks have ended, because their owners may
+// withdraw them. Only the treasury key can have signed any other spend, so Spent rejects it, and the wallet pauses all
+// members (B6).
 func (m owner) Spent(env module.Env, block *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
 	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
 	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chain.Output) bool { return o.Owner != Name })

@@ -21,7 +21,8 @@ var ErrNoBonds = errors.New("bonds: the federation has no bonds")
 type Params struct {
 	bond.Terms
 
-	// Renewal is the age in blocks at which the bonds are moved, so that their delay starts again.
+	// Renewal is the age in blocks at which the bonds are moved to new outputs, so that their relative time lock starts
+	// again.
 	Renewal uint16
 
 	// LeaveTimeout is the number of blocks after which a member that has asked to leave is refunded, even if it is
@@ -29,8 +30,8 @@ type Params struct {
 	LeaveTimeout uint16
 }
 
-// DefaultParams returns the settings for mainnet with bonds of at least an amount. Bonds are renewed after 20 days, and
-// their owners can exit after 30 days.
+// DefaultParams returns the settings for mainnet, with bonds of at least amount. Bonds are renewed after 20 days. The
+// owner of a bond that has not been renewed for 30 days can withdraw it.
 func DefaultParams(amount bitcoin.Sat) Params {
 	return Params{
 		Terms: bond.Terms{

@@ -25,8 +25,9 @@ var (
 	errReserve    = errors.New("bonds: the fee reserve cannot pay for the transition")
 )
 
-// finding returns the finding that a transition is due. It names the state output to spend, which is zero for the first
-// transition. It does not name the content, so a block that changes the content voids no vote (B3).
+// finding returns the finding that a transition is due. The finding contains only the state output to spend, which is
+// zero for the first transition. It omits the transition's content, so the members' votes stay valid when a block
+// changes that content (B3).
 func (m *Module) finding() []byte {
 	var spent wire.OutPoint
 	if last := m.last(); last != nil {
@@ -105,8 +106,8 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 	return t, nil
 }
 
-// checkIdle returns an error unless the state output is free to be spent. Two first transitions need not share an
-// input, so there must never be more than one.
+// checkIdle returns an error unless the state output is free to be spent. Before the first transition there is no state
+// output, so two candidates for the first transition need not conflict. Only one such payment may therefore be open.
 func (m *Module) checkIdle(last *record) error {
 	if last == nil {
 		if len(m.payments) > 0 {
@@ -150,8 +151,9 @@ func (m *Module) isRefundDue(a *account) bool {
 	return a.isFormer || a.hasLeft && m.chain.MaxHeight()-a.leftAt >= bitcoin.Height(m.params.LeaveTimeout)
 }
 
-// awaitedMembers returns the members for whose deposits the first transition waits. It does not wait for a member that
-// is being removed, or for a member whose replacement has paid: that replacement cannot enter without a transition.
+// awaitedMembers returns the members for whose deposits the first transition waits. It omits a member that is being
+// removed. It also omits a member whose replacement has paid a deposit, because that replacement cannot join until a
+// transition has confirmed.
 func (m *Module) awaitedMembers(committee module.Committee) (ids []module.MemberID) {
 	isReady := func(a *account) bool {
 		_, ok := m.newBond(a)
@@ -193,5 +195,5 @@ func (m *Module) isUnspent(at wire.OutPoint) bool {
 	return ok && !output.IsSpent()
 }
 
-// budget returns the highest fee that leaves a state output which nodes relay.
+// budget returns the highest fee that leaves the state output at or above the dust limit.
 func budget(reserve bitcoin.Sat) bitcoin.Sat { return reserve - bitcoin.P2TR.Dust() }

@@ -11,7 +11,7 @@ import (
 
 // ReactorConfig configures a [Reactor]. No field may be nil.
 type ReactorConfig struct {
-	// Chain tells whether the state has read the blocks of this member's node. It is the *chain.Reactor.
+	// Chain reports whether the state has caught up with this member's Bitcoin node. It is the *chain.Reactor.
 	Chain interface{ Ready() error }
 
 	// Host is this member's host key, with which a founder endorses the first descriptor.
@@ -37,9 +37,9 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{state: state, cfg: cfg, founder: slices.Index(state.federation.Founders, cfg.Host.Public())}
 }
 
-// Desired returns the endorsements that this member owes, and the finding for a transition that is due. No policy or
-// pause is asked, because the owner of a bond that is not renewed could take it after its delay, and escape a fine
-// (B3).
+// Desired returns the endorsements that this member has yet to submit, and the finding for a transition that is due. It
+// ignores spending policies and pauses: if a bond were not renewed, its owner could withdraw it when its time lock
+// ends, and so escape a fine (B3).
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Stage tells where a node's money is.
+// A Stage describes the progress of a node's funds from deposit to refund.
 type Stage uint8
 
 // The stages, in their usual order.
@@ -47,7 +47,7 @@ type Status struct {
 	// ExitHeight is the first block in which the owner can spend that output alone.
 	ExitHeight bitcoin.Height
 
-	// Offence is what the node is fined for when it is refunded, and Fine is the amount.
+	// Offence is the reason for the fine that is deducted from the node's refund, and Fine is the amount.
 	Offence bond.Offence
 	Fine    bitcoin.Sat
 }
@@ -106,7 +106,8 @@ func (m *Module) refundOf(a *account) (*record, bond.Refund) {
 	return nil, bond.Refund{}
 }
 
-// maxClaimedDeposits bounds the unspent deposits in a node's claims, because anybody can pay to a deposit address.
+// maxClaimedDeposits is the largest number of unspent deposits that Claims returns. The limit is needed because anybody
+// can pay to a deposit address.
 const maxClaimedDeposits = 16
 
 // Claims returns the outputs that the owner of a bond key can spend alone, now or later (B10): its 16 largest unspent
@@ -164,11 +165,12 @@ const lowReserve = 4
 
 // A Reserve describes the money that pays the fees of transitions (B9).
 type Reserve struct {
-	// Address takes donations. It is empty until the founding ceremony is complete. Each treasury key has a new
-	// address, and older addresses keep working.
+	// Address receives donations to the reserve. It is empty until the founding ceremony is complete. Each treasury key
+	// has a new address, and older addresses keep working.
 	Address string
 
-	// Value is the value of the state output. Donations is what the next transition will add to it.
+	// Value is the value of the state output, which holds the reserve. Donations is the amount that the next transition
+	// will add to it.
 	Value, Donations bitcoin.Sat
 
 	// RenewalFee is the fee of a renewal at the present fee rate, and RenewalHeight is the height at which the next

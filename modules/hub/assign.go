@@ -15,7 +15,7 @@ import (
 // MaxAssignments is the number of names that can have an assigned address at a time.
 const MaxAssignments = 2000
 
-// An Assignment gives an address to a miner's name that is not an address (P7).
+// An Assignment sets the payout address of a miner whose account name is not itself an address (P7).
 type Assignment struct {
 	Name   string
 	Script []byte
@@ -67,7 +67,7 @@ func (m *Module) decideAssign(env module.Env, a Assignment) error {
 	return nil
 }
 
-// assign returns a table in which the names of a sorted list are replaced by their addresses.
+// assign returns a table in which each name that the sorted list assigns is replaced by its address.
 func assign(table pool.Table, list []Assignment) pool.Table {
 	if len(list) == 0 {
 		return table

@@ -12,15 +12,15 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAutomatic is the number of outputs of one coinbase that members ask their pool nodes about. Without a limit, any
-// miner could make them repeat thousands of questions with every block.
+// maxAutomatic is the largest number of outputs of one coinbase for which members query their pool nodes. Without this
+// limit, any miner could make them repeat thousands of queries with every block.
 const maxAutomatic = 4
 
-// An observer is the module as the chain sees it.
+// An observer adapts the module to chain.Observer.
 type observer struct{ *Module }
 
-// Connected takes in the payments to the pool. The wallet has seen the block first, so the outputs of attempts and
-// wills have their records already.
+// Connected records the block's payments to the pool. The wallet has processed the block first, so the outputs of the
+// federation's own transactions and of last wills already have records.
 func (m observer) Connected(_ module.Env, b *chain.Block) {
 	for _, tx := range b.Txs {
 		outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chain.Output) bool { return o.Owner != Name })
@@ -49,7 +49,7 @@ func (m observer) Disconnected(_ module.Env, b *chain.Block) {
 	m.changed = true
 }
 
-// Imported takes in an earlier payment. Only operators can give it a table.
+// Imported records a payment from an earlier block. Only operators can decide which miners own such a payment.
 func (m observer) Imported(_ module.Env, output chain.Output) { m.receive(output, chainhash.Hash{}) }
 
 func (m observer) Forgotten(module.Env, []chain.Output) { m.changed = true }
@@ -69,11 +69,13 @@ func (m owner) Spent(env module.Env, _ *chain.Block, tx chain.Tx) (wallet.Explan
 	return wallet.Explanation{Memo: wallet.Memo{Kind: KindWill, Reference: op.String()}, Fee: spend.fee}, true
 }
 
-// recognise finds a transaction among the wills that spend an output. The state stores no wills, because nearly all are
-// void within a day. It computes them again in the rare case that somebody else has spent the output.
+// recognise looks for txid among the transactions of the last wills that spend the output of r. The state stores no
+// wills, because nearly all of them become invalid within a day. It recomputes them in the rare case that a transaction
+// other than a payment has spent the output.
 //
-// A trunk does not name the owners, so it can belong to the wills of several tables. The rungs of all these wills can
-// then confirm. The pages get the owners of the newest table.
+// The first transaction of a will does not depend on the owners, so the wills of several tables can share it. The later
+// transactions of all these wills can then confirm. The resulting page outputs are assigned the owners of the newest
+// table.
 func (m *Module) recognise(r record, txid chainhash.Hash) (spend willSpend, ok bool) {
 	if i := slices.IndexFunc(r.willSpends, func(s willSpend) bool { return s.txid == txid }); i >= 0 {
 		return r.willSpends[i], true
@@ -99,7 +101,8 @@ func newWill(utxo pool.UTXO, state pool.State, terms pool.Terms) (*pool.Will, er
 	return pool.NewWill(utxo, terms)
 }
 
-// recordWill gives records to all outputs that a will leaves in the pool, and notes which transactions spend them.
+// recordWill creates records for all outputs of a last will that stay in the pool, and notes which of the will's
+// transactions spend them.
 func (m *Module) recordWill(will *pool.Will, key [33]byte) {
 	isParent := make(map[chainhash.Hash]bool)
 	for _, tx := range will.Txs {

@@ -15,18 +15,18 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A pool node often learns of a block a moment after the Bitcoin node. So after each block a failed question is
-// repeated a few times, first after firstRetry and then after twice as long each time.
+// A pool node often learns of a block a moment after the Bitcoin node. So after each block a failed query is repeated
+// up to maxRetries times, first after firstRetry milliseconds and then with a delay that doubles each time.
 const (
 	firstRetry protocols.Time = 2000
 	maxRetries int            = 6
 )
 
-// maxOldQuestions is the number of rewards with a final block that a member asks about after each block. Any miner can
-// pay the pool in its coinbases, and those rewards stay undecided for ever.
+// maxOldQuestions is the largest number of rewards in final blocks for which a member queries its pool node after each
+// block. The limit is needed because any miner can pay the pool in its coinbases, and such rewards never get a table.
 const maxOldQuestions = 16
 
-// A candidate is this member's view of the next table of one reward.
+// A candidate is the table of owners that this member has computed, or is computing, for one reward.
 type candidate struct {
 	reward   wire.OutPoint
 	revision int
@@ -34,7 +34,8 @@ type candidate struct {
 	// answer is nil until the first job has ended.
 	answer *answer
 
-	// isOperators is true if the operator has given the answer. The pool node is then not asked.
+	// isOperators is true if the operator has supplied the table with Reactor.Correct. The pool node is then not
+	// queried.
 	isOperators bool
 
 	// askAt is when the next job starts, or protocols.Never. retries counts the failures since the last block.
@@ -42,22 +43,22 @@ type candidate struct {
 	retries  int
 	isAsking bool
 
-	// turn is the height at which the reward last had its turn among the old rewards, or 0.
+	// turn is the height at which this reward was last chosen among the old rewards to be queried again, or 0.
 	turn bitcoin.Height
 }
 
-// An answer is a table that is ready for the log, or why there is none.
+// An answer holds a table that is encoded for the log, or the reason why no table could be computed.
 type answer struct {
 	table module.Hash
 
-	// findings holds the credit for each chunk, by the chunk's ID.
+	// findings holds the encoded finding for each chunk of the table, by the chunk's ID.
 	findings map[module.Hash][]byte
 
 	problem Problem
 	err     error
 }
 
-// newAnswer cuts a table into findings.
+// newAnswer splits a table into chunks, and encodes a finding for each chunk.
 func newAnswer(reward wire.OutPoint, revision int, table pool.Table) *answer {
 	chunks := make(map[module.Hash][]byte)
 	id := cut(table, func(id module.Hash, _ chunk, encoded []byte) { chunks[id] = encoded })
@@ -77,15 +78,15 @@ func (r *Reactor) findCandidate(reward wire.OutPoint) (int, bool) {
 	})
 }
 
-// current returns the reward of a candidate, and false if the state has moved on.
+// current returns the reward of c. It returns false if the candidate is out of date.
 func (r *Reactor) current(c *candidate) (reward, bool) {
 	w, err := r.state.openReward(c.reward)
 	return w, err == nil && w.revision == c.revision
 }
 
-// updateCandidates drops the candidates that are out of date, and adds one for each undecided coinbase output.
-// After a new block the pool node is asked again, because it may have caught up or been repaired. Old rewards take
-// turns, so that their questions cannot crowd out the jobs that compute and publish wills (P5).
+// updateCandidates drops the candidates that are out of date, and adds a candidate for each coinbase output without a
+// table. After a new block the pool node is queried again, because it may have caught up or been repaired. Old rewards
+// are queried in rotation, so that they cannot crowd out the jobs that compute and publish last wills (P5).
 func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	r.candidates = slices.DeleteFunc(r.candidates, func(c *candidate) bool { _, ok := r.current(c); return !ok })
 	type oldReward struct {
@@ -117,7 +118,7 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	}
 }
 
-// advanceCandidates asks the pool node about the rewards whose time has come.
+// advanceCandidates starts the queries to the pool node that are due.
 func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
 	for _, c := range r.candidates {
@@ -191,9 +192,9 @@ func tooLarge(table pool.Table, limit int) error {
 	return fmt.Errorf("%w: the table has %d accounts, and this member allows %d", ErrLimit, len(table), limit)
 }
 
-// Correct makes this member vote for a table as the next revision of a reward, in place of any other table (P6). The
-// table takes effect when the operators of a threshold of members have given the same table. It must add up to
-// [Reward.Value]; its heights are ignored. An empty table removes the present table.
+// Correct makes this member vote for table as the next revision of the owners of reward, instead of any other table
+// (P6). The table takes effect when the operators of a threshold of members have supplied the same table. Its amounts
+// must add up to [Reward.Value], and its heights are ignored. An empty table removes the present table.
 //
 // The member forgets the table when any table is decided for the reward, and when it restarts. The error wraps
 // ErrFinal, ErrLimit, ErrStale or pool.ErrTable. The driver must call Advance afterwards.
@@ -250,8 +251,9 @@ func (r *Reactor) Problem(reward wire.OutPoint) error {
 	return r.candidates[i].answer.err
 }
 
-// credits returns the next chunk of each table that this member wants. Votes for chunks are expensive to keep, so a
-// table waits until the reports show that it can reach the threshold (P5).
+// credits returns the finding for the next chunk of each table that this member votes for. Votes for chunks are
+// expensive to store, so the member votes only once the members' reports show that the table can reach the threshold
+// (P5).
 func (r *Reactor) credits(threshold int) (findings [][]byte) {
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
@@ -271,7 +273,7 @@ func (r *Reactor) credits(threshold int) (findings [][]byte) {
 	return findings
 }
 
-// reports returns the statements that tell the other members what this member wants.
+// reports returns the statements that announce which table this member has computed for each reward.
 func (r *Reactor) reports(self module.MemberID) (statements [][]byte) {
 	for _, c := range r.candidates {
 		w, ok := r.current(c)

@@ -8,13 +8,14 @@
 //	                               +---+           +--> carry --> the next payday
 //	                            correction
 //
-// The [Reactor] is one member's part. It computes the table of each reward from its own pool node's weights, and
+// The [Reactor] runs at one member. It computes the table of each reward from its own pool node's weights, and
 // reviews each payday with its own policy. It also signs a last will for every UTXO, and publishes tables, wills and a
 // signed statement as static files. If the federation disappears, anybody who has those files can pay the miners.
 //
 // A payday is the daily payment to the miners. Its fan-out transaction creates one output for each page of up to 200
-// payees, and one carry output for the balances that wait. A last will is a set of presigned, time-locked transactions
-// that pay the owners of a UTXO. A renewal moves a UTXO before that time lock ends, which voids its will.
+// payees, and one carry output for the balances that are left for a later payday. A last will is a set of presigned,
+// time-locked transactions that pay the owners of a UTXO. A renewal moves a UTXO before that time lock ends, which
+// invalidates its will.
 //
 // Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions. The hub
 // uses nothing of the other modules that a third party's module could not use.

@@ -12,7 +12,8 @@ import (
 
 // The module emits all events in this file except Published. Movements of money are events of the wallet.
 
-// TableDecided reports that a reward has received a table, or that operators have replaced or removed its table.
+// TableDecided reports that the members have decided which miners own a reward, or that operators have replaced or
+// removed that table of owners.
 type TableDecided struct {
 	Reward wire.OutPoint
 
@@ -22,23 +23,27 @@ type TableDecided struct {
 	// Accounts is the number of rows. It is 0 if the table was removed.
 	Accounts int
 
-	// WithoutAddress is what belongs to names that are not addresses, of the reward's whole Value.
+	// Value is the value of the reward. WithoutAddress is the part of it that belongs to miners whose account names are
+	// not addresses.
 	WithoutAddress, Value bitcoin.Sat
 }
 
-// Assigned reports that operators have given an address to a name. An empty script takes the address back.
+// Assigned reports that operators have assigned an address to a miner's account name. An empty script removes the
+// assignment.
 type Assigned struct {
 	Name   string
 	Script []byte
 }
 
-// PaydayDrafted reports a new draft, which members now review.
+// PaydayDrafted reports that the module has opened the request for a payday, which members now review.
 type PaydayDrafted struct{ Payday Payday }
 
-// PaydayVoided reports that the module has withdrawn a draft, because an input has changed or a day has passed.
+// PaydayVoided reports that the module has withdrawn the request for a payday, because an input has changed or a day
+// has passed.
 type PaydayVoided struct{ Request module.RequestID }
 
-// PaydayDecided reports that a payday's inputs are finally credited, and that its fan-out has begun.
+// PaydayDecided reports that the members have approved a payday. The owners of its inputs can no longer be corrected,
+// and the wallet has begun the payment of its fan-out transaction.
 type PaydayDecided struct {
 	Payday  Payday
 	Payment wallet.PaymentID
@@ -50,14 +55,16 @@ type RenewalBegun struct {
 	Payment wallet.PaymentID
 }
 
-// WillExecuted reports a transaction of a will in a block. Members never broadcast such a transaction.
+// WillExecuted reports that a transaction of a last will has confirmed. Members never broadcast such a transaction.
 type WillExecuted struct {
 	UTXO wire.OutPoint
 	TxID chainhash.Hash
 }
 
-// AddressCertified reports that the key chain leads to a new address of the pool, which blocks should pay from now on.
+// AddressCertified reports that the pool has a new address that outsiders can verify with [Module.KeyChain]. Blocks
+// should pay this address from now on.
 type AddressCertified struct{ Address string }
 
-// Published reports that this member's Publisher has a new statement and all files that it names. The reactor emits it.
+// Published reports that this member's Publisher has written a new statement of the pool's accounts, and all files that
+// the statement refers to. The reactor emits this event.
 type Published struct{ Statement *pool.Statement }

@@ -22,7 +22,7 @@ func startJob[T any](j *jobs, out *module.Effects, run func() T, done func(now p
 	j.started++
 	id := strconv.FormatUint(j.started, 10)
 	j.running[id] = func(now protocols.Time, result any) {
-		value, _ := result.(T) // A nil error is no T.
+		value, _ := result.(T) // the assertion fails if T is error and the result is nil
 		done(now, value)
 	}
 	out.Work = append(out.Work, protocols.Job{ID: id, Run: func() any { return run() }})
@@ -47,8 +47,8 @@ type publication struct {
 	retryAt protocols.Time
 }
 
-// advance starts a job that calls publish, unless a job runs, has succeeded or has just failed. It returns when it must
-// be called again.
+// advance starts a job that calls publish, unless such a job is running, has succeeded, or has failed within
+// publishRetry. It returns when it must be called again.
 func (p *publication) advance(j *jobs, now protocols.Time, out *module.Effects, publish func() error) protocols.Time {
 	switch {
 	case p.isRunning || p.isDone:

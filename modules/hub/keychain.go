@@ -14,17 +14,18 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// poolPath leads from each treasury key to its address for the pool.
+// poolPath is the BIP 32 path from each treasury key to the pool's address under that key.
 var poolPath = bitcoin.Path{Branch: bitcoin.Pool}
 
-// A poolKey is one generation of the pool's address.
+// A poolKey is the pool's address under one treasury key. Successive poolKeys are called generations.
 type poolKey struct {
 	treasury [33]byte
 
 	// output is the Taproot output key at poolPath.
 	output [32]byte
 
-	// signature is the certificate by the generation before. It is zero until the log has it, and in generation 0.
+	// signature is the previous generation's signature on this key. It is zero until the log has that signature, and
+	// always in generation 0.
 	signature [64]byte
 }
 
@@ -46,7 +47,8 @@ func (m *Module) followKey() {
 	}
 }
 
-// certified returns the number of generations that the key chain leads to.
+// certified returns the number of generations that outsiders can verify by following the signatures from the founders
+// on.
 func (m *Module) certified() int {
 	if len(m.endorsements) < m.founders.Threshold() {
 		return 0
@@ -108,8 +110,9 @@ func (m *Module) announceAddress(env module.Env) {
 
 func (m *Module) federation() pool.Hash { return pool.Hash(m.founders.Federation) }
 
-// Address returns the address that the pool's blocks should pay: the newest that the key chain leads to. It returns
-// false until the founders have endorsed the first address. Older addresses work until their keys are retired.
+// Address returns the address that the pool's blocks should pay, which is the newest address that [Module.KeyChain]
+// proves. It returns false until the founders have endorsed the first address. Older addresses work until their keys
+// are retired.
 func (m *Module) Address() (string, bool) {
 	n := m.certified()
 	if n == 0 {
@@ -119,7 +122,8 @@ func (m *Module) Address() (string, bool) {
 	return address, err == nil
 }
 
-// KeyChain returns the proof that leads from the federation's ID to [Module.Address], and false if that has none.
+// KeyChain returns the chain of signatures that links the federation's ID to [Module.Address]. It returns false if the
+// pool has no address yet.
 func (m *Module) KeyChain() (*pool.KeyChain, bool) {
 	n := m.certified()
 	if n == 0 {
@@ -134,7 +138,8 @@ func (m *Module) KeyChain() (*pool.KeyChain, bool) {
 	return chain, true
 }
 
-// InUse implements keys.User. A key is in use until it has certified its successor, or the key chain would end there.
+// InUse implements keys.User. A key must not be retired before it has signed its successor, because outsiders could
+// then not verify any later address of the pool.
 func (m *Module) InUse(key keys.Key) error {
 	for _, k := range m.keys[max(0, m.certified()-1):] {
 		if string(k.treasury[:]) == string(key.Public) {

@@ -61,10 +61,12 @@ type state struct {
 	// keys holds every generation of the pool's address, oldest first. Payments send their outputs to the last.
 	keys []poolKey
 
-	// endorsements holds the founders' signatures on keys[0], and never more than their threshold.
+	// endorsements holds the founders' signatures on keys[0]. It never holds more signatures than the founders'
+	// threshold.
 	endorsements []pool.Endorsement
 
-	// draft is the open draft of a payday, or 0. No other draft is made before the height nextPayday.
+	// draft is the ID of the open request for a payday, or 0. The module opens no further such request before the
+	// height nextPayday.
 	draft      module.RequestID
 	nextPayday bitcoin.Height
 
@@ -76,8 +78,8 @@ type state struct {
 
 	header header
 
-	// changed is true if something has happened in this entry that EndEntry must look at. blocked is true if the wallet
-	// refused new payments when EndEntry last looked. revision counts how often EndEntry has looked.
+	// changed is true if the current entry has made a change that EndEntry must process. blocked is true if the wallet
+	// refused new payments when EndEntry last checked. revision counts how often EndEntry has processed changes.
 	changed, blocked bool
 	revision         uint64
 }
@@ -95,8 +97,8 @@ func (s *state) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.revision)
 }
 
-// New returns the module of a pool that has had no reward, and registers it with the modules below. params must pass
-// [Params.Validate].
+// New returns the module of a pool that has received no reward yet, and registers it with the keys, chain and wallet
+// modules. params must pass [Params.Validate].
 func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
 	m := &Module{
 		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
@@ -185,8 +187,9 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return ErrMalformed
 }
 
-// EndEntry pays pages, drafts the payday and begins a new statement. It looks at the records only after a block or a
-// decision has changed something, so other entries cost nothing.
+// EndEntry begins the payments that spend confirmed page outputs, opens the request for a payday if that is due, and
+// updates the pool's published statement. It does this work only after a block or a decision has changed something, so
+// other entries cost nothing.
 func (m *Module) EndEntry(env module.Env) {
 	m.followKey()
 	m.changed = m.changed || m.draft != 0 && !env.IsOpen(m.draft)

@@ -24,13 +24,14 @@ type Params struct {
 	Cut pool.Cut
 }
 
-// DefaultParams returns the settings for mainnet: a payday each day, a renewal after two weeks, and wills that open
-// after four weeks.
+// DefaultParams returns the settings for mainnet: a payday each day, a renewal after two weeks, and last wills whose
+// time locks end after four weeks.
 func DefaultParams() Params {
 	return Params{PaydayEvery: 144, RenewAfter: 2016, Terms: pool.DefaultTerms()}
 }
 
-// Validate returns an error if a period is 0, if a will would open before its renewal, or if the cut is impossible.
+// Validate returns an error if a period is 0, if the time lock of a last will would end before the UTXO is renewed, or
+// if Cut is invalid.
 func (p Params) Validate() error {
 	switch {
 	case p.PaydayEvery == 0 || p.RenewAfter == 0:

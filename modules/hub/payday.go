@@ -18,8 +18,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A payday is a draft or a decided payday. Its pages and its carry follow from its inputs' tables; see [Module.split].
-// It is kept until its fan-out has ended and no output of the fan-out has a record.
+// A payday is a requested or decided daily payment to the miners. Its outputs are computed from the tables of its
+// inputs; see [Module.split]. It is kept until the payment of its fan-out transaction has ended and no output of that
+// transaction has a record.
 type payday struct {
 	request module.RequestID
 
@@ -33,7 +34,8 @@ type payday struct {
 	// assignments holds the assignments at the time of the draft.
 	assignments []Assignment
 
-	// payment is the fan-out, and approvers are the members that voted for it. Both are zero in a draft.
+	// payment is the wallet's payment of the fan-out transaction, and approvers are the members that voted for the
+	// payday. Both are zero until the payday is decided.
 	payment   wallet.PaymentID
 	approvers []module.MemberID
 }
@@ -54,7 +56,7 @@ func paydayKey(id module.RequestID) string {
 
 func (m *Module) payday(id module.RequestID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
 
-// A skip is why the last day had no payday although it had inputs.
+// A skip is the reason why no payday was requested although the pool had spendable UTXOs.
 type skip uint8
 
 const (
@@ -63,7 +65,8 @@ const (
 	skipOverhead
 )
 
-// draftPayday withdraws a draft that is void or a day old, and opens the next draft when it is due (P8).
+// draftPayday withdraws the open request for a payday if it has become invalid or is a day old, and opens the next
+// request when it is due (P8).
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
 	switch p, ok := m.payday(m.draft); {
@@ -103,8 +106,8 @@ func (m *Module) draftPayday(env module.Env) {
 	env.Emit(PaydayDrafted{Payday: p.export()})
 }
 
-// paydayInputs returns the largest spendable UTXOs that are provisional or carry. In the order of age, enough small
-// rewards would fill every draft, and no later reward would ever be paid.
+// paydayInputs returns the largest spendable UTXOs in the states provisional and carry. If it chose the oldest UTXOs
+// instead, many small rewards could fill every payday, and later rewards would never be paid.
 func (m *Module) paydayInputs() (inputs []record) {
 	utxos := m.wallet.Spendable(Name)
 	slices.SortStableFunc(utxos, func(a, b chain.Output) int {
@@ -140,8 +143,8 @@ func (m *Module) assignedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
 	return utxos
 }
 
-// split returns the pages and the carry of a payday that spends some or all of its inputs. That merges all their
-// tables, so the result is cached.
+// split returns the page outputs and the carry output of a payday that spends inputs, which may be a subset of
+// p.inputs. The result is cached, because computing it merges the tables of all these inputs.
 func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
 	isSame := func(u pool.UTXO, op wire.OutPoint) bool { return u.OutPoint == op }
 	if plan := m.splits[p.request]; plan != nil && slices.EqualFunc(plan.Inputs, inputs, isSame) {
@@ -154,7 +157,7 @@ func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
 	return plan, err
 }
 
-// checkPayday returns the open draft with the first attempt of its fan-out.
+// checkPayday returns the requested payday and the first attempt of its fan-out transaction.
 func (m *Module) checkPayday(proposal module.Proposal) (payday, wallet.Attempt, error) {
 	p, ok := m.payday(m.draft)
 	if !ok || proposal.Author != "" || proposal.ID != m.draft {
@@ -187,8 +190,8 @@ func (m *Module) decidePayday(env module.Env, proposal module.Proposal) error {
 	return nil
 }
 
-// payPages begins a payment for each page that is in a block, and counts what is decided and has no such payment yet
-// (P10).
+// payPages begins a payment for each confirmed page output, which pays up to 200 miners. It also sums up in m.queued
+// the decided amounts for which no such payment has begun (P10).
 func (m *Module) payPages(env module.Env) {
 	m.queued = 0
 	for _, r := range m.records.All() {

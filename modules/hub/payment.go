@@ -24,7 +24,7 @@ const (
 	KindWill    = "will"
 )
 
-// A paymentKind tells which of the pool's three payments an attempt belongs to.
+// A paymentKind identifies which of the pool's three kinds of payments an attempt belongs to.
 type paymentKind uint8
 
 const (
@@ -49,7 +49,8 @@ func noteOf(a wallet.Attempt) (n note) {
 	return n
 }
 
-// terms returns how the wallet treats a payment. Nothing leaves by a renewal, so no pause holds it back (P13).
+// terms returns the wallet's terms for the payment. A renewal keeps the funds in the pool, so it is exempt from pauses
+// (P13).
 func (n note) terms() wallet.Terms { return wallet.Terms{Owner: Name, Exempt: n.kind == renew} }
 
 func outPointsOf(inputs []wallet.Input) []wire.OutPoint {
@@ -60,7 +61,8 @@ func outPointsOf(inputs []wallet.Input) []wire.OutPoint {
 	return list
 }
 
-// plan returns the payment with these inputs, whose fee is still open. script receives what stays in the pool.
+// plan returns the payment with these inputs, before its fee is chosen. script receives the funds that stay in the
+// pool.
 func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Payment, error) {
 	r, _ := m.record(inputs[0])
 	switch n.kind {
@@ -139,8 +141,8 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 	return id, nil
 }
 
-// recordAttempt gives records to the outputs of a payment's newest attempt. From now on the statement lists these
-// outputs, and members sign their wills (P15).
+// recordAttempt creates records for the outputs of a payment's newest attempt. From now on the pool's published
+// statement lists these outputs, and members sign their last wills (P15).
 func (m *Module) recordAttempt(p wallet.Payment) {
 	a := p.Newest()
 	switch n := noteOf(a); n.kind {
@@ -155,8 +157,8 @@ func (m *Module) recordAttempt(p wallet.Payment) {
 	m.changed = true
 }
 
-// must unwraps the result of a computation that has succeeded before with the same arguments. If it failed now, an
-// output would be left without owners, so stopping every member is the lesser harm.
+// must returns value, and panics if err is not nil. It is used only for computations that have succeeded before with
+// the same arguments. A failure would leave an output without owners, which is worse than stopping every member.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(fmt.Sprintf("hub: a repeated computation has failed: %v", err))
@@ -164,7 +166,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// An owner is the module as the wallet sees it.
+// An owner adapts the module to wallet.Owner.
 type owner struct{ *Module }
 
 // Bump changes nothing but the fee, and the address if the pool has a new key (P11).
@@ -172,8 +174,8 @@ func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error
 	return m.attempt(noteOf(p.Newest()), outPointsOf(p.Newest().Inputs), quote)
 }
 
-// Rebuild returns a fan-out of those inputs of the payday that are left (P12). The other payments have one input, and
-// are never rebuilt.
+// Rebuild returns a fan-out transaction that spends the payday's remaining inputs (P12). The pool's other payments have
+// a single input, and are never rebuilt.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.attempt(noteOf(p.Newest()), outPointsOf(m.wallet.Remaining(p.Attempts[0])), quote)
 }
@@ -195,7 +197,7 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 
 func reference(payday module.RequestID) string { return fmt.Sprintf("payday/%d", payday) }
 
-// afterRenewal returns a table less a fee that a renewal of its UTXO has paid.
+// afterRenewal returns table after deducting the fee that a renewal of its UTXO has paid.
 func afterRenewal(table pool.Table, fee bitcoin.Sat) pool.Table {
 	plan := must(pool.Renew(pool.UTXO{Value: table.Sum(), Table: table}, nil))
 	return must(plan.Build(bitcoin.TxVersion, fee)).Outputs[0].Owners

@@ -33,25 +33,25 @@ type Source interface {
 	Shares(block chainhash.Hash) (pool.Shares, error)
 }
 
-// A Publisher is one member's public folder. It is called only in jobs, so it must be safe for concurrent use, and
-// every call must return within a bounded time.
+// A Publisher writes files to one member's public folder. It is called only in jobs, so it must be safe for concurrent
+// use, and every call must return within a bounded time.
 type Publisher interface {
 	// Publish writes files in their order, and returns nil once readers can fetch all of them. It replaces the file
 	// pool.LatestName, and may keep any other file that exists. After an error the reactor tries again.
 	Publish(files []pool.File) error
 
-	// Retain lists the files and folders that the newest statement needs. The publisher may delete all others, but only
-	// after a period of grace, such as a week: mirrors may still be copying them, and a Publish may be running. Nothing
-	// depends on the result, so the publisher reports its own failures.
+	// Retain receives the names of the files and folders that the newest statement needs. The publisher may delete all
+	// other files, but only after a grace period such as a week, because mirrors may still be copying them and a
+	// Publish may be running. The reactor does not depend on the result, so the publisher must report its own failures.
 	Retain(names []string)
 }
 
-// A Node gives blocks. Every chain.Node is a Node. It is called only in jobs.
+// A Node provides Bitcoin blocks. Every chain.Node is a Node. It is called only in jobs.
 type Node interface {
 	Block(hash chainhash.Hash) (*wire.MsgBlock, error)
 }
 
-// ChainReactor is what this reactor needs of the chain's. *chain.Reactor implements it.
+// ChainReactor is the interface through which this reactor uses *chain.Reactor.
 type ChainReactor interface {
 	// Ready returns an error unless this member's node is synced and the state has read nearly all its blocks.
 	Ready() error
@@ -70,19 +70,21 @@ type ReactorConfig struct {
 	// Sign signs with the member's identity key. A founder uses it once, to endorse the pool's first address.
 	Sign func(preimage []byte) ([64]byte, error)
 
-	// Source is nil if the member has no pool node. It then votes only for tables that its operator gives it.
+	// Source is nil if the member has no pool node. The member then votes only for tables that its operator supplies
+	// with [Reactor.Correct].
 	Source Source
 
 	// MaxAccounts is the size of the largest table that the member votes for. Zero means DefaultMaxAccounts.
 	MaxAccounts int
 
-	// PublishDelay is how long the wills of a transaction's outputs are public before the member signs the transaction.
-	// Keepers must poll more often. Zero means DefaultPublishDelay.
+	// PublishDelay is how long the member waits between publishing the last wills for a transaction's outputs and
+	// signing that transaction. Keepers, which copy the wills, must poll at shorter intervals. Zero means
+	// DefaultPublishDelay.
 	PublishDelay protocols.Time
 }
 
-// A Reactor is one member's part in the pool. It stores nothing: after a start it computes all wills again, and gets
-// their signatures from the other members or signs again with them.
+// A Reactor is one member's private half of the [Module]. It stores nothing. After a start it recomputes all last
+// wills, and either fetches their signatures from the other members or signs the wills again.
 type Reactor struct {
 	state *Module
 	cfg   ReactorConfig
@@ -97,16 +99,17 @@ type Reactor struct {
 	// candidates holds this member's next table for each reward that it reports or votes on, ordered by outpoint.
 	candidates []*candidate
 
-	// listing is the module's listing, and wills has an entry for each element of the listing that has a table.
+	// listing is the last result of Module.listing. wills has an entry for each listed output that has a table.
 	listing []listed
 	wills   map[wire.OutPoint]*willWork
 
-	// renewals holds the UTXOs that this member holds to be due.
+	// renewals lists the UTXOs that this member considers due for a renewal.
 	renewals []wire.OutPoint
 
 	statement statementWork
 
-	// endorsement is this member's statement for the key chain, or why it could not sign that.
+	// endorsement is this member's encoded signature on the pool's first key. The next field holds the error if signing
+	// has failed.
 	endorsement    []byte
 	endorsementErr error
 
@@ -179,7 +182,8 @@ func (r *Reactor) readState(now protocols.Time) {
 	r.updateWills()
 }
 
-// findRenewals notes the UTXOs that are due for a renewal. A UTXO waits until this member knows whether it has a will.
+// findRenewals collects the UTXOs that are due for a renewal. It skips a UTXO until this member has computed whether
+// the UTXO has a last will.
 func (r *Reactor) findRenewals() {
 	r.renewals = nil
 	for _, l := range r.listing {
@@ -190,7 +194,7 @@ func (r *Reactor) findRenewals() {
 }
 
 // Desired returns this member's reports and signatures that the state lacks. Its findings are the renewals that are
-// due, and the next chunk of each table that it wants.
+// due, and the next chunk of each table that the member votes for.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	statements = slices.Concat(r.keyChainStatements(local.Self()), r.reports(local.Self()))
 	if len(r.renewals) > 0 && r.cfg.Chain.Ready() == nil {
@@ -220,8 +224,8 @@ func (r *Reactor) Review(local module.Local, request module.Proposal) error {
 	return module.ErrUndecided
 }
 
-// spendOfDraft returns the rows of the open draft. All fees come out of the payees' balances, so the rows add up to all
-// that leaves, and the spend has no fee of its own.
+// spendOfDraft describes the requested payday for the approval module. All fees are deducted from the payees' balances,
+// so the rows add up to the entire amount that leaves, and Spend.Fee is 0.
 func (r *Reactor) spendOfDraft(request module.Proposal) (approval.Spend, bool) {
 	if request.ID == 0 || request.ID != r.state.draft {
 		return approval.Spend{}, false

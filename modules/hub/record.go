@@ -13,9 +13,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A record says who owns an output of the pool if that output exists. Only the chain says whether it exists, so a
-// reorganisation changes no record (P17). An output gets its record when the state first learns of its transaction:
-// from a block, as an attempt, or as part of a will that has begun.
+// A record states which miners own an output of the pool, provided that the output exists. The chain module alone
+// tracks whether it exists, so a reorganisation changes no record (P17). The state creates the record when it first
+// learns of the output's transaction: from a block, as an attempt of a payment, or as part of a last will whose first
+// transaction has confirmed.
 type record struct {
 	outPoint wire.OutPoint
 	value    bitcoin.Sat
@@ -23,18 +24,20 @@ type record struct {
 	script   []byte
 	state    pool.State
 
-	// table adds up to value. It is noTable exactly if the state is pool.Undecided.
+	// table is the ID of the table of owners, whose amounts add up to value. It is noTable if and only if the state is
+	// pool.Undecided.
 	table module.Hash
 
 	// replaced holds the tables that corrections have replaced. Their wills can still confirm.
 	replaced []module.Hash
 
-	// isLate is true if the table was decided when the output was old enough for a renewal. That table gets no will,
-	// because the will's delay has been running since the output confirmed (P14).
+	// isLate is true if the table was decided when the output was already old enough for a renewal. Members sign no
+	// last will for that table, because the will's relative time lock has been running since the output confirmed
+	// (P14).
 	isLate bool
 
-	// reward is the payment to the pool whose money this output still is, and fees holds what each renewal since has
-	// cost. Both are zero once the money is credited.
+	// reward is the original payment to the pool from which this output descends by renewals, and fees holds the fee of
+	// each of those renewals. Both are zero once a payday has made the owners final.
 	reward wire.OutPoint
 	fees   []bitcoin.Sat
 
@@ -42,13 +45,15 @@ type record struct {
 	// zero for a payment to the pool.
 	parent wire.OutPoint
 
-	// keepUntil is the height up to which a reorganisation can bring the output back, after another has removed it.
+	// keepUntil is set when a reorganisation removes the output. It is the height up to which another reorganisation
+	// can restore the output.
 	keepUntil bitcoin.Height
 
 	// payday is the request whose fan-out created the output, or 0.
 	payday module.RequestID
 
-	// willSpends holds the transactions that spend the output in a will whose trunk has been in a block.
+	// willSpends holds the transactions that spend the output as part of a last will whose first transaction has been
+	// in a block.
 	willSpends []willSpend
 }
 
@@ -152,7 +157,7 @@ func (m *Module) collect() {
 	m.tables.retain(tables)
 }
 
-// leaveReward takes a deleted record out of its reward. The reward goes with its last record.
+// leaveReward removes a deleted record from its reward, and deletes the reward if no record is left.
 func (m *Module) leaveReward(r record) {
 	w, ok := m.reward(r.reward)
 	if !ok {

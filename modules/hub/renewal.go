@@ -16,7 +16,8 @@ import (
 
 var errRenewalTooExpensive = errors.New("hub: a renewal would cost more than 1 % of the UTXO")
 
-// isDue reports whether a free UTXO should be renewed (P13). hasWill is false if its table is too small for a will.
+// isDue reports whether the output of r is free and should be renewed (P13). hasWill is false if the output is too
+// small for a last will.
 func (m *Module) isDue(r record, hasWill bool) bool {
 	utxo, exists := m.chain.Output(r.outPoint)
 	if !exists || r.state == pool.Page || !m.wallet.IsFree(utxo) {
@@ -30,8 +31,8 @@ func (m *Module) isOld(utxo chain.Output) bool {
 	return m.chain.MaxHeight() >= utxo.Height+bitcoin.Height(m.params.RenewAfter)
 }
 
-// checkRenewal returns the first attempt of a renewal. It takes every table to have a will, because only the reactors
-// compute wills.
+// checkRenewal returns the first attempt of a renewal. It assumes that every output with a table has a last will,
+// because only the reactors compute wills.
 func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	r, known := m.record(op)
 	if !known || !m.isDue(r, r.table != noTable) {

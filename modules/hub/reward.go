@@ -18,8 +18,8 @@ import (
 // MaxRevisions is the number of tables that can be decided for one reward.
 const MaxRevisions = 255
 
-// A reward is a payment to the pool whose table can still change. It exists until a payday spends its money, and it
-// keeps the name of its first output through renewals.
+// A reward is a payment to the pool whose table of owners can still change. It exists until a payday spends its funds.
+// It is identified by the outpoint of the original payment, even after renewals.
 type reward struct {
 	outPoint wire.OutPoint
 	value    bitcoin.Sat
@@ -36,14 +36,14 @@ type reward struct {
 	revision int
 	table    module.Hash
 
-	// upload is the next table while some of its chunks are decided, and zero otherwise.
+	// upload tracks the next table while only some of its chunks are decided. It is zero otherwise.
 	upload upload
 
-	// reports holds what members have said about the next table, sorted by member.
+	// reports holds the members' reports about the next table, sorted by member.
 	reports []Report
 }
 
-// An upload is the progress of a table through the log.
+// An upload tracks a table that enters the log chunk by chunk.
 type upload struct {
 	table module.Hash
 	next  module.Hash    // the ID of the first chunk that is missing
@@ -53,7 +53,7 @@ type upload struct {
 	sum, withoutAddress bitcoin.Sat
 }
 
-// A Problem is why a member has no table for a reward.
+// A Problem is the reason why a member cannot compute the table of owners for a reward.
 type Problem uint8
 
 // The problems. The member's own status has the details.
@@ -75,13 +75,14 @@ func (p Problem) String() string {
 	}[min(p, ProblemTooLarge)]
 }
 
-// A Report is one member's answer to the question of who owns a reward. It is no vote, and the state concludes nothing
-// from it.
+// A Report announces which table of owners one member has computed for a reward. A report is not a vote, and the state
+// draws no conclusion from it.
 type Report struct {
 	Member  module.MemberID
 	Problem Problem
 
-	// Table is equal for equal tables. It is zero if the member has a problem, or wants the table to be removed.
+	// Table is the hash that identifies the table. It is zero if the member has a problem, or votes to remove the
+	// present table.
 	Table module.Hash
 }
 
@@ -107,8 +108,8 @@ func (m *Module) reward(op wire.OutPoint) (reward, bool) { return m.rewards.Get(
 
 func (m *Module) putReward(w reward) { m.rewards.Set(keyOf(w.outPoint), w) }
 
-// receive makes an output of the pool an undecided reward, unless the output has a record (P1). block is zero unless
-// the output is part of that block's coinbase.
+// receive records output as a reward without a table, unless the output already has a record (P1). block is the hash of
+// the block whose coinbase created the output, and zero for any other output.
 func (m *Module) receive(output chain.Output, block chainhash.Hash) {
 	op := output.OutPoint
 	if output.Owner != Name {
@@ -162,7 +163,8 @@ func (m *Module) applyReport(from module.MemberID, s *reportStatement) error {
 	return nil
 }
 
-// A step is what one credit adds to the state: a chunk, and the reward whose upload includes that chunk.
+// A step is the change that one credit finding makes to the state: the chunk to store, and the reward with its updated
+// upload.
 type step struct {
 	reward reward
 	id     module.Hash

@@ -27,7 +27,8 @@ type signer struct {
 
 func newSigner() signer { return signer{signatures: make(map[module.Hash][][]byte)} }
 
-// newTasks returns the tasks that sign messages with the pool's address under a treasury key. Jobs may call it.
+// newTasks returns the tasks that sign messages with the key of the pool's address under the treasury key key. Jobs may
+// call it.
 func newTasks(key bitcoin.Key, messages ...[32]byte) (tasks []module.SigningTask, _ error) {
 	derived, err := key.Derive(poolPath)
 	if err != nil {
@@ -77,7 +78,8 @@ func (r *Reactor) listTasks() {
 	r.signer.wanted = wanted
 }
 
-// Signing returns the wills, the statement and the certificate that are not signed yet. No pause holds them back (P14).
+// Signing returns the tasks for the last wills, the pool's statement and the next key certificate, as far as they are
+// not signed yet. Pauses do not apply to these tasks (P14).
 func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
 	for _, task := range r.signer.wanted {
 		if r.signer.signatures[task.ID] == nil {

@@ -13,8 +13,8 @@ import (
 
 const tagListing = "frostfed/v1/hub/listing"
 
-// A header is the part of the pool's statement that does not follow from its entries. The state holds it, so that all
-// members sign the same statement (P18).
+// A header holds the fields of the pool's published statement that cannot be derived from the listed outputs. The
+// header is part of the replicated state, so that all members sign the same statement (P18).
 type header struct {
 	number uint64
 	height bitcoin.Height
@@ -32,7 +32,7 @@ func (h *header) form(c *codec.Codec) {
 	c.Fixed(h.block[:], h.digest[:])
 }
 
-// A listed value is an output that the statement names. Its height is 0 while it is only expected.
+// A listed is an output that the pool's statement lists. Its height is 0 while its transaction is unconfirmed.
 type listed struct {
 	record
 	height bitcoin.Height

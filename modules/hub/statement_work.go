@@ -8,16 +8,17 @@ import (
 
 // A statementWork is this member's work on the statement (P18).
 type statementWork struct {
-	// draft is the statement of the state's header, without its signature, and tasks signs it. Both are nil until this
-	// member has the signed wills of all entries.
+	// draft is the unsigned statement for the state's current header, and tasks holds its signing task. Both are nil
+	// until this member has the signed last wills of all listed outputs.
 	draft *pool.Statement
 	tasks []module.SigningTask
 
 	// err is why readers would refuse the statement of the state's header, or nil.
 	err error
 
-	// sending is the signed statement of publication, or nil. covers holds the wills that it names. A newer
-	// statement waits for a running job, so that the pointer to the latest statement never goes back.
+	// sending is the signed statement that is being published, or nil. covers holds the last wills that it lists. A
+	// newer statement waits until the running job has ended, so that an older statement never overwrites the file
+	// pool.LatestName.
 	sending     *pool.Statement
 	covers      []*willWork
 	publication publication

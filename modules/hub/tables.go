@@ -24,9 +24,9 @@ const (
 // noTable is the ID of the empty table.
 var noTable module.Hash
 
-// A chunk is a run of a table's rows, with the ID of the chunk that follows. The ID of a chunk is the hash of both, and
-// the ID of a table is that of its first chunk. So the first chunk fixes the whole table, and each further chunk can be
-// verified on its own (P4).
+// A chunk holds consecutive rows of a table, and the ID of the next chunk. The ID of a chunk is the hash of both, and
+// the ID of a table is the ID of its first chunk. So the first chunk commits to the entire table, and each further
+// chunk can be verified when it arrives (P4).
 type chunk struct {
 	next module.Hash // noTable in the last chunk
 	rows pool.Table

@@ -20,8 +20,8 @@ type UTXO struct {
 	Height   bitcoin.Height
 	State    pool.State
 
-	// Reward names the money of an undecided or provisional UTXO for [Reactor.Correct]. It differs from OutPoint after
-	// a renewal, and is zero once the money is credited.
+	// Reward identifies the original payment of an undecided or provisional UTXO, for [Reactor.Correct]. It differs
+	// from OutPoint after a renewal, and is zero once the owners are final.
 	Reward wire.OutPoint
 
 	// Payment is the open payment that spends the UTXO, or 0.
@@ -45,7 +45,7 @@ func (m *Module) Table(op wire.OutPoint) pool.Table {
 	return m.tables.get(r.table)
 }
 
-// A Reward is a payment to the pool whose table can still be given, replaced or removed.
+// A Reward is a payment to the pool whose table of owners can still be decided, replaced or removed.
 type Reward struct {
 	// OutPoint, Value and Height are those of the payment, even if its money has been renewed since.
 	OutPoint wire.OutPoint
@@ -60,7 +60,7 @@ type Reward struct {
 	Revision int
 	Table    module.Hash
 
-	// Reports holds what members have said about the next table.
+	// Reports holds the members' reports about the next table.
 	Reports []Report
 }
 
@@ -83,11 +83,12 @@ type Balance struct {
 	// Credited belongs to the account permanently, and waits for a payday.
 	Credited bitcoin.Sat
 
-	// InFlight is being paid: a payday has been decided, and its page is in no block yet.
+	// InFlight is the amount that a decided payday owes to the account, while the transaction that pays the account is
+	// not yet confirmed.
 	InFlight bitcoin.Sat
 
-	// Undecided is the value of all UTXOs without a table. The account may own any part of it, so nobody can say that
-	// all is paid unless this is 0.
+	// Undecided is the value of all UTXOs whose owners have not been decided. The account may own any part of this
+	// value, so its balance is complete only if Undecided is 0.
 	Undecided bitcoin.Sat
 }
 
@@ -155,8 +156,9 @@ func (m *Module) Payees(request module.RequestID) pool.Table {
 	return m.tables.get(p.payees)
 }
 
-// NextPayday returns the height from which the next payday is drafted, as soon as a UTXO with a table is spendable.
+// NextPayday returns the lowest height at which the module requests the next payday. A payday also needs a spendable
+// UTXO whose owners are decided.
 func (m *Module) NextPayday() bitcoin.Height { return m.nextPayday }
 
-// Queued returns what decided paydays will pay and the wallet does not count yet, because their pages have not begun.
+// Queued returns the amount that decided paydays owe to miners and for which the wallet has not begun a payment yet.
 func (m *Module) Queued() bitcoin.Sat { return m.queued }

@@ -20,8 +20,8 @@ const (
 	WaitImmature   = "immature"          // a reward or a page is not deep enough to be spent
 	WaitPayday     = "payday"            // the next payday has not come
 	WaitVotes      = "votes"             // members must approve a payday
-	WaitTooSmall   = "too_small"         // a payday, a page or a renewal is not worth its fee
-	WaitWallet     = "wallet"            // the wallet begins no payments
+	WaitTooSmall   = "too_small"         // the fee of a payday, a page or a renewal is too high for its value
+	WaitWallet     = "wallet"            // the wallet refuses new payments at present
 	WaitWills      = "wills"             // members must sign wills or the statement
 	WaitPublishing = "publishing_failed" // this member cannot publish its files
 	WaitKeyChain   = "pool_address"      // the pool's newest address is not certified
@@ -75,7 +75,8 @@ func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
 	}
 }
 
-// describeReward says what the members want for a reward, and returns those that do not want the most popular table.
+// describeReward describes the members' reports about a reward. It also returns the members that have not reported the
+// most common table.
 func (r *Reactor) describeReward(local module.Local, w Reward) (until string, others []module.MemberID) {
 	committee := local.Committee()
 	who := "the operators of %d members give the same table for %v of %v"

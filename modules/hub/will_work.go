@@ -28,13 +28,14 @@ type willWork struct {
 
 	publication publication
 
-	// listedAt is when this member first published a statement that names the will, or protocols.Never.
+	// listedAt is when this member first published a statement that lists the will, or protocols.Never.
 	listedAt protocols.Time
 }
 
 // willFiles is the result of computing a will.
 type willFiles struct {
-	// index and will are the hashes for the statement. will is zero if the output is too small, or its table late.
+	// index and will are the hashes that the pool's statement lists. will is zero if the output is too small for a last
+	// will, or if record.isLate is set.
 	index, will pool.Hash
 	tasks       []module.SigningTask
 
@@ -42,7 +43,7 @@ type willFiles struct {
 	unsigned *pool.Will
 	files    []pool.File
 
-	// err is a failure that only a defect can cause.
+	// err is an error that can only result from a bug.
 	err error
 }
 

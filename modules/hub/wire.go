@@ -65,7 +65,8 @@ func decode(raw []byte) message {
 	return m
 }
 
-// A reportStatement tells which table its author wants for a reward, or why the author has none (P5).
+// A reportStatement announces which table its author has computed for a reward, or why the author could not compute a
+// table (P5).
 type reportStatement struct {
 	reward   wire.OutPoint
 	revision int
@@ -102,7 +103,8 @@ func (s *certificate) form(c *codec.Codec) {
 	c.Fixed(s.signature[:])
 }
 
-// A credit is the finding for one chunk of a reward's next table (P4). To remove a table, it has no table and no chunk.
+// A credit is the finding for one chunk of a reward's next table (P4). A credit without a table and a chunk removes the
+// present table.
 type credit struct {
 	reward   wire.OutPoint
 	revision int
@@ -135,8 +137,9 @@ func (r *assignRequest) form(c *codec.Codec) {
 	r.Assignment.form(c)
 }
 
-// AssignRequest encodes the only request that members can open: to pay the credit of a name that is not an address to a
-// script, from the next payday on. The name may have a worker suffix. An empty script takes an assignment back.
+// AssignRequest encodes the only request that members can open. It asks to pay the balance of the account name, which
+// is not an address, to script from the next payday on. name may have a worker suffix. An empty script removes the
+// assignment.
 func AssignRequest(network bitcoin.Network, name string, script []byte) ([]byte, error) {
 	name, isName := pool.ParseAccount(network, name).Name()
 	if !isName {
@@ -153,7 +156,7 @@ func AssignRequest(network bitcoin.Network, name string, script []byte) ([]byte,
 type Request struct {
 	Assign *Assignment
 
-	// Payday has neither its Request nor its Inputs, which only the state holds.
+	// Payday is set for a payday. Its fields Request and Inputs are zero, because only the state holds them.
 	Payday *Payday
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// none is the hash of a blob that does not exist yet.
+// none is the zero hash, which stands for a blob that does not exist yet.
 var none module.Hash
 
 // A ceremony is one attempt to generate a key and, in a reconfiguration, to reshare all live keys (K2, K3).
@@ -24,17 +24,20 @@ type ceremony struct {
 	number uint64
 	order  Order
 
-	// reconfiguration is the number that the membership has given to the target, and 0 for a signer key.
+	// reconfiguration is the membership module's number for the change of committee that this ceremony belongs to. It
+	// is 0 if the ceremony creates a signer key.
 	reconfiguration uint64
 
-	// participants receive shares: the target in a reconfiguration, and otherwise the committee.
+	// participants are the nodes that receive shares: the next committee in a reconfiguration, and otherwise the
+	// current committee.
 	participants []dkg.Member
 
 	// record and public are the result of the key generation. They are zero until a key record is in the log.
 	record module.Hash
 	public []byte
 
-	// sessions cover every live key once in a reconfiguration. Otherwise there are none.
+	// sessions holds the resharing sessions of a reconfiguration, which cover each live key exactly once. It is empty
+	// in other ceremonies.
 	sessions []*session
 }
 
@@ -49,7 +52,7 @@ func (c *ceremony) form(cd *codec.Codec) {
 
 func (c *ceremony) isReconfiguration() bool { return strings.HasPrefix(c.order.Name, TreasuryPrefix) }
 
-// serves reports whether the ceremony deals to the present target of a reconfiguration.
+// serves reports whether the ceremony belongs to the reconfiguration change.
 func (c *ceremony) serves(change membership.Reconfiguration) bool {
 	return c.isReconfiguration() && c.reconfiguration == change.Number
 }
@@ -83,7 +86,8 @@ func (c *ceremony) generationParams(view module.View) dkg.Params {
 	}
 }
 
-// startReconfiguration replaces any running ceremony. An interrupted signer key stays first in the queue (K7).
+// startReconfiguration starts the ceremony for a change of committee, in place of any running ceremony. If that
+// interrupts the creation of a signer key, the key stays first in the queue (K7).
 func (m *Module) startReconfiguration(env module.Env, change membership.Reconfiguration) {
 	m.start(env, &ceremony{
 		order:           Order{Name: fmt.Sprint(TreasuryPrefix, env.Committee().Number+1), Suite: Bitcoin},
@@ -108,14 +112,15 @@ func (m *Module) start(env module.Env, c *ceremony, participants []module.Member
 	env.Emit(event)
 }
 
-// applyKeyRecord takes the result of the key generation. All participants have signed it, so anybody may bring it.
+// applyKeyRecord stores the result of the key generation. All participants have signed the record, so any node may
+// submit it.
 func (m *Module) applyKeyRecord(env module.Env, s statement) error {
 	c := m.running
 	switch {
 	case s.ceremony > m.ceremonies:
 		return ErrStale
 	case c == nil || c.number != s.ceremony || c.record != none:
-		return nil // Every member brings the record, so all but the first come late.
+		return nil // Every member submits the record, so duplicates are normal.
 	}
 	params := c.generationParams(env)
 	key, err := dkg.VerifyRecord(params, s.body)

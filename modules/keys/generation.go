@@ -12,7 +12,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A peer can make this node repeat all its broadcast messages four times at once, and then once in ten seconds.
+// These constants limit how often a peer can make this node resend all its broadcast messages: four times in a burst,
+// and then once every ten seconds.
 const (
 	resendSeconds = 10
 	resendBurst   = 4
@@ -47,7 +48,8 @@ type generation struct {
 type peer struct {
 	id module.MemberID
 
-	// needsResend is true from the peer's request, or a loss of messages, until the budget allows the resending.
+	// needsResend is set when the peer asks for a resend or messages were lost. It is cleared when the rate limit
+	// allows the resend.
 	needsResend bool
 	budget      protocols.Bucket
 }
@@ -112,7 +114,7 @@ func (g *generation) receive(now protocols.Time, from module.MemberID, body []by
 	}
 }
 
-// peerUp makes up for messages that were lost, which may include this node's own request to resend.
+// peerUp recovers from lost messages. These may include this node's own request that the peer resend its messages.
 func (g *generation) peerUp(id module.MemberID, out *module.Effects) {
 	if p := g.peer(id); p != nil {
 		p.needsResend = true
@@ -166,7 +168,8 @@ func (g *generation) routeMachine(now protocols.Time, e dkg.Effects, out *module
 	}
 }
 
-// report passes faults on. A proof means something only together with the ceremony, so it leaves as evidence.
+// report forwards faults to the driver. A fault's proof can be verified only together with the ceremony's parameters,
+// so report packages both as evidence.
 func (g *generation) report(faults []protocols.Fault, out *module.Effects) {
 	for _, fault := range faults {
 		if proof, ok := evidence.FromCeremony(g.context, fault); ok {

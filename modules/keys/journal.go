@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A journal mirrors what the reactor has on disk: the records of package echo, under the key "<ceremony>/<echo's key>".
-// They keep a node from contradicting its own votes after a restart, and hold no secret.
+// A journal is an in-memory copy of the reactor's persisted records. These are the records of package echo, under the
+// key "<ceremony>/<echo's key>". They keep a node from contradicting its own votes after a restart, and hold no secret.
 type journal map[uint64]map[string][]byte
 
 func (j journal) put(ceremony uint64, key string, value []byte) {
@@ -24,7 +24,7 @@ func (j journal) put(ceremony uint64, key string, value []byte) {
 
 func diskKey(ceremony uint64, key string) string { return strconv.FormatUint(ceremony, 10) + "/" + key }
 
-// load takes the records of earlier processes.
+// load reads the records that earlier processes have persisted.
 func (j journal) load(records []protocols.Record) error {
 	for _, record := range records {
 		prefix, key, _ := strings.Cut(record.Key, "/")

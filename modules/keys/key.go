@@ -15,11 +15,12 @@ type Suite = rfc9591.Suite
 // Bitcoin is the suite of keys that make BIP 340 signatures, by BIP 445.
 const Bitcoin Suite = 0
 
-// A Kind tells what a key may sign (K1).
+// A Kind determines what a key may sign (K1).
 type Kind uint8
 
 const (
-	// Treasury keys hold the federation's funds and sign only what the log has decided. Each committee makes one.
+	// Treasury keys hold the federation's funds, and sign only what the log has decided. Each new committee generates a
+	// new treasury key.
 	Treasury Kind = iota + 1
 
 	// Signer keys sign what the members' validators approve, outside the log. They are made on request.
@@ -50,15 +51,15 @@ type Key struct {
 	// ChainCode is the BIP 32 chain code of a Bitcoin key, and zero in other suites (K6).
 	ChainCode [32]byte
 
-	// Committee is the number of the first committee that held the key. A threshold of that committee, or of any later
-	// committee, can sign with the key for ever.
+	// Committee is the number of the first committee that held the key. Resharing does not invalidate old shares, so a
+	// threshold of that committee, or of any later committee, can sign with the key for ever.
 	Committee uint32
 
 	// Usable is true once the log holds a signature by the key. Until then nobody may rely on the key (K6).
 	Usable bool
 
-	// Record is the hash of the blob from which the current committee's shares follow (K9). A record of resharing
-	// covers several keys, and Position is the index of this key among them.
+	// Record is the hash of the blob from which the members of the current committee compute their shares (K9). The
+	// record of a resharing covers several keys, and Position is the index of this key among them.
 	Record   module.Hash
 	Position int
 
@@ -101,8 +102,8 @@ func (m *Module) Key(name string) (Key, bool) {
 	return Key{}, false
 }
 
-// Treasury returns the current treasury key, which is the newest usable one. It returns false until the founding is
-// complete.
+// Treasury returns the current treasury key, which is the newest usable treasury key. It returns false until the
+// founding is complete.
 func (m *Module) Treasury() (Key, bool) {
 	for _, key := range slices.Backward(m.keys) {
 		if key.Kind == Treasury && key.Usable {
@@ -116,7 +117,8 @@ func (m *Module) Treasury() (Key, bool) {
 // be made.
 func (m *Module) Queued() []Order { return slices.Clone(m.queue) }
 
-// An Order is the instruction to make a key: a decided request, or the need of a new committee for a treasury key.
+// An Order is the instruction to generate a key. It results from a decided request for a signer key, or from a change
+// of committee, which needs a new treasury key.
 type Order struct {
 	Name  string
 	Suite Suite

@@ -22,7 +22,7 @@ type Membership interface {
 	// Reconfiguration returns the running reconfiguration, if there is one.
 	Reconfiguration() (membership.Reconfiguration, bool)
 
-	// Ready reports that the target of that reconfiguration holds all keys and can take over.
+	// Ready reports that the next committee of that reconfiguration holds shares of all keys and can take over.
 	Ready(number uint64)
 
 	// Card returns the card of a member or an applicant.
@@ -60,16 +60,19 @@ type state struct {
 	// revision increases with each change of keys or retired, other than of Key.Usable.
 	revision uint64
 
-	// queue holds the signer keys that were decided and do not exist yet. Only the first can be in the making.
+	// queue holds the signer keys that were decided and do not exist yet. Only the first of them can have a running
+	// ceremony.
 	queue []Order
 
 	// ceremonies is the number of ceremonies that have started, and so the number of the newest.
 	ceremonies uint64
 
-	// running is the ceremony that runs, or nil. The ceremony of a reconfiguration runs until the switch.
+	// running is the current ceremony, or nil. The ceremony of a reconfiguration stays here until the next committee
+	// takes over.
 	running *ceremony
 
-	// convicted holds the members that have dealt a bad share since the last switch. They deal no more (K4).
+	// convicted holds the members of the current committee that have provably dealt a bad share. Their further dealings
+	// are not accepted (K4).
 	convicted []module.MemberID
 }
 
@@ -146,7 +149,8 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return err
 }
 
-// EndEntry starts the ceremony that is due (K7), and tells the membership when its target is ready (K5).
+// EndEntry starts the ceremony that is due (K7), and notifies the membership module when the next committee holds all
+// its shares (K5).
 func (m *Module) EndEntry(env module.Env) {
 	change, isChanging := m.members.Reconfiguration()
 	switch {
@@ -170,7 +174,7 @@ func (m *Module) Switch(env module.Env) {
 	m.finish(env)
 }
 
-// Versions returns 1 and 1.
+// Versions implements [module.Versioned]. This release supports only version 1.
 func (m *Module) Versions() (oldest, newest uint32) { return 1, 1 }
 
 // Upgrade abandons an incomplete ceremony, so that no ceremony mixes two versions. EndEntry starts it again (U2).

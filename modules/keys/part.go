@@ -11,13 +11,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A part is this node's work in one resharing session. It follows from the state and the host secret, so nothing is
-// stored, and a restart gives the same statements.
+// A part is this node's work in one resharing session. It is computed deterministically from the state and the host
+// key's secret, so nothing is stored, and the node produces the same statements after a restart.
 type part struct {
 	ceremony uint64
 	index    int // of the session
 
-	// dealing is the statement that brings this member's dealing.
+	// dealing is the encoded statement that contains this member's dealing.
 	dealing *future[[]byte]
 
 	// response is this node's response to the dealings that basis identifies.
@@ -30,7 +30,7 @@ type response struct {
 	record  []byte // the session's record without acknowledgements
 	finding []byte // proposes that record as the transcript
 
-	// A participant has either a complaint, which is a whole statement, or an acknowledgement.
+	// A participant sets either complaint, which is a complete encoded statement, or its acknowledgement.
 	complaint []byte
 	ack       *[reshare.AckSize]byte
 }
@@ -51,7 +51,8 @@ func (r *Reactor) advancePart(local module.Local, s *session, p *part, out *modu
 	return nil
 }
 
-// startDealing starts the job that deals this member's shares, unless these are still being computed.
+// startDealing starts the job that reshares this member's shares. It does nothing while the member is still computing
+// those shares.
 func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *module.Effects) error {
 	if slices.ContainsFunc(s.keys, func(i int) bool { return r.holding(r.state.keys[i]) == nil }) {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds both halves of rule K6: a new key becomes usable when the log shows a signature by it.
+// This file implements rule K6 in both the module and the reactor: a new key becomes usable when the log contains a
+// signature by that key.
 
 const tagChallenge = "frostfed/v1/keys/proof"
 
@@ -45,7 +46,7 @@ func (m *Module) unproven(view module.View, challenge module.Hash) *Key {
 func (m *Module) applyKeyProof(env module.Env, s statement) error {
 	key := m.unproven(env, s.subject)
 	if key == nil {
-		return nil // Every member brings the proof, so all but the first come late.
+		return nil // Every member submits the proof, so duplicates are normal.
 	}
 	if !key.verify(s.subject[:], s.body) {
 		return fmt.Errorf("keys: key proof: %w", module.ErrForged)
@@ -70,14 +71,15 @@ func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	return tasks
 }
 
-// Signed takes the signature on a challenge, which this member then brings to the log.
+// Signed receives a new key's signature on its challenge. The member then submits the signature to the log.
 func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
 	r.proofs[task] = signatures[0]
 	r.changed = true
 	return module.Effects{}
 }
 
-// Signatures returns the signature on a challenge until the log shows it.
+// Signatures returns a new key's signature on its challenge, or nil. The reactor keeps the signature only until the log
+// contains it.
 func (r *Reactor) Signatures(task module.Hash) [][]byte {
 	if signature := r.proofs[task]; signature != nil {
 		return [][]byte{signature}

@@ -26,7 +26,7 @@ type ReactorConfig struct {
 	Estimate protocols.Estimator
 }
 
-// A Reactor plays one node's part in ceremonies, and holds that node's shares in memory.
+// A Reactor runs the key ceremonies for one node, and holds that node's secret shares in memory.
 type Reactor struct {
 	state *Module
 	cfg   ReactorConfig
@@ -55,7 +55,7 @@ var _ interface {
 	module.Describer
 } = (*Reactor)(nil)
 
-// A role is what one node does in one ceremony.
+// A role holds this node's local state in one ceremony.
 type role struct {
 	ceremony  uint64
 	committee module.Committee
@@ -82,7 +82,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	}
 }
 
-// Start takes the records of an interrupted key generation.
+// Start loads the records of a key generation that a restart has interrupted.
 func (r *Reactor) Start(records []protocols.Record) error { return r.journal.load(records) }
 
 // currentRole returns this node's role in the running ceremony, or nil. The state may have changed since the last
@@ -102,8 +102,8 @@ func (r *Reactor) currentGeneration() *generation {
 	return nil
 }
 
-// Handle takes a message, news of a peer or the result of a job. It drops messages of other ceremonies: a node asks for
-// them again when it opens a ceremony.
+// Handle processes a message, a change in a peer's reachability or the result of a job. It drops messages that do not
+// belong to the running ceremony, which is safe because a node asks its peers to resend when it joins a ceremony.
 func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
 	var out module.Effects
 	g := r.currentGeneration()
@@ -182,8 +182,8 @@ func (r *Reactor) openRole(local module.Local, out *module.Effects) {
 	r.changed = true
 }
 
-// Desired returns this node's statements that the state lacks, small statements first. Its findings are the
-// transcripts.
+// Desired returns this node's statements that the state lacks, small statements first. Its findings are the transcripts
+// that this node has computed for the resharing sessions.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	statements = r.proofStatements(local)
 	role := r.currentRole()

@@ -10,13 +10,15 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// errRecord reports a blob that is not what the state says. It cannot occur within the fault model.
+// errRecord reports that a blob of the state does not decode as a record. This cannot happen while at most f members
+// are faulty.
 var errRecord = errors.New("keys: corrupt record")
 
-// A record is the public result of a key generation or of a resharing session, and is stored as a blob. It needs no
-// older record: with a participant's host secret, it gives that participant's share of each of its keys (K9).
+// A record is the public result of a key generation or of a resharing session, and is stored as a blob. A participant
+// computes its share of each of the record's keys from the record and its host key's secret alone, without any older
+// record (K9).
 type record struct {
-	// keys holds the keys with their public shares. These also follow from data, but take up to seconds to compute.
+	// keys holds the keys with their public shares. They could be computed from data, but that can take seconds.
 	keys []reshare.Key
 
 	// generation holds the parameters of the key generation, or nil if the keys were reshared.

@@ -11,7 +11,7 @@ import (
 
 // This file holds what the recovery file needs from this module.
 
-// Revision increases whenever a key is made or retired, and with each switch.
+// Revision returns a number that increases whenever a key is created or retired, and with each change of committee.
 func (m *Module) Revision() uint64 { return m.revision }
 
 // Retired returns the retired keys whose records the state keeps, in the order of their retirement: all treasury keys,
@@ -37,7 +37,8 @@ func RecoveryData(view module.View, key Key) (data []byte, isReshared bool, err 
 	if err != nil || r.generation == nil || key.Suite != Bitcoin {
 		return r.data, r.generation == nil, err
 	}
-	// Other implementations of ChillDKG do not know the binding that follows the recovery data.
+	// Strip this project's additional data from the end, so that other implementations of ChillDKG can read the
+	// recovery data.
 	hostKeys := protocols.Map(r.generation.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
 	params, err := chilldkg.NewSessionParams(hostKeys, r.generation.Threshold)
 	if err != nil || len(r.data) < params.RecoverySize() {

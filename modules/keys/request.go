@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxKeys is the number of live and queued signer keys at which NewKey is refused. Treasury keys do not count,
-	// because every change of members adds one (K8).
+	// MaxKeys is the largest number of live and queued signer keys. At this limit, NewKey is refused. Treasury keys do
+	// not count, because every change of members adds a treasury key (K8).
 	MaxKeys = 64
 
 	// MaxName is the length in bytes of the longest name of a key.
@@ -37,7 +37,7 @@ type Action uint8
 // The actions.
 const (
 	NewKey Action = iota + 1 // make a signer key (K7)
-	Retire                   // stop using a key and handing it on (K8)
+	Retire                   // stop using a key, and do not reshare it to later committees (K8)
 )
 
 // A Request is the content of a request to this module.

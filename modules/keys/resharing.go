@@ -11,9 +11,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds the steps by which the log takes a session from its first dealing to its record.
+// This file holds the module's side of a resharing session, from the first dealing to the final record.
 
-// applyDealing takes a member's dealing if the session still needs one (K3).
+// applyDealing stores a member's dealing if the session still needs dealings (K3).
 func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, st statement) error {
 	committee := env.Committee()
 	dealer := slices.Index(committee.Members, from)
@@ -100,7 +100,8 @@ func (m *Module) applyComplaint(env module.Env, s *session, st statement) error 
 	return nil
 }
 
-// void removes a dealer's dealing, if the session has it, together with all that was built on it.
+// void removes the dealing of dealer, if the session has it, together with the transcript and the acknowledgements that
+// depend on it.
 func (s *session) void(dealer int) {
 	if i := slices.Index(s.dealings, s.dealingOf(dealer)); i >= 0 {
 		s.dealings = slices.Delete(s.dealings, i, i+1)
@@ -108,7 +109,8 @@ func (s *session) void(dealer int) {
 	}
 }
 
-// applyAck takes a participant's acknowledgement of the present transcript. The last one completes the session (K5).
+// applyAck stores a participant's acknowledgement of the present transcript. The session is complete when all
+// participants have acknowledged (K5).
 func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, st statement) error {
 	receiver := m.running.indexOf(from)
 	switch {

@@ -13,7 +13,8 @@ import (
 
 const tagBasis = "frostfed/v1/keys/dealings"
 
-// keysPerSession keeps a dealing small enough for one command: among 128 members it has 216 KiB.
+// keysPerSession is the largest number of keys in one resharing session. It keeps a dealing small enough for one
+// command: with 128 members, a dealing has 216 KiB.
 const keysPerSession = 32
 
 // A session reshares some keys of one suite. It collects t dealings, then their transcript, and then the
@@ -22,13 +23,13 @@ type session struct {
 	// keys holds indices into the live keys. No key is made or retired during a reconfiguration, so they stay valid.
 	keys []int
 
-	// dealings holds at most t dealings, in log order. Each has another dealer, and no dealer is convicted.
+	// dealings holds at most t dealings, in log order. Their dealers are distinct, and no dealer is convicted.
 	dealings []*dealing
 
 	// transcript is the blob that members have computed from exactly these dealings, or none.
 	transcript module.Hash
 
-	// acks holds the valid acknowledgements of that transcript, in log order. Each has another receiver.
+	// acks holds the valid acknowledgements of that transcript, in log order. Their receivers are distinct.
 	acks []ack
 
 	// record is the blob of the result, and none until the session is complete.
@@ -117,7 +118,8 @@ func (m *Module) session(ceremony uint64, index int) (*session, error) {
 	return m.running.sessions[index], nil
 }
 
-// owesDealing reports whether a session waits for a dealing that a node could give.
+// owesDealing reports whether the session still needs dealings, and the node may contribute a dealing and has not done
+// so.
 func (m *Module) owesDealing(committee module.Committee, s *session, id module.MemberID) bool {
 	dealer := slices.Index(committee.Members, id)
 	return dealer >= 0 && s.needsDealings(committee) && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)

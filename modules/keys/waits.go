@@ -10,7 +10,7 @@ import (
 
 // The reasons for which this module waits.
 const (
-	WaitGeneration = "key_generation"   // participants must broadcast; one that has cheated stays listed
+	WaitGeneration = "key_generation"   // participants must broadcast; a participant that has cheated stays listed
 	WaitDealings   = "dealings"         // members must deal their shares
 	WaitTranscript = "transcript"       // members must sum up the dealings
 	WaitAcks       = "acknowledgements" // participants must check their new shares
@@ -42,8 +42,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	return waits
 }
 
-// Owing returns the nodes that owe a step in the running ceremony, as far as this node can see, in ascending order. A
-// node owes a step from when it has all inputs for it until it has sent a valid message (M3).
+// Owing returns the nodes for whose messages the running ceremony is waiting, as far as this node can see, in ascending
+// order. A node is listed from the time when it has all inputs for its next step until it has sent a valid message
+// (M3).
 func (r *Reactor) Owing() []module.MemberID {
 	role := r.currentRole()
 	if role == nil {

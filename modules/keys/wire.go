@@ -17,7 +17,7 @@ const (
 	opKeyProof                // a signature by a new key (K6)
 )
 
-// A statement is any statement to this module. Those that applicants make have less than 128 bytes.
+// A statement is any statement to this module. The statements of applicants have less than 128 bytes.
 type statement struct {
 	op op
 
@@ -27,8 +27,8 @@ type statement struct {
 	// session is the index of the resharing session, in a dealing, a complaint and an acknowledgement.
 	session int
 
-	// subject is what an acknowledgement or a key proof signs: the hash of the transcript's blob, or the key's
-	// challenge. It lets the module tell a late statement from a forged one.
+	// subject is the value that an acknowledgement or a key proof signs: the hash of the transcript's blob, or the
+	// key's challenge. With it, the module can distinguish an outdated statement from a forged statement.
 	subject module.Hash
 
 	// signature is the dealer's identity signature on a dealing, or the acknowledgement itself.

@@ -33,8 +33,8 @@ const (
 
 // Limits that each member applies to each proposer separately (G6).
 const (
-	// MaxOpen and MaxOpenBytes bound the open requests. Together they fit into a link's send buffer, so sending all
-	// of them again cannot overflow it.
+	// MaxOpen and MaxOpenBytes limit the number and the total size of a proposer's open requests. Within these limits
+	// all open requests fit into a link's send buffer, so resending them cannot overflow it.
 	MaxOpen      = 256
 	MaxOpenBytes = 2 << 20
 

@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/codec"
 )
 
-// A Kind tells how to read a [Payload] and its result. A validator must check the kind, because the same signature can
-// be requested under several kinds (G13).
+// A Kind determines the format of a [Payload] and of its result. A validator must check the kind, because the same
+// signature can be requested under several kinds (G13).
 type Kind uint8
 
 const (
@@ -25,8 +25,8 @@ const (
 	// a "simple" signature in base64.
 	BIP322
 
-	// PSBT asks a Bitcoin key to sign each input of a PSBT that names it; see [bitcoin.PSBT.Slots]. The PSBT is of
-	// version 0 or 2, in binary or base64. The result is a binary PSBT of version 0 with the signatures added.
+	// PSBT asks a Bitcoin key to sign each input of a PSBT that refers to this key; see [bitcoin.PSBT.Slots]. The PSBT
+	// is of version 0 or 2, in binary or base64. The result is a binary PSBT of version 0 with the signatures added.
 	PSBT
 
 	// RFC9591 asks a key of any other suite to sign a message as it is. The result is the signature.
@@ -46,7 +46,7 @@ func enumName[T ~uint8](names []string, value T) string {
 	return fmt.Sprint(uint8(value))
 }
 
-// A Payload is what a request asks to have signed. Fields that its kind does not use must be empty.
+// A Payload is the content that a request asks the federation to sign. Fields that its kind does not use must be empty.
 type Payload struct {
 	Kind Kind
 

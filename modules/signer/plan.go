@@ -13,13 +13,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A plan holds the signatures that a payload needs. Each member computes it from the payload and the key alone (G12).
+// A plan lists the signatures that must be made for a payload. Each member computes it from the payload and the key
+// alone (G12).
 type plan struct {
 	key   keys.Key
 	kind  Kind
 	items []module.SigningItem
 
-	signingKey []byte         // that the signature verifies under, for all kinds but PSBT
+	signingKey []byte         // the public key that verifies the signature; unused for PSBT
 	packet     *bitcoin.PSBT  // for PSBT
 	slots      []bitcoin.Slot // for PSBT, one for each item
 }
@@ -100,7 +101,7 @@ func (p *plan) verify(signatures [][]byte) bool {
 	})
 }
 
-// result puts verified signatures into the form that the kind of the payload promises.
+// result encodes verified signatures in the result format of the payload's kind.
 func (p *plan) result(signatures [][]byte) ([]byte, error) {
 	if p.kind == PSBT {
 		return p.packet.WithSignatures(p.slots, signatures)

@@ -30,10 +30,11 @@ type Proposal struct {
 	IdempotencyKey string
 }
 
-// Finished reports that a request of this member has ended. Its record is in the same effects.
+// Finished reports that a request of this member has ended. The effects that contain this event also persist the
+// request's final state.
 type Finished struct{ Status Status }
 
-// An ownRequest is what only the proposer knows of a request.
+// An ownRequest holds the data about a request that only its proposer has.
 type ownRequest struct {
 	idempotencyKey string
 	state          State
@@ -46,8 +47,9 @@ type ownRequest struct {
 	// members in this member's state; they do not count.
 	verdicts map[module.MemberID]Verdict
 
-	// offered holds the signatures that other members have sent and that are not verified yet. A nil element marks a
-	// member whose signatures were taken for verification: it gets no second try. verifying is true during that job.
+	// offered holds the unverified signatures that other members have sent. A member's element becomes nil when its
+	// signatures are handed to a job for verification, and that member cannot offer signatures again. verifying is true
+	// during that job.
 	offered   map[module.MemberID][][]byte
 	verifying bool
 
@@ -55,7 +57,7 @@ type ownRequest struct {
 	signatures [][]byte
 	result     []byte
 
-	// stored is what the request counts towards Config.MaxStoredBytes. Only the store sets it.
+	// stored is the number of bytes that the request counts towards Config.MaxStoredBytes. Only the store sets it.
 	stored int
 }
 
@@ -143,8 +145,8 @@ func (r *Reactor) newEntry(local module.Local, p Proposal) (*entry, error) {
 	return &entry{Request: request, position: request.serial, review: &review{plan: plan}, own: own}, nil
 }
 
-// Cancel ends an open request of this member, and asks the other members to stop signing it. A signature may exist all
-// the same (G8). If the request has ended already, Cancel returns its status and does nothing.
+// Cancel ends an open request of this member, and asks the other members to stop signing it. They may already have
+// produced a signature (G8). If the request has ended already, Cancel returns its status and does nothing.
 //
 // Errors are ErrUnknownRequest and ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx module.Effects, err error) {
@@ -160,8 +162,9 @@ func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx 
 	return r.status(local, e), fx, nil
 }
 
-// announce sends all open requests of this member to nodes that may lack them (G1). The inventory goes first, so that
-// requests whose end was missed no longer count against the quota.
+// announce sends all open requests of this member to nodes that may lack them (G1). It first sends the list of open
+// requests, so that a receiver drops requests whose end it has missed, and these no longer count against this member's
+// quota.
 func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
 	var ids []module.Hash
 	for _, e := range r.open {
@@ -184,8 +187,8 @@ func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
 	}
 }
 
-// advanceOwn ends an open request of this member if it can no longer be signed (G7), and else verifies what other
-// members have offered.
+// advanceOwn ends an open request of this member if it can no longer be signed (G7). Otherwise it verifies the
+// signatures that other members have sent.
 func (r *Reactor) advanceOwn(local module.Local, fx *module.Effects, e *entry) {
 	committee := local.Committee()
 	refusals := len(e.own.voters(committee, Refuse))
@@ -213,8 +216,8 @@ func (o *ownRequest) voters(committee module.Committee, vote Vote) (members []mo
 	return members
 }
 
-// verifyOffer starts to verify one member's signatures. This is how a proposer that has not approved its own request,
-// and so takes no part in signing it, gets the result (G4).
+// verifyOffer starts a job that verifies the signatures that one member has sent. A proposer whose own validator has
+// not approved the request takes no part in signing, and gets the result in this way (G4).
 func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e *entry) {
 	own, plan := e.own, e.review.plan
 	if own.verifying || plan == nil {

@@ -22,7 +22,8 @@ type Keys interface {
 type Config struct {
 	Keys Keys
 
-	// HasValidator tells whether the driver answers Validate events. If not, this member refuses every request (G3).
+	// HasValidator is true if the driver answers Validate events. If it is false, this member refuses every request
+	// (G3).
 	HasValidator bool
 
 	// Retention is how many milliseconds a finished request is kept. Zero means DefaultRetention.
@@ -39,7 +40,7 @@ type Config struct {
 type Reactor struct {
 	cfg Config
 
-	// byID, all and open hold the same entries, except that open lacks the finished ones. The slices are sorted by
+	// byID, all and open hold the same entries, except that open omits the finished requests. The slices are sorted by
 	// position. Only add, closeEntry and remove change them.
 	byID      map[module.Hash]*entry
 	all, open []*entry
@@ -47,14 +48,15 @@ type Reactor struct {
 	// position is the highest position of any entry so far.
 	position uint64
 
-	// quotas holds what each proposer uses at this member. It has no element for a proposer that uses nothing.
+	// quotas holds the resources that each proposer uses at this member. It has no element for a proposer that uses
+	// nothing.
 	quotas map[module.MemberID]quotaUse
 
 	// tickets holds the entry of each Validate event that has not been answered. That entry may have ended.
 	tickets    map[Ticket]*entry
 	lastTicket Ticket
 
-	// jobs holds the continuation of each running job.
+	// jobs holds the callback that receives the result of each running job.
 	jobs    map[string]func(module.Local, *module.Effects, any)
 	lastJob uint64
 
@@ -74,7 +76,7 @@ type entry struct {
 	// review is this member's part as validator and signer. It is nil once the request has ended.
 	review *review
 
-	// own is nil unless this member is the proposer. Only such an entry is kept after the request has ended.
+	// own is nil unless this member is the proposer. Other members delete the entry when the request ends.
 	own *ownRequest
 }
 
@@ -177,7 +179,8 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 	return fx, false, min(deadline, r.prune(local, &fx))
 }
 
-// clockAt converts a future date to the monotonic clock. It looks at most a minute ahead, because the date can jump.
+// clockAt converts a future wall-clock time to the monotonic clock. The result is at most a minute from now, because
+// the wall clock can jump.
 func clockAt(local module.Local, date int64) protocols.Time {
 	return local.Now() + protocols.Time(min(date-local.Date(), minute))
 }
@@ -224,7 +227,7 @@ func (r *Reactor) remove(fx *module.Effects, e *entry) {
 // without removes an entry from a slice that holds it and is sorted by position.
 func without(entries []*entry, e *entry) []*entry {
 	i := search(entries, e.position)
-	if i == 0 { // the usual case for a long history, which must not be moved each time
+	if i == 0 { // the usual case, which must not copy a long history
 		entries[0] = nil
 		return entries[1:]
 	}
@@ -236,7 +239,7 @@ func search(entries []*entry, position uint64) int {
 	return sort.Search(len(entries), func(i int) bool { return entries[i].position >= position })
 }
 
-// charge adds to what a proposer uses of its quota. Negative values release it.
+// charge adds change to the resources that proposer uses of its quota. Negative values release resources.
 func (r *Reactor) charge(proposer module.MemberID, change quotaUse) {
 	s := r.quotas[proposer]
 	s.open += change.open
@@ -250,7 +253,8 @@ func (r *Reactor) charge(proposer module.MemberID, change quotaUse) {
 	}
 }
 
-// startJob has the driver call run outside the loop. then gets the result as part of a later input.
+// startJob asks the driver to call run outside the event loop. The callback then receives the result in a later call of
+// Handle.
 func startJob[T any](r *Reactor, fx *module.Effects, run func() T, then func(module.Local, *module.Effects, T)) {
 	r.lastJob++
 	id := strconv.FormatUint(r.lastJob, 10)

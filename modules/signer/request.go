@@ -31,11 +31,12 @@ type Request struct {
 	// Deadline is the time in Unix milliseconds from which no honest member signs the request (G5).
 	Deadline int64
 
-	// serial tells apart requests of one proposer that are equal in all other fields.
+	// serial distinguishes requests of one proposer that are equal in all other fields.
 	serial uint64
 }
 
-// form is what the proposer sends. The receiver knows the proposer and computes the ID.
+// form encodes or decodes the request as the proposer sends it. It omits the proposer, which the receiver knows, and
+// the ID, which the receiver computes.
 func (r *Request) form(c *codec.Codec) {
 	codec.Int(c, 8, &r.serial)
 	codec.Int(c, 8, &r.Deadline)

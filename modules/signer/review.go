@@ -17,7 +17,7 @@ type review struct {
 	// ticket is not 0 while the validator is being asked.
 	ticket Ticket
 
-	// verdict is what the proposer was last told. It never changes once it is Approve or Refuse.
+	// verdict is the verdict that this member last sent to the proposer. It never changes once it is Approve or Refuse.
 	verdict Verdict
 
 	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
@@ -29,7 +29,7 @@ type review struct {
 
 func (v *review) decided() bool { return v.verdict.Vote == Approve || v.verdict.Vote == Refuse }
 
-// deadline returns when the review can go on without any input.
+// deadline returns when the review must be advanced even if no input arrives.
 func (v *review) deadline(now protocols.Time) protocols.Time {
 	if v.retryAt > now {
 		return v.retryAt
@@ -37,8 +37,8 @@ func (v *review) deadline(now protocols.Time) protocols.Time {
 	return protocols.Never
 }
 
-// handleRequest takes a request from its proposer. The proposer and the key are checked later, because this member may
-// be behind in the log (G2).
+// handleRequest stores a request that its proposer has sent. The proposer and the key are checked later, because this
+// member may be behind in the log (G2).
 func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from module.MemberID, request Request) {
 	request.Proposer = from
 	request.ID = request.hash(local.Committee().Federation)
@@ -55,7 +55,8 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 	case request.Deadline > local.Date()+MaxLifetime+clockTolerance:
 		reject(Refuse, "the deadline is too far ahead by this member's clock")
 	case full != nil:
-		// Not a refusal: if messages were lost, the proposer's next inventory frees the quota.
+		// The answer is Later and not Refuse, because the quota may be used up by requests whose end this member has
+		// missed. The proposer's next list of open requests frees it.
 		reject(Later, full.Error())
 		fx.Blame(from, FaultOverQuota, full.Error())
 	default:
@@ -171,7 +172,7 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (f
 	return fx
 }
 
-// answer sets this member's verdict, and tells the proposer if it has changed.
+// answer sets this member's verdict, and sends it to the proposer if it has changed.
 func answer(fx *module.Effects, e *entry, verdict Verdict) {
 	verdict = verdict.printable()
 	if verdict == e.review.verdict {
@@ -185,7 +186,7 @@ func answer(fx *module.Effects, e *entry, verdict Verdict) {
 	}
 }
 
-// repeatAnswer sends the proposer again all that this member has told it about a request.
+// repeatAnswer resends this member's verdict and signatures for a request to its proposer.
 func repeatAnswer(fx *module.Effects, e *entry) {
 	if e.own != nil {
 		return

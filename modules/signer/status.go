@@ -10,9 +10,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A State tells whether and how a request has ended. Only Open ever changes.
+// A State describes whether and how a request has ended. Every state but Open is final.
 //
-// No state promises that a signature does not exist: members may have signed before they learnt of the end (G8).
+// No state guarantees that a signature does not exist, because members may have signed before they learnt that the
+// request had ended (G8).
 type State uint8
 
 // The states of a request.
@@ -46,8 +47,8 @@ const (
 	WaitLimit      = "signer_limit"      // Propose returns ErrLimit
 )
 
-// A Status is a copy of what this member knows of a request. It knows its own requests until their retention is over,
-// and those of other members while they are open.
+// A Status is a copy of this member's data about a request. A member keeps its own requests until Config.Retention has
+// passed after their end, and the requests of other members while they are open.
 type Status struct {
 	Request
 	State State
@@ -210,7 +211,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	return waits
 }
 
-// Usage tells how close this member is to its limits, for metrics.
+// Usage reports how close this member is to its limits, for metrics.
 type Usage struct {
 	// Open and OpenBytes cover this member's own requests. Their limits are MaxOpen and MaxOpenBytes.
 	Open, OpenBytes int

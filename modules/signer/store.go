@@ -30,8 +30,8 @@ type store struct {
 	bytes int
 }
 
-// save writes the record of a request that was just opened or has just ended. The record is never deferred, so a crash
-// cannot undo what the application or another member has been told.
+// save persists a request that was just opened or has just ended. The write is never deferred, so a crash cannot undo a
+// state that the application or another member has already seen.
 func (s *store) save(fx *module.Effects, e *entry) {
 	value := codec.Write(e.formRecord)
 	fx.Persist = append(fx.Persist, protocols.Record{Key: e.ID.String(), Value: value})

@@ -29,10 +29,10 @@ type Validate struct {
 // interrupt the validator.
 type ValidationCancelled struct{ Ticket Ticket }
 
-// A Ticket names one [Validate] event within one process.
+// A Ticket identifies one [Validate] event within one process.
 type Ticket uint64
 
-// A Vote is what a validator says about a request.
+// A Vote is a validator's answer about a request.
 type Vote uint8
 
 const (
@@ -42,7 +42,7 @@ const (
 	// Refuse keeps this member from signing. The validator is not asked again by this process.
 	Refuse
 
-	// Later has the validator asked again, after a delay that doubles from 250 ms to 30 s.
+	// Later makes the reactor ask the validator again, after a delay that doubles from 250 ms to 30 s.
 	Later
 )
 

@@ -13,7 +13,7 @@ const tagCeremony = "frostfed/v1/evidence/ceremony"
 // A Participant is a peer ID with its host public key.
 type Participant = dkg.Member
 
-// A Ceremony is the scope of one key generation.
+// A Ceremony identifies one key generation and its participants.
 type Ceremony struct {
 	Federation module.Hash
 
@@ -40,8 +40,8 @@ func (c *Ceremony) form(f *codec.Codec) {
 	f.Check(len(c.Participants) <= protocols.MaxMembers)
 }
 
-// Notary returns the notary of this ceremony's broadcasts. A key generation that uses it reports proofs that
-// [Evidence.Verify] accepts.
+// Notary returns the dkg.Notary that verifies the signatures on this ceremony's broadcasts. A key generation that uses
+// it reports proofs that [Evidence.Verify] accepts.
 func (c Ceremony) Notary(verify protocols.Verify) dkg.Notary {
 	id := c.ID()
 	return dkg.Notary{

@@ -66,9 +66,9 @@ func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	if !ok {
 		return Verdict{}, errors.New("the complaint is malformed")
 	}
-	// The complaint supplies the dealer's index, and the accuser could lie about it. The signed dealing passes its
-	// checks under one index only, because its proof of knowledge covers the index. So a dealing that fails them must
-	// never convict: under a wrong index every honest dealing fails.
+	// The dealer's index comes from the complaint, so a faulty accuser could falsify it. A signed dealing passes
+	// CheckDealing under one index only, because its proof of knowledge covers the index. Every honest dealing
+	// therefore fails under a wrong index, and such a failure must never convict the dealer.
 	dealing, err := session.CheckDealing(index, p.dealing)
 	if err != nil {
 		return Verdict{}, err

@@ -107,7 +107,8 @@ func (e *Evidence) form(c *codec.Codec) {
 	c.Rest(&e.proof)
 }
 
-// formCommittee leaves out the ID. A reader computes it, so that it always matches the other fields.
+// formCommittee encodes or decodes a committee without its ID. The decoder computes the ID, so that it always matches
+// the other fields.
 func formCommittee(c *codec.Codec, committee *module.Committee) {
 	c.Fixed(committee.Federation[:])
 	codec.Int(c, 4, &committee.Number)

@@ -53,8 +53,9 @@ type Received struct {
 	Body     []byte
 }
 
-// Up reports that a peer has become reachable, that messages to it were lost, or that it is a neighbour with another
-// roster. In each case the caller should send again what that peer needs. Up can repeat without a [Down].
+// Up reports that a peer has become reachable, that messages to it were lost, or that it is a neighbour with a
+// different roster. In each case the caller should resend the messages that the peer still needs. Up can repeat without
+// a [Down].
 type Up struct{ Peer protocols.NodeID }
 
 // Down reports that a peer that was up has no link and no route, or has stopped answering.
@@ -120,8 +121,8 @@ func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
 	return Effects{}
 }
 
-// Step takes a frame from a direct link, and owns it from now on. The driver has authenticated the sender. Frames of
-// unknown nodes are ignored, because they may have been in flight when the roster changed.
+// Step processes a frame from a direct link, and takes ownership of the frame. The driver must have authenticated the
+// sender. Frames of unknown nodes are ignored, because they may have been in flight when the roster changed.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, frame []byte) Effects {
 	var e Effects
 	p := m.peer(from)
@@ -135,8 +136,8 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol proto
 	return e
 }
 
-// LinkUp reports an authenticated connection to a node, which need not be in the roster. A conversation can hold about
-// 10 MiB, so the driver must limit whom it lets connect.
+// LinkUp reports an authenticated connection to a node, which need not be in the roster. The state for one peer can
+// take about 10 MiB, so the driver must restrict which nodes may connect.
 func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
 	var e Effects
 	if id == m.cfg.Self {

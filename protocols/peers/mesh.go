@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// joinDelay is the time in milliseconds before a link joins a new overlay, or joins again after it has left.
-	// Neighbours catch up meanwhile, so the first link state usually names them all; the overlay would delay a second
-	// link state by five seconds. It also limits how often a neighbour can make this node compute routes.
+	// joinDelay is the time in milliseconds before a link joins a new overlay, or rejoins after it has left. Neighbours
+	// catch up with the log meanwhile, so this node's first link-state advertisement usually lists all of them. That
+	// matters because the overlay delays a second advertisement by five seconds. The delay also limits how often a
+	// neighbour can make this node compute routes.
 	joinDelay = 1_000
 
 	// measureEvery is the time in milliseconds between two reports of a link's round-trip time to the overlay.
@@ -24,8 +25,8 @@ const (
 	throttleAfter = 3
 )
 
-// A mesh forwards frames among the nodes of one roster. Both machines name nodes by their position in that roster, so
-// they are built and dropped together.
+// A mesh forwards frames among the nodes of one roster. Its overlay and sealed machines both identify nodes by their
+// index in that roster, so they are built and dropped together.
 type mesh struct {
 	overlay *overlay.Machine
 	sealed  *sealed.Machine
@@ -133,7 +134,7 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 		if stats.Attempts > 0 {
 			m.mesh.overlay.Unanswered(now, frame.To)
 		}
-		// With each time-out the overlay tries harder: one route, then disjoint routes, then a flood.
+		// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
 		plaintext := forwardedFrame{frame.Protocol, frame.Body}
 		m.handleSealed(now, m.mesh.sealed.Send(now, frame.To, codec.Write(plaintext.form), stats.Attempts), e)
 	}

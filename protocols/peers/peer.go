@@ -10,11 +10,13 @@ import (
 )
 
 const (
-	// probeAfter is the silence, in milliseconds, after which a forwarded peer is asked for a sign of life.
+	// probeAfter is the time in milliseconds without a frame after which this node probes a peer that it reaches by
+	// forwarding.
 	probeAfter = 10_000
 
-	// remindEvery is the time in milliseconds between Up events for a neighbour with another roster. A single event
-	// would not do: a node can overtake its neighbour in the log and end up with the roster that it had before.
+	// remindEvery is the time in milliseconds between Up events for a neighbour with a different roster. A single event
+	// is not enough, because a node can overtake its neighbour in the log and end up with the same roster that it had
+	// before.
 	remindEvery = 15_000
 )
 
@@ -74,8 +76,8 @@ func (m *Machine) addPeer(id protocols.NodeID) *peer {
 	return m.peers[i]
 }
 
-// startConversation replaces any conversation with a peer by a new one. To the peer this looks like a restart, so it
-// sends again what this node needs.
+// startConversation resets the state of package acked for a peer. To the peer this looks like a restart of this node,
+// so the peer resends the messages that this node needs.
 func (m *Machine) startConversation(p *peer) {
 	m.acked.Remove(p.id)
 	if err := m.acked.Add(p.id, m.nonce()); err != nil {
@@ -126,7 +128,7 @@ func (p *peer) bestPath() Path {
 	return Unreachable
 }
 
-// setPath starts to use a path, and repeats on it what is unacknowledged.
+// setPath switches a peer to path, and retransmits the unacknowledged messages on it.
 func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 	// A peer that gains a direct link stays up. A peer that loses its link must answer again first, because it may have
 	// crashed, which the overlay learns only seconds later.
@@ -139,7 +141,7 @@ func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 	m.announce(now, p) // its acknowledgement shows that the path works
 }
 
-// receiveFrame takes a frame of package acked, which came over a link or through the overlay.
+// receiveFrame processes a frame of package acked that arrived over a link or through the overlay.
 func (m *Machine) receiveFrame(now protocols.Time, p *peer, protocol protocols.Protocol, frame []byte, e *Effects) {
 	p.heard = p.path != Unreachable
 	if p.path == Forwarded {

@@ -77,8 +77,8 @@ func (m *Machine) hashRoster(roster []Peer) [32]byte {
 // announcements is the protocol on which announcements travel.
 const announcements = protocols.Federation
 
-// An announcement tells a peer which overlay the sender is in. It is the only message of this package, and it also
-// serves as the probe.
+// An announcement identifies the roster and the overlay that the sender uses. It is the only message of this package,
+// and it also serves as the liveness probe.
 //
 //	version u8=1 | roster [32] | incarnation u64
 type announcement struct {

@@ -2,7 +2,7 @@ package peers
 
 import "github.com/frostfed/frostfed/protocols"
 
-// A Path tells how a peer is reached.
+// A Path describes how a peer is reached.
 type Path uint8
 
 const (
@@ -39,8 +39,8 @@ type Status struct {
 	RTT protocols.Time
 }
 
-// Estimate returns what this node has measured of a peer, or the zero value unless the peer is up. It is the
-// [protocols.Estimator] from which all parts of a member take their time-outs.
+// Estimate returns this node's round-trip measurements for a peer, or the zero value unless the peer is up. It is the
+// [protocols.Estimator] from which all protocols of a member derive their time-outs.
 func (m *Machine) Estimate(id protocols.NodeID) protocols.Estimate {
 	if p := m.peer(id); p == nil || !p.up {
 		return protocols.Estimate{}
