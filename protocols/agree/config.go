@@ -21,12 +21,13 @@ type Config struct {
 
 	Host Host
 
-	// Estimate sets the time-outs, and tells which leaders are not worth waiting for (A6, A7). It may be nil.
+	// Estimate provides the round-trip times from which the time-outs are computed, and by which slow leaders are
+	// skipped (A6, A7). It may be nil.
 	Estimate protocols.Estimator
 
-	// Restored says that the operator has put back an older database, which may lack votes. The member then abstains,
-	// also after restarts, until the caller calls [Machine.Recovered] or Vouch. A caller that starts the machine of a
-	// later committee before that must set Restored again (A11).
+	// Restored must be true if the operator has restored an older database, which may lack votes that this member has
+	// cast. The member then abstains, even after restarts, until the caller calls [Machine.Recovered] or Vouch. A
+	// caller that starts the machine of a later committee before that must set Restored again (A11).
 	Restored bool
 }
 

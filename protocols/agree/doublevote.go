@@ -37,8 +37,9 @@ func (p *doubleVotes) form(c *codec.Codec) {
 	c.Check(p.first.slot() != p.second.slot())
 }
 
-// reportDoubleVote reports a verified double vote. A double vote in a single slot convicts nobody, because an operator
-// can cause it by mistake before the double-sign guard stops the member. A second slot completes the proof (A12).
+// reportDoubleVote reports a verified double vote. A double vote in a single slot is not treated as proof of cheating,
+// because an operator can cause it by mistake before the double-sign guard stops the member. A double vote in a second
+// slot completes the proof (A12).
 func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 	p, id := &m.peers[member], m.cfg.Members[member]
 	if p.doubleVote == nil {

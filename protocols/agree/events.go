@@ -2,7 +2,7 @@ package agree
 
 import "github.com/frostfed/frostfed/protocols"
 
-// Effects is what follows from one input. Work is always empty.
+// Effects holds the actions that result from one input. Work is always empty.
 type Effects = protocols.Effects[Event]
 
 // An Event is [Decided], [Ahead], [Older] or [Forked].

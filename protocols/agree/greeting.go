@@ -2,7 +2,8 @@ package agree
 
 import "github.com/frostfed/frostfed/protocols"
 
-// greet tells a peer which slot is open here, and shows the peer its own latest vote.
+// greet sends a peer a greeting, which contains this member's open slot and the latest vote that it holds from that
+// peer.
 func (m *Machine) greet(to int, out *Effects) { m.greetWith(to, m.peers[to].latest, out) }
 
 func (m *Machine) greetWith(to int, shown vote, out *Effects) {
@@ -26,9 +27,9 @@ func (m *Machine) resend(to int, out *Effects) {
 	}
 }
 
-// handleGreeting helps whichever of the two members is behind (A8). Greetings cannot bounce for ever. The member that
-// is ahead answers with a greeting only if the gap is two slots or more, and the member that is behind only if the gap
-// is one slot.
+// handleGreeting helps whichever of the two members is behind to catch up (A8). The exchange of greetings always ends:
+// the member that is ahead answers with a greeting only if the gap is two slots or more, and the member that is behind
+// only if the gap is one slot.
 func (m *Machine) handleGreeting(from int, msg *message, out *Effects) {
 	if !m.checkShownVote(from, msg.shown, out) {
 		return
@@ -89,8 +90,8 @@ func (m *Machine) ask(to int, out *Effects) {
 	}
 }
 
-// remind greets the peers that cast no vote in the round of the last decision, and so may know nothing of it. A peer
-// that did vote runs a timer, and notices by itself.
+// remind greets the peers that cast no vote in the round of the last decision, and so may not know of that decision. A
+// peer that did vote has a running timer, and notices by itself that it is behind.
 func (m *Machine) remind(out *Effects) {
 	if m.now < m.remindAt {
 		m.wakeAt(m.remindAt)
@@ -105,8 +106,8 @@ func (m *Machine) remind(out *Effects) {
 	}
 }
 
-// sendDecision sends the last decision, at most once for each slot and connection: a greeting is small, and a decision
-// is large.
+// sendDecision sends the last decision, at most once for each slot and connection. Otherwise a faulty peer could
+// trigger large decisions with small greetings.
 func (m *Machine) sendDecision(to int, out *Effects) {
 	if p := &m.peers[to]; m.last != nil && !p.sentDecision {
 		p.sentDecision = true
@@ -114,7 +115,8 @@ func (m *Machine) sendDecision(to int, out *Effects) {
 	}
 }
 
-// handleDecision takes the decision of the open slot, or a decision of the last slot that shows a fork.
+// handleDecision processes a decision for the open slot, or a conflicting decision for the previous slot, which proves
+// a fork.
 func (m *Machine) handleDecision(from int, msg *message, out *Effects) {
 	isOpen := msg.slot == m.slot
 	isFork := m.last != nil && msg.slot == m.slot-1 && msg.entry.hash != m.last.hash && !m.guard.forked

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// The reasons to abstain, in [View].
+// The reasons for which a member abstains from voting. [View] reports them.
 var (
 	ErrListening = errors.New("too few members have shown yet which votes of this member they hold")
 	ErrOlder     = errors.New("this database lacks a vote that the member has cast; it votes again in a later slot")
@@ -23,7 +23,7 @@ type guard struct {
 	vouchedBelow uint64 // the operator accepts forgotten votes in earlier slots
 	restored     bool   // from Config.Restored until Recovered or Vouch (A11)
 	copied       bool   // a second process has voted; until Vouch (A10)
-	forked       bool   // for ever (A13)
+	forked       bool   // two entries were decided for one slot; never reset (A13)
 }
 
 // abstains returns why this member casts no votes, or nil.
@@ -53,8 +53,8 @@ func (m *Machine) firstUnopened() uint64 {
 	return slots[len(slots)-1-m.maxFaulty]
 }
 
-// remembers reports whether v, a vote of this member, is in its records or no longer matters: the slot is decided, or
-// this member has voted in a later round.
+// remembers reports whether v, a vote of this member, is in its records or no longer matters. A vote no longer matters
+// if its slot is decided, or if this member has voted in a later round.
 func (m *Machine) remembers(v *vote) bool {
 	if !v.exists() || v.slot < m.slot {
 		return true
@@ -63,7 +63,8 @@ func (m *Machine) remembers(v *vote) bool {
 	return v.slot == m.slot && own.exists() && (own.round > v.round || own.matches(v))
 }
 
-// checkShownVote handles the vote of this member that a peer shows. It returns false if the vote is forged.
+// checkShownVote handles a vote of this member that a peer has sent back in a greeting. It returns false if the vote is
+// forged.
 func (m *Machine) checkShownVote(from int, v vote, out *Effects) bool {
 	if m.remembers(&v) {
 		return true
@@ -95,8 +96,9 @@ func (m *Machine) abstainIfForgotten(v vote, sinceStart bool, out *Effects) {
 	}
 	g.abstainBelow = v.slot + 1
 	if !g.copied {
-		// A faulty peer could hold back a forgotten vote of a restored member, and pass it off as new. A real second
-		// process goes on voting, and is noticed after Recovered.
+		// A faulty peer could withhold a vote that a restored member has forgotten, and later present it as the vote of
+		// a second process. So a restored member does not conclude that it was copied. A real second process continues
+		// to vote, and is detected after Recovered.
 		g.copied = sinceStart && !g.restored
 		out.Out = append(out.Out, Older{Slot: v.slot, Copied: g.copied})
 	}

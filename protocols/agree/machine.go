@@ -30,7 +30,7 @@ type Machine struct {
 	round        uint32         // never decreases
 	roundStart   protocols.Time // when this member entered the round
 	roundEnd     protocols.Time // when the round times out, or Never while its timer does not run
-	failedRounds int            // rounds in which this member waited in vain for a reachable leader
+	failedRounds int            // rounds that timed out although their leader was reachable
 	prepared     *entry         // the entry with the latest prevote certificate, or nil; never older than the lock
 
 	remindAt protocols.Time // when to greet the peers that may have missed the last decision, or Never
@@ -58,8 +58,8 @@ type peer struct {
 
 	doubleVote *doubleVote // the peer's first verified double vote, or nil (A12)
 
-	// These flags keep a faulty peer from having the same thing sent again and again. PeerUp clears all of them, and
-	// advance the first two.
+	// These flags keep a faulty peer from making this member send the same message repeatedly. PeerUp clears all of
+	// them, and Machine.advance clears the first two.
 	asked             bool // this member has asked the peer for the decision of the open slot
 	sentDecision      bool // the peer has been sent the last decision
 	resentRoundChange bool // a ROUND-CHANGE of the peer has been answered

@@ -20,8 +20,8 @@ func (m *Machine) act(out *Effects) bool {
 		return true
 	}
 	if m.own().roundChange > m.round {
-		// This member has left the round. A precommit now would be a lock that the next leader does not learn of, and
-		// that leader would propose an entry that this member must refuse (A5).
+		// This member has already sent a ROUND-CHANGE. If it precommitted now, the next leader would not learn of the
+		// lock, and could propose an entry that this member must refuse (A5).
 		return false
 	}
 	if m.abstains() == nil && (m.precommit(out) || m.prevote(out)) {
@@ -93,8 +93,8 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 	if x == nil {
 		return nil
 	}
-	// The entry that this member precommitted may be decided. Only a certificate for another entry, from the same round
-	// or a later one, shows that it is not (A3).
+	// The entry that this member has precommitted may have been decided. Only a prevote certificate for another entry,
+	// from the same round or a later round, proves that it was not decided (A3).
 	lock := m.own().precommit
 	switch {
 	case lock.exists() && lock.hash == x.hash:
@@ -182,8 +182,8 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 	for i := range m.peers {
 		p := &m.peers[i]
 		p.asked, p.sentDecision = false, false
-		// A peer that has left the deciding round runs no timer. If faulty members kept their votes from that peer,
-		// nothing else would tell it of the decision.
+		// A peer that has left the deciding round runs no timer. If faulty members withheld their votes from that peer,
+		// it would not learn of the decision in any other way.
 		hasLeft := p.leftSlot == decided && p.leftRound > x.round
 		if hasLeft && p.slot < m.slot {
 			m.greet(i, out)

@@ -50,8 +50,8 @@ func (m *Machine) nextLiveRound() uint32 {
 
 // followRoundChanges joins a round change or enters a round if enough members ask for it, and reports whether it did.
 func (m *Machine) followRoundChanges(out *Effects) bool {
-	// One of f+1 members is honest and has a reason to leave. This member joins before it enters the round, because
-	// its peers may need its ROUND-CHANGE for their quorum.
+	// At least one of f+1 members is honest, and has a reason to leave the round. This member sends its own
+	// ROUND-CHANGE before it enters the new round, because its peers may need that message for their quorum.
 	if round := m.roundRequestedBy(m.maxFaulty + 1); round > max(m.round, m.own().roundChange) {
 		m.requestRound(round, out)
 		return true
@@ -74,7 +74,7 @@ func (m *Machine) roundRequestedBy(count int) uint32 {
 	return rounds[len(rounds)-count]
 }
 
-// requestRound ends this member's part in all rounds before round, and tells its peers.
+// requestRound ends this member's participation in all rounds before round, and sends its ROUND-CHANGE to its peers.
 func (m *Machine) requestRound(round uint32, out *Effects) {
 	if m.roundEnd != protocols.Never && !m.isSkipped(m.leader(m.slot, m.round)) {
 		m.failedRounds++

@@ -11,11 +11,12 @@ const (
 	maxDoublings = 3
 )
 
-// A backoff corrects estimates that have proved too optimistic (A7). Faulty members can cause such estimates: they
-// acknowledge quickly, and then vote only in their own rounds. The backoff outlasts the slot, because the time-out
-// would otherwise be too short for the honest leaders of every slot, and the faulty leaders would choose all entries.
+// A backoff lengthens the time-outs when the round-trip estimates have proved too low (A7). Faulty members can cause
+// low estimates: they acknowledge messages quickly, but vote only in the rounds that they lead. The backoff persists
+// across slots. Otherwise the time-out would be too short for the honest leaders in every slot, and the faulty leaders
+// would choose all entries.
 type backoff struct {
-	doublings int    // of every time-out; no leader is skipped for lagging unless it is 0
+	doublings int    // how often every time-out is doubled; slow leaders are skipped only while it is 0
 	failed    []bool // by member: a round that it led has failed since the slot named by since
 	since     uint64 // the slot in which the present period of observation began
 }
@@ -26,7 +27,7 @@ func (b *backoff) restart(slot uint64, doublings int) {
 	clear(b.failed)
 }
 
-// relax takes back one doubling when every member has had two turns to lead without cause for another doubling.
+// relax undoes one doubling after every member has had two turns as leader without another doubling.
 func (b *backoff) relax(slot uint64) {
 	if slot-b.since >= 2*uint64(len(b.failed)) {
 		b.restart(slot, b.doublings-1)
@@ -69,7 +70,7 @@ func (m *Machine) isSkipped(leader int) bool { return m.skipFrom(leader) <= m.no
 // that is down or lags, but only while a quorum does neither. Otherwise this member is probably cut off or overloaded
 // itself, or has just started, and knows nothing about its peers.
 func (m *Machine) skipFrom(leader int) protocols.Time {
-	var pace protocols.Pace // by which nobody lags
+	var pace protocols.Pace // with the zero pace, no peer counts as slow
 	if m.backoff.doublings == 0 {
 		pace = m.pace()
 	}

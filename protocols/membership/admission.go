@@ -10,8 +10,8 @@ import (
 
 // A Gate is a module that sets a condition for applicants, such as a locked bond (M4).
 type Gate interface {
-	// MayEnter reports whether an applicant may enter a target, where it receives shares. It is asked after each entry
-	// until it returns true, and must depend only on replicated state.
+	// MayEnter reports whether an applicant may be included in the next committee, for which it receives shares. It is
+	// called after each entry until it returns true, and must depend only on replicated state.
 	MayEnter(applicant module.MemberID) bool
 }
 
@@ -26,7 +26,7 @@ type Escrow interface {
 	// Admitted reports a new applicant, and the deposit that has passed CheckDeposit.
 	Admitted(applicant Node, deposit []byte)
 
-	// Removing reports that a node has a new cause, or that it is now a former node.
+	// Removing reports that there is a new cause for the removal of a node, or that the node is now a former node.
 	Removing(node Node, isFormer bool)
 
 	// IsUnbonded reports whether a member or an applicant should pay a deposit and has not done so (M3).
@@ -54,7 +54,7 @@ func (m *Module) isUnbonded(id module.MemberID) bool {
 	return m.escrow != nil && m.escrow.IsUnbonded(id)
 }
 
-// tellEscrow reports a change of a node's causes or place.
+// tellEscrow notifies the escrow that a node has a new cause for removal, or has become a former node.
 func (m *Module) tellEscrow(n *Node, isFormer bool) {
 	if m.escrow != nil {
 		m.escrow.Removing(n.clone(), isFormer)
@@ -85,7 +85,7 @@ func (m *Module) checkAdmit(card *Card, replaces module.MemberID, isOpening bool
 	return nil
 }
 
-// admit puts a node at the end of the line of applicants.
+// admit appends a node to the queue of applicants.
 func (m *Module) admit(env module.Env, card *Card, replaces module.MemberID, deposit []byte) {
 	m.admissions++
 	n := &Node{ID: card.NodeID(), Card: card, Admission: m.admissions, Replaces: replaces}
@@ -97,10 +97,10 @@ func (m *Module) admit(env module.Env, card *Card, replaces module.MemberID, dep
 	env.Emit(Admitted{Card: card, Replaces: replaces})
 }
 
-// passGate marks the applicants that may now enter a target.
+// passGate marks the applicants that the Gate now allows into the next committee.
 //
-// An applicant that replaces a member of the running target moves to the head of the line. That member may be blocking
-// the ceremony, and the next target may have room for only one applicant (M5).
+// An applicant that replaces a member of the current target moves to the head of the queue. That member may be blocking
+// the key ceremony, and the next target may have room for only one applicant (M5).
 func (m *Module) passGate() {
 	for _, n := range slices.Clone(m.applicants) {
 		if n.passedGate || m.gate != nil && !m.gate.MayEnter(n.ID) {

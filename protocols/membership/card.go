@@ -136,8 +136,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// CheckDistinct returns an error that wraps [ErrNameTaken] or [ErrKeyTaken] if the card has the name or a key of one
-// of the other cards. With a shared key, one node could speak for two members.
+// CheckDistinct returns an error that wraps [ErrNameTaken] or [ErrKeyTaken] if the card has the name or a key of one of
+// the other cards. With a shared key, one node could act as two members.
 func (c *Card) CheckDistinct(others []*Card) error {
 	for _, other := range others {
 		var key string
@@ -238,7 +238,7 @@ func (c *Card) signedForm(k *codec.Codec) {
 	codec.List(k, 1, &c.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
 }
 
-// form verifies nothing when it reads.
+// form encodes or decodes the card. Decoding does not verify it.
 func (c *Card) form(k *codec.Codec) {
 	c.signedForm(k)
 	k.Fixed(c.identitySig[:], c.hostSig[:], c.bondSig[:])
@@ -248,5 +248,6 @@ func cardsForm(k *codec.Codec, cards *[]*Card) {
 	codec.List(k, 1, cards, func(card **Card) { codec.New(k, card).form(k) })
 }
 
-// isMultiaddr checks only the outline of an address. Package p2p parses it, and ignores it if that fails.
+// isMultiaddr checks only the rough syntax of an address. Package p2p parses the address, and ignores it if parsing
+// fails.
 func isMultiaddr(s string, maxSize int) bool { return strings.HasPrefix(s, "/") && isWord(s, maxSize) }

@@ -16,14 +16,15 @@ type (
 		Cause Cause
 	}
 
-	// Departing reports that a member will go at the next switch. It is emitted again for each further cause.
+	// Departing reports that a member will leave when the next committee takes over. It is emitted again for each
+	// further cause.
 	Departing struct {
 		Card  *Card
 		Cause Cause
 	}
 
-	// DepartureWaiting reports that a member has a cause to go, but stays because fewer than four members would remain.
-	// The operators should admit another member, or remove this member by request (M2).
+	// DepartureWaiting reports that there is a cause to remove a member, but that the member stays because fewer than
+	// four members would remain. The operators should admit another member, or remove this member by request (M2).
 	DepartureWaiting struct {
 		Card  *Card
 		Cause Cause
@@ -36,13 +37,13 @@ type (
 		Err    error
 	}
 
-	// TargetChosen reports that a reconfiguration has begun, or has started over with another target.
+	// TargetChosen reports that a change of committee has begun, or has started over with different members.
 	TargetChosen struct{ Reconfiguration }
 
-	// Joined reports that an applicant has become a member at a switch.
+	// Joined reports that an applicant has become a member, because a new committee has taken over.
 	Joined struct{ Card *Card }
 
-	// Departed reports that a member has gone at a switch.
+	// Departed reports that a member has left, because a new committee has taken over.
 	Departed struct {
 		Card   *Card
 		Causes []Cause

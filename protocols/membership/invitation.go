@@ -101,7 +101,8 @@ func ParseInvitation(text string) (*Invitation, error) {
 	return v, nil
 }
 
-// checksum detects a damaged copy. Without it, a changed committee number would look like a false history.
+// checksum returns the bytes with which ParseInvitation detects a damaged copy. Without them, a corrupted committee
+// number would make the federation's real history look forged.
 func checksum(body []byte) []byte {
 	sum := module.Sum(tagInvitation, body)
 	return sum[:checksumSize]
@@ -138,8 +139,8 @@ func (v *Invitation) form(k *codec.Codec) {
 	}
 }
 
-// memberForm is a founder's position in the charter, counted from 1, or else 0 and a card. That halves the length of
-// most invitations.
+// memberForm encodes a founder as its position in the charter, counted from 1, and any other member as 0 followed by
+// its card. That halves the length of most invitations.
 func (v *Invitation) memberForm(k *codec.Codec, card **Card) {
 	founders := v.Charter.Founders
 	var position int

@@ -33,19 +33,20 @@ type Module struct {
 	state
 }
 
-// state is the part of a Module that its snapshot holds. No node is in two of the lists.
+// state is the part of a Module that its snapshot holds. A node is in at most one of members, applicants and former.
 type state struct {
 	// members is the current committee, in its order. At least MinMembers of them are not departing.
 	members nodes
 
-	// applicants is in the order in which they enter. There are at most protocols.MaxMembers members and applicants.
+	// applicants holds the admitted nodes in the order in which they will join. There are at most protocols.MaxMembers
+	// members and applicants together.
 	applicants nodes
 
-	// former holds the members that went at the last switch, and the applicants that were dropped since the switch
-	// before it. They stay peers so that they can learn of their removal (M7).
+	// former holds the members that left at the last change of committee, and the applicants that were dropped since
+	// the change before that. They stay peers so that they can learn of their removal (M7).
 	former nodes
 
-	// waiting holds the members that have a cause but are not departing, oldest first.
+	// waiting holds the members whose removal is postponed because too few members would remain, oldest first.
 	waiting []module.MemberID
 
 	admissions uint64 // how many nodes have been admitted so far
@@ -172,7 +173,7 @@ func (m *Module) Members() []Node { return m.members.copies() }
 // Applicants returns the nodes that are admitted but not yet members, in the order in which they will enter.
 func (m *Module) Applicants() []Node { return m.applicants.copies() }
 
-// Former returns the members that went at the last switch, and the applicants that were dropped recently.
+// Former returns the members that left at the last change of committee, and the applicants that were dropped recently.
 func (m *Module) Former() []Node { return m.former.copies() }
 
 // Peers returns the cards of the nodes that a member talks to: members, applicants and former nodes, in that order.
@@ -199,7 +200,7 @@ func (m *Module) active(id module.MemberID) *Node {
 	return m.applicants.find(id)
 }
 
-// admitted returns a member or an applicant, provided that it came with this admission.
+// admitted returns the member or applicant with this ID if its Node.Admission equals admission, and otherwise nil.
 func (m *Module) admitted(id module.MemberID, admission uint64) (*Node, error) {
 	n := m.active(id)
 	switch {

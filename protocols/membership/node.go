@@ -15,7 +15,7 @@ type Node struct {
 	Card *Card
 
 	// Admission is 0 for a founder, and otherwise counts the federation's admissions from 1. Statements and findings
-	// name it, so that they cannot hit a node that has left and come back.
+	// include this number, so that they do not apply to a node that has left and was admitted again.
 	Admission uint64
 
 	// Replaces is the member that departs when this applicant enters. It is empty for any other node.
@@ -24,8 +24,8 @@ type Node struct {
 	// Causes holds the distinct causes for this node's removal, oldest first. It is empty for a node in good standing.
 	Causes []Cause
 
-	// Departing is true for a member that goes at the next switch. A member with a cause that is not departing waits
-	// until four members would remain (M2).
+	// Departing is true for a member that leaves when the next committee takes over. A member can have Causes without
+	// departing: its removal is postponed until at least four members would remain (M2).
 	Departing bool
 
 	// passedGate becomes true, and stays true, when the Gate first lets this applicant enter a target.
@@ -79,7 +79,7 @@ func (r Reason) String() string {
 
 func (n *Node) hasCause(cause Cause) bool { return slices.Contains(n.Causes, cause) }
 
-// clone returns a value that later entries do not change.
+// clone returns a copy that later log entries do not change.
 func (n *Node) clone() Node {
 	clone := *n
 	clone.Causes = slices.Clone(n.Causes)
@@ -111,7 +111,7 @@ func (list nodes) find(id module.MemberID) *Node {
 	return protocols.Find(list, func(n *Node) bool { return n.ID == id })
 }
 
-// filter returns a new list of the nodes that fit.
+// filter returns a new list of the nodes for which fits returns true.
 func (list nodes) filter(fits func(*Node) bool) nodes {
 	return slices.DeleteFunc(slices.Clone(list), func(n *Node) bool { return !fits(n) })
 }
@@ -127,7 +127,7 @@ func (list nodes) ids() []module.MemberID {
 
 func (list nodes) cards() []*Card { return protocols.Map(list, func(n *Node) *Card { return n.Card }) }
 
-// copies returns values that later entries do not change.
+// copies returns copies of the nodes, which later log entries do not change.
 func (list nodes) copies() []Node {
 	return protocols.Map(list, (*Node).clone)
 }

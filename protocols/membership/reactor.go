@@ -18,12 +18,13 @@ const (
 
 // ReactorConfig configures a [Reactor].
 type ReactorConfig struct {
-	// Owing returns the nodes that owe a step of the running ceremony at present. It is keys.Reactor.Owing, and must
-	// not be nil.
+	// Owing returns the nodes for whose messages the running key ceremony is waiting. It is keys.Reactor.Owing, and
+	// must not be nil.
 	Owing func() []module.MemberID
 
 	// IsSynced reports whether the state has read the blocks of this member's Bitcoin node. The time-out for a deposit
-	// runs only then, because the deposit could be in a block that the state lacks. Nil stands for always.
+	// runs only then, because the deposit could be in a block that the state lacks. If IsSynced is nil, the state
+	// always counts as synced.
 	IsSynced func() bool
 
 	Timeouts Timeouts
@@ -86,8 +87,9 @@ func proofKey(proof message) string {
 	return fmt.Sprintf("%s%s/%x", proofPrefix, proof.offence, proof.node)
 }
 
-// Heard tells the reactor that an authenticated message of a node has arrived, on any protocol and by any route. Call
-// it for every such message, whatever its content: a member whose messages arrive is never voted silent (M3).
+// Heard records that an authenticated message from a node has arrived, on any protocol and by any route. Call it for
+// every such message, whatever its content, so that this member never votes to remove a node as silent while that
+// node's messages arrive (M3).
 func (r *Reactor) Heard(now protocols.Time, id module.MemberID) {
 	r.watchdog.heard(now, id)
 	if n := r.state.members.find(id); n != nil && n.Admission == 0 {
@@ -154,8 +156,8 @@ func (r *Reactor) forgetProofs() (deletions []protocols.Record) {
 	return deletions
 }
 
-// Desired returns the oldest proof that the log lacks, a probe if a timer needs it, and a finding for each time-out
-// that has expired. It returns nothing for a node that is not a member.
+// Desired returns the oldest proof of cheating that the log lacks, a [ProbeStatement] if a timer needs to see that the
+// log is working, and a finding for each time-out that has expired. It returns nothing for a node that is not a member.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil

@@ -9,10 +9,11 @@ import (
 
 // A Reconfiguration is the change from the current committee to the next.
 type Reconfiguration struct {
-	// Number counts the federation's targets from 1. Each target needs a ceremony of its own.
+	// Number counts the proposed next committees, called targets, from 1. Each target needs its own key ceremony.
 	Number uint64
 
-	// Change counts the federation's reconfigurations from 1. It stays the same for all targets until the switch.
+	// Change counts the federation's reconfigurations from 1. Unlike Number, it stays the same when a reconfiguration
+	// starts over with another target.
 	Change uint64
 
 	// Target is the next committee: the members that stay, in their order, and then the applicants that enter.
@@ -58,7 +59,7 @@ func (m *Module) isInTarget(id module.MemberID) bool {
 	return slices.Contains(m.reconfiguration.Target, id)
 }
 
-// excludeFromTarget is called for a node that was removed (M5).
+// excludeFromTarget marks the target as outdated if it contains the removed node id (M5).
 func (m *Module) excludeFromTarget(id module.MemberID) {
 	if m.isInTarget(id) {
 		m.phase = outdated
@@ -90,8 +91,8 @@ func (m *Module) eligible() nodes {
 	return m.applicants.filter(func(n *Node) bool { return n.passedGate })
 }
 
-// chooseTarget returns the staying members with as many applicants as is safe (M4). All applicants could be faulty, so
-// together with f faulty members they must stay below the target's threshold.
+// chooseTarget returns the next committee: the members that stay, and as many applicants as is safe (M4). All
+// applicants could be faulty, so their number plus f must stay below the threshold of the next committee.
 func (m *Module) chooseTarget() []module.MemberID {
 	f, eligible := protocols.MaxFaulty(len(m.members)), m.eligible()
 	for count := min(max(1, f), len(eligible)); ; count-- {

@@ -43,8 +43,8 @@ func (m *Module) checkRemove(id module.MemberID) error {
 	return nil
 }
 
-// checkOverdue refuses a removal that would have to wait. The finding is then listed again as soon as there is room,
-// unless the member has come back in the meantime (M2).
+// checkOverdue refuses a finding that a node is overdue if too few members would remain after its removal. Members vote
+// for the finding again as soon as the committee is large enough, unless the node has come back in the meantime (M2).
 func (m *Module) checkOverdue(id module.MemberID, admission uint64, reason Reason) error {
 	n, err := m.admitted(id, admission)
 	switch {
@@ -60,8 +60,8 @@ func (m *Module) checkOverdue(id module.MemberID, admission uint64, reason Reaso
 	return nil
 }
 
-// mayGo reports whether the removal of a node would not take the number of staying members below a limit. Applicants do
-// not count, because they may never arrive.
+// mayGo reports whether at least limit members would stay after the removal of n. Applicants do not count, because they
+// may never join.
 func (m *Module) mayGo(n *Node, limit int) bool {
 	return n.Departing || m.IsGuest(n.ID) || len(m.staying()) > limit
 }
@@ -75,7 +75,7 @@ func (m *Module) remove(env module.Env, n *Node, cause Cause) {
 	isFormer := m.active(n.ID) == nil
 	m.tellEscrow(n, isFormer)
 	switch {
-	case isFormer: // only its refund changes
+	case isFormer: // the new cause can only change the refund of its bond
 	case m.IsGuest(n.ID):
 		m.drop(env, n, cause)
 	case cause.Reason == VotedOut || m.mayGo(n, minSafeMembers):
@@ -88,7 +88,8 @@ func (m *Module) remove(env module.Env, n *Node, cause Cause) {
 	}
 }
 
-// drop removes an applicant. It stays a peer beyond the next switch, which may follow at once.
+// drop removes an applicant. The node stays a peer beyond the next change of committee, because that change may follow
+// before the node has learnt of its removal.
 func (m *Module) drop(env module.Env, n *Node, cause Cause) {
 	m.applicants = m.applicants.without(n.ID)
 	m.addFormer(n, env.Committee().Number+1)
@@ -112,7 +113,8 @@ func (m *Module) releaseWaiting(env module.Env) {
 	}
 }
 
-// addFormer keeps a node as a peer up to the committee with a number. If the list is full, the oldest node goes.
+// addFormer keeps n as a peer up to the committee with the number keptUntil. If the list of former nodes is full, the
+// oldest node is dropped.
 func (m *Module) addFormer(n *Node, keptUntil uint32) {
 	former := &Node{ID: n.ID, Card: n.Card, Admission: n.Admission, Causes: n.Causes, keptUntil: keptUntil}
 	m.former = append(m.former, former)

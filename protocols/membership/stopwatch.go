@@ -5,15 +5,16 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// confirmations is how many of its own commands a member must see in the log, at least, before a time-out expires. For
-// three days that is one command every six hours, which a member sends anyway (R6).
+// confirmations is the least number of its own commands that a member must see in the log before a time-out can expire.
+// For a time-out of three days that is one command every six hours, which a member sends anyway (R6).
 const confirmations = 12
 
-// A stopwatch measures a time-out, and counts time only while the log works for this member (M3).
+// A stopwatch measures a time-out. It counts time only while the log applies this member's commands, so that a member
+// that is itself cut off does not blame other nodes (M3).
 //
-// Elapsed time is provisional at first, and counts once the log has applied another command of this member. The
-// stopwatch pauses when the provisional time reaches a twelfth of the time-out, and the reactor then sends a probe to
-// get that confirmation. So an outage of any length uses up at most a twelfth of a time-out.
+// Elapsed time is provisional at first, and is confirmed once the log has applied another command of this member. The
+// stopwatch pauses when the provisional time reaches a twelfth of the time-out, and the reactor then submits a
+// [ProbeStatement] to get that confirmation. So an outage of any length uses up at most a twelfth of a time-out.
 type stopwatch struct {
 	confirmed   protocols.Time // at most the time-out
 	provisional protocols.Time // at most the allowance

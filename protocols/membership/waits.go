@@ -9,23 +9,26 @@ import (
 
 // The reasons that [Reactor.Waits] reports.
 const (
-	// WaitFounders means that the founding lacks founders from which this process has received nothing.
+	// WaitFounders means that the founding is waiting for founders from which this process has received no message.
 	WaitFounders = "founders_missing"
 
-	// WaitReconfiguration means that the ceremony for the target is running. It lists the nodes that owe a step.
+	// WaitReconfiguration means that the key ceremony for the next committee is running. The wait lists the nodes whose
+	// messages are missing.
 	WaitReconfiguration = "reconfiguration"
 
 	// WaitGate means that applicants have not yet met the condition of the [Gate].
 	WaitGate = "applicant_at_gate"
 
-	// WaitInLine means that applicants are not in the running target, and enter in a later reconfiguration.
+	// WaitInLine means that applicants are not part of the committee that is being prepared, and will join in a later
+	// reconfiguration.
 	WaitInLine = "applicant_in_line"
 
-	// WaitReplaced means that the ceremony needs members whose replacements are still in line. If these members are
-	// offline, the operators must remove them (M5).
+	// WaitReplaced means that the key ceremony needs members whose replacements are still queued as applicants. If
+	// these members are offline, the operators must remove them (M5).
 	WaitReplaced = "replaced_member_needed"
 
-	// WaitTooFew means that members should go, but fewer than four would remain. The operators must act (M2).
+	// WaitTooFew means that members should be removed, but fewer than four members would remain. The operators must
+	// admit a member or decide the removal themselves (M2).
 	WaitTooFew = "too_few_members"
 
 	// WaitSilent means that members have sent nothing for a sixth of the time-out, which is 12 hours by default.
@@ -80,8 +83,8 @@ func (r *Reactor) unremovable() []module.MemberID {
 	return ids
 }
 
-// quiet returns the members that have been silent for a sixth of the time-out. An idle member can be silent for a
-// twelfth.
+// quiet returns the members that have sent nothing for a sixth of the time-out. A healthy but idle member can be silent
+// for up to a twelfth of the time-out.
 func (r *Reactor) quiet() (ids []module.MemberID) {
 	for _, t := range r.watchdog.timers {
 		if t.reason == Silent && t.elapsed() >= 2*twelfthOf(r.watchdog.timeouts.Silence) {

@@ -21,8 +21,8 @@ type Timeouts struct {
 	// Silence is how long a member may send nothing. The default is three days.
 	Silence protocols.Time
 
-	// MemberSteps is how long a member may owe steps in all, during one reconfiguration or between two. The default
-	// is three days.
+	// MemberSteps is the total time for which key ceremonies may wait for one member, during one reconfiguration or
+	// between two reconfigurations. The default is three days.
 	MemberSteps protocols.Time
 
 	// ApplicantSteps is MemberSteps for an applicant. The default is six hours.
@@ -46,7 +46,7 @@ func (t Timeouts) withDefaults() Timeouts {
 	}
 }
 
-// A charge names a node and a reason for which it can become overdue. Each charge has one timer.
+// A charge identifies a node and a reason for which that node can time out. Each charge has one timer.
 type charge struct {
 	node      module.MemberID
 	admission uint64
@@ -75,17 +75,19 @@ type watchdog struct {
 	// lastCommand is the result of Local.LastCommand at the last update.
 	lastCommand protocols.Time
 
-	// saved holds copies of the timers at the last checkpoint, without the silences that have ended since.
+	// saved holds copies of the timers at the last checkpoint, except the silence timers of nodes that have sent a
+	// message since.
 	saved []*timer
 
-	// mustSync is true from the removal of a silence from saved until saved is stored.
+	// mustSync is true if a silence timer was removed from saved and that change has not been stored yet.
 	mustSync bool
 
 	// checkpointAt is when the next checkpoint is due.
 	checkpointAt protocols.Time
 }
 
-// update brings the timers up to date with the clock and the state. The nodes in owing owe a step at present.
+// update brings the timers up to date with the clock and the state. owing lists the nodes for which the running key
+// ceremony is waiting.
 func (w *watchdog) update(local module.Local, state *Module, owing []module.MemberID) {
 	previous := make(map[charge]*timer, len(w.timers))
 	for _, t := range w.timers {
@@ -114,7 +116,8 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
 	}
 	keepDeposit := func(n *Node, timeout protocols.Time) {
-		// A deposit only stops the timer, because its owner may undo it. A locked bond drops the timer.
+		// A deposit only stops the timer, because its owner may still undo the deposit. A locked bond deletes the
+		// timer.
 		if state.escrow != nil && !state.escrow.MayEnter(n.ID) {
 			run := state.isUnbonded(n.ID) && (w.isSynced == nil || w.isSynced())
 			keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, run)
@@ -125,14 +128,14 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		keepSteps(n, w.timeouts.MemberSteps)
 		keepDeposit(n, w.timeouts.MemberDeposit)
 	}
-	// An applicant has no duty to send anything until it owes a step, so it cannot be silent.
+	// An applicant need not send anything until a ceremony waits for it, so applicants have no silence timer.
 	for _, n := range state.applicants {
 		keepSteps(n, w.timeouts.ApplicantSteps)
 		keepDeposit(n, w.timeouts.ApplicantDeposit)
 	}
 }
 
-// heard ends the silence of a node.
+// heard resets the silence timer of a node.
 func (w *watchdog) heard(now protocols.Time, id module.MemberID) {
 	isSilence := func(t *timer) bool { return t.reason == Silent && t.node == id }
 	if t := protocols.Find(w.timers, isSilence); t != nil {
@@ -143,8 +146,8 @@ func (w *watchdog) heard(now protocols.Time, id module.MemberID) {
 	}
 }
 
-// overdue returns the charges whose time-outs have expired. It returns none before the log has applied a command of
-// this process, so that the nodes have had a chance to be heard since the start.
+// overdue returns the charges whose time-outs have expired. It returns nothing until the log has applied a command of
+// this process, so that the other nodes have had time to reach this member since its start.
 func (w *watchdog) overdue() (charges []charge) {
 	for _, t := range w.timers {
 		if w.lastCommand != protocols.Never && t.isExpired(t.timeout) {
@@ -170,8 +173,8 @@ func (w *watchdog) deadline() protocols.Time {
 
 // checkpoint returns the record of the timers if it has changed.
 //
-// A crash that loses a regular checkpoint only makes this member more patient, so that record is deferred. But a crash
-// must not bring back a silence that has ended.
+// If a crash loses a regular checkpoint, this member only waits longer, so that record is deferred. The reset of a
+// silence timer is written at once, because losing it could make this member vote against a node that is alive.
 func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 	isDue := now >= w.checkpointAt
 	if !isDue && !w.mustSync {

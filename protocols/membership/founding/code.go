@@ -37,8 +37,8 @@ var ErrCode = errors.New("not a founding code")
 
 var codeEncoding = base32.NewEncoding(codeAlphabet).WithPadding(base32.NoPadding)
 
-// A Code is what the starter reads out. Its text is 24 characters in groups of four, and encodes Host, Password and a
-// checksum of 16 bits.
+// A Code is the short secret that the starter, the founder that begins a founding, gives to the other founders. Its
+// text is 24 characters in groups of four, and encodes Host, Password and a checksum of 16 bits.
 type Code struct {
 	// Host is the public part: the fingerprint of the peer that hosts the meeting. That peer has a new random identity
 	// for each meeting. Host locates the meeting, authenticates its host, and salts the password.
@@ -87,7 +87,7 @@ func ParseCode(text string) (Code, error) {
 	return c, nil
 }
 
-// A Secret is the key that is derived from a code. It authenticates questions and answers.
+// A Secret is the key that is derived from a code. It authenticates the messages between the founders and the meeting.
 type Secret struct{ key [32]byte }
 
 // Secret derives the key with scrypt, which takes about 0.2 s.

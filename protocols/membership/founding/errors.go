@@ -11,7 +11,7 @@ import (
 // ErrAnswer means that an answer does not come from a meeting with this code. The founder may ask again.
 var ErrAnswer = errors.New("no founder with this code answers")
 
-// ErrEnded is wrapped by every error after which a founder cannot go on, together with one of the reasons below.
+// ErrEnded is wrapped by every error after which a founder cannot continue, together with one of the reasons below.
 var ErrEnded = errors.New("the founding has ended")
 
 // The reasons why a founding ends for a founder.
@@ -24,14 +24,14 @@ var (
 	ErrStopped  = errors.New("the founder that started the meeting has stopped")
 	ErrRefused  = errors.New("the meeting refuses what this founder has sent")
 
-	// ErrDeceived means that the meeting has done something that no correct program does.
+	// ErrDeceived means that the meeting has violated the protocol, which a correct program never does.
 	ErrDeceived = errors.New("somebody may be trying to deceive you")
 )
 
 // wireReasons holds the reasons that a meeting can send. The index is the number on the wire.
 var wireReasons = []error{nil, ErrFull, ErrTaken, ErrDeclined, ErrUnsteady, ErrFounded, ErrStopped, ErrRefused}
 
-// A refusal tells a founder why it cannot go on. The zero value refuses nothing.
+// A refusal is the reason why a founder cannot continue. The zero value means that the founder can continue.
 type refusal struct {
 	reason error  // one of wireReasons
 	who    string // the name of the founder that caused it, or empty

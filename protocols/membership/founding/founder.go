@@ -60,7 +60,7 @@ func (f *Founder) Question() []byte {
 
 func (f *Founder) entry() entry { return entry{f.card.Bytes(), commit(f.self, f.nonce)} }
 
-// Handle takes an answer of the meeting. An error is either [ErrAnswer] or wraps [ErrEnded].
+// Handle processes an answer of the meeting. An error is either [ErrAnswer] or wraps [ErrEnded].
 func (f *Founder) Handle(raw []byte) error {
 	var a answer
 	if !f.secret.open(route{isAnswer: true, from: f.host, to: f.self}, raw, a.form) {
@@ -141,7 +141,8 @@ func (f *Founder) computeCheck(nonces [][32]byte) error {
 	return nil
 }
 
-// startOver enters again after the meeting has discarded its roster.
+// startOver submits this founder's card again, with a fresh nonce, after the meeting has discarded its list of
+// founders.
 func (f *Founder) startOver() error {
 	if f.rounds == maxRounds {
 		return refusal{reason: ErrUnsteady}.err()
@@ -165,14 +166,15 @@ func (f *Founder) Agree() {
 	}
 }
 
-// Decline records that the operator saw another check, or other names, than another founder. It ends the meeting for
-// all founders.
+// Decline records that the operator's check or list of names differs from that of another founder. It ends the meeting
+// for all founders.
 func (f *Founder) Decline() { f.step = Declined }
 
 // Adopt records that this founder has stored the charter.
 func (f *Founder) Adopt() { f.step = Adopted }
 
-// Leave records that this founder stops. It reports whether the caller should send one more question to say so.
+// Leave records that this founder gives up. It reports whether the caller should send one more [Founder.Question] to
+// notify the meeting.
 func (f *Founder) Leave() bool {
 	if f.step == Looking || f.step >= Adopted {
 		return false
@@ -187,7 +189,7 @@ func (f *Founder) Step() Step { return f.step }
 // Stage returns the last step that all founders have taken.
 func (f *Founder) Stage() Step { return f.stage }
 
-// Plan returns what the starter wants to found. It is the zero value before the first answer.
+// Plan returns the plan of the federation that the starter has chosen. It is the zero value before the first answer.
 func (f *Founder) Plan() membership.Plan { return f.plan }
 
 // Charter returns the charter and the check that the operators compare, such as "1234 5678". The charter is nil until

@@ -10,7 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// seatTimeout is how long a silent founder keeps its seat, in milliseconds. Founders poll about once a second.
+// seatTimeout is the time in milliseconds after which the meeting forgets a founder that has stopped polling. Founders
+// poll about once a second.
 const seatTimeout protocols.Time = 30_000
 
 // A Meeting collects the founders' cards and passes them on. Founders need not trust it: each [Founder] verifies what
@@ -169,7 +170,8 @@ func (m *Meeting) enter(now protocols.Time, from protocols.NodeID, e entry) refu
 	return refusal{}
 }
 
-// vacate frees a seat. If the roster was fixed, some nonces may be known, so all founders must enter again.
+// vacate removes a founder from the meeting. If the list of founders was complete, some nonces may have been revealed,
+// so all founders must start over with fresh nonces.
 func (m *Meeting) vacate(gone *seat) {
 	if m.roster == nil {
 		m.seats = slices.DeleteFunc(m.seats, func(s *seat) bool { return s == gone })
@@ -182,7 +184,8 @@ func (m *Meeting) vacate(gone *seat) {
 	}
 }
 
-// expireSeats frees the seats of silent founders. It stops once the check is shown, because people take their time.
+// expireSeats removes the founders that have stopped polling. It does nothing once the check is shown, because
+// operators may need a long time to compare it.
 func (m *Meeting) expireSeats(now protocols.Time) {
 	for m.stage() < Revealed {
 		silent := protocols.Find(m.seats, func(s *seat) bool { return now-s.lastSeen > seatTimeout })

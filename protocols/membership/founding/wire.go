@@ -34,7 +34,7 @@ const (
 	Declined             // its operator has rejected the check
 )
 
-// An entry is what a founder brings to the meeting.
+// An entry holds a founder's card and its commitment to a nonce.
 type entry struct {
 	card       []byte
 	commitment [32]byte
@@ -59,8 +59,8 @@ func (r *roster) form(c *codec.Codec) {
 
 func (r roster) hash() [32]byte { return memberkey.Hash(tagRoster, codec.Write(r.form)) }
 
-// A question is a founder's message to the meeting. It states all that the meeting needs to know about the founder, so
-// lost and repeated questions do no harm.
+// A question is a founder's message to the meeting. Each question carries the founder's entire state, so lost and
+// repeated questions do no harm.
 type question struct {
 	step   Step
 	roster [32]byte // the hash of the roster that the founder holds, or zero
