@@ -12,26 +12,26 @@ import (
 // searchers is the number of members that look up an absent member in the DHT often. All other members do so rarely.
 const searchers = 2
 
-// An absence paces the attempts to reach a member that is not connected. Only the goroutine that keeps that member
-// connected (keeper.go) uses it.
+// An absence paces the attempts to reach a member that is not connected. Only the supervisor of that member
+// (supervisor.go) uses it.
 //
-// Attempts can be rare, because a member that returns dials all others itself. They matter only after an event that
-// neither end notices, such as the end of a network failure between two running members.
+// Attempts can be rare, because a member that restarts dials all other members itself. The attempts matter only after
+// an event that neither end notices, such as the end of a network failure between two running members.
 type absence struct {
-	since    time.Time // when the connection was lost, or when the keeper started
+	since    time.Time // when the connection was lost, or when the supervisor started
 	dialed   time.Time // end of the last attempt; zero before the first
 	lookedUp time.Time // start of the last look-up in the DHT; zero before the first
 }
 
-// dialIsDue reports whether to dial now. The keeper asks after each delay of reach.Ways.Delay. While the federation has
-// a quorum without the member, the pause keeps doubling beyond that delay, up to timing.redial.
+// dialIsDue reports whether to dial now. The supervisor calls it after each reach.Manager.Delay. While the federation
+// has a quorum without the member, the pause keeps doubling beyond that delay, up to timing.redial.
 func (a *absence) dialIsDue(now time.Time, t timing, hasQuorum bool) bool {
 	return !hasQuorum || a.dialed.IsZero() || now.Sub(a.dialed) >= min(a.dialed.Sub(a.since), t.redial)
 }
 
-// lookupIsDue reports whether to ask the DHT if a dial fails now. A searcher passes on the card of a member that it
-// finds. The other members look up rarely, and only so that faulty searchers cannot hide a member for ever. A member
-// without a quorum relies on no searcher, because faulty searchers could then prolong an outage.
+// lookupIsDue reports whether to query the DHT if a dial fails now. A searcher that finds a member gossips that
+// member's card. The other members look up rarely, and only so that faulty searchers cannot hide a member for ever. A
+// member without a quorum does not rely on the searchers, because faulty searchers could then prolong an outage.
 func (a *absence) lookupIsDue(now time.Time, t timing, hasQuorum, isSearcher bool) bool {
 	last := a.lookedUp
 	if last.IsZero() {
@@ -52,10 +52,10 @@ func (a *absence) lookupIsDue(now time.Time, t timing, hasQuorum, isSearcher boo
 // rate, however large the federation is and however many members are absent.
 type spacer struct {
 	mu   sync.Mutex
-	last time.Time // of the last attempt that allow has permitted
+	last time.Time // time of the last attempt that allow has permitted
 }
 
-// allow reports whether an attempt may begin now, and if so notes the attempt.
+// allow reports whether an attempt may begin now, and if so records the attempt.
 func (s *spacer) allow(now time.Time, pause time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,11 +39,10 @@ import (
 	"github.com/frostfed/frostfed/p2p/reach"
 )
 
-// The host is put together here from libp2p's parts. libp2p.New does that for every kind
-// of host, and would link WebRTC and WebTransport, with all that they need,
-// into a program that uses neither.
+// This file assembles the host from libp2p's components. It avoids libp2p.New, which would link WebRTC, WebTransport
+// and their dependencies into a program that uses neither.
 
-// A newTransport makes a transport whose connections become secure by the upgrader.
+// A newTransport creates a transport that secures its connections with the given upgrader.
 type newTransport func(transport.Upgrader, network.ResourceManager) (transport.Transport, error)
 
 func newTCP(up transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
@@ -61,13 +60,13 @@ func (cfg Config) transports() []newTransport {
 	return []newTransport{newTCP, cfg.newWebSocket}
 }
 
-// assembled is a libp2p host that closes with all its parts. Some are closed by the host
-// as well, which does no harm.
+// assembled is a libp2p host together with the components that must be closed with it. The host closes some of these
+// components itself; closing them twice is harmless.
 type assembled struct {
 	*basichost.BasicHost
-	seen        func() []ma.Multiaddr // public addresses of ours, announced or seen by others
+	seen        func() []ma.Multiaddr // returns this node's public addresses, announced or observed by peers
 	circuits    *reach.CircuitUpgrader
-	first, last []func() error // to close before and after the host
+	first, last []func() error // called before and after the host is closed
 }
 
 // Close implements host.Host.
@@ -85,14 +84,14 @@ func (a *assembled) Close() error {
 	return errors.Join(errs...)
 }
 
-// closeUnless closes what was started of a host when the rest failed.
+// closeUnless closes a partly assembled host if *err is not nil.
 func (a *assembled) closeUnless(err *error) {
 	if *err != nil {
 		a.Close()
 	}
 }
 
-// start makes the host over its network, with connections through relays.
+// start creates and starts the host on a swarm, and adds the circuit relay transport.
 func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichost.HostOpts) (err error) {
 	if a.BasicHost, err = basichost.NewHost(sw, opts); err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
@@ -105,7 +104,7 @@ func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichos
 	return nil
 }
 
-// newLibp2p makes the host.
+// newLibp2p assembles the libp2p host that cfg describes.
 func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) {
 	a := new(assembled)
 	defer a.closeUnless(&err)
@@ -135,7 +134,8 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 
 	opts := &basichost.HostOpts{
 		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1",
-		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.AllowPrivate, // members tell each other, see gossip.go
+		// Members exchange their private addresses by gossip instead; see gossip.go.
+		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.AllowPrivate,
 		AddrsFactory: func(listened []ma.Multiaddr) []ma.Multiaddr {
 			if cfg.PublicNetwork {
 				listened = trimCircuits(listened)
@@ -146,8 +146,8 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	if cfg.PortMapping {
 		opts.NATManager = basichost.NewNATManager
 	}
-	// Whether this network can do UDP and IPv6 at all shows after 100 dials. Until then nobody
-	// is dialed back over them, who would take our failure for its own.
+	// It takes 100 dials to learn whether this network supports UDP and IPv6. Until then AutoNAT dials no peer back
+	// over them, because that peer would mistake our failure for its own unreachability.
 	seen := []swarm.Option{
 		swarm.WithUDPBlackHoleSuccessCounter(&swarm.BlackHoleSuccessCounter{N: 100, MinSuccesses: 5, Name: "UDP"}),
 		swarm.WithIPv6BlackHoleSuccessCounter(&swarm.BlackHoleSuccessCounter{N: 100, MinSuccesses: 5, Name: "IPv6"}),
@@ -184,14 +184,14 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		return nil, err
 	}
 	a.seen = func() []ma.Multiaddr {
-		known := slices.Concat(a.AllAddrs(), addrs.announce, observed.Addrs(1)) // one who saw it is enough for a try
+		known := slices.Concat(a.AllAddrs(), addrs.announce, observed.Addrs(1)) // one observer justifies an attempt
 		return slices.DeleteFunc(ma.Unique(known), func(m ma.Multiaddr) bool { return !manet.IsPublicAddr(m) })
 	}
 	return a, nil
 }
 
-// newAutoNAT makes what asks others to dial us, and dials them. For that it needs
-// a peer ID to which nobody is connected.
+// newAutoNAT creates the AutoNAT client and server. The server dials peers back from a second identity, so that it
+// cannot reuse an existing connection.
 func (a *assembled) newAutoNAT(cfg Config, gate gater, limits network.ResourceManager, seen []swarm.Option, opts []autonatv2.AutoNATOption) (*autonatv2.AutoNAT, error) {
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
@@ -209,7 +209,8 @@ func (a *assembled) newAutoNAT(cfg Config, gate gater, limits network.ResourceMa
 	return nat, nil
 }
 
-// newSwarm makes connections of one identity: Noise and yamux over its transports, and QUIC if asked for.
+// newSwarm creates the swarm of one identity. It runs Noise and yamux over the configured transports, and adds QUIC if
+// Config.QUIC is set.
 func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus, gate gater, limits network.ResourceManager, opts ...swarm.Option) (*swarm.Swarm, transport.Upgrader, error) {
 	id, err := peer.IDFromPrivateKey(identity)
 	if err != nil {
@@ -233,8 +234,9 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 	}
 	a.last = slices.Insert(a.last, 0, sw.Close)
 
-	// A copy: the default transport is a global. Keep-alives watch the connections to seeds and relays. They are sent
-	// only after a silence, as are TCP's after 30 s, so the heartbeats between members suppress both kinds.
+	// The configuration is copied because the default transport is a global. Keep-alives monitor the connections to
+	// seed nodes and relays. yamux, like TCP after 30 s, sends them only on a silent connection, so the heartbeats
+	// between members suppress both kinds.
 	mux := *yamux.DefaultTransport.Config()
 	mux.KeepAliveInterval = defaultTiming.idle + 5*time.Second
 	mux.MeasureRTTInterval = 10 * time.Minute // these pings only tune the windows of streams
@@ -272,7 +274,8 @@ func (a *assembled) addQUIC(cfg Config, sw *swarm.Swarm, identity crypto.PrivKey
 	if err != nil {
 		return err
 	}
-	// From the identity, so that peers learn of a restart from packets of the old connection.
+	// The keys are derived from the identity, so that a restarted node can send stateless resets for its old
+	// connections.
 	reset, err := hkdf.Key(sha256.New, secret, nil, "libp2p quic stateless reset key", len(quic.StatelessResetKey{}))
 	if err != nil {
 		return err
@@ -283,7 +286,7 @@ func (a *assembled) addQUIC(cfg Config, sw *swarm.Swarm, identity crypto.PrivKey
 	}
 	opts := []quicreuse.Option{
 		quicreuse.VerifySourceAddress(limits.VerifySourceAddress),
-		// A connection counts before its handshake.
+		// A connection counts against the limits before its handshake begins.
 		quicreuse.ConnContext(func(ctx context.Context, client *quic.ClientInfo) (context.Context, error) {
 			from, err := quicreuse.ToQuicMultiaddr(client.RemoteAddr, quic.Version1)
 			if err != nil {

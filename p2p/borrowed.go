@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 )
 
-// ErrHost means that Config.Host cannot be used. The error says why.
+// ErrHost means that Config.Host cannot be used. The error that wraps it gives the reason.
 var ErrHost = errors.New("cannot run on the application's libp2p host")
 
 // borrowed is the application's own libp2p host. Its Close removes only what this package has added.
@@ -24,7 +24,8 @@ type borrowed struct {
 	network *borrowedNetwork
 }
 
-// borrow checks that Config.Host can serve the node self.
+// borrow wraps Config.Host. It returns ErrHost if the host's peer ID is not self, or if cfg has settings that need
+// control of the host.
 func borrow(cfg Config, self peer.ID) (*borrowed, error) {
 	switch {
 	case cfg.Host.ID() != self:
@@ -92,7 +93,7 @@ func (n *borrowedNetwork) stopNotifying() {
 	n.notifiees = nil
 }
 
-// unprotect lets the connection manager close connections to members and seeds again.
+// unprotect lets the connection manager close connections to members and seed nodes again.
 func (h *Host) unprotect() {
 	for _, id := range slices.Concat(h.host.Peerstore().Peers(), h.memberIDs()) {
 		h.host.ConnManager().Unprotect(id, memberTag)

@@ -11,9 +11,9 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// A multiaddr can name many protocols for which a Host has no transport. The checks in this file refuse such an
-// address when it is configured; otherwise it would only show as a peer that never answers. Their argument quic is
-// Config.QUIC.
+// A multiaddr can contain many protocols for which a Host has no transport. The checks in this file refuse such an
+// address when it is configured; otherwise the only symptom would be a peer that never answers. The parameter quic is
+// the value of Config.QUIC.
 
 // knownProtocols are the protocols that a Host can use in an address.
 var knownProtocols = []int{
@@ -36,7 +36,7 @@ func CheckListen(text string, quic bool) error {
 // CheckAnnounce returns an error if other hosts cannot dial the multiaddr text.
 func CheckAnnounce(text string, quic bool) error { return checkAddress(text, quic, checkDial) }
 
-// CheckSeed returns an error if a Host cannot use the multiaddr text as a seed.
+// CheckSeed returns an error if a Host cannot use the multiaddr text as the address of a seed node.
 func CheckSeed(text string, quic bool) error {
 	return checkAddress(text, quic, func(a ma.Multiaddr) error {
 		if isDNSAddr(a) {
@@ -98,7 +98,7 @@ func checkDial(a ma.Multiaddr) error {
 
 func isDNSAddr(a ma.Multiaddr) bool { return len(a) == 1 && a[0].Code() == ma.P_DNSADDR }
 
-// An endpointKind is the transport of an address that names a host and a port.
+// An endpointKind is the transport of an address that consists of a host and a port.
 type endpointKind int
 
 const (

@@ -15,26 +15,26 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A member asks another for a sign of life, and how late it is there, by opening a
-// stream on which it writes nothing. The other answers
+// The clock protocol checks that a member is alive and reads its clock. The requester opens a stream and writes
+// nothing. The member responds with
 //
 //	Unix time in milliseconds (8 bytes, big-endian)
 //
-// and closes. Nothing but advice to people rests on it.
+// and closes the stream. The result is only shown to operators; no protocol depends on it.
 const (
 	clockID   = Prefix + "clock/1"
 	clockSize = 8
 )
 
-// ErrStranger says that a peer is no member.
+// ErrNotMember means that a peer is not a member.
 var ErrStranger = errors.New("not a member")
 
-// Probe asks a member for its clock now. ahead is by how much it is ahead of ours,
-// by its own account and as exactly as half of rtt. A member that is not connected
-// is not dialed.
+// Probe requests a member's current time. ahead is how far the member's clock is ahead of ours. The value is the
+// member's own claim, and is accurate to half of the round-trip time rtt. Probe does not dial a member that is not
+// connected.
 //
-// Concurrent calls for one member share a probe. Otherwise callers could take all streams
-// to that member, which frames and heartbeats need too.
+// Concurrent calls for one member share a probe. Otherwise callers could use up all streams to that member, which
+// frames and heartbeats need too.
 func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.Duration, err error) {
 	l := h.link(peer.ID(id))
 	if l == nil {
@@ -55,7 +55,7 @@ func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.
 	}
 }
 
-// askClock makes one probe.
+// askClock performs one exchange of the clock protocol.
 func (h *Host) askClock(ctx context.Context, l *link) (rtt, ahead time.Duration, err error) {
 	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "probe"), "frostfed")
 	ctx, cancel := context.WithTimeout(ctx, h.timeout(l, h.timing.write))
@@ -78,7 +78,7 @@ func (h *Host) askClock(ctx context.Context, l *link) (rtt, ahead time.Duration,
 		return 0, 0, fmt.Errorf("ask for the clock: %w", err)
 	}
 	rtt = h.clock().Sub(begin)
-	// What does not fit is a lie, and reads as some time far away.
+	// No correct member sends a time above 2^52 ms. Such a time is capped to avoid an overflow.
 	there := time.UnixMilli(int64(min(binary.BigEndian.Uint64(answer[:]), 1<<52)))
 	return rtt, there.Sub(begin.Add(rtt / 2)), nil
 }
@@ -89,7 +89,7 @@ func encodeClock(now time.Time) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))
 }
 
-// answerClock serves one question.
+// answerClock serves one request of the clock protocol.
 func (h *Host) answerClock(ctx context.Context, l *link, s network.Stream) {
 	if l.inbound.WaitN(ctx, frameCost) != nil || s.SetDeadline(time.Now().Add(h.timeout(l, h.timing.write))) != nil {
 		s.Reset()

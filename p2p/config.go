@@ -23,90 +23,91 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Errors of New that callers tell apart.
+// New returns errors that wrap these values.
 var (
-	// ErrIdentity says that a key or peer ID is not Ed25519. Other key types are refused for members and for
-	// inbound connections: large RSA keys are a denial of service (CVE-2023-39533).
+	// ErrIdentity means that a key or peer ID is not Ed25519. Other key types are refused for members and for inbound
+	// connections, because large RSA keys allow a denial of service (CVE-2023-39533).
 	ErrIdentity = errors.New("identity is not an Ed25519 key")
-	// ErrAddress says that an address of the configuration is not usable.
+	// ErrAddress means that an address in the configuration is not usable.
 	ErrAddress = peers.ErrAddress
-	// ErrReachability says that a Reachability is none of the three.
+	// ErrReachability means that Config.Reachability is not auto, public or private.
 	ErrReachability = errors.New("unknown reachability")
 )
 
-// Config says who we are and whom to find. Only Identity and Members are needed.
+// Config configures a Host. Only Identity and Members are required.
 type Config struct {
-	Identity crypto.PrivKey // Ed25519
+	Identity crypto.PrivKey // this node's Ed25519 key
 	Agent    string         // name and version shown to peers, e.g. "frostfed/0.1.0"
 
-	// Host is the application's own libp2p host, which must have Identity. If it is nil, New makes a host. The package
-	// documentation lists what the application must then provide itself.
+	// Host is the application's own libp2p host, whose key must be Identity. If it is nil, New creates a host. The
+	// package documentation lists what an application with its own host must provide itself.
 	Host host.Host
 
-	Listen   []string // multiaddrs; every one must bind
+	Listen   []string // multiaddrs to listen on; New fails unless all of them bind
 	Announce []string // multiaddrs published in addition to those listened on
-	Seeds    []string // multiaddrs ending in /p2p/ID; any node of the federation, member or not
+	Seeds    []string // multiaddrs of seed nodes, ending in /p2p/ID; a member can be a seed node
 
-	Members     []peer.ID             // the roster; our own ID in it is ignored
-	Neighbours  []peer.ID             // if not nil: connections with nobody else are made or taken
-	MemberAddrs map[peer.ID][]string  // from member cards
-	Capacity    int                   // most members there will ever be (SetMembers); limits follow from it. 0: those of Members
+	Members     []peer.ID             // the members; this node's own ID is ignored
+	Neighbours  []peer.ID             // if not nil, connections to all other peers are refused
+	MemberAddrs map[peer.ID][]string  // multiaddrs from the members' cards
+	Capacity    int                   // the most members that SetMembers will pass; 0 means len(Members)
 	Protocols   []protocols.Protocol  // nil means all channels of package protocols
-	AddrBook    find.Store            // nil: nothing outlives the process
-	Logger      *slog.Logger          // nil: silent
-	Registerer  prometheus.Registerer // nil: no metrics
+	AddrBook    find.Store            // persists peer addresses; may be nil
+	Logger      *slog.Logger          // nil disables logging
+	Registerer  prometheus.Registerer // nil disables metrics
 
-	// AllowLoopback lets the DHT carry loopback and link-local addresses. It is
-	// for federations on one machine; elsewhere such addresses are noise that
-	// makes members dial themselves.
+	// AllowLoopback lets the DHT carry loopback and link-local addresses. It is for federations on one machine. In
+	// other federations such addresses only make members dial themselves.
 	AllowLoopback bool
-	// AllowPrivate lets addresses of private networks be published, and dialed
-	// when strangers name them. It is for federations within one such network.
+	// AllowPrivate lets this node publish addresses of private networks, and dial such addresses when it learns them
+	// from non-member peers. It is for federations within one private network.
 	AllowPrivate bool
 
-	Federation [32]byte   // ID under which to be found; zero: not to be found
-	Cards      find.Cards // signed addresses of members; nil: none are exchanged
+	Federation [32]byte   // ID under which the node announces itself in the DHT; zero disables that
+	Cards      find.Cards // signs and verifies address records; nil disables their exchange
 
 	// Findable announces this node in the DHT under the fingerprint of its peer ID, for Host.Locate. It replaces
 	// Federation.
 	Findable bool
-	// Lobby is for a node whose peers are unknown until they have proved themselves: see Host.Admit. Strangers
-	// cannot use up what such a peer needs. The node does not serve the DHT and does not listen on QUIC addresses.
+	// Lobby is for a founder, which does not know its peers until they have authenticated; see Host.Admit. Each inbound
+	// connection gets its own resources, so unknown peers cannot exhaust what another founder needs. The node does not
+	// serve the DHT and does not listen on QUIC addresses.
 	Lobby bool
-	// Seed is for a node whose purpose is to serve strangers. When it is full, it closes connections of the network
-	// that holds the most, and does not refuse the newcomer. Do not set it together with Lobby.
+	// Seed is for a seed node, whose purpose is to serve non-member peers. When the node is full, it accepts a new
+	// connection and closes connections of the IP range that uses the most resources. Do not set Seed together with
+	// Lobby.
 	Seed bool
 
-	// PublicNetwork makes the node a client of the public IPFS DHT in place of the private DHT, and lets it reserve
-	// slots on strangers' relays. Strangers then learn its peer ID and addresses. Without Seeds, the node starts from
-	// the bootstrap peers of IPFS.
+	// PublicNetwork makes the node a client of the public IPFS DHT in place of the private DHT, and lets it make
+	// reservations on public relays. Third parties then learn its peer ID and addresses. Without Seeds, the node starts
+	// from the bootstrap peers of IPFS.
 	PublicNetwork bool
 
 	Reachability Reachability
-	QUIC         bool      // allow /quic-v1 addresses: TLS 1.3 in place of Noise, except through relays
+	QUIC         bool      // allow /quic-v1 addresses, which use TLS 1.3 in place of Noise
 	PortMapping  bool      // ask the router for a port by UPnP or NAT-PMP
-	NoRelay      bool      // relay for nobody, even when public
-	RelayFor     []peer.ID // peers to relay for under the limits of members, in addition to Members
+	NoRelay      bool      // do not act as a relay, even if this node is publicly reachable
+	RelayFor     []peer.ID // non-members that may use this node's relay under the limits for members
 
-	// Proxy carries all connections if it is set. The node is then private: it listens nowhere, makes no DNS look-up,
-	// punches no holes, and publishes only addresses of its relays. New refuses settings that contradict this.
+	// Proxy carries all connections if it is set. The node is then private: it does not listen, makes no DNS look-ups,
+	// does no hole punching, and publishes only the addresses of its relays. New refuses settings that contradict this.
 	Proxy Proxy
 	// Certificate is needed to listen on /tls/ws addresses.
 	Certificate Certificate
 
-	roots     *x509.CertPool  // for dialing /tls/ws; nil: the system's
-	resolver  *madns.Resolver // nil: the system's
-	transport newTransport    // nil: TCP and WebSocket; another one for tests in virtual time
+	roots     *x509.CertPool  // for dialing /tls/ws; nil means the system's roots
+	resolver  *madns.Resolver // nil means the system's resolver
+	transport newTransport    // nil means TCP and WebSocket; tests in virtual time replace it
 
 	timing timing           // zero means defaultTiming; tests shorten it
-	clock  func() time.Time // nil means time.Now; tests set it wrong
+	clock  func() time.Time // nil means time.Now; tests use it to skew the clock
 }
 
-// addresses are the multiaddrs of a Config, parsed.
+// addresses holds the parsed multiaddrs of a Config.
 type addresses struct {
 	listen   []ma.Multiaddr
 	announce []ma.Multiaddr
-	known    map[peer.ID][]ma.Multiaddr // of members
+	known    map[peer.ID][]ma.Multiaddr // by member
 }
 
 func checkIdentity(cfg Config) error {
@@ -121,16 +122,16 @@ func checkIdentity(cfg Config) error {
 	return nil
 }
 
-// Reachability reports whether others can dial this node without a relay. A public
-// node serves the DHT and relays for others; a private one keeps slots on relays.
+// Reachability specifies whether peers can dial this node without a relay. A public node serves the DHT and acts as a
+// relay. A private node keeps reservations on relays.
 type Reachability string
 
-// The zero value means ReachAuto; with Config.AllowLoopback it means ReachPublic,
-// since nothing on one machine is behind a NAT.
+// The zero value means ReachAuto. With Config.AllowLoopback, ReachAuto means ReachPublic, because no NAT separates
+// nodes on one machine.
 const (
-	ReachAuto    Reachability = "auto"    // private until other nodes have dialed us back
-	ReachPublic  Reachability = "public"  // the operator says so
-	ReachPrivate Reachability = "private" // the operator says so; nobody is asked to dial us
+	ReachAuto    Reachability = "auto"    // private until AutoNAT has confirmed an address
+	ReachPublic  Reachability = "public"  // always public
+	ReachPrivate Reachability = "private" // always private; AutoNAT does not run
 )
 
 func (cfg Config) reachability() (Reachability, error) {
@@ -155,7 +156,7 @@ func parseAddrs(cfg Config) (addresses, error) {
 	if out.listen, err = peers.Parse("listen", cfg.Listen); err != nil {
 		return out, err
 	}
-	if cfg.Lobby { // QUIC handshakes cannot be closed from outside, so they cannot give up a place
+	if cfg.Lobby { // the lobby cannot evict a connection during a QUIC handshake
 		out.listen = slices.DeleteFunc(out.listen, func(a ma.Multiaddr) bool {
 			_, err := a.ValueForProtocol(ma.P_QUIC_V1)
 			return err == nil
@@ -174,30 +175,31 @@ func parseAddrs(cfg Config) (addresses, error) {
 	return out, nil
 }
 
-// timing is every duration of the package that a member can notice.
+// timing holds all durations of this package that another member can observe.
 type timing struct {
 	heartbeat time.Duration // between heartbeats while frames are sent
 	idle      time.Duration // between heartbeats otherwise
 
 	// Host.timeout adds a member's round trips to the next three durations.
-	answer time.Duration // within which a heartbeat must be answered; the second try gets twice as long
-	write  time.Duration // of one write, or of opening a stream
+	answer time.Duration // time-out of a heartbeat; it doubles for the second attempt
+	write  time.Duration // time-out of one write, or of opening a stream
 	body   time.Duration // from the header of a frame to its last byte
 
-	roundTrip time.Duration // is assumed until a member has answered a heartbeat
+	roundTrip time.Duration // assumed until a member has answered a heartbeat
 
 	// These are the longest pauses during the absence of a member; see absence.go.
 	redial       time.Duration // between dials, while there is a quorum
 	search       time.Duration // between look-ups by a searcher, and by every member while there is no quorum
 	backupSearch time.Duration // between look-ups by the other members
 
-	// These are the least pauses between two attempts for any absent members, for each member that is up.
+	// These are the minimum pauses between two attempts to reach any absent member. They are multiplied by the number
+	// of members that are up.
 	searchSpacing time.Duration // between look-ups
 	guessSpacing  time.Duration // between dials that guess at relays
 
-	question time.Duration // until the last byte of a stranger's question
-	yield    time.Duration // the member with the higher ID lets the other dial first
-	forget   time.Duration // between two looks at which strangers have left
+	question time.Duration // time-out for reading a non-member's question
+	yield    time.Duration // how long the member with the higher ID waits for the other to dial
+	forget   time.Duration // between two purges of the addresses of disconnected non-members
 
 	find  find.Timing
 	reach reach.Timing

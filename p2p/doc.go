@@ -1,62 +1,62 @@
-// Package p2p carries frames between the members of a federation over libp2p:
-// TCP, Noise and yamux, and QUIC where the operator asks for it.
+// Package p2p carries frames between the members of a federation over libp2p. It uses TCP or WebSocket with Noise and
+// yamux, and QUIC if the operator enables it.
 //
-// A frame is an opaque body on a protocol of package protocols. Delivery is best
-// effort and in order per stream; frames are lost when a connection breaks or a
-// queue is full. Reliability is the business of protocols/acked, above.
+// A frame is an opaque body on one of the channels of package protocols. Delivery is best effort and ordered within a
+// stream. Frames are lost when a connection breaks or a queue is full; package protocols/acked adds reliable delivery
+// on top.
 //
-// # What runs
+// Start a node with [New], send with [Host.Send], and receive from [Host.Events].
 //
-//   - For each member one keeper goroutine: it dials with back-off while there
-//     is no connection and sends heartbeats while there is one (keeper.go, absence.go, heartbeat.go).
-//   - For each member and protocol one writer with a bounded queue and one
-//     long-lived outbound stream, and one reader on the stream that the member
-//     opened (writer.go, reader.go). Nobody writes on a stream opened by the
-//     other side, so no tie-break is needed and a lost direction is visible.
-//   - One dispatcher that takes events from the members in turn, so that a
-//     member that floods delays only itself (events.go).
+// # Goroutines
 //
-// Package find knows where a member is: one seed address is enough to find every one.
-// Its answers are hints: the Noise handshake proves the peer ID, and the member list
-// decides what it may do. Package reach makes the way there: directly, through a relay,
-// or through a hole in the NATs between. With Config.PublicNetwork the DHT and the relays are those of IPFS
-// (public.go).
+//   - Each member has a supervisor. It dials with back-off while the member is disconnected, and sends heartbeats
+//     while the member is connected (supervisor.go, absence.go, heartbeat.go).
+//   - Each member and protocol has a writer, with a bounded queue and one long-lived outbound stream, and a reader on
+//     the stream that the member opened (writer.go, reader.go). Streams carry frames in one direction only, so two
+//     members that open streams at the same time need no tie-break.
+//   - One dispatcher delivers the members' events round-robin, so that a member that floods this node delays only
+//     its own events (events.go).
 //
-// # On the wire
+// Package find discovers the addresses of members, starting from one seed node. These addresses are only hints: the
+// Noise handshake proves the peer ID, and the member list determines what the peer may do. Package reach establishes
+// the connection: directly, through a relay, or by hole punching. With Config.PublicNetwork, the node uses the DHT and
+// the relays of IPFS (public.go).
 //
-// Stream protocol IDs are "/frostfed/" + protocol, for example
-// /frostfed/echo/3. A frame is a 4-byte big-endian length, then that many bytes,
-// 1 to MaxFrame. The heartbeat is described in heartbeat.go.
+// # Wire format
 //
-// # Who may do what
+// The protocol ID of a stream is "/frostfed/" followed by the channel, for example /frostfed/echo/3. A frame is a
+// 4-byte big-endian length, from 1 to [MaxFrame], followed by that many bytes. heartbeat.go describes the heartbeat.
 //
-// Anyone with an Ed25519 identity may connect, identify, use the DHT, relay a
-// little through us and ask us to dial it back.
-// Streams of member protocols opened by anyone else are reset with code
-// StreamGated before one byte of them is read. Anyone may ask what the federation
-// publishes, and apply to join it, under limits of their own (strangers.go).
-// Members and seeds have connections, streams and memory that strangers cannot use up
-// (quotas.go). Founders, who do not know each other yet, have a lobby instead (lobby.go),
-// and so has a seed, to which everybody is a stranger (seed.go).
+// # Access control
 //
-// # On the application's own host
+// Any peer with an Ed25519 identity may connect, use identify, the DHT and AutoNAT, and relay a small amount of traffic
+// through this node. If a non-member peer opens a stream on a protocol for members, the stream is reset with code
+// StreamGated before any of it is read. Non-member peers may ask questions on two rate-limited protocols
+// (questions.go).
+//
+// Members and seed nodes have their own quota of connections, streams and memory, which other peers cannot exhaust
+// (quotas.go). Founders do not know each other yet, and a seed node has no members, so these nodes use a lobby instead:
+// a fixed number of places for inbound connections, shared fairly among IP ranges (lobby.go, seed.go).
+//
+// # Running on the application's own host
 //
 // With Config.Host this package adds its stream handlers to that host, all under /frostfed/, and protects the
-// connections to members and seeds in the host's connection manager. Close undoes both and leaves the host running.
-// A connection is closed only if the member at its other end has stopped answering or has restarted.
+// connections to members and seed nodes in the host's connection manager. [Host.Close] undoes both and leaves the host
+// running. The package closes a connection only if the member at its other end has stopped answering or has restarted.
 //
-// These protections still hold: streams of non-members are refused, each member has a bounded rate and queue, and
-// questions of strangers are limited. These are the application's job:
+// The package still refuses streams of non-members, bounds the rate and the queues of each member, and limits the
+// questions of non-members. The application is responsible for the following:
 //
-//   - Listening, transports and encryption. Members that use our host speak TCP, Noise and yamux.
-//   - Limits on connections, streams and memory. Under libp2p's default resource manager, strangers can use up the
-//     limits and keep members out. Put the members on its allow list. Each member needs about 16 streams.
-//   - Refusing expensive identities, such as large RSA keys, and refusing to dial private addresses that the DHT names.
-//   - Getting through NATs: port mapping, AutoNAT, relays and hole punching.
+//   - Listening, transports and encryption. Members that use the built-in host need TCP, Noise and yamux.
+//   - Limits on connections, streams and memory. Under libp2p's default resource manager, any peer can exhaust the
+//     limits and lock members out. Put the members on its allow list. Each member needs about 16 streams.
+//   - Refusing expensive identities, such as large RSA keys, and refusing to dial private addresses from the DHT.
+//   - NAT traversal: port mapping, AutoNAT, relays and hole punching.
 //
 // # Not guaranteed
 //
-// That PeerUp precedes the first Frame of a peer, that a peer which is up for less
-// than a round trip is reported, that two frames on different protocols keep their
-// order, that a frame accepted by Send arrives.
+//   - A frame that [Host.Send] accepted may be lost.
+//   - Frames on different protocols may be reordered.
+//   - The first [Frame] of a peer may arrive before its [PeerUp].
+//   - A peer that is up for less than a round trip may not be reported.
 package p2p

@@ -6,8 +6,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// An Event is something a member did: Frame, PeerUp, PeerDown, PeerFault, or
-// IdentityInUse. Events of one member come in order; members take turns.
+// An Event is a Frame, PeerUp, PeerDown, PeerFault or IdentityInUse. The events of one member are delivered in order.
+// Different members are served round-robin.
 type Event interface{ event() }
 
 // Frame is a body received from a member. Body belongs to the receiver.
@@ -17,19 +17,17 @@ type Frame struct {
 	Body     []byte
 }
 
-// PeerUp says that a member can be reached and accepts us as a member.
+// PeerUp reports that a member is connected and accepts this node as a member.
 type PeerUp struct{ ID protocols.NodeID }
 
-// PeerDown says that the last connection to a member is gone, or that the member no longer accepts us.
+// PeerDown reports that the last connection to a member has closed, or that the member no longer accepts this node.
 type PeerDown struct{ ID protocols.NodeID }
 
-// PeerFault reports bytes that no correct member sends. The stream they came on
-// was reset.
+// PeerFault reports that a member violated the protocol. A stream that carried malformed bytes has been reset.
 type PeerFault struct{ Fault protocols.Fault }
 
-// IdentityInUse says that member Witness talks to another running process with
-// our identity key: a copy of our data directory is in use elsewhere. It is
-// suspicion only, since a member may lie.
+// IdentityInUse reports that the member Witness sees a second running process with this node's identity key, which
+// means that a copy of the data directory is in use elsewhere. The report is not proof, because Witness may be faulty.
 type IdentityInUse struct{ Witness protocols.NodeID }
 
 func (Frame) event()         {}
@@ -41,8 +39,8 @@ func (IdentityInUse) event() {}
 // Kinds of PeerFault.
 const (
 	FaultFrameSize = "frame_size" // a length prefix of zero or above MaxFrame
-	FaultGossip    = "gossip"     // bytes that are no addresses
-	FaultHeartbeat = "heartbeat"  // bytes that are no heartbeat
+	FaultGossip    = "gossip"     // a malformed gossip item
+	FaultHeartbeat = "heartbeat"  // a malformed heartbeat response
 	FaultCloned    = "cloned"     // two processes use the member's identity at once
 )
 
@@ -58,13 +56,13 @@ func (h *Host) post(ctx context.Context, l *link, e Event) bool {
 	}
 	select {
 	case h.wake <- struct{}{}:
-	default: // a scan is due already and will see the event
+	default: // the dispatcher is already due to scan the inboxes and will see the event
 	}
 	return true
 }
 
-// dispatch hands events to the daemon, one of each member per round: a member
-// that floods fills its own inbox and waits, the others lose one place at most.
+// dispatch delivers events to the reader of Events, one event per member in each round. A member that floods fills only
+// its own inbox, and delays each event of another member by at most one event.
 func (h *Host) dispatch(ctx context.Context) {
 	for {
 		idle := true

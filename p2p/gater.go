@@ -12,18 +12,17 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// gater refuses identities that are not Ed25519 (but see acceptsKey), and to dial private addresses on
-// a stranger's word. It is no allow-list of members: applicants, the DHT and
-// dial-backs of reachability tests come from peers that are on no list. Members
-// are told from strangers per stream, in Host.handle.
+// gater is the connection gater. It refuses identities that are not Ed25519 (with the exceptions of acceptsKey), and
+// refuses to dial private addresses that came from non-member peers. It is not an allow list of members, because
+// applicants, DHT clients and AutoNAT dial-backs come from unknown peers. Host.handle checks membership for each stream
+// instead.
 //
-// Only for tests and laboratories, where the connections are to form a given graph,
-// there is a list.
+// The field only is an allow list for tests and experiments, in which the connections must form a given graph.
 type gater struct {
 	h      *Host
-	local  bool                 // private addresses are as good as any
+	local  bool                 // private addresses may be dialed like public addresses
 	anyKey bool                 // this node dials peers with any type of key
-	only   map[peer.ID]struct{} // nil: everybody
+	only   map[peer.ID]struct{} // the allowed peers; nil allows all
 }
 
 func (g gater) admits(id peer.ID) bool {
@@ -46,7 +45,7 @@ func (g gater) InterceptPeerDial(id peer.ID) bool {
 
 func (gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
 
-// InterceptAccept bounds what a relay can bring. A lobby does that itself.
+// InterceptAccept limits the rate of inbound circuits from each relay. A host with a lobby leaves that to the lobby.
 func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 	relay, circuit := peers.RelayOf(from.RemoteMultiaddr())
 	if !circuit || g.h == nil || g.h.lobby != nil || g.h.ways.Admits(relay) {
@@ -56,8 +55,9 @@ func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 	return false
 }
 
-// InterceptAddrDial sees addresses after names were resolved. A name that is left goes to the proxy, and may stand for
-// a private address there. A circuit is a stream to its relay, which is dialed, and judged, by itself.
+// InterceptAddrDial decides whether an address may be dialed. It runs after DNS resolution, so a remaining host name is
+// meant for the proxy, where it may resolve to a private address. Circuit addresses always pass, because the dial to
+// the relay is checked separately.
 func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
 	_, err := manet.ToIP(a)
 	isName := err != nil

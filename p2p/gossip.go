@@ -10,11 +10,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// What members tell each other of addresses, see package find. A stream carries frames (see
-// doc.go) of one item each and then ends.
+// gossipID is the protocol on which members exchange addresses; see package find. A stream carries frames (see doc.go)
+// of one item each, and then ends.
 const gossipID = Prefix + "addresses/2"
 
-// tell sends items to a member that is up. Others are told when they are back.
+// sendGossip sends items to a member if it is up. A member that is down receives all items when it reconnects.
 func (h *Host) tell(id peer.ID, items [][]byte) {
 	l := h.link(id)
 	if l == nil || !l.isUp() {
@@ -32,7 +32,7 @@ func (h *Host) tell(id peer.ID, items [][]byte) {
 	})
 }
 
-// hearGossip reads one stream of a member's gossip.
+// readGossip reads one stream of a member's gossip.
 func (h *Host) hearGossip(ctx context.Context, l *link, s network.Stream) {
 	defer s.Reset()
 	for {

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// The heartbeat: the pinger opens a stream and writes
+// In the heartbeat protocol, a member opens a stream and writes
 //
 //	instance (8 bytes, random per process) || sequence (8 bytes)
 //
@@ -22,7 +22,8 @@ import (
 //
 //	sequence (8 bytes) || status (1 byte: 0, or 1 if it sees our identity in use twice)
 //
-// Only members are answered, so an answer proves more than a connection does.
+// A node answers only members, so an answer proves that the peer accepts this node as a member. A connection alone does
+// not prove that.
 const (
 	heartbeatID  = Prefix + "heartbeat/1"
 	instanceSize = 8
@@ -40,8 +41,8 @@ const (
 
 var errHeartbeat = errors.New("malformed heartbeat")
 
-// heartbeat pings the member until it is disconnected or does not answer. It
-// returns whether it ever did.
+// heartbeat pings the member until it disconnects or stops answering. It reports whether the member answered at least
+// once.
 //
 // Heartbeats are most of an idle member's traffic, so they are frequent only while frames are sent. The first frame
 // after a quiet time causes a heartbeat at once.
@@ -62,8 +63,8 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 				return answered
 			}
 			l.noteError(err)
-			// A fast error (refused, unknown protocol) is an answer of a kind: the
-			// path works. Only silence is a miss, and is tried again at once.
+			// A prompt error, such as a refusal or an unknown protocol, shows that the connection works. Only a
+			// time-out counts as a miss, and it is retried at once.
 			if peers.IsTimeout(err) {
 				if misses++; misses == maxBusyMisses || misses >= maxMisses && !l.seenSince(sent) {
 					h.log.Warn("member does not answer", "member", l.id)
@@ -72,13 +73,13 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 				}
 				continue
 			}
-			// A peer can also stop serving us and keep the connection: it has removed us, or it ran on the host of
-			// an application that goes on.
+			// A peer can stop serving this node and keep the connection. Either it has removed this node from its
+			// members, or it ran on the host of an application that is still running.
 			if failures > 0 && isUnwelcome(err) {
 				l.setDown()
 			}
-			// Most often the stream was lost with a connection that a better one
-			// replaced, and the member is not up without an answer.
+			// Usually the stream was lost because a better connection replaced its connection. Retry soon, because the
+			// member does not count as up until it answers.
 			wait = min(wait, h.ways.Delay(failures))
 			failures++
 		}
@@ -99,7 +100,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	}
 }
 
-// beat sends one ping, waits for its answer and notes what it says.
+// beat sends one ping, waits for the answer, and records the round-trip time and the status.
 func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, timeout time.Duration) error {
 	out.move()
 	if out.s == nil {
@@ -161,8 +162,7 @@ func (o *outbound) ping(seq uint64, deadline time.Time) (status byte, err error)
 func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 	defer s.Reset()
 	for {
-		// Silence ends the stream after a few intervals, so that streams on dead
-		// connections do not add up.
+		// The stream ends after a few silent intervals, so that streams on dead connections do not accumulate.
 		if s.SetDeadline(time.Now().Add(4*max(h.timing.heartbeat, h.timing.idle))) != nil {
 			return
 		}
@@ -189,8 +189,9 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 	}
 }
 
-// replaces notes on which connection a process of the member sent a heartbeat. If the process is new, it returns the
-// connection of the last one. After a power failure nothing else says that this is dead, and libp2p goes on using it.
+// replaces records the connection on which a process of the member sent a heartbeat. If the process is new, it returns
+// the connection of the previous process. After a power failure this is the only sign that the old connection is dead,
+// and libp2p would keep using that connection.
 func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead network.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,8 +202,8 @@ func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead netwo
 	return dead
 }
 
-// spoke notes which process of the member sent a heartbeat. It returns the status
-// to answer with, and whether the member was just found to be cloned.
+// observe records which process of the member sent a heartbeat. It returns the status to answer with, and whether this
+// heartbeat is the first to show that the member is cloned.
 func (l *link) spoke(instance [instanceSize]byte) (status byte, news bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -214,19 +215,19 @@ func (l *link) spoke(instance [instanceSize]byte) (status byte, news bool) {
 	return statusCloned, !was
 }
 
-// instances tells a restarted process from two that run at once: a process that
-// was replaced never speaks again, two alternate.
+// instances distinguishes a restarted process from two processes that run at once. After a restart the old process
+// never sends another heartbeat, whereas two running processes alternate.
 type instances struct {
 	current [instanceSize]byte
-	past    [4][instanceSize]byte // ring; a liar that invents instances fills only this
+	past    [4][instanceSize]byte // a ring, so invented instances cannot use more memory
 	next    int
-	run     int // heartbeats of current in a row
-	returns int // times a past instance came back
+	run     int // consecutive heartbeats from current
+	returns int // how often a past instance has reappeared
 }
 
 const (
-	cloneReturns = 2  // one return may be a late packet
-	calmRun      = 12 // heartbeats, one to three minutes: the other process is gone
+	cloneReturns = 2  // a single reappearance may be a delayed packet
+	calmRun      = 12 // after this many heartbeats (one to three minutes), the other process counts as stopped
 )
 
 func (in *instances) cloned() bool { return in.returns >= cloneReturns }
@@ -241,8 +242,8 @@ func (in *instances) spoke(instance [instanceSize]byte) {
 	if slices.Contains(in.past[:], instance) {
 		in.returns++
 	} else {
-		// Started after the copy was found, perhaps: it must not stop for what is
-		// over. If the others still run, they return.
+		// This process may have started after the operator removed the clone, and must not be stopped for a conflict
+		// that is over. If the other processes still run, they will reappear.
 		in.returns = 0
 	}
 	in.past[in.next] = in.current

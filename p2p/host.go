@@ -25,12 +25,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Prefix starts the libp2p protocol ID of everything this package speaks.
+// Prefix begins every libp2p protocol ID that this package defines.
 const Prefix = "/frostfed/"
 
 // A Host is a running node. Its methods are safe for concurrent use.
 type Host struct {
-	host      host.Host // an *assembled, or a *borrowed if the application gave its own
+	host      host.Host // an *assembled, or a *borrowed if Config.Host is set
 	log       *slog.Logger
 	metrics   *metrics
 	find      *find.Finder
@@ -39,8 +39,8 @@ type Host struct {
 	gate      gater
 	lobby     *lobby // nil without Config.Lobby
 
-	probeConfig Config             // of the probers that LocateAt makes
-	probes      singleflight.Group // of Probe, by member
+	probeConfig Config             // configures the probers that LocateAt creates
+	probes      singleflight.Group // merges concurrent calls of Probe, by member
 
 	self      peer.ID
 	mode      Reachability
@@ -48,17 +48,17 @@ type Host struct {
 	instance  [instanceSize]byte // random per process, see heartbeat.go
 	protocols []protocols.Protocol
 	roster    atomic.Pointer[linkSet] // replaced as a whole by SetMembers
-	capacity  int                     // most members, which limits are made for
-	running   context.Context         // of our goroutines
+	capacity  int                     // the most members that the limits allow for
+	running   context.Context         // canceled when the host's goroutines must stop
 
-	searches, guesses spacer // shared by the keepers of all absent members
+	searches, guesses spacer // shared by the supervisors of all absent members
 
 	events chan Event
 	wake   chan struct{} // an inbox is no longer empty
 
 	timing  timing
-	clock   func() time.Time // as people read it
-	closing atomic.Bool      // Send refuses from now on
+	clock   func() time.Time // the wall clock, for the clock protocol
+	closing atomic.Bool      // set by Close; Send then drops all frames
 	cancel  context.CancelFunc
 
 	closeOnce sync.Once
@@ -66,12 +66,11 @@ type Host struct {
 
 	mu     sync.Mutex // orders enter and Close
 	closed bool
-	wg     sync.WaitGroup // every goroutine of ours, stream handlers included
+	wg     sync.WaitGroup // counts all goroutines of the host, including stream handlers
 }
 
-// New starts a node and returns once every listen address is bound. An
-// unreachable seed or member is no error: it is dialed until Close. Canceling ctx
-// stops the node's goroutines; Close must still be called.
+// New starts a node and returns once every listen address is bound. An unreachable seed node or member is not an error;
+// the host keeps dialing it until Close. Canceling ctx stops the node's goroutines, but Close must still be called.
 func New(ctx context.Context, cfg Config) (*Host, error) {
 	if err := checkIdentity(cfg); err != nil {
 		return nil, err
@@ -166,7 +165,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Found: func(id peer.ID) {
 			if l := h.link(id); l != nil {
 				l.moved.Store(true)
-				l.wakeKeeper() // it may be waiting to dial it
+				l.wakeKeeper() // the supervisor may be waiting for its next dial
 			}
 		},
 		Metrics: find.Metrics{
@@ -179,7 +178,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 func (h *Host) newWays(cfg Config) *reach.Ways {
 	slots := 0
 	if cfg.Seed {
-		slots = seedPlaces // a slot ends with its connection, so the lobby shares out the slots too
+		slots = seedPlaces // a reservation ends with its connection, so the lobby also limits reservations
 	}
 	ways := reach.Config{
 		StrangerSlots: slots, NoPunch: cfg.Proxy.IsSet(), PublicRelays: cfg.PublicNetwork,
@@ -200,8 +199,8 @@ func (h *Host) newWays(cfg Config) *reach.Ways {
 	return reach.New(ways)
 }
 
-// start puts everything that peers may call in place before the first socket is
-// opened, then listens, then starts the goroutines.
+// start installs all stream handlers, then listens, and then starts the goroutines. In this order, no peer can connect
+// before its handlers exist.
 func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 	ctx, h.cancel = context.WithCancel(ctx)
 	h.running = ctx
@@ -237,7 +236,7 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 		return err
 	}
 
-	// One call per address: libp2p reports an error only when all of them fail.
+	// Listen is called once per address, because libp2p reports an error only if all addresses of a call fail.
 	for _, a := range addrs.listen {
 		if err := h.host.Network().Listen(a); err != nil {
 			return fmt.Errorf("listen on %s: %w", a, err)
@@ -246,40 +245,39 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 
 	h.wg.Go(func() { h.dispatch(ctx) })
 	for _, l := range h.members() {
-		h.serve(l, 0) // the others run already, most often
+		h.serve(l, 0) // dial at once, because the other members are usually running already
 	}
 	return h.find.Enter(ctx)
 }
 
-// Channels are those of package protocols, which every member speaks.
+// Channels returns the channels of package protocols, which every member supports.
 func Channels() []protocols.Protocol {
 	return append(protocols.Acknowledged(), protocols.Overlay)
 }
 
-// ID returns our peer ID in binary form.
+// ID returns this node's peer ID in binary form.
 func (h *Host) ID() protocols.NodeID { return protocols.NodeID(h.self) }
 
-// Addrs returns the addresses under which others can reach us, each ending in
-// /p2p/ and our ID: what another node takes as a seed.
+// Addrs returns the multiaddrs at which peers can reach this node. Each ends in /p2p/ and the peer ID, so another node
+// can use it in Config.Seeds.
 func (h *Host) Addrs() []string {
 	full, err := peer.AddrInfoToP2pAddrs(&peer.AddrInfo{ID: h.self, Addrs: h.host.Addrs()})
-	if err != nil { // unreachable: our own ID encodes
+	if err != nil { // unreachable: this node's own ID is valid
 		return nil
 	}
 	return protocols.Map(full, ma.Multiaddr.String)
 }
 
-// Events returns the channel of everything that members do. It must be drained:
-// while it is not, members are held back. It is closed by Close.
+// Events returns the channel on which all events arrive. The caller must keep reading it; otherwise the host stops
+// reading from members. Close closes the channel.
 func (h *Host) Events() <-chan Event { return h.events }
 
 // drainTimeout bounds how long Close waits for frames already accepted by Send.
 const drainTimeout = 2 * time.Second
 
-// Close stops the node: it refuses new frames, gives queued ones drainTimeout to
-// leave, stops its own goroutines, then the DHT, then libp2p. Frames of members
-// arriving meanwhile are dropped. It leaves Config.Host and its connections open. A second call returns the result of
-// the first.
+// Close stops the node. It refuses new frames, waits up to two seconds for queued frames to be sent, and then stops its
+// own goroutines, the DHT and libp2p. Frames that arrive meanwhile are dropped. Close leaves Config.Host and its
+// connections open. A second call returns the result of the first.
 func (h *Host) Close() error {
 	h.closeOnce.Do(func() {
 		h.closing.Store(true)
@@ -301,8 +299,8 @@ func (h *Host) Close() error {
 	return h.closeErr
 }
 
-// enter counts a stream handler, which libp2p starts, among our goroutines. It
-// returns false once Close has begun to wait for them.
+// enter adds a stream handler, whose goroutine libp2p has started, to h.wg. It returns false once Close has begun to
+// wait for h.wg.
 func (h *Host) enter() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -15,17 +15,18 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// warnAfter failures in a row a peer is logged as unreachable, once per outage:
-// during a restart of everyone the first few dials fail as a matter of course.
+// warnAfter is the number of consecutive failures after which a member is logged as unreachable, once per outage. The
+// first few dials normally fail when all members restart together.
 const warnAfter = 4
 
 var errNoNeighbour = errors.New("not among the neighbours of this node's configuration")
 
-// errLeft says that a dial succeeded and the connection is gone again: the peer shut
-// the door, perhaps because it has no room. It is dialed again as if it were away.
+// errClosedAtOnce means that a dial succeeded but the peer closed the connection immediately, perhaps because it is at
+// its limit. The peer is dialed again as if the dial had failed.
 var errLeft = errors.New("the peer closed the connection at once")
 
-// keep dials the member while it is not connected and pings it while it is. It waits before the first time.
+// supervise is the supervisor of one member. It dials the member while it is disconnected and pings it while it is
+// connected. The first dial happens after wait.
 func (h *Host) keep(ctx context.Context, l *link, wait time.Duration) {
 	away := absence{since: time.Now()}
 	dial := func(ctx context.Context, l *link) error { return h.dialMember(ctx, l, &away) }
@@ -58,8 +59,8 @@ func (h *Host) keep(ctx context.Context, l *link, wait time.Duration) {
 	}
 }
 
-// rest waits for d, or until done after a change of the link, and publishes what
-// changed meanwhile. It returns false when the host is closing.
+// rest waits until d has passed, or until the link changes and done returns true. Meanwhile it publishes the changes.
+// It returns false when the host is closing.
 func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() bool) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -78,8 +79,8 @@ func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() b
 	}
 }
 
-// publish posts the PeerDown and PeerUp that are due. Only the keeper calls it,
-// so that they alternate.
+// publish posts the PeerDown and PeerUp events that are due. Only the supervisor calls it, so that the two events
+// alternate.
 func (h *Host) publish(ctx context.Context, l *link) {
 	down, up := l.news()
 	if down {
@@ -93,8 +94,8 @@ func (h *Host) publish(ctx context.Context, l *link) {
 	}
 }
 
-// unlessDialed runs dial, which may take many seconds, and meanwhile publishes what
-// happens. It ends dial once there is a direct connection: the member may dial us.
+// unlessDialed runs dial, which may take many seconds, and publishes changes of the link meanwhile. It cancels dial
+// once a direct connection exists, because the member may dial this node first.
 func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Context, *link) error) error {
 	dialCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -109,19 +110,19 @@ func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Cont
 			return err
 		case <-l.changed:
 			h.publish(ctx, l)
-			if h.ways.Direct(l.id) != nil { // beside a relayed one it may still come of dial
+			if h.ways.Direct(l.id) != nil { // with only a relayed connection, dial may still find a direct one
 				cancel()
 			}
 		}
 	}
 }
 
-// guessedRelays is the number of relays that a dial tries without knowing that the member has a slot there. A dial that
-// may end in a look-up tries all relays.
+// guessedRelays is the number of relays that a dial tries without knowing that the member has a reservation there. A
+// dial that may end in a look-up tries all relays.
 const guessedRelays = 3
 
-// dialMember tries the addresses at hand. If they fail and a look-up is due, it tries the new addresses that the DHT
-// has.
+// dialMember dials the member's known addresses. If they fail and a look-up is due, it dials the new addresses that the
+// DHT returns.
 func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	defer func() { away.dialed = time.Now() }()
 	known, guesses := h.find.Addrs(l.id), h.ways.Circuits(l.id)
@@ -156,7 +157,7 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	return err
 }
 
-// dialHints dials addresses that the DHT has named, best first.
+// dialHints dials addresses from the DHT, which are sorted best first.
 func (h *Host) dialHints(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
 	err := h.ways.Dial(ctx, peer.AddrInfo{ID: id, Addrs: addrs})
 	if err != nil && ctx.Err() == nil && h.ways.DialApart(ctx, id, addrs) == nil {

@@ -30,50 +30,50 @@ const (
 
 	headerSize = 4
 
-	// maxQueueBytes bounds what waits for one member on one protocol: a 1 MiB
-	// message in fragments, twice. A member that reads nothing costs at most this
-	// times the protocols, and bodies are shared between the queues of a broadcast.
+	// maxQueueBytes bounds the bytes queued for one member on one protocol. It has room for two messages of 1 MiB. A
+	// member that reads nothing costs at most this much per protocol, and the queues of a broadcast share their bodies.
 	maxQueueBytes  = 2 << 20
 	maxQueueFrames = 1024
 
-	// maxInbox frames of one member wait for the daemon: at most 16 * 65 KiB,
-	// about 1 MiB per member. Beyond it nothing is read from that member, so that
-	// yamux and TCP hold it back.
+	// maxInbox is the number of events of one member that may wait for the daemon, about 1 MiB at most. While the inbox
+	// is full, nothing is read from that member, so the flow control of yamux and TCP slows it down.
 	maxInbox = 16
 
-	// A member may send inboundRate bytes per second in the long run, a key
-	// generation for 128 members (about 30 MB in all, PERFORMANCE 8.2) in seconds.
-	// Each frame costs frameCost more, since the smallest take some 20 µs.
+	// A member may send inboundRate bytes per second on average. At that rate a key generation for 128 members, about
+	// 30 MB, takes seconds. Each frame is charged an extra frameCost, because even the smallest frame takes about 20 µs
+	// to process.
 	inboundRate  = 8 << 20
 	inboundBurst = 2 << 20
 	frameCost    = 1 << 10
 
-	memoryLimit = 256 << 20 // of libp2p: yamux windows and the frames being read; half of it for strangers
+	// memoryLimit bounds libp2p's memory for yamux windows and for frames being read. Non-member peers get half of it.
+	memoryLimit = 256 << 20
 
-	// Each stream takes window bytes of that before anything is sent. Two members have
-	// 16 streams, and for moments some more.
+	// Each stream reserves window bytes of that memory before anything is sent. Two members have 16 streams between
+	// them, and briefly a few more.
 	window       = 256 << 10
 	memberMemory = 24 * window
-	// memberUnread is the most that one member may have us hold, which is more while it reconnects.
+	// memberUnread is the most memory that one member can make this node hold. It exceeds memberMemory, because a
+	// member needs more while it reconnects.
 	memberUnread = memoryLimit / 8
 
-	// A stranger may need a stream for each circuit that we relay for it, and a few more.
-	// What strangers at one address open is less than half of what they all may have.
+	// A non-member peer may need a stream for each circuit that this node relays for it, and a few more. The peers at
+	// one IP address can use less than half of the quota of all non-members.
 	strangerStreams = reach.StrangerCircuits + 4
 	strangersPerIP  = 12
 
-	// What strangers may do in a second bounds the processor time that they cost, wherever they
-	// come from: handshakes and bytes of all of them together, and streams on each connection.
-	// One that opens more is closed; a question is a stream, and busy nodes are asked again.
+	// These rates per second bound the CPU time that non-member peers can use, from any number of addresses. The rates
+	// of handshakes and bytes apply to all non-members together. The rate of streams applies to each connection, and a
+	// connection that exceeds it is closed. It allows for retries, because each question needs a new stream.
 	strangersHandshakes     = 32
 	strangersHandshakeBurst = 256
 	strangersBytes          = 4 << 20
 	strangerStreamRate      = 8
 	strangerStreamBurst     = 128
 
-	// memberBytes is what a member may send in a second on one connection, with all that is not
-	// in frames: what we relay for it, and what only libp2p sees. readCost is the least that is
-	// counted when a socket is read, for members and strangers.
+	// memberBytes is the rate in bytes per second at which a member may send on one connection. It includes the traffic
+	// outside frames: relayed circuits and libp2p's own protocols. readCost is the minimum charge for one read from the
+	// socket of any peer.
 	memberBytes = 2 * inboundRate
 	readCost    = 256
 )
@@ -81,18 +81,17 @@ const (
 // A burst below the largest frame would make the limiter refuse it for ever.
 const _ = uint(inboundBurst - MaxFrame - frameCost)
 
-// newQuotas sets limits for a federation of n members.
+// newQuotas creates the resource manager for a federation of n members.
 //
-// libp2p's default of 8 connections and 16 dials per IP address locks out a member
-// after a few restarts, and most members once they share a relay or a NAT. Ours
-// admit every member behind one address, twice. Loopback is an address like any
-// other: a proxy in front of the node must not be a hole in the limits.
+// libp2p's default of 8 connections and 16 dials per IP address locks out a member after a few restarts, and locks out
+// most members if they share a relay or a NAT. These limits allow two connections for every member behind one address.
+// Loopback gets no exemption, because a reverse proxy in front of the node would otherwise bypass the limits.
 func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(peer.ID) bool, isHome func(ma.Multiaddr) bool) (*quotas, error) {
 	perIP := 2*n + 32
 	defaults := protocolLimits(n, protos)
 	var made []network.ResourceManager
 	add := func(limits rcmgr.PartialLimitConfig, opts ...rcmgr.Option) error {
-		limits.Transient = limits.System // streams without a protocol, too, are limited per peer
+		limits.Transient = limits.System // streams without a protocol are also limited per peer
 		m, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.Build(defaults)),
 			append(opts, rcmgr.WithNetworkPrefixLimit([]rcmgr.NetworkPrefixLimit{}, []rcmgr.NetworkPrefixLimit{}))...)
 		made = append(made, m)
@@ -100,8 +99,8 @@ func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(pee
 	}
 	noStats, noRate := rcmgr.WithMetricsDisabled(), rcmgr.WithConnRateLimiters(new(rate.Limiter))
 
-	// One address may hold half of the handshakes, so that a flood from one leaves room
-	// for the others.
+	// One IP address may hold at most half of the pending handshakes, so that a flood from one address leaves room for
+	// other addresses.
 	handshakes := rcmgr.PartialLimitConfig{System: peerLimits(2*perIP, 1, window)}
 	members := rcmgr.PartialLimitConfig{
 		System:      peerLimits(4*(n+16), 32*(n+16), memoryLimit/2+n*memberMemory),
@@ -127,41 +126,40 @@ func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(pee
 		bytes: xrate.NewLimiter(strangersBytes, strangersBytes)}, nil
 }
 
-// strangersMemory is what all strangers may have a member of a federation of n hold, in bytes.
+// nonMembersMemory returns the bytes that all non-member peers together may use on a member of a federation of n.
 func strangersMemory(n int) int { return memoryLimit/2 + n<<20 }
 
-// peerLimits allow as much in each direction.
+// peerLimits returns limits that allow conns connections and streams streams in each direction.
 func peerLimits(conns, streams, memory int) rcmgr.ResourceLimits {
 	c, s := rcmgr.LimitVal(conns), rcmgr.LimitVal(streams)
 	return rcmgr.ResourceLimits{Conns: 2 * c, ConnsInbound: c, ConnsOutbound: c, FD: 2 * c,
 		Streams: 2 * s, StreamsInbound: s, StreamsOutbound: s, Memory: rcmgr.LimitVal64(memory)}
 }
 
-// connsPerIP limits connections per IPv4 address and per IPv6 /56, which one customer has.
+// connsPerIP limits the connections per IPv4 address and per IPv6 /56.
 func connsPerIP(count int) rcmgr.Option {
 	return rcmgr.WithLimitPerSubnet(
 		[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 32, ConnCount: count}},
 		[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 56, ConnCount: count}})
 }
 
-// connRate limits new connections from one address: a restart of every member several
-// times at once, and in the long run more than n members need that dial us every
-// maxRedial/2. all limits those from all addresses together.
+// connRate limits the rate of new connections from one IP address. The burst lets every member behind that address
+// restart several times. The rate is more than n members need if each dials at half of reach.Timing.MaxRedial. The
+// parameter all limits the connections from all addresses together.
 func connRate(n int, all rate.Limit) rcmgr.Option {
 	limit := rate.Limit{RPS: 2 + float64(n)/8, Burst: 8*n + 64}
 	return rcmgr.WithConnRateLimiters(&rate.Limiter{GlobalLimit: all, SubnetRateLimiter: peers.Rate(limit)})
 }
 
-// protocolLimits bound streams that have a protocol.
+// protocolLimits returns the limits on the streams of each protocol.
 func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfig {
 	scaling := rcmgr.DefaultLimits
 	set := func(id protocol.ID, all, peer rcmgr.BaseLimit) {
 		scaling.AddProtocolLimit(id, all, rcmgr.BaseLimitIncrease{})
 		scaling.AddProtocolPeerLimit(id, peer, rcmgr.BaseLimitIncrease{})
 	}
-	// A circuit is a stream from one peer to a relay, and another from there to
-	// the other peer. To a relay a member is the end of up to 2n+16 member circuits
-	// and 16 of strangers, and so is the relay to a member.
+	// A circuit consists of one stream from the dialer to the relay, and one from the relay to the target. Between a
+	// member and a relay there can be up to 2n+16 circuits of members and 16 of non-members.
 	circuits := 2*n + 32
 	hops := rcmgr.BaseLimit{StreamsInbound: 32 * (n + 16), StreamsOutbound: 32 * (n + 16), Streams: 64 * (n + 16), Memory: memoryLimit / 4}
 	hopsOfPeer := rcmgr.BaseLimit{StreamsInbound: circuits, StreamsOutbound: circuits, Streams: 2 * circuits, Memory: memoryLimit / 16}
@@ -170,8 +168,8 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	for _, id := range []protocol.ID{proto.ProtoIDv2Hop, proto.ProtoIDv2Stop} {
 		set(id, hops, hopsOfPeer)
 	}
-	// One stream per direction is in use; the others are on their way out when a
-	// member reconnects faster than we notice.
+	// One stream per direction is in use. The rest of the limit is for stale streams, which remain if a member
+	// reconnects before this node notices the disconnection.
 	own := rcmgr.BaseLimit{StreamsInbound: 4, StreamsOutbound: 4, Streams: 8, Memory: 8 << 20}
 	all := rcmgr.BaseLimit{StreamsInbound: 4 * (n + 16), StreamsOutbound: 4 * (n + 16), Streams: 8 * (n + 16), Memory: memoryLimit}
 	for _, p := range protos {
@@ -189,9 +187,9 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	return scaling.Scale(memoryLimit, 8*n+192)
 }
 
-// newConnManager closes connections of strangers above 16 once there are more
-// than 2n+48 in all. Those of members and seeds are protected. On a seed the connections in the lobby
-// come on top of that, or strangers could have all others closed by connecting often enough.
+// newConnManager returns a connection manager that trims unprotected connections to 16 once there are more than 2n+48
+// connections. Connections to members and seed nodes are protected. On a seed node the threshold also includes the
+// places of the lobby; otherwise an attacker could trigger the trimming by opening many connections.
 func newConnManager(n int, seed bool) (connmgr.ConnManager, error) {
 	most := 2*n + 48
 	if seed {

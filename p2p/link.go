@@ -15,20 +15,21 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A link is what we know and hold of one member, connected or not.
+// A link holds the state and the queues for one member, whether or not it is connected.
 type link struct {
 	id      peer.ID
 	node    protocols.NodeID
-	queues  map[protocols.Protocol]*queue // fixed: read without lock
+	queues  map[protocols.Protocol]*queue // never modified, so it is read without a lock
 	inbox   chan Event
 	gone    chan struct{} // closed when the peer is no longer a member
-	changed chan struct{} // wakes the keeper: a connection came or went, or the peer proved itself
+	changed chan struct{} // wakes the supervisor when the state of the link may have changed
 
-	// inbound outlives connections: reconnecting must not refill the bucket.
+	// inbound limits the bytes that the member sends. It outlives connections, so that reconnecting does not refill the
+	// bucket.
 	inbound *rate.Limiter
 
-	busy  atomic.Bool // set by the writers after each write, and cleared by the keeper at each heartbeat
-	moved atomic.Bool // set when the member has a new card, and cleared by the keeper before it dials
+	busy  atomic.Bool // set by the writers after each write, and cleared by the supervisor at each heartbeat
+	moved atomic.Bool // set when the member has a new card, and cleared by the supervisor before it dials
 
 	mu        sync.Mutex
 	up        bool   // connected, and the peer has shown that it accepts us
@@ -38,10 +39,10 @@ type link struct {
 	lastSeen  time.Time
 	lastError string
 	instances instances
-	heardOn   network.Conn // of the last heartbeat
-	cloned    bool         // the peer says that our identity is in use twice
+	heardOn   network.Conn // the connection of the last heartbeat received
+	cloned    bool         // the peer reports that two processes use this node's identity
 
-	upkeep reach.Upkeep // of the keeper alone
+	upkeep reach.Upkeep // used only by the supervisor
 }
 
 func newLink(id peer.ID, protos []protocols.Protocol) *link {
@@ -75,8 +76,7 @@ func (h *Host) connChanged(id peer.ID) {
 		return
 	}
 	l.mu.Lock()
-	// Asked under the lock, so that the last of two racing callers sees the
-	// newest state.
+	// The check runs under the lock, so that the later of two concurrent callers sees the newest state.
 	if !h.ways.Connected(id) {
 		l.up = false
 	}
@@ -84,8 +84,8 @@ func (h *Host) connChanged(id peer.ID) {
 	l.wakeKeeper()
 }
 
-// alive notes that the member sent something only given to members. A connection
-// alone proves nothing: the dialer's handshake ends before the listener decides.
+// alive records that the member sent a frame or a heartbeat, which it sends only to peers that it accepts as members. A
+// connection alone does not show that, because the dialer's handshake ends before the listener decides.
 func (h *Host) alive(l *link) {
 	l.mu.Lock()
 	l.lastSeen = time.Now()
@@ -101,7 +101,8 @@ func (h *Host) alive(l *link) {
 	}
 }
 
-// news returns which of PeerDown and PeerUp, in this order, is due.
+// news reports whether a PeerDown and a PeerUp are due, and marks them as reported. If both are due, PeerDown comes
+// first.
 func (l *link) news() (down, up bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +117,7 @@ func (l *link) news() (down, up bool) {
 	return down, up
 }
 
-// setDown notes that the member no longer accepts us. Only the keeper calls it.
+// setDown records that the member no longer accepts this node. Only the supervisor calls it.
 func (l *link) setDown() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

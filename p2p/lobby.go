@@ -21,18 +21,18 @@ import (
 )
 
 // A member gives all non-member peers one quota, and refuses them when it is used up. That cannot work while a
-// federation is founded: the host does not know the founders until they have connected and shown the code, so any
-// quota that they share with strangers would let strangers keep them out.
+// federation is founded. The host does not know the founders until they have connected and proved that they know the
+// founding code, so an attacker could exhaust the shared quota and lock them out.
 //
-// Such a host has a lobby instead (Config.Lobby). Every inbound connection gets a place in the lobby, with streams and
-// bytes of its own. When the lobby is full, the IP range with the most places loses its oldest connection.
-// A founder needs its place for a few round trips; then Host.Admit moves it to the quota of members.
+// Such a host has a lobby instead (Config.Lobby). Every inbound connection gets a place in the lobby, with its own
+// allowance of streams and bytes. When the lobby is full, the IP range with the most places loses its oldest
+// connection. A founder needs its place for a few round trips; then Host.Admit moves it to the quota of members.
 const (
 	lobbyPlaces  = 256
 	lobbyStreams = 6         // open at once, for each peer and direction
-	lobbyBytes   = 128 << 10 // that a connection may send in all; the whole lobby can make us hold 32 MiB
+	lobbyBytes   = 128 << 10 // total bytes that one connection may send; 32 MiB for the whole lobby
 
-	// maxAdmitted bounds what a party that knows the code can make us remember.
+	// maxAdmitted bounds the peer IDs that an attacker with the founding code can make this node store.
 	maxAdmitted = 1024
 )
 
@@ -52,7 +52,7 @@ type lobby struct {
 	places int
 
 	mu       sync.Mutex
-	visitors []visitor // oldest first; those of admitted peers take no place
+	visitors []visitor // oldest first; connections of admitted peers occupy no place
 	admitted map[peer.ID]bool
 }
 
@@ -63,10 +63,10 @@ type visitor struct {
 	network netip.Prefix // IPv4 /24 or IPv6 /48; of the relay, for a circuit
 	relay   peer.ID      // empty for a direct connection
 	peer    peer.ID      // empty until the handshake is complete
-	memory  int          // bytes that are reserved for its streams; only a seed counts them
+	memory  int          // bytes reserved for its streams; only a seed node counts them
 }
 
-// places returns how many places the visitor takes: one, and one more for each stream window.
+// places returns how many places the visitor occupies: one for the connection, and one for each stream window.
 func (v visitor) places() int { return 1 + v.memory/window }
 
 func newLobby(places int, spare rate.Limit) *lobby {
@@ -85,7 +85,7 @@ func limitEachPeer(streams int, opts ...rcmgr.Option) (network.ResourceManager, 
 		append(opts, rcmgr.WithMetricsDisabled(), rcmgr.WithConnRateLimiters(new(rate.Limiter)))...)
 }
 
-// openLobby replaces the quota of strangers by a lobby. It is called before the host listens.
+// openLobby replaces the quota of non-members by a lobby. It is called before the host listens.
 func (q *quotas) openLobby() error {
 	each, err := limitEachPeer(lobbyStreams)
 	if err != nil {
@@ -97,8 +97,9 @@ func (q *quotas) openLobby() error {
 	return shared.Close()
 }
 
-// Admit gives a peer the quota of a member, which strangers cannot use up, for as long as the host runs. The peer does
-// not become a member. Admit does nothing on a host without Config.Lobby, or once 1,024 peers are admitted.
+// Admit gives a peer the resource quota of a member, which non-member peers cannot exhaust, for as long as the host
+// runs. The peer does not become a member. Admit does nothing on a host without Config.Lobby, or once 1,024 peers are
+// admitted.
 func (h *Host) Admit(id protocols.NodeID) {
 	if h.lobby != nil && h.lobby.admit(peer.ID(id)) {
 		h.host.ConnManager().Protect(peer.ID(id), memberTag)
@@ -130,7 +131,7 @@ func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
 	return evicted
 }
 
-// evict removes the visitor that victim names, and returns its connection for the caller to close, or nil.
+// evict removes the visitor that victim selects, and returns its connection for the caller to close, or nil.
 func (l *lobby) evict(relay peer.ID) io.Closer {
 	i := l.victim(relay)
 	if i < 0 {
@@ -158,7 +159,8 @@ func (l *lobby) victim(relay peer.ID) int {
 	oldest := func(match func(visitor) bool) int {
 		return slices.IndexFunc(l.visitors, func(v visitor) bool { return !l.admitted[v.peer] && match(v) })
 	}
-	// A relay carries few circuits to one peer. If the newcomer took the last circuit, free one for the next.
+	// A relay carries few circuits to one peer. If the new connection uses the last circuit, free a circuit for the
+	// next connection.
 	if circuits+1 >= reach.StrangerCircuits {
 		if i := oldest(func(v visitor) bool { return v.relay == relay }); i >= 0 {
 			return i
@@ -170,7 +172,7 @@ func (l *lobby) victim(relay peer.ID) int {
 	return oldest(func(v visitor) bool { return places[v.network] == most })
 }
 
-// identify notes the peer of a connection.
+// identify records the peer ID of a connection.
 func (l *lobby) identify(scope *connScope, id peer.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -179,7 +181,7 @@ func (l *lobby) identify(scope *connScope, id peer.ID) {
 	}
 }
 
-// leave frees the places of a connection that has ended, or needs none.
+// leave frees the places of a connection that has ended or no longer needs a place.
 func (l *lobby) leave(scope *connScope) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,7 +213,7 @@ func (l lobbyListener) Accept() (manet.Conn, network.ConnManagementScope, error)
 	}
 	if c := scope.(*connScope); c.visitor {
 		if evicted := l.lobby.enter(conn, c); evicted != nil {
-			_ = evicted.Close() // whoever reads the connection reports its end
+			_ = evicted.Close() // the reader of the connection will report that it has ended
 		}
 	}
 	return conn, scope, nil

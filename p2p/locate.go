@@ -46,7 +46,7 @@ func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.
 
 // LocateAt is Locate for a peer whose address is known. The error is ErrFingerprint, or that of a dial.
 func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.Multiaddr) (protocols.NodeID, error) {
-	// libp2p dials only peers whose ID it is given, but it names the peer that answers in place of the expected one.
+	// libp2p can only dial a known peer ID. If a different peer answers, however, the error contains that peer's ID.
 	prober, err := newProber(h.probeConfig)
 	if err != nil {
 		return "", err
@@ -66,6 +66,6 @@ func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.M
 // connectAdmitted admits a peer and dials it at addrs only.
 func (h *Host) connectAdmitted(ctx context.Context, id protocols.NodeID, addrs []ma.Multiaddr) error {
 	h.Admit(id)
-	h.host.Peerstore().ClearAddrs(peer.ID(id)) // else libp2p also waits for addresses that lying servers named
+	h.host.Peerstore().ClearAddrs(peer.ID(id)) // otherwise libp2p also waits for false addresses from the DHT
 	return h.ways.Dial(ctx, peer.AddrInfo{ID: peer.ID(id), Addrs: addrs})
 }

@@ -15,26 +15,26 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// ErrCapacity says that a roster is larger than the limits were made for.
+// ErrCapacity means that SetMembers was given more members than Config.Capacity allows.
 var ErrCapacity = errors.New("more members than this node has room for")
 
-// memberTag marks members for the connection manager. It closes no connections of peers that
-// have a tag, and they do not share the limits of strangers.
+// memberTag marks members in the connection manager. Connections of tagged peers are never trimmed, and count against
+// the quota of members.
 const memberTag = "frostfed/member"
 
-// Member is somebody to speak with, and where it may be found.
+// A Member is a peer to stay connected to, with its known addresses.
 type Member struct {
 	ID    protocols.NodeID
-	Addrs []string // multiaddrs, perhaps none
+	Addrs []string // multiaddrs; may be empty
 }
 
-// linkSet is the set of peers that we talk to. It is never changed, only replaced.
+// A linkSet holds the links to all members. It is immutable; SetMembers replaces it.
 type linkSet struct {
 	links map[peer.ID]*link
-	order []*link // by ID
+	order []*link // sorted by ID
 }
 
-// newLinkSet keeps the links that old has.
+// newLinkSet returns the links for ids. It reuses the links of old, which may be nil.
 func newLinkSet(old *linkSet, ids []peer.ID, protos []protocols.Protocol) *linkSet {
 	r := &linkSet{links: make(map[peer.ID]*link)}
 	for _, id := range ids {
@@ -55,23 +55,24 @@ func newLinkSet(old *linkSet, ids []peer.ID, protos []protocols.Protocol) *linkS
 	return r
 }
 
-// link returns what we hold of a member, nil of anyone else.
+// link returns the link to a member, or nil if id is not a member.
 func (h *Host) link(id peer.ID) *link { return h.roster.Load().links[id] }
 
-// members returns all links, by ID.
+// members returns all links, sorted by ID.
 func (h *Host) members() []*link { return h.roster.Load().order }
 
 func (h *Host) memberIDs() []peer.ID {
 	return protocols.Map(h.members(), func(l *link) peer.ID { return l.id })
 }
 
-// SetMembers says whom to speak with from now on; our own ID among them is ignored.
-// Members that stay notice nothing. New ones are dialed. Of those not among them nothing
-// more is sent or delivered, not even PeerDown, but for one event that may be on its
-// way; its connections are closed: it is a stranger, and may come back as one. An address that cannot be used is left out.
+// SetMembers replaces the set of members. It ignores this node's own ID and addresses that do not parse.
 //
-// It does not wait for the network, so the reader of Events may call it. Errors are
-// ErrIdentity and ErrCapacity, and nothing is changed then.
+// Members that remain are not affected, and new members are dialed. A removed member's connections are closed, and it
+// may reconnect only as a non-member peer. Nothing more is sent to it. No more of its events are delivered, not even
+// PeerDown, except for one event that may already be in flight.
+//
+// SetMembers does not wait for the network, so the reader of Events may call it. If it returns ErrIdentity or
+// ErrCapacity, it has changed nothing.
 func (h *Host) SetMembers(members []Member) error {
 	var ids []peer.ID
 	given := make(map[peer.ID][]ma.Multiaddr)
@@ -84,7 +85,7 @@ func (h *Host) SetMembers(members []Member) error {
 			continue
 		}
 		given[id] = []ma.Multiaddr{}
-		for _, text := range m.Addrs { // of a card: its owner's claim
+		for _, text := range m.Addrs { // these come from the member's card, and may be malformed
 			if a, err := ma.NewMultiaddr(text); err == nil {
 				given[id] = append(given[id], a)
 			} else {
@@ -104,7 +105,7 @@ func (h *Host) SetMembers(members []Member) error {
 	}
 	old := h.roster.Load()
 	now := newLinkSet(old, ids, h.protocols)
-	// Addresses first: the keeper dials at once.
+	// The addresses are set first, because a new supervisor dials at once.
 	h.find.SetMembers(given)
 	h.roster.Store(now)
 	for _, l := range now.order {
@@ -112,7 +113,7 @@ func (h *Host) SetMembers(members []Member) error {
 			h.host.ConnManager().Protect(l.id, memberTag)
 			wait := time.Duration(0)
 			if cmp.Compare(h.self, l.id) > 0 && !h.ways.Connected(l.id) {
-				wait = h.timing.yield // both hear of each other at the same time
+				wait = h.timing.yield // both ends learn of each other at the same time, so only one should dial
 			}
 			h.serve(l, wait)
 		}
@@ -121,7 +122,7 @@ func (h *Host) SetMembers(members []Member) error {
 		if now.links[l.id] == nil {
 			close(l.gone)
 			h.host.ConnManager().Unprotect(l.id, memberTag)
-			h.wg.Go(func() { h.disconnect(l.id) }) // it may wait for a last write
+			h.wg.Go(func() { h.disconnect(l.id) }) // this may wait for a last write
 		}
 	}
 	return nil
@@ -136,7 +137,8 @@ func (h *Host) disconnect(id peer.ID) {
 	h.host.Network().ClosePeer(id)
 }
 
-// serve starts what keeps up the way to a member, until it is gone or the host stops. It first dials after wait.
+// serve starts the supervisor and the writers of a member. They run until the member is removed or the host stops. The
+// first dial happens after wait.
 func (h *Host) serve(l *link, wait time.Duration) {
 	ctx, cancel := context.WithCancel(h.running)
 	h.wg.Go(func() {

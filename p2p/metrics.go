@@ -8,18 +8,18 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Why Send or a writer dropped a frame.
+// These are the reasons for which Send or a writer drops a frame.
 const (
 	dropUnknown = "unknown" // no such member or protocol
 	dropSize    = "size"    // empty or above MaxFrame
 	dropDown    = "down"    // the member is not up
-	dropFull    = "full"    // it reads slower than we send
+	dropFull    = "full"    // the member reads more slowly than this node sends
 	dropStream  = "stream"  // the stream broke
 	dropClosing = "closing"
 )
 
-// metrics count what happens. Every label has a fixed set of values; the members
-// are as many as the roster has.
+// metrics holds the Prometheus collectors of a host. Every label has a fixed set of values, except that the label
+// member has one value per member.
 type metrics struct {
 	reg     prometheus.Registerer
 	all     []prometheus.Collector
@@ -62,7 +62,7 @@ func newMetrics(h *Host) *metrics {
 	return m
 }
 
-// register shows the metrics, once the host they look at runs.
+// register adds the metrics to reg. It must be called after the host exists, because a scrape reads from the host.
 func (m *metrics) register(reg prometheus.Registerer) error {
 	if m.reg = reg; reg == nil {
 		return nil
@@ -98,7 +98,7 @@ func (m *metrics) received(p protocols.Protocol, bytes int) {
 	m.bytes.WithLabelValues("in", string(p)).Add(float64(bytes))
 }
 
-// links shows the members at the moment of a scrape.
+// links is a collector that reports the state of each member at the time of the scrape.
 type links struct{ h *Host }
 
 var (

@@ -15,40 +15,40 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A Path is the kind of the way to a peer.
+// A Path is the kind of connection to a peer.
 type Path string
 
-// Kinds of paths, best first. A peer that is not connected has none.
+// These are the kinds of paths, best first. The Path of a disconnected peer is empty.
 const (
 	PathDirect  Path = "direct"
-	PathPunched Path = "hole-punched" // direct, through NATs of which neither end could be dialed
+	PathPunched Path = "hole-punched" // direct, established by hole punching
 	PathRelayed Path = "relayed"
 )
 
-// SeedInfo is the state of the way to one seed.
+// SeedInfo is the state of the connection to one seed node.
 type SeedInfo = find.SeedInfo
 
-// PeerInfo is the state of the way to one member.
+// PeerInfo is the state of the connection to one member.
 type PeerInfo struct {
 	ID        protocols.NodeID
-	Up        bool // connected, and it accepts us as a member
-	Connected bool // connected at least
+	Up        bool // it is connected and accepts this node as a member
+	Connected bool // it is connected, whether or not it accepts this node
 	Direct    bool // not through a relay
 	Path      Path
-	Relay     protocols.NodeID // through whom, if relayed
-	Inbound   bool             // it dialed us
-	Addr      string           // its end of the connection, a multiaddr
-	Agent     string           // software name and version, by its own account
+	Relay     protocols.NodeID // the relay, if Path is PathRelayed
+	Inbound   bool             // the member dialed this node
+	Addr      string           // the remote multiaddr of the connection
+	Agent     string           // software name and version, as the member reports them
 	RTT       time.Duration
 	LastSeen  time.Time // last frame or heartbeat; zero if never
-	LastError string    // why the last dial, stream or heartbeat failed; empty after one that did not
+	LastError string    // why the last dial, stream or heartbeat failed; cleared by a success
 	Cloned    bool      // two processes use its identity
 
 	NeedsRelay bool               // it is connected, but a new connection would need a relay
-	Relays     []protocols.NodeID // those of its newest address record, and Relay
+	Relays     []protocols.NodeID // the relays in its newest address record, and Relay
 }
 
-// Peers returns the state of every member but ourselves, sorted by ID.
+// Peers returns the state of every other member, sorted by ID.
 func (h *Host) Peers() []PeerInfo {
 	members := h.members()
 	out := make([]PeerInfo, len(members))
@@ -94,7 +94,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 	return info
 }
 
-// Seeds returns the state of every configured seed but ourselves, in order.
+// Seeds returns the state of every configured seed node except this node, in the order of the configuration.
 func (h *Host) Seeds() []SeedInfo {
 	out := h.find.Seeds()
 	for i := range out {
@@ -105,25 +105,25 @@ func (h *Host) Seeds() []SeedInfo {
 	return out
 }
 
-// FindFederation asks the DHT who says that it belongs to a federation, until somebody
-// is named or ctx ends. Those that most servers name come first.
+// FindFederation searches the DHT for peers that claim to belong to a federation, until it finds a peer or ctx ends.
+// The peers that the most servers returned come first.
 func (h *Host) FindFederation(ctx context.Context, id [32]byte) []find.Hint {
 	return h.find.Federation(ctx, id)
 }
 
-// ReachInfo reports whether others can dial this node, and how it knows.
+// ReachInfo describes whether peers can dial this node, and the evidence for that.
 type ReachInfo struct {
 	Mode        Reachability // as configured
 	Public      bool
-	Reachable   []string           // multiaddrs that other nodes dialed back
-	Unreachable []string           // multiaddrs that they could not
-	Relays      []protocols.NodeID // that keep a slot for us
+	Reachable   []string           // multiaddrs at which an AutoNAT dial-back succeeded
+	Unreachable []string           // multiaddrs at which an AutoNAT dial-back failed
+	Relays      []protocols.NodeID // relays on which this node has a reservation
 
 	PublicNetwork bool // as configured
 	DHTServers    int  // in the routing table
 }
 
-// Reach returns the state of our own reachability.
+// Reach returns the state of this node's reachability.
 func (h *Host) Reach() ReachInfo {
 	reachable, unreachable := h.ways.Proven()
 	return ReachInfo{Mode: h.mode, Public: h.ways.Public(),

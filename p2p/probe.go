@@ -26,13 +26,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A Prober looks whether peers can be reached, as a stranger: it has an identity of
-// its own, made anew, listens nowhere, and tells nobody for whom it asks. Its
-// methods may be called from several goroutines.
+// A Prober tests whether peers can be reached from outside the federation. It uses a fresh identity, does not listen,
+// and does not reveal which member runs it. Its methods are safe for concurrent use.
 type Prober struct{ host host.Host }
 
-// NewProber makes one that dials over TCP, WebSocket and relays, and over QUIC if withQUIC is true. If proxy is set,
-// the prober dials only through the proxy.
+// NewProber returns a Prober that dials over TCP, WebSocket and relays, and over QUIC if withQUIC is true. If proxy is
+// set, the Prober dials only through the proxy.
 func NewProber(agent string, withQUIC bool, proxy Proxy) (*Prober, error) {
 	return newProber(Config{Agent: agent, QUIC: withQUIC, Proxy: proxy})
 }
@@ -48,7 +47,7 @@ func newProber(cfg Config) (_ *Prober, err error) {
 	a := new(assembled)
 	defer a.closeUnless(&err)
 	opts := &basichost.HostOpts{EventBus: eventbus.NewBus(), UserAgent: cfg.Agent}
-	gate := gater{local: true, anyKey: true} // the operator names the addresses
+	gate := gater{local: true, anyKey: true} // the addresses come from the operator, so they are trusted
 	sw, up, err := a.newSwarm(cfg, identity, opts.EventBus, gate, &network.NullResourceManager{})
 	if err != nil {
 		return nil, err
@@ -62,38 +61,37 @@ func newProber(cfg Config) (_ *Prober, err error) {
 // Close ends all connections.
 func (p *Prober) Close() error { return p.host.Close() }
 
-// ResolveSeed finds the nodes that a seed of a configuration stands for: the one that
-// its address names, or those of a DNS name.
+// ResolveSeed returns the nodes that an entry of Config.Seeds refers to: the node at that address, or the nodes listed
+// under a /dnsaddr name.
 func ResolveSeed(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 	return find.Resolve(ctx, text)
 }
 
-// Reached is what a peer showed of itself.
+// Reached describes a peer that a Prober has connected to.
 type Reached struct {
-	Addr      string               // of the connection, a multiaddr
-	Took      time.Duration        // to connect and to be introduced
-	Agent     string               // software name and version, by its own account
-	Protocols []protocols.Protocol // channels it speaks, in order
+	Addr      string               // the remote multiaddr of the connection
+	Took      time.Duration        // the time to connect and to complete identify
+	Agent     string               // software name and version, as the peer reports them
+	Protocols []protocols.Protocol // the frostfed channels that it supports, sorted
 
-	spoken []protocol.ID // all its protocols
+	spoken []protocol.ID // all libp2p protocols that it supports
 }
 
 // CheckDHT returns an error unless the peer serves the DHT that a host with this Config.PublicNetwork uses.
 func (r Reached) CheckDHT(publicNetwork bool) error { return find.CheckDHT(r.spoken, publicNetwork) }
 
-// WrongPeerError says that somebody else answers at the addresses of a peer.
+// WrongPeerError means that a different peer answered at an address.
 type WrongPeerError struct {
 	Want, Got protocols.NodeID
-	Addr      string // empty if it is not known which
+	Addr      string // the address, or empty if it is not known
 }
 
 func (e *WrongPeerError) Error() string {
 	return fmt.Sprintf("at %s answers %s instead of %s", e.Addr, peer.ID(e.Got), peer.ID(e.Want))
 }
 
-// Dial connects to a peer at any of addrs, which may end in /p2p/ and its ID, and
-// verifies that it holds the key of id. The error is a *WrongPeerError if none
-// does, and somebody holds another one.
+// Dial connects to a peer at any of addrs, which may end in /p2p/ and its ID, and verifies that the peer holds the key
+// of id. If the dial fails and a different peer answered at one of the addresses, the error is a *WrongPeerError.
 func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) (Reached, error) {
 	to := peer.AddrInfo{ID: peer.ID(id)}
 	for _, s := range addrs {
@@ -111,7 +109,7 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 	if len(to.Addrs) == 0 {
 		return Reached{}, fmt.Errorf("%w: none is known", ErrAddress)
 	}
-	p.host.Peerstore().ClearAddrs(to.ID) // of an earlier look
+	p.host.Peerstore().ClearAddrs(to.ID) // forget the addresses of an earlier Dial
 	begin := time.Now()
 	if err := p.host.Connect(ctx, to); err != nil {
 		return Reached{}, probeError(err)
@@ -138,7 +136,7 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 	return out, nil
 }
 
-// probeError finds what says most among the errors of one dial.
+// probeError selects the most informative among the errors of one dial.
 func probeError(err error) error {
 	var dial *swarm.DialError
 	if !errors.As(err, &dial) {
@@ -159,7 +157,7 @@ func probeError(err error) error {
 	return errors.New(peers.Reason(dial.Cause))
 }
 
-// shortError shows an error, in whose text a peer may have had a hand, as one short line.
+// shortError displays an error as one short line, because a peer may have influenced its text.
 type shortError struct{ error }
 
 func (e shortError) Error() string { return peers.Reason(e.error) }

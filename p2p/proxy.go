@@ -121,7 +121,7 @@ func (cfg Config) nameResolver() *madns.Resolver {
 	return madns.DefaultResolver
 }
 
-// noDNS is a resolver that asks nobody.
+// noDNS is a resolver that fails without sending a query.
 type noDNS struct{}
 
 var errNoDNS = errors.New("a node with a proxy makes no DNS look-ups")
@@ -130,8 +130,8 @@ func (noDNS) LookupIPAddr(context.Context, string) ([]net.IPAddr, error) { retur
 func (noDNS) LookupTXT(context.Context, string) ([]string, error)        { return nil, errNoDNS }
 
 // proxyTransport dials TCP and WebSocket addresses through a SOCKS5 proxy, and leaves host names for the proxy to
-// resolve. libp2p's own transports do not fit: its TCP transport takes no names and reports the proxy's address as the
-// peer's, and its WebSocket transport takes no dialer.
+// resolve. libp2p's own transports do not fit: its TCP transport accepts no host names and reports the proxy's address
+// as the peer's, and its WebSocket transport accepts no custom dialer.
 type proxyTransport struct {
 	socks    proxy.ContextDialer
 	upgrader transport.Upgrader
@@ -160,7 +160,7 @@ func (*proxyTransport) SkipResolve(context.Context, ma.Multiaddr) bool { return 
 // Protocols implements transport.Transport.
 func (*proxyTransport) Protocols() []int { return []int{ma.P_TCP, ma.P_WS, ma.P_WSS} }
 
-// Proxy implements transport.Transport. libp2p means a relay by this word.
+// Proxy implements transport.Transport. In libp2p, a proxy transport is a relay transport, so the result is false.
 func (*proxyTransport) Proxy() bool { return false }
 
 // Listen implements transport.Transport.

@@ -19,8 +19,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// NoDefaultSeeds names an environment variable. If it is not empty, the bootstrap peers of IPFS are never used. Test
-// harnesses set it for the daemons that they start.
+// NoDefaultSeeds is the name of an environment variable. If the variable is not empty, the bootstrap peers of IPFS are
+// never used. Test harnesses set it for the daemons that they start.
 const NoDefaultSeeds = "FROSTFED_NO_DEFAULT_SEEDS"
 
 // Errors of Host.AwaitDHT.
@@ -32,9 +32,9 @@ var (
 // publicLookups is how many times longer a look-up may take in the public DHT, which has thousands of servers.
 const publicLookups = 3
 
-// SeedsOf returns the seeds that a host uses: the configured seeds, or the bootstrap peers of IPFS if the host is in
-// the public network and none is configured. In a test the bootstrap peers are an error, so that no test can reach the
-// real network by leaving out its seeds.
+// SeedsOf returns the seed nodes that a host uses. These are the configured nodes, or the bootstrap peers of IPFS if
+// publicNetwork is true and configured is empty. In a test, SeedsOf returns an error in place of the bootstrap peers,
+// so that no test can reach the real network by accident.
 func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 	if !publicNetwork || len(configured) > 0 {
 		return configured, nil
@@ -47,8 +47,8 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 }
 
 // AwaitDHT waits until this host knows a server of the DHT. A host with Config.Findable also waits for an address that
-// it can announce. When ctx ends, or if every seed answers but serves another DHT, the error is ErrNoRelay, or ErrNoDHT
-// with the cause for each seed.
+// it can announce. AwaitDHT fails when ctx ends, or if every seed node answers but serves another DHT. The error is
+// ErrNoRelay, or ErrNoDHT with the cause for each seed node.
 func (h *Host) AwaitDHT(ctx context.Context) error {
 	for {
 		seeds, entered := h.Seeds(), h.find.Servers() > 0
@@ -87,7 +87,7 @@ func canDial(network any, a ma.Multiaddr) bool {
 const addrsPerRelay = 2
 
 // trimCircuits keeps addrsPerRelay circuit addresses for each relay, and all other addresses. It prefers plain TCP,
-// which all members can dial, and among equals one address of each IP version.
+// which all members can dial, and keeps at most one address of each IP version per relay.
 func trimCircuits(addrs []ma.Multiaddr) (kept []ma.Multiaddr) {
 	rank := func(a ma.Multiaddr) int {
 		if len(a) < 3 || a[1].Code() != ma.P_TCP || a[2].Code() != ma.P_P2P {

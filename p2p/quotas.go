@@ -15,30 +15,29 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A quota is what one kind of peer may use of this host.
+// A quota bounds the resources that one class of peers may use on this host.
 type quota struct {
-	handshakes network.ResourceManager // connections until their peer has proved who it is
-	peers      network.ResourceManager // everything of peers that have
+	handshakes network.ResourceManager // limits connections until their peer is authenticated
+	peers      network.ResourceManager // limits the connections, streams and memory of authenticated peers
 }
 
-// quotas is the resource manager of a host. libp2p's has one pool for all, so that
-// strangers could fill it and keep members out. Here members and seeds have a quota of
-// their own, and whatever strangers do, it stays free.
+// quotas is the resource manager of a host. libp2p's resource manager has one pool for all peers, so an attacker could
+// fill it and lock members out. Here members and seed nodes have their own quota, which other peers cannot use.
 //
-// The peer of a new connection is unknown. Until it is known, the connection counts where its address
-// belongs.
+// The peer of a new connection is unknown until the handshake ends. Until then, the connection counts against the
+// members' quota if a member is known at its IP address, and against the non-members' quota otherwise.
 type quotas struct {
-	network.ResourceManager // the members' peers, for scopes that belong to no peer
+	network.ResourceManager // members.peers; it serves the scopes that belong to no peer
 
 	members, strangers quota
 
-	isMember func(peer.ID) bool      // or a seed
-	isHome   func(ma.Multiaddr) bool // whether a member was, or said to be, at this address
+	isMember func(peer.ID) bool      // also true for seed nodes and this node's relays
+	isHome   func(ma.Multiaddr) bool // whether a member is known at this IP address
 
-	bytes *rate.Limiter // that strangers send
+	bytes *rate.Limiter // limits the bytes that all non-members send
 	lobby *lobby        // if not nil, it limits inbound connections in place of the two quotas for handshakes
 
-	// shared is nil except on a seed. There it limits the strangers' connections that are not in the lobby.
+	// shared is nil except on a seed node. There it limits the non-members' connections that are not in the lobby.
 	shared network.ResourceManager
 }
 
@@ -54,9 +53,9 @@ func (q *quotas) OpenConnection(dir network.Direction, usefd bool, remote ma.Mul
 	c := &connScope{ConnManagementScope: &network.NullScope{}, q: q, dir: dir, usefd: usefd, remote: remote,
 		streams: rate.NewLimiter(strangerStreamRate, strangerStreamBurst), bytes: rate.NewLimiter(memberBytes, memberBytes)}
 	if dir == network.DirOutbound {
-		return c, nil // when we dial, the peer is named at once
+		return c, nil // for an outbound connection, libp2p calls SetPeer at once
 	}
-	// The lobby of a seed takes only TCP sockets, and leaves members their own quota for handshakes.
+	// The lobby of a seed node handles only TCP sockets, and members keep their own quota for handshakes.
 	c.visitor = q.lobby != nil && (!q.isSeed() || usefd && !q.isHome(remote))
 	if c.visitor {
 		c.own = rate.NewLimiter(seedOwnBytes, lobbyBytes)
@@ -99,21 +98,21 @@ func (q *quotas) Close() error {
 
 func (q quota) close() error { return errors.Join(q.handshakes.Close(), q.peers.Close()) }
 
-// connScope is what one connection uses.
+// connScope is the resource scope of one connection.
 type connScope struct {
-	network.ConnManagementScope // of the handshake, then of the peer
+	network.ConnManagementScope // the scope in the handshake quota, and after SetPeer in the peer's quota
 
 	q      *quotas
 	dir    network.Direction
 	usefd  bool
 	remote ma.Multiaddr
 
-	streams *rate.Limiter // that a stranger opens
-	bytes   *rate.Limiter // that a member sends
+	streams *rate.Limiter // limits the streams that a non-member opens
+	bytes   *rate.Limiter // limits the bytes that a member sends
 
 	visitor  bool          // it came in through the lobby
-	received int           // bytes, while it is in a founder's lobby; only the reader of the socket uses it
-	own      *rate.Limiter // bytes that a visitor of a seed may send whatever other strangers do
+	received int           // bytes read in a founder's lobby; only the reader of the socket uses it
+	own      *rate.Limiter // bytes that a visitor of a seed node may send whatever other peers do
 
 	mu          sync.Mutex // a connection may end while its peer is identified
 	named, done bool
@@ -137,7 +136,7 @@ func (c *connScope) SetPeer(id peer.ID) error {
 		c.q.lobby.identify(c, id)
 	}
 	if c.q.isMember(id) || c.q.lobby != nil && !c.q.isSeed() {
-		remote = nil // members may share an address, also with strangers: the limits per peer are enough
+		remote = nil // many peers may share an IP address, and the limits per peer are sufficient
 	}
 	scope, err := c.limits(id).OpenConnection(c.dir, c.usefd, remote)
 	if err != nil {
@@ -158,7 +157,7 @@ func (c *connScope) SetPeer(id peer.ID) error {
 	return nil
 }
 
-// PeerScope is nil until the peer is known.
+// PeerScope returns nil until the peer is known.
 func (c *connScope) PeerScope() network.PeerScope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +167,7 @@ func (c *connScope) PeerScope() network.PeerScope {
 	return peerOfConn{c.ConnManagementScope.PeerScope(), c}
 }
 
-// Done gives back what the connection uses. A second call does nothing.
+// Done releases the connection's resources. A second call does nothing.
 func (c *connScope) Done() {
 	if c.visitor {
 		c.q.lobby.leave(c)
@@ -185,8 +184,8 @@ type peerOfConn struct {
 	conn *connScope
 }
 
-// BeginSpan reserves memory for a stream. A stranger may have become a member since it
-// connected. An error ends the connection if the other side opens the stream.
+// BeginSpan reserves memory for a stream. It checks membership again, because the peer may have become a member since
+// it connected. If the peer opened the stream, an error ends the connection.
 func (p peerOfConn) BeginSpan() (span network.ResourceScopeSpan, err error) {
 	id := p.Peer()
 	if !p.conn.q.isMember(id) && !p.conn.streams.Allow() {
@@ -202,18 +201,16 @@ func (p peerOfConn) BeginSpan() (span network.ResourceScopeSpan, err error) {
 	return span, err
 }
 
-// A connection that its peer closes between the end of the handshake and the moment
-// in which libp2p's listener hands it on is dropped without being taken off the
-// books of the resource manager (p2p/net/upgrader, listener.Accept, v0.51.0). A few
-// dozen of them, by anybody, and a node admits nobody until it is restarted. Here the
-// books follow the socket: when it is closed, by whomever, its share is given back.
-// To do so twice does no harm.
+// libp2p leaks a connection's resource scope if the peer closes the connection after the handshake but before the
+// listener returns it (p2p/net/upgrader, listener.Accept, v0.51.0). Any peer could leak a few dozen scopes in this way,
+// and the node would then accept no connections until a restart. This package therefore releases the scope whenever the
+// socket is closed. Releasing it twice is harmless.
 //
-// The muxer is where the socket and the books of a connection come together, also
-// of one through a relay.
+// The muxer does this, because it sees both the socket and the scope of every connection, including relayed
+// connections.
 
-// muxer is yamux over sockets that are taken off the books when they are closed, and that
-// are read no faster than the peer may send.
+// muxer is yamux over sockets that release their resource scope when they are closed, and that are read no faster than
+// the peer's rate limit allows.
 type muxer struct{ *yamux.Transport }
 
 func (m muxer) NewConn(c net.Conn, server bool, scope network.PeerScope) (network.MuxedConn, error) {
@@ -233,7 +230,7 @@ func (s socket) Close() error {
 	return s.Conn.Close()
 }
 
-// Read waits after it has read, so that what comes next stays where it is.
+// Read reads, and then waits for the rate limiter. Further bytes stay in the kernel's buffer meanwhile.
 func (s socket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(len(b), strangersBytes)])
 	c := s.peer.conn
@@ -253,6 +250,6 @@ func (s socket) Read(b []byte) (int, error) {
 	default:
 		limit = c.q.bytes
 	}
-	_ = limit.WaitN(context.Background(), max(n, readCost)) // fails only for more than the burst, a second's worth
+	_ = limit.WaitN(context.Background(), max(n, readCost)) // fails only if n exceeds the burst, which Read prevents
 	return n, err
 }

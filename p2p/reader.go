@@ -17,8 +17,8 @@ import (
 // errFrameSize is wrapped by readFrame for a length prefix out of range.
 var errFrameSize = errors.New("frame size out of range")
 
-// handle serves streams that members open. Anyone else's stream is reset before a byte
-// of it is read, and counted.
+// handle serves the streams that members open on a protocol. A non-member's stream is counted in the metrics and reset
+// before any of it is read.
 func (h *Host) handle(id protocol.ID, serve func(*link, network.Stream)) {
 	h.host.SetStreamHandler(id, func(s network.Stream) {
 		if !h.enter() {
@@ -57,15 +57,15 @@ func (h *Host) read(ctx context.Context, p protocols.Protocol, l *link, s networ
 	s.ResetWithError(code)
 }
 
-// readFrame reads one frame. An idle stream may stay silent for ever, since the
-// connection under it is probed; a frame that has begun must end in time.
+// readFrame reads one frame. An idle stream has no deadline, because heartbeats monitor its connection. Once a frame
+// has begun, it must be complete within timing.body.
 func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte, error) {
 	size, err := readSize(s, MaxFrame)
 	if err != nil {
 		return nil, err
 	}
-	// Over its rate a member is not read from: the wait reaches it as a full
-	// window, not as memory here.
+	// A member that exceeds its rate is not read from. Flow control then blocks the member, and nothing accumulates in
+	// this node's memory.
 	if err := l.inbound.WaitN(ctx, size+frameCost); err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte
 	return body, s.SetReadDeadline(time.Time{})
 }
 
-// readSize reads what precedes each body, and lets pass 1 to limit bytes.
+// readSize reads the length prefix of a frame. It returns errFrameSize unless the length is from 1 to limit.
 func readSize(r io.Reader, limit int) (int, error) {
 	var header [headerSize]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

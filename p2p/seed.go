@@ -10,21 +10,21 @@ import (
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
-// A seed (Config.Seed) cannot tell founders and members from attackers, so one quota for all strangers would let a
-// few addresses keep everybody out. A seed therefore has a lobby too.
+// A seed node (Config.Seed) cannot distinguish founders and members from attackers. With one quota for all non-members,
+// a few IP addresses could lock out all peers. A seed node therefore has a lobby too (lobby.go).
 //
-// Connections to a seed last long and carry circuits, so their bytes cannot be limited in total as in a founder's
-// lobby. The memory for their streams takes places instead, and their bytes have a rate.
+// Connections to a seed node last long and carry circuits, so their total bytes cannot be limited as in a founder's
+// lobby. Instead, their bytes have a rate limit, and the memory for their streams occupies places in the lobby.
 const (
 	// seedPlaces bounds connections and stream windows together: 256 MiB.
 	seedPlaces = 1024
-	// seedOwnBytes is what each connection may send in a second, after a burst of lobbyBytes. Bytes above that
-	// share strangersBytes.
+	// seedOwnBytes is the bytes per second that each connection may send, after a burst of lobbyBytes. Traffic above
+	// that rate shares nonMembersBytes.
 	seedOwnBytes = 4 << 10
 )
 
-// openSeedLobby moves the inbound TCP connections of strangers from their shared quota to a lobby. It is called before
-// the host listens.
+// openSeedLobby moves the inbound TCP connections of non-members from their shared quota to a lobby. It is called
+// before the host listens.
 func (q *quotas) openSeedLobby() error {
 	each, err := limitEachPeer(strangerStreams, connsPerIP(strangersPerIP),
 		rcmgr.WithNetworkPrefixLimit([]rcmgr.NetworkPrefixLimit{}, []rcmgr.NetworkPrefixLimit{})) // loopback too
@@ -38,7 +38,7 @@ func (q *quotas) openSeedLobby() error {
 
 func (q *quotas) isSeed() bool { return q.shared != nil }
 
-// A visitorSpan is the memory of one stream of a seed's visitor.
+// A visitorSpan accounts for the memory of one stream of a visitor in a seed node's lobby.
 type visitorSpan struct {
 	network.ResourceScopeSpan
 	conn     *connScope
@@ -69,7 +69,7 @@ func (s *visitorSpan) Done() {
 func (s *visitorSpan) count(size int) {
 	s.reserved.Add(int64(size))
 	for _, conn := range s.conn.q.lobby.resize(s.conn, size) {
-		_ = conn.Close() // whoever reads the connection reports its end
+		_ = conn.Close() // the reader of the connection will report that it has ended
 	}
 }
 

@@ -18,11 +18,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// What anybody may ask, member or not. One question per stream, and one answer:
+// Any peer, member or not, may ask questions on these protocols. A stream carries one question and one answer, each
+// encoded as
 //
 //	length (4 bytes, big-endian) || body
 //
-// in each direction, then both sides close. Bodies are for the layer above.
+// and then both sides close it. This package does not interpret the bodies.
 const (
 	// FoundProtocol is for founders of a federation that does not exist yet; see package founding.
 	FoundProtocol protocols.Protocol = "found/1"
@@ -37,9 +38,9 @@ const (
 	MaxAnswer = 60 << 10
 )
 
-// Strangers get little: at most maxQuestions are open at once on each protocol, four per
-// address (IPv4, or IPv6 /56). There is a rate per address,
-// and one for all: a burst of 8 MiB of answers (128 * 60 KiB), then 1 MiB per second.
+// At most maxQuestions are open at once on each protocol, and questionsPerIP for each address (IPv4, or IPv6 /56).
+// Questions are also rate-limited per address and in total. The total rate allows a burst of 8 MiB of answers (128 * 60
+// KiB), and then 1 MiB per second.
 const (
 	maxQuestions    = 32
 	questionsPerIP  = 4
@@ -51,29 +52,27 @@ var (
 	strangerRate  = rate.Limit{RPS: 4, Burst: 64}
 )
 
-// ErrAnswer means an answer that no correct node gives.
+// ErrAnswer means that an answer is empty or longer than MaxAnswer.
 var ErrAnswer = errors.New("malformed answer")
 
-// ErrBusy means that the node does not answer now: too many ask, or the same peer asks
-// too often.
+// ErrBusy means that the node refused the question because of a rate or resource limit. The caller may try again later.
 var ErrBusy = errors.New("the node answers no more questions for the moment")
 
 // ErrNoAnswer means that the node has no answer to the question.
 var ErrNoAnswer = errors.New("the node has no answer")
 
-// Answer answers one question, of at most MaxQuestion bytes, with at most MaxAnswer. nil
-// closes the stream without an answer. It is called from several goroutines.
+// An Answer computes the answer to a question of at most MaxQuestion bytes. It returns at most MaxAnswer bytes, or nil
+// to close the stream without an answer. It is called from several goroutines.
 type Answer func(ctx context.Context, from protocols.NodeID, question []byte) []byte
 
-// strangers serves questions.
+// nonMembers limits the questions of non-member peers.
 type strangers struct {
 	rate *rate.Limiter
 	mu   sync.Mutex
 	open map[netip.Prefix]int // questions that are open, by address
 }
 
-// AnswerStrangers begins to answer questions. Before, and with nil, the protocol is
-// unknown here.
+// HandleQuestions serves the questions on protocol p with answer. If answer is nil, the host stops serving p.
 func (h *Host) AnswerStrangers(p protocols.Protocol, answer Answer) {
 	if answer == nil {
 		h.host.RemoveStreamHandler(wireID(p))
@@ -102,7 +101,7 @@ func newStrangers() strangers {
 		rate: &rate.Limiter{GlobalLimit: strangersRate, SubnetRateLimiter: peers.Rate(strangerRate)}}
 }
 
-// enter admits questionsPerIP questions from one address.
+// enter counts a new question, and returns false if its IP address already has questionsPerIP open questions.
 func (s *strangers) enter(c network.Conn) bool {
 	from := peers.Customer(c.RemoteMultiaddr())
 	s.mu.Lock()
@@ -140,7 +139,7 @@ func (h *Host) answer(ctx context.Context, s network.Stream, answer Answer) {
 	ctx, cancel := context.WithTimeout(ctx, h.timing.body)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	// The question comes with the stream, so a silent peer need not be waited for.
+	// A correct peer sends its question as soon as it opens the stream, so the read deadline is short.
 	if s.SetWriteDeadline(deadline) != nil || s.SetReadDeadline(time.Now().Add(h.timing.question)) != nil {
 		s.Reset()
 		return
@@ -162,8 +161,8 @@ func (h *Host) answer(ctx context.Context, s network.Stream, answer Answer) {
 	s.Close()
 }
 
-// Ask asks a question of any node, at addrs or where the DHT finds it. Errors are
-// ErrAnswer, ErrBusy, ErrNoAnswer, and those of the way there.
+// Ask sends a question to any node and returns the answer. If the node is not connected, Ask dials addrs, or looks the
+// node up in the DHT if addrs is empty. The error wraps ErrAnswer, ErrBusy, ErrNoAnswer or a network error.
 func (h *Host) Ask(ctx context.Context, to protocols.NodeID, addrs []ma.Multiaddr, p protocols.Protocol, question []byte) ([]byte, error) {
 	id := peer.ID(to)
 	if !h.ways.Connected(id) {
@@ -186,7 +185,7 @@ func (h *Host) Ask(ctx context.Context, to protocols.NodeID, addrs []ma.Multiadd
 		return nil, fmt.Errorf("ask %s: %w", id, askError(err))
 	}
 	defer s.Reset()
-	defer context.AfterFunc(ctx, func() { s.Reset() })() // reading does not notice that the caller gives up
+	defer context.AfterFunc(ctx, func() { s.Reset() })() // a blocked read does not observe ctx
 	deadline, _ := ctx.Deadline()
 	if err := s.SetDeadline(deadline); err != nil {
 		return nil, err
@@ -220,7 +219,7 @@ func writeBody(w io.Writer, body []byte) error {
 	return err
 }
 
-// readBody reads what writeBody wrote, of 1 to limit bytes.
+// readBody reads a length-prefixed body of 1 to limit bytes.
 func readBody(r io.Reader, limit int) ([]byte, error) {
 	size, err := readSize(r, limit)
 	if err != nil {
@@ -231,14 +230,13 @@ func readBody(r io.Reader, limit int) ([]byte, error) {
 	return body, err
 }
 
-// forgetStrangers drops the addresses of strangers soon after they have left. libp2p
-// keeps them for 15 minutes, about 30 KB for one who claims as many as it may, and
-// anybody can be a thousand strangers a minute. Addresses of members, seeds, relays
-// and nodes of the DHT are kept: they are what we, or those who ask us, dial next.
+// forgetNonMembers drops the addresses of non-member peers soon after they disconnect. libp2p keeps up to 30 KB of
+// addresses per peer for 15 minutes, and an attacker can connect with a thousand identities a minute. The addresses of
+// members, seed nodes, relays and DHT servers are kept, because this node or its DHT clients will dial them again.
 func (h *Host) forgetStrangers(ctx context.Context) {
 	var mu sync.Mutex
 	left := make(map[peer.ID]struct{})
-	var before map[peer.ID]struct{} // left so long ago that libp2p is done with them
+	var before map[peer.ID]struct{} // disconnected a whole interval ago, so libp2p no longer updates them
 	h.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -266,8 +264,8 @@ func (h *Host) forgetStrangers(ctx context.Context) {
 	})
 }
 
-// familiar reports whether a peer is one that we come back to: those are protected from
-// being disconnected, or in the table of the DHT.
+// isRetained reports whether this node expects to dial a peer again, because the peer is protected in the connection
+// manager or is in the DHT's routing table.
 func (h *Host) familiar(id peer.ID) bool {
 	return h.host.ConnManager().IsProtected(id, "") || h.find.Serves(id)
 }

@@ -29,8 +29,8 @@ import (
 // proxy.
 
 const (
-	maxHTTPHeader = 8 << 10          // bytes of a request to upgrade; net/http would let a stranger send 1 MiB
-	httpTimeout   = 15 * time.Second // for a request that is no upgrade
+	maxHTTPHeader = 8 << 10          // bytes of an upgrade request; net/http would allow 1 MiB
+	httpTimeout   = 15 * time.Second // for a request that is not an upgrade
 
 	// maxUpgradeAnswer bounds what a server may send until the WebSocket is open, in bytes. That includes its
 	// certificates.
@@ -53,8 +53,8 @@ func NeedsCertificate(text string) bool {
 	return err == nil && kindOf(a) == kindWSS
 }
 
-// A Certificate names the PEM files with which a node listens on /tls/ws addresses. The node notices within a minute
-// that the files have been renewed. The zero value means no certificate.
+// A Certificate holds the paths of the PEM files with which a node listens on /tls/ws addresses. The node notices
+// within a minute that the files have been renewed. The zero value means no certificate.
 type Certificate struct{ CertFile, KeyFile string }
 
 // Check returns an error if c is not the zero value and cannot be loaded.
@@ -123,8 +123,8 @@ func (cfg Config) newWebSocket(up transport.Upgrader, limits network.ResourceMan
 	return &webSocketTransport{listening, dialer, up, limits}, nil
 }
 
-// webSocketTransport is libp2p's transport, but dials with dialWebSocket. libp2p would hold an HTTP answer of any size
-// in memory, and any server of the DHT can name a WebSocket address.
+// webSocketTransport is libp2p's transport, but dials with dialWebSocket. libp2p would hold an HTTP response of any
+// size in memory, and any DHT server can make this node dial a WebSocket address.
 type webSocketTransport struct {
 	*websocket.WebsocketTransport
 	dialer   gorilla.Dialer
@@ -142,7 +142,7 @@ func (t *webSocketTransport) Dial(ctx context.Context, to ma.Multiaddr, id peer.
 	return overWebSocket{conn}, nil
 }
 
-// overWebSocket names its transport for libp2p's metrics, as libp2p's own WebSocket connections do.
+// overWebSocket reports its transport to libp2p's metrics, as libp2p's own WebSocket connections do.
 type overWebSocket struct{ transport.CapableConn }
 
 // ConnState implements network.ConnSecurity.

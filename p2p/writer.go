@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// errRefused says that a peer does not have us on its member list.
+// errRefused means that a peer does not have this node on its member list.
 var errRefused = errors.New("the peer does not list us as a member")
 
 // A queue holds frames for one member on one protocol.
@@ -42,10 +42,9 @@ func (q *queue) push(body []byte) bool {
 	}
 }
 
-// Send queues body, 1 to MaxFrame bytes, for a member and never blocks. It
-// returns false when the frame is dropped: no such member or protocol, a bad
-// size, the member is not up, its queue is full, or the host is closing. True
-// promises nothing. The caller must not change body afterwards.
+// Send queues body, of 1 to MaxFrame bytes, for a member. It never blocks. It drops the frame and returns false if the
+// member or protocol is unknown, the size is out of range, the member is not up, its queue is full, or the host is
+// closing. A result of true does not guarantee delivery. The caller must not change body afterwards.
 func (h *Host) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
 	reason := h.send(to, p, body)
 	if reason != "" {
@@ -71,15 +70,15 @@ func (h *Host) send(to protocols.NodeID, p protocols.Protocol, body []byte) (rea
 	return ""
 }
 
-// batchSize is where a writer stops joining queued frames into one write. At 16
-// KiB the gain is had, and a heartbeat waits for no more than that.
+// batchSize is the size at which a writer stops joining queued frames into one write. Larger batches gain little
+// throughput, and would delay heartbeats.
 const batchSize = 16 << 10
 
-// buffers are shared by all writers: one of its own for each member and protocol
-// would cost 80 KiB * 4 * 128.
+// buffers is shared by all writers. With 128 members, a buffer of 80 KiB for each member and protocol would cost about
+// 60 MiB.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// write is the one writer of frames to a member on a protocol.
+// write is the only goroutine that writes frames to a member on protocol p.
 func (h *Host) write(ctx context.Context, l *link, p protocols.Protocol) {
 	q := l.queues[p]
 	out := outbound{h: h, l: l, id: wireID(p)}
@@ -132,9 +131,9 @@ type outbound struct {
 	s  network.Stream
 }
 
-// send writes b within the write deadline. A stream that broke since the last
-// frame is replaced once; frames half written on the old one are cut off there,
-// so nothing arrives twice but what the peer had read.
+// send writes b within the write deadline. If the existing stream has broken, send tries once more on a new stream. A
+// partly written frame on the old stream is discarded by the peer, so only frames that the peer had read completely can
+// arrive twice.
 func (o *outbound) send(ctx context.Context, b []byte) error {
 	o.move()
 	reused := o.s != nil
@@ -165,8 +164,8 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 	return nil
 }
 
-// open begins a stream on the connection there is. Negotiation is lazy: a peer
-// that refuses is found out by a later write, or by the heartbeat, which reads.
+// open opens a stream on an existing connection. Protocol negotiation is lazy, so a refusal shows only in a later
+// write, or in the heartbeat's read.
 func (o *outbound) open(ctx context.Context) error {
 	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "the keeper dials"), "frostfed")
 	ctx, cancel := context.WithTimeout(ctx, o.h.timeout(o.l, o.h.timing.write))
@@ -179,8 +178,8 @@ func (o *outbound) open(ctx context.Context) error {
 	return nil
 }
 
-// move gives up a stream on a relayed connection once there is a direct connection or a newer circuit. What
-// was written on it is on its way and arrives.
+// move closes a stream on a relayed connection once a direct connection or a newer circuit exists. The bytes that were
+// already written are still delivered.
 func (o *outbound) move() {
 	if o.s != nil && o.h.ways.Replaced(o.s.Conn()) {
 		o.s.Close()
@@ -205,10 +204,9 @@ func isUnwelcome(err error) bool {
 	return errors.Is(err, errRefused) || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{})
 }
 
-// drain lets queued frames leave, within drainTimeout. libp2p closes dialed
-// sockets with a reset, which throws away what the other side has not read yet;
-// so each member that was sent something is pinged once more. An answer means
-// that everything before it has arrived in the peer's process.
+// drain waits up to drainTimeout for queued frames to be sent. libp2p closes dialed sockets with a TCP reset, which
+// discards the bytes that the peer has not read yet. So drain pings each member once more: an answer shows that all
+// earlier bytes have reached the peer's process.
 func (h *Host) drain() {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
@@ -237,7 +235,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	defer out.reset()
 	if out.open(ctx) == nil {
 		deadline, _ := ctx.Deadline()
-		_, _ = out.ping(0, deadline) // nothing is left to do about an error
+		_, _ = out.ping(0, deadline) // the host is closing, so an error cannot be handled
 	}
 }
 

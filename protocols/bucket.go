@@ -1,22 +1,22 @@
 package protocols
 
-// Bucket bounds how much is done or sent: Rate tokens a second, and Burst at once. A new one
-// is full.
+// A Bucket is a token bucket that refills at Rate tokens per second and holds at most Burst tokens. A new Bucket is
+// full. Rate must be positive.
 type Bucket struct {
 	Rate, Burst int64
 
-	spent int64 // tokens that are missing, in thousandths: so no refill is rounded away
+	spent int64 // missing tokens in thousandths, so that no refill is lost to rounding
 	at    Time
 }
 
-// Left returns how many tokens there are, which is negative after Spend took more.
+// Left returns the number of tokens at time now. It is negative if Spend has overdrawn the bucket.
 func (b *Bucket) Left(now Time) int64 {
-	elapsed := min(int64(now-b.at), b.spent/b.Rate+1) // cut before it is multiplied, which could overflow
+	elapsed := min(int64(now-b.at), b.spent/b.Rate+1) // capped, so that the multiplication cannot overflow
 	b.spent, b.at = max(0, b.spent-elapsed*b.Rate), now
 	return b.Burst - (b.spent+999)/1000
 }
 
-// Take spends n tokens if there are as many.
+// Take spends n tokens if that many are available, and reports whether it did.
 func (b *Bucket) Take(now Time, n int64) bool {
 	ok := b.Left(now) >= n
 	if ok {
@@ -25,7 +25,7 @@ func (b *Bucket) Take(now Time, n int64) bool {
 	return ok
 }
 
-// Spend spends n tokens, whether they are there or not.
+// Spend spends n tokens, even if that overdraws the bucket.
 func (b *Bucket) Spend(now Time, n int64) {
 	b.Left(now)
 	b.spent += n * 1000

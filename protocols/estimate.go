@@ -15,9 +15,9 @@ const (
 	InitialBound Time = 500
 )
 
-// An Estimate is what this node has observed of one peer (E1). Package acked measures it on its own acknowledgements,
-// so no peer's claim enters it. Estimates steer only waiting, and never decide what is valid. The zero value describes
-// a peer of which nothing is known.
+// An Estimate holds this node's measurements of one peer (E1). Package acked measures the time until its own messages
+// are acknowledged, and uses no value that a peer reports. Estimates affect only time-outs, and never what is valid.
+// The zero value describes a peer that has not been measured.
 type Estimate struct {
 	// Measured is true if the peer is reachable and has acknowledged a message on its present path.
 	Measured bool
@@ -51,7 +51,7 @@ func (e Estimate) Bound() Time {
 	return min(max(e.RTT+4*e.Deviation, 2*e.RTT, MinBound), MaxBound)
 }
 
-// An Estimator returns the present estimate of a peer. A nil Estimator knows nothing of any peer.
+// An Estimator returns the current estimate of a peer. A nil Estimator treats every peer as unmeasured.
 type Estimator func(peer NodeID) Estimate
 
 // Pace returns how fast a quorum of the members answers the node self, which need not be a member (E2).

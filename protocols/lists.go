@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Map returns what f makes of each value.
+// Map returns the results of applying f to each value.
 func Map[S, T any](values []S, f func(S) T) (out []T) {
 	for _, v := range values {
 		out = append(out, f(v))
@@ -14,7 +14,8 @@ func Map[S, T any](values []S, f func(S) T) (out []T) {
 	return out
 }
 
-// Only returns what was found, if that is one value. none and many are the errors if it is not.
+// Only returns the single element of found. It returns the error none if found is empty, and the error many if found
+// has several elements.
 func Only[T any](found []T, none, many error) (one T, err error) {
 	switch len(found) {
 	case 0:
@@ -25,7 +26,7 @@ func Only[T any](found []T, none, many error) (one T, err error) {
 	return one, many
 }
 
-// Count returns how many values fit.
+// Count returns the number of values for which fits returns true.
 func Count[T any](values []T, fits func(T) bool) (n int) {
 	for _, v := range values {
 		if fits(v) {
@@ -51,7 +52,7 @@ func SortedIDs[K ~[32]byte, V any](m map[K]V) []K {
 	return slices.SortedFunc(maps.Keys(m), func(a, b K) int { return bytes.Compare(a[:], b[:]) })
 }
 
-// Find returns the first value that fits, or the zero value if none does.
+// Find returns the first value for which fits returns true, or the zero value if there is no such value.
 func Find[T any](values []T, fits func(T) bool) (found T) {
 	if i := slices.IndexFunc(values, fits); i >= 0 {
 		return values[i]

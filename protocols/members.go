@@ -6,11 +6,10 @@ import (
 	"math/bits"
 )
 
-// The arithmetic of quorums. All thresholds of the project are computed here,
-// in integers.
+// All quorum sizes and thresholds are computed in this file, with integer arithmetic.
 
-// MaxMembers is the largest federation: beyond 131 signers the security of
-// FROST against adaptive corruption is not proven, and BIP 445 caps n at 128.
+// MaxMembers is the size of the largest federation. The security of FROST against adaptive corruption is not proven
+// beyond 131 signers, and BIP 445 caps n at 128.
 const MaxMembers = 128
 
 // MaxRoster is the largest number of nodes that forward for each other. It leaves room for MaxMembers members and
@@ -37,24 +36,23 @@ func (s *Members) Len() (n int) {
 	return n
 }
 
-// MaxFaulty is f, the number of Byzantine members that broadcast among n
-// members tolerates: the largest f with n >= 3f+1 (Bracha 1987).
+// MaxFaulty returns f, the number of Byzantine members that reliable broadcast among n members tolerates. It is the
+// largest f with n >= 3f+1 (Bracha 1987).
 func MaxFaulty(n int) int { return (n - 1) / 3 }
 
 // EchoQuorum is the number of ECHOs for one value that justify READY: more than
 // (n+f)/2, so that any two such quorums share an honest member.
 func EchoQuorum(n int) int { return (n+MaxFaulty(n))/2 + 1 }
 
-// ReadyAmplification is the number of READYs that justify one's own: f+1, so
-// that at least one of them is honest.
+// ReadyAmplification returns the number of READYs after which a member sends its own READY. It is f+1, so that at least
+// one of the senders is honest.
 func ReadyAmplification(n int) int { return MaxFaulty(n) + 1 }
 
 // DeliveryQuorum is the number of READYs that justify delivery: 2f+1, of which
 // f+1 are honest and will bring every other honest member to READY.
 func DeliveryQuorum(n int) int { return 2*MaxFaulty(n) + 1 }
 
-// DefaultThreshold is t unless the charter says otherwise: more than two
-// thirds of the members.
+// DefaultThreshold returns the smallest number that is more than two thirds of n.
 func DefaultThreshold(n int) int { return 2*n/3 + 1 }
 
 // Threshold is t = ⌈2n/3⌉, the number of members that decide and sign among n. It equals EchoQuorum.
@@ -63,11 +61,11 @@ func Threshold(n int) int { return (2*n + 2) / 3 }
 // MaxNodeID is the longest NodeID in bytes: a peer ID has 34 to 42.
 const MaxNodeID = 64
 
-// Verify checks the signature of a member over preimage.
+// A Verify reports whether sig is the signature of member over preimage.
 type Verify func(member NodeID, preimage, sig []byte) bool
 
-// Index returns the place of each member, and that of self. It returns an error if there are none, more than MaxMembers
-// or one twice, or if self is not among them.
+// Index returns the position of each member, and the position of self. It returns an error if members is empty, is
+// longer than MaxMembers, has a duplicate or an ID of invalid length, or does not contain self.
 func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err error) {
 	if len(members) < 1 || len(members) > MaxMembers {
 		return nil, 0, fmt.Errorf("%d members", len(members))
@@ -86,10 +84,10 @@ func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err err
 	return index, at, nil
 }
 
-// EncodeSet writes members or participants by their places, one byte each.
+// EncodeSet encodes the indices of members or participants, as one byte each.
 func EncodeSet(places []int) []byte { return Map(places, func(place int) byte { return byte(place) }) }
 
-// DecodeSet reads what EncodeSet wrote: ascending places below n.
+// DecodeSet decodes the result of EncodeSet. It returns false unless the indices are strictly ascending and below n.
 func DecodeSet(raw []byte, n int) (places []int, ok bool) {
 	for i, place := range raw {
 		if int(place) >= n || i > 0 && raw[i-1] >= place {

@@ -1,12 +1,13 @@
-// Package protocols is the contract between the federation's protocol state
-// machines and whoever drives them: the daemon, the simulator and tests. Package drive has the duties of a driver.
+// Package protocols defines the contract between the federation's protocol state machines and their drivers: the
+// daemon, the simulator and tests.
 //
-// A machine is deterministic: it has no goroutine, clock, disk, network, log or
-// hidden randomness. Input goes in through Step and its relatives, Effects come
-// out. The same state and the same input always give the same effects.
+// A machine is deterministic. It uses no goroutines, clock, disk, network, logging or hidden randomness. The driver
+// passes inputs to methods such as Step, and carries out the [Effects] that they return. The same state and the same
+// input always give the same effects.
 //
-// Every machine has the same five entry points: New(Config), Restore(Config,
-// records), Step(now, from, msg), Tick(now) and Deadline().
+// Machines name their entry points alike: New(Config) creates a machine, Restore(Config, records) recreates it from its
+// durable records, Step(now, from, msg) handles a message, Tick(now) handles time-outs, and Deadline() returns the time
+// of the next Tick.
 package protocols
 
 import (
@@ -14,23 +15,23 @@ import (
 	"slices"
 )
 
-// Time is milliseconds on the driver's clock. It never decreases within one
-// process and means nothing to another one, so deadlines are never persisted.
+// Time is a reading of the driver's clock, in milliseconds. It never decreases within one process, and is meaningless
+// in any other process, so deadlines are never persisted.
 type Time int64
 
 // Never is the Deadline of a machine that waits for nothing.
 const Never Time = math.MaxInt64
 
-// NodeID is a peer ID in binary form: opaque here, comparable, sortable.
+// A NodeID is a libp2p peer ID in binary form. It can be compared and sorted as a string.
 type NodeID string
 
-// Protocol names the channel a message travels on, e.g. "echo/3". The version
-// is part of the name, so that different versions never meet.
+// A Protocol identifies the channel on which a message travels, such as "echo/3". The version is part of the name, so
+// that a message never reaches an incompatible version.
 type Protocol string
 
 // The channels of this version.
 const (
-	Echo       Protocol = "echo/3"       // reliable broadcast, and on it key generation
+	Echo       Protocol = "echo/3"       // reliable broadcast, which also carries key generation
 	Sign       Protocol = "sign/4"       // signing sessions
 	Federation Protocol = "federation/5" // the hash of each node's roster
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other
@@ -48,51 +49,50 @@ func Acknowledged() []Protocol {
 type Record struct {
 	Key   string
 	Value []byte
-	// Deferred lets the messages of this batch leave before the record is on disk. The record becomes part of the
-	// next commit, and a crash before that commit loses it. Set Deferred only if the machine contradicts nothing that
-	// it sent when it restarts without the record. Batches still reach the disk whole and in order.
+	// Deferred lets the messages of this batch be sent before the record is on disk. The record becomes part of the
+	// next commit, and a crash before that commit loses it. Set Deferred only if a machine that restarts without the
+	// record cannot contradict a message that it has sent. Batches still reach the disk atomically and in order.
 	Deferred bool
 }
 
-// MustSync reports whether a batch of records must be on disk, with all earlier batches, before its messages leave.
-// That is so if any record is not deferred.
+// MustSync reports whether a batch of records, and all earlier batches, must be on disk before the batch's messages are
+// sent. That is so if any record is not deferred.
 func MustSync(records []Record) bool {
 	return slices.ContainsFunc(records, func(r Record) bool { return !r.Deferred })
 }
 
-// Envelope is a message to send, best effort.
+// An Envelope is an outgoing message. Its delivery is best effort.
 type Envelope struct {
 	To       NodeID
 	Protocol Protocol
 	Body     []byte
-	// Quiet says that the sender notices by itself if this message is lost, and then sends others on
-	// the same channel. So package acked needs no acknowledgement for it.
+	// Quiet means that the sender detects the loss of this message by itself, and then sends further messages on the
+	// same channel. Package acked therefore requests no acknowledgement for the message.
 	Quiet bool
 }
 
-// Job is slow (more than about 10 ms) pure computation. Run touches nothing but
-// what it closed over; the driver hands its result to the machine's Done, with
-// the same ID, as a later input.
+// A Job is a pure computation that is too slow to run inside a step (more than about 10 ms). Run may access only the
+// values that it has captured. The driver later passes the result, with the same ID, to the machine's method Done.
 type Job struct {
 	ID  string
 	Run func() any
 }
 
-// Fault is a peer's misconduct. It is never an error of this member.
+// A Fault reports misbehaviour by a peer. It never indicates an error of this node.
 type Fault struct {
 	Culprit NodeID
 	Kind    string // snake_case, one of the constants of the package that reports it
 	Detail  string // for humans; holds no secret and no bytes chosen by the peer
-	Proof   []byte // evidence that a stranger can check again, or nil: then it is suspicion only
+	Proof   []byte // evidence that a third party can verify; nil if the fault cannot be proved
 }
 
-// Effects is everything that follows from one input.
+// Effects holds the results of one input, which the driver must carry out.
 type Effects[O any] struct {
-	Persist []Record   // one atomic durable write, before anything below becomes visible
+	Persist []Record   // written atomically and durably before any other effect becomes visible
 	Send    []Envelope // best effort; protocols/acked makes it reliable
 	Work    []Job      // slow pure functions; the result comes back as an input
 	Out     []O        // decisions; each can be derived again from what was persisted
-	Faults  []Fault    // what peers did wrong
+	Faults  []Fault    // misbehaviour of peers
 }
 
 // Blame adds a fault without proof.

@@ -1,26 +1,25 @@
 package protocols
 
-// Window remembers which numbers of an increasing sequence were used: of the last
-// Size ones each, of all before that they are too old. It tells repetitions from what
-// came late. Source: RFC 6479, a ring of words of which the oldest are cleared as the
-// window moves.
+// A Window is a sliding anti-replay window. It remembers which of the most recent sequence numbers were seen, and
+// treats all earlier numbers as too old. It thereby distinguishes duplicates from reordered messages. As in RFC 6479,
+// it is a ring of words in which the oldest words are cleared as the window moves.
 type Window struct {
 	next  uint64 // one more than the greatest number seen
 	words []uint64
 }
 
-// NewWindow makes a window of size numbers, a multiple of 64.
+// NewWindow returns a window that covers size numbers. size must be a multiple of 64.
 func NewWindow(size int) Window {
-	// One word more: the one that next falls into may be partly new.
+	// One extra word is needed, because the word that contains next may be only partly used.
 	return Window{words: make([]uint64, size/64+1)}
 }
 
 func (w *Window) size() uint64 { return uint64(len(w.words)-1) * 64 }
 
-// Next is one more than the greatest number seen, 0 if none was.
+// Next returns one more than the greatest number seen, or 0 if no number was seen.
 func (w *Window) Next() uint64 { return w.next }
 
-// Fresh reports whether n (below 2^64-1) may be accepted: neither seen nor too old.
+// Fresh reports whether n may be accepted, because it is neither seen nor too old. n must be below 2^64-1.
 func (w *Window) Fresh(n uint64) bool {
 	switch {
 	case n >= w.next:
@@ -31,13 +30,13 @@ func (w *Window) Fresh(n uint64) bool {
 	return w.words[n/64%uint64(len(w.words))]&(1<<(n%64)) == 0
 }
 
-// Mark notes that n was used. Call it only when what carries n was found genuine: a
-// forgery must not move the window.
+// Mark records that n was seen. Call it only after the message with n has been authenticated, so that a forgery cannot
+// move the window.
 func (w *Window) Mark(n uint64) {
 	words := uint64(len(w.words))
 	if n >= w.next {
-		// Clear the words after the one of the greatest number so far, up to the new
-		// one, at most all of them.
+		// Clear the words after the word of the greatest number so far, up to and including the word of n. No word is
+		// cleared twice.
 		first, last := uint64(0), n/64
 		if w.next > 0 {
 			first = (w.next-1)/64 + 1

@@ -19,21 +19,21 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// What one answer of the DHT may say. It is written by strangers: every peer in
-// it can be dialed, and every address is a connection they make us open.
+// These constants bound one answer from the DHT. Answers are untrusted, and each peer and address in them can cause
+// this node to open a connection.
 const (
 	maxAnswer          = 256 << 10 // bytes
-	maxAnswerPeers     = 21        // closest peers: a bucket, and the one asked for
+	maxAnswerPeers     = 21        // closest peers: a bucket of 20, and the requested peer
 	maxAnswerProviders = 64
-	maxFound           = 8   // addresses of a peer
-	maxClaimed         = 64  // addresses of a peer, or it is counted as a lie
+	maxFound           = 8   // addresses that are kept for each peer
+	maxClaimed         = 64  // more addresses for one peer count as a bad answer
 	maxAddr            = 320 // bytes of an address
-	maxAddrParts       = 12  // of an address; each takes far more memory than bytes
+	maxAddrParts       = 12  // components of an address; each needs far more memory than its encoding
 )
 
-// hints drops what a stranger's word is not good for: addresses of private
-// networks, which would let it point us at machines around us, and of this
-// machine, and names, which hide either.
+// hints filters addresses from untrusted peers. Unless local is set, it drops private and loopback addresses, with
+// which a peer could make this node dial machines in its own network. It also drops DNS names, which could resolve to
+// such addresses.
 type hints struct {
 	local bool
 
@@ -57,15 +57,15 @@ func (h hints) filter(in []ma.Multiaddr) []ma.Multiaddr {
 	return out[:min(len(out), maxFound)]
 }
 
-// asker sends our requests to the DHT, each on a stream of its own, and bounds
-// what comes back. libp2p's would read up to 4 MiB of it and believe all.
+// requestSender sends each DHT request on its own stream, and bounds and filters the answer. libp2p's own sender would
+// read up to 4 MiB and accept all of it.
 type asker struct {
 	host   host.Host
 	protos []protocol.ID
 	hints  hints
 	anyKey bool          // peers need not have Ed25519 keys
-	limit  time.Duration // of one request
-	lies   func()        // counts answers that break a bound
+	limit  time.Duration // time-out of one request
+	lies   func()        // counts answers that exceed a bound
 }
 
 var errAnswer = errors.New("answer of the DHT is out of bounds")
@@ -95,8 +95,8 @@ func (a *asker) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (
 	return answer, nil
 }
 
-// hearing is the key, in the context of a search, of a func(server peer.ID, named
-// []peer.AddrInfo) that is told whom each answer names.
+// answerHookKey is a context key. Its value is a func(server peer.ID, providers []peer.AddrInfo), which is called for
+// each answer during a search.
 type hearing struct{}
 
 type wanted struct{}
@@ -151,7 +151,7 @@ func (a *asker) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Messa
 	return nil
 }
 
-// check bounds an answer in place.
+// check rejects an answer that exceeds the bounds, and otherwise filters its peers and addresses in place.
 func (a *asker) check(m, answer *kadpb.Message) error {
 	if answer.GetType() != m.GetType() || len(answer.CloserPeers) > maxAnswerPeers || len(answer.ProviderPeers) > maxAnswerProviders {
 		a.lies()

@@ -18,39 +18,40 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A Store remembers lines of text per peer across restarts: of a member, where it
-// was last reached, from where it came, and its newest card; of a few others, where they serve the DHT.
-// Save is called only on change, one call at a time; no lines mean to forget it.
+// A Store persists lines of text for each peer across restarts. For a member, the lines hold the addresses at which it
+// was last reached, the subnet from which it last connected, and its newest card. For a few DHT servers, they hold the
+// server's address.
+//
+// Save is called only when the lines change, and never concurrently. Saving no lines deletes the peer.
 type Store interface {
 	Load() (map[protocols.NodeID][]string, error)
 	Save(id protocols.NodeID, lines []string) error
 }
 
 const (
-	// maxLearned addresses are remembered per member and source. A member that
-	// claims thousands would have us dial, and write to disk, as many.
+	// maxLearned is the number of addresses that are kept per member and source. Without a limit, a member could make
+	// this node dial and store thousands of addresses.
 	maxLearned = 8
 
-	// maxServers of the DHT are remembered that are no members, for a start at
-	// which all seeds are gone.
+	// maxServers is the number of non-member DHT servers that are remembered, so that the node can join the DHT even if
+	// all seed nodes are gone.
 	maxServers = 16
 
-	cameFrom = "from:" // begins the line in a Store that says from where a member came
+	cameFrom = "from:" // prefix of the Store line with the subnet from which a member connected
 )
 
-// book knows where to dial members: what people configured, which never changes;
-// where each was last reached; what its newest card says; and what it told us,
-// and members only, of its private network. libp2p forgets the addresses of a peer
-// 15 minutes after it is gone. What the DHT says does not come in here.
+// book is the address book. It exists because libp2p forgets a peer's addresses 15 minutes after the peer disconnects.
+// Besides the configured addresses, it holds the addresses at which each member was last reached, those in its newest
+// card, and the private addresses that it has gossiped. Addresses from DHT answers never enter the book.
 type book struct {
 	mu      sync.Mutex
-	roster  map[peer.ID][]ma.Multiaddr // by the cards of those who became members while we run
-	learned map[peer.ID][]ma.Multiaddr // at most maxLearned each, best first
+	roster  map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
+	learned map[peer.ID][]ma.Multiaddr // from identify; at most maxLearned each, best first
 	carded  map[peer.ID]card
 	told    map[peer.ID][]ma.Multiaddr
-	served  map[peer.ID][]ma.Multiaddr // at most maxServers
-	came    map[peer.ID]netip.Prefix   // from where a member dialed us last: of one behind a NAT nothing else says that
-	homes   map[netip.Prefix]bool      // where members and seeds are, by all of the above; nil: not known yet
+	served  map[peer.ID][]ma.Multiaddr // non-member DHT servers; at most maxServers
+	came    map[peer.ID]netip.Prefix   // subnet of the last inbound connection; reveals a member's NAT
+	homes   map[netip.Prefix]bool      // cache for IsKnownSubnet; nil when it must be rebuilt
 
 	saving sync.Mutex
 }
@@ -71,7 +72,7 @@ func (f *Finder) openBook() error {
 	return nil
 }
 
-// remembers reports whether it notes where a peer is: a member or a guest.
+// remembers reports whether the book tracks a peer's addresses, which it does for members and for Config.Guests.
 func (f *Finder) remembers(id peer.ID) bool {
 	return f.cfg.IsMember(id) || slices.Contains(f.cfg.Guests, id)
 }
@@ -83,7 +84,7 @@ func (f *Finder) load(id peer.ID, lines []string) {
 		if strings.HasPrefix(line, "/") {
 			list = append(list, line)
 		} else if from, ok := strings.CutPrefix(line, cameFrom); ok && f.remembers(id) {
-			b.came[id], _ = netip.ParsePrefix(from) // none if it is damaged
+			b.came[id], _ = netip.ParsePrefix(from) // a damaged line gives the zero prefix
 		} else if c, err := f.readCard(line); err == nil && c.of == id && f.cfg.IsMember(id) {
 			b.carded[id] = c
 		}
@@ -99,7 +100,7 @@ func (f *Finder) load(id peer.ID, lines []string) {
 	}
 }
 
-// watchAddrs remembers addresses that proved good.
+// watchAddrs records a peer's addresses whenever identify completes.
 func (f *Finder) watchAddrs(ctx context.Context) error {
 	sub, err := f.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted), eventbus.BufSize(64))
 	if err != nil {
@@ -119,14 +120,14 @@ func (f *Finder) watchAddrs(ctx context.Context) error {
 	return nil
 }
 
-// SetMembers replaces what the cards of the roster say.
+// SetMembers replaces the addresses that come from the cards of the current members.
 func (f *Finder) SetMembers(cards map[peer.ID][]ma.Multiaddr) {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
 	f.book.roster, f.book.homes = cards, nil
 }
 
-// Addrs returns where to dial a member, best first.
+// Addrs returns the known addresses of a member, best first.
 func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 	b := &f.book
 	b.mu.Lock()
@@ -146,13 +147,13 @@ func (f *Finder) Relays(id peer.ID) (relays []peer.ID) {
 	return relays
 }
 
-// Vouched reports whether a private address of a peer may be dialed: the operator
-// gave it, or the member itself is the source.
+// IsTrustedAddr reports whether a private address of a peer may be dialed. That is so if the address comes from the
+// operator or from the member itself.
 func (f *Finder) Vouched(id peer.ID, a ma.Multiaddr) bool {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	named := func(a ma.Multiaddr) bool { // and was resolved since
+	named := func(a ma.Multiaddr) bool { // a may be the result of resolving a configured name
 		return len(a) > 0 && (a[0].Code() == ma.P_DNS || a[0].Code() == ma.P_DNS4 || a[0].Code() == ma.P_DNS6 || a[0].Code() == ma.P_DNSADDR)
 	}
 	given := slices.Concat(f.cfg.Known[id], b.roster[id])
@@ -170,8 +171,9 @@ func (f *Finder) NamesRelay(relay peer.ID, a ma.Multiaddr) bool {
 	})
 }
 
-// Home reports whether a member or a seed was at this address before, or is said to be.
-// Of IPv6 the /56 counts, since machines change the rest.
+// IsKnownSubnet reports whether a member or a seed node is known at the IP address of remote, from the configuration, a
+// card or an earlier connection. IPv6 addresses are compared by their /56 prefix, because hosts change the remaining
+// bits.
 func (f *Finder) Home(remote ma.Multiaddr) bool {
 	b := &f.book
 	b.mu.Lock()
@@ -194,12 +196,12 @@ func (f *Finder) Home(remote ma.Multiaddr) bool {
 		for _, from := range b.came {
 			b.homes[from] = true
 		}
-		delete(b.homes, netip.Prefix{}) // of names
+		delete(b.homes, netip.Prefix{}) // DNS names have no subnet
 	}
 	return b.homes[peers.Customer(remote)]
 }
 
-// servers are the nodes, other than members, at which the DHT was entered before.
+// servers returns the non-member DHT servers that this node has used before.
 func (f *Finder) servers() (out []peer.AddrInfo) {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
@@ -209,8 +211,8 @@ func (f *Finder) servers() (out []peer.AddrInfo) {
 	return out
 }
 
-// identified remembers the address we dialed, which is known to work, and then
-// those that the member says it listens on.
+// identified records a peer's addresses after identify. The dialed address comes first, because it is known to work.
+// The listen addresses that the peer reports follow.
 func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	if _, ok := peers.RelayOf(e.Conn.RemoteMultiaddr()); ok {
 		return
@@ -221,7 +223,7 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	}
 	addrs := ma.FilterAddrs(ma.Unique(slices.Clone(e.ListenAddrs)), func(a ma.Multiaddr) bool {
 		by, circuit := peers.RelayOf(a)
-		return !circuit || by != "" // "some relay" is no address
+		return !circuit || by != "" // a circuit address without a relay ID cannot be dialed
 	})
 	if e.Conn.Stat().Direction == network.DirOutbound {
 		dialed := e.Conn.RemoteMultiaddr()
@@ -245,8 +247,8 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	}
 }
 
-// server remembers a stranger that we dialed and that serves the DHT. It takes the
-// place of one that is gone, never of one that is connected.
+// server remembers a non-member DHT server that this node has dialed. If the list is full, the server can replace a
+// disconnected server, but never a connected server.
 func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 	if e.Conn.Stat().Direction != network.DirOutbound || !slices.Contains(e.Protocols, f.protocol()) {
 		return
@@ -278,14 +280,14 @@ func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 	}
 }
 
-// tell notes what a member says of its own addresses.
+// setGossiped records the addresses that a member has gossiped for itself.
 func (b *book) tell(id peer.ID, addrs []ma.Multiaddr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.told[id], b.homes = addrs[:min(len(addrs), maxLearned)], nil
 }
 
-// newer takes over a card unless one as new is known, and returns whether it did.
+// newer stores a card if it is newer than the stored card of its member, and reports whether it did.
 func (f *Finder) newer(c card) bool {
 	b := &f.book
 	b.mu.Lock()

@@ -20,21 +20,21 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Members tell each other, when they meet and when something is new, their own addresses,
-// with those of private networks, and the newest card of each member. So one member that
-// can be reached introduces all others, and the DHT is needed by none that was here before.
+// Members gossip their own addresses, including private addresses, and the newest card of every member. They do so when
+// they connect and when something changes. One reachable member therefore supplies the addresses of all members, and a
+// member that has been connected before rarely needs the DHT.
 //
-// They send items:
+// Gossip consists of items:
 //
-//	kind (1 byte: 1) || { length (1 byte) || multiaddr }*   own addresses, at most maxLearned
+//	kind (1 byte: 1) || { length (1 byte) || multiaddr }*    own addresses, at most maxLearned
 //	kind (1 byte: 2) || card (text, at most maxCardText)
 const (
 	itemAddrs   = 1
 	itemCard    = 2
 	maxCardText = 4 << 10
 
-	// Cards that a member makes us verify: everybody's, twice, at once, and then one
-	// a second.
+	// cardBurst is the number of cards that one member can make this node verify at once: two for every member. After
+	// that the limit is one card per second.
 	cardBurst = 2 * protocols.MaxMembers
 
 	// newsBurst is how many new cards of one member are passed on at once. After that the limit is one a minute,
@@ -43,16 +43,16 @@ const (
 	newsBurst = 8
 )
 
-// Cards makes and reads cards, which bind addresses to a peer by its signature.
+// Cards creates and verifies cards. A card is a signed record that binds addresses to a peer.
 type Cards interface {
-	// Own returns our card with these addresses, signed now, and when that is in
-	// Unix seconds: later than after, also by a clock that went back.
+	// Own signs a card of this node with addrs. issued is the card's timestamp in Unix seconds. It must be later than
+	// after, even if the clock has been set back.
 	Own(addrs []string, after uint64) (text string, issued uint64, err error)
-	// Read verifies a card and returns what it says. It may be anybody's.
+	// Read verifies the card of any peer and returns its contents.
 	Read(text string) (id protocols.NodeID, issued uint64, addrs []string, err error)
 }
 
-// card is a card that was verified.
+// card is a card whose signature has been verified.
 type card struct {
 	text   string
 	of     peer.ID
@@ -70,7 +70,7 @@ func (f *Finder) readCard(text string) (card, error) {
 	if err != nil {
 		return card{}, fmt.Errorf("%w: %w", errCard, err)
 	}
-	// Addresses that this version does not know are no reason to forget the others.
+	// An address that this version cannot parse is skipped, and the other addresses are kept.
 	c := card{text: text, of: peer.ID(id), issued: issued}
 	for _, s := range list[:min(len(list), maxLearned)] {
 		if a, err := ma.NewMultiaddr(s); err == nil {
@@ -80,22 +80,22 @@ func (f *Finder) readCard(text string) (card, error) {
 	return c, nil
 }
 
-// cards is what is to be told to members.
+// cards holds the state of the gossip.
 type cards struct {
-	news chan struct{} // something is worth telling everybody
+	news chan struct{} // signals that there is something to gossip
 
 	mu     sync.Mutex
 	own    card
-	after  uint64             // our newest card that anybody has
-	due    map[peer.ID]bool   // members to tell everything at the next occasion
-	fresh  map[peer.ID]string // new cards, by owner, to tell all other members then
+	after  uint64             // this node's next card must be issued later than this
+	due    map[peer.ID]bool   // members that get all items in the next round
+	fresh  map[peer.ID]string // new cards, by owner, that all other members get in the next round
 	limits map[peer.ID]limits
 }
 
-// limits of one member. They outlive its connections.
+// limits holds the rate limits of one member. They outlive its connections.
 type limits struct {
-	told    *rate.Limiter // cards that it tells
-	renewed *rate.Limiter // new cards of it that are passed on
+	told    *rate.Limiter // limits the cards that the member sends
+	renewed *rate.Limiter // limits the member's own new cards that this node forwards
 }
 
 func newCards() cards {
@@ -130,7 +130,7 @@ func (f *Finder) startCards(ctx context.Context) error {
 	}
 	f.cfg.Go(func() {
 		defer changed.Close()
-		// Addresses come in bursts, at a start and when a network changes.
+		// Addresses change in bursts, at startup and after a network change, so the gossip is delayed to batch them.
 		var soon <-chan time.Time
 		for {
 			select {
@@ -190,7 +190,7 @@ func (b *book) holds(text string) bool {
 	return false
 }
 
-// Refresh has members be told all addresses soon.
+// Refresh schedules sending all addresses and cards to the given members.
 func (f *Finder) Refresh(ids ...peer.ID) {
 	f.cards.mu.Lock()
 	for _, id := range ids {
@@ -200,7 +200,7 @@ func (f *Finder) Refresh(ids ...peer.ID) {
 	f.cards.wake()
 }
 
-// sign makes a new card when the addresses that the world may know have changed.
+// sign issues a new card if this node's publishable addresses have changed.
 func (f *Finder) sign() {
 	var addrs []ma.Multiaddr
 	for _, a := range f.host.Addrs() {
@@ -232,7 +232,7 @@ func (f *Finder) sign() {
 	f.Refresh(f.cfg.Members()...)
 }
 
-// elsewhere drops addresses that mean another machine on each machine.
+// elsewhere drops loopback, link-local and unspecified addresses, which are useless on another machine.
 func (f *Finder) elsewhere(in []ma.Multiaddr) []ma.Multiaddr {
 	out := ma.FilterAddrs(in, func(a ma.Multiaddr) bool {
 		return f.cfg.Local || !manet.IsIPLoopback(a) && !manet.IsIP6LinkLocal(a) && !manet.IsIPUnspecified(a)
@@ -240,8 +240,8 @@ func (f *Finder) elsewhere(in []ma.Multiaddr) []ma.Multiaddr {
 	return out[:min(len(out), maxLearned)]
 }
 
-// ours hears of a card that we signed: before a restart, perhaps, by a clock that
-// was ahead. Ours of today must be newer, or nobody would take it.
+// ours handles a card of this node that a peer has sent back. The card may date from before a restart, when the clock
+// was ahead. The current card must then be issued again with a later timestamp, or peers would ignore it.
 func (c *cards) ours(heard card) {
 	c.mu.Lock()
 	stale := heard.text != c.own.text && heard.issued >= c.own.issued
@@ -254,7 +254,7 @@ func (c *cards) ours(heard card) {
 	}
 }
 
-// Items is what members are told: our addresses and everybody's newest card.
+// Items returns all gossip items: this node's addresses, and the newest card of every member.
 func (f *Finder) Items() [][]byte {
 	out := [][]byte{encodeAddrs(f.elsewhere(f.host.Addrs()))}
 	f.cards.mu.Lock()
@@ -283,8 +283,8 @@ func encodeAddrs(addrs []ma.Multiaddr) []byte {
 
 func encodeCard(text string) []byte { return append([]byte{itemCard}, text...) }
 
-// Hear takes over one item, of at least one byte, that a member tells. It returns false
-// for one that no correct member sends.
+// HandleItem processes one gossip item from a member. The item must not be empty. HandleItem returns false if the item
+// is malformed.
 func (f *Finder) Hear(from peer.ID, item []byte) bool {
 	count := func(outcome string) { f.cfg.Metrics.Cards.WithLabelValues(outcome).Inc() }
 	kind, item := item[0], item[1:]
@@ -306,7 +306,7 @@ func (f *Finder) Hear(from peer.ID, item []byte) bool {
 		}
 		c, err := f.readCard(string(item))
 		if err != nil {
-			// Perhaps of a roster that we do not have yet.
+			// The sender is not blamed, because the card may belong to a roster that this node does not have yet.
 			count("bad")
 			return len(item) <= maxCardText
 		}
@@ -323,7 +323,7 @@ func (f *Finder) Hear(from peer.ID, item []byte) bool {
 			f.cards.passOn(c)
 		}
 	}
-	return true // also an item of a later version
+	return true // unknown kinds are ignored, because a later version may add kinds
 }
 
 // readAddrs decodes the addresses of an item, at most maxLearned.

@@ -21,17 +21,18 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// Protocol is what servers of our DHT speak: a network of its own, apart from IPFS.
+// Protocol is the protocol ID of frostfed's private DHT, which is separate from the DHT of IPFS.
 const Protocol = protocol.ID("/frostfed/kad/1.0.0")
 
-const maxLookups = 8 // at once: a restart of a federation of 128 is no burst of 128 look-ups
+// maxLookups bounds concurrent look-ups, so that the restart of a large federation causes no burst of them.
+const maxLookups = 8
 
 // refreshPeriod is the time between two refreshes of the routing table. libp2p's 10 minutes would double an idle
 // member's traffic. Servers also enter the table when they connect, and leave it when a request fails.
 const refreshPeriod = time.Hour
 
-// Requests that one IP address (IPv6: /56) may make of our DHT. A node that joins
-// makes some dozens, and members behind one NAT share an address.
+// These constants limit the DHT requests from one IP address (IPv6: /56). A node makes a few dozen requests when it
+// joins, and members behind one NAT share an address.
 const (
 	RequestRate  = 20 // per second
 	requestBurst = 400
@@ -40,7 +41,7 @@ const (
 func (f *Finder) startDHT(ctx context.Context) (err error) {
 	local := hints{local: f.cfg.Local}
 	limiter := &rate.Limiter{SubnetRateLimiter: peers.Rate(rate.Limit{RPS: RequestRate, Burst: requestBurst})}
-	mode := dht.ModeAuto // serve it once we are public
+	mode := dht.ModeAuto // serve the DHT once this node is publicly reachable
 	switch {
 	case f.cfg.Client || f.cfg.Public:
 		mode = dht.ModeClient
@@ -66,7 +67,7 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 		dht.ProtocolPrefix("/frostfed"), // with the prefix of IPFS, the library would insist on storing values
 		dht.V1ProtocolOverride(f.protocol()),
 		dht.Mode(mode),
-		dht.DisableValues(), // would be storage that nobody needs
+		dht.DisableValues(), // only provider records are needed
 		dht.ProviderStore(f.records),
 		dht.RoutingTableRefreshPeriod(refreshPeriod),
 		dht.AddressFilter(local.filter),
@@ -82,22 +83,21 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 		}),
 	}
 	if !f.cfg.Local {
-		// One network (IPv4 /16, IPv6 autonomous system) fills at most so much of
-		// the table: 4 entries of each distance, 16 in all.
+		// One network (an IPv4 /16, or an IPv6 autonomous system) may have at most 4 entries in each bucket of the
+		// routing table, and 16 in all.
 		filter := namesAsOneNetwork{dht.NewRTPeerDiversityFilter(f.host, 4, 16)}
 		opts = append(opts, dht.RoutingTablePeerDiversityFilter(filter))
 	}
-	// The DHT's own constructor is deprecated with a context; it is called here
-	// only, with the node's.
+	// The DHT stops with ctx, which is the context of the whole node.
 	f.dht, err = dht.New(ctx, node, opts...)
 	return err
 }
 
-// Serves reports whether a peer is a server in our table of the DHT.
+// Serves reports whether a peer is in the DHT's routing table.
 func (f *Finder) Serves(id peer.ID) bool { return f.dht.RoutingTable().Find(id) != "" }
 
-// entries are the ways into the DHT: servers met before, then seeds. The DHT asks
-// for them while it knows nobody, every 2 minutes, which is too rarely for a start.
+// entries returns the bootstrap peers of the DHT: the servers used before, and then the seed nodes. While its routing
+// table is empty, the DHT calls entries every 2 minutes. That is too slow at startup, so reenter retries sooner.
 func (f *Finder) entries() (out []peer.AddrInfo) {
 	if !f.entering.Load() {
 		return nil
@@ -111,8 +111,8 @@ func (f *Finder) entries() (out []peer.AddrInfo) {
 	return out
 }
 
-// reenter dials the servers met before, and has the DHT try those that we are
-// connected to, while it knows nobody.
+// reenter runs until ctx ends. While the routing table is empty, it dials the servers used before and bootstraps the
+// DHT again, with back-off.
 func (f *Finder) reenter(ctx context.Context) {
 	for failures := 0; ; failures++ {
 		if f.dht.RoutingTable().Size() > 0 {
@@ -121,12 +121,12 @@ func (f *Finder) reenter(ctx context.Context) {
 			var wg sync.WaitGroup
 			for _, s := range f.servers() {
 				if !f.ways.Connected(s.ID) {
-					wg.Go(func() { _ = f.ways.Dial(ctx, s) }) // an error means that it is not back yet
+					// a server that is still down is dialed again in the next round
+					wg.Go(func() { _ = f.ways.Dial(ctx, s) })
 				}
 			}
 			wg.Wait()
-			// A peer that was too slow when the DHT first tried it is tried again by the
-			// DHT itself every 2 minutes only.
+			// The DHT itself would wait 2 minutes before it retries a peer that was too slow the first time.
 			_ = f.dht.Bootstrap(ctx)
 			f.cfg.Metrics.Reentries.Inc()
 		}
@@ -136,9 +136,9 @@ func (f *Finder) reenter(ctx context.Context) {
 	}
 }
 
-// Lookup asks the DHT for addresses of a member: by its ID, and at the meeting
-// point of the federation, where it may have left word. They are hints by
-// strangers: at most twice maxFound, never stored as known, worth one dial.
+// Lookup searches the DHT for the addresses of a member, both by its peer ID and among the provider records of the
+// federation. It returns at most 16 addresses. They come from untrusted servers, so they are good for one dial and are
+// not added to the address book.
 func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error) {
 	select {
 	case f.lookups <- struct{}{}:
@@ -164,8 +164,8 @@ func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error)
 	return nil, err
 }
 
-// atMeetingPoint returns addresses that a member left at the meeting point. One
-// answer serves all members for a while.
+// atMeetingPoint returns the addresses in a member's provider record. In the private DHT, one search serves the
+// look-ups of all members for Timing.Meeting.
 func (f *Finder) atMeetingPoint(ctx context.Context, id peer.ID) []ma.Multiaddr {
 	if f.cfg.Public {
 		return f.atMemberKey(ctx, id)

@@ -1,18 +1,18 @@
-// Package find tells where peers are. Members know each other's addresses from the
-// operator, from the last time, and from cards, which they sign and pass on. A peer that
-// knows nothing but a seed asks a DHT of our own. Whatever is found is a hint: the handshake
-// proves who is there.
+// Package find discovers the addresses of peers. A member learns the addresses of other members from its configuration,
+// from earlier connections, and from cards, which are signed address records that members gossip. A node that knows
+// only a seed node queries a Kademlia DHT. Every address is only a hint: the Noise handshake proves which peer answers
+// there.
 //
-//   - book.go: addresses of members, also across restarts
-//   - cards.go: what members tell each other of addresses
-//   - seeds.go: the nodes at which the DHT is entered
-//   - dht.go: looks up a member
-//   - diversity.go: servers that are known only by name
-//   - answers.go, requests.go: bounds for what strangers say in it, and ask
-//   - meeting.go: where the members of a federation are found by its ID
-//   - fingerprint.go: where one peer is found by the fingerprint of its ID
-//   - public.go: the public IPFS DHT, in place of our own
-//   - records.go: what this node remembers there for others
+//   - book.go keeps the addresses of members, also across restarts.
+//   - cards.go gossips addresses between members.
+//   - seeds.go stays connected to the seed nodes.
+//   - dht.go runs the DHT and looks up members.
+//   - diversity.go adapts the DHT's diversity filter to servers that are known only by a host name.
+//   - answers.go and requests.go bound the DHT messages of untrusted peers.
+//   - meeting.go finds the members of a federation by the federation's ID.
+//   - fingerprint.go finds one peer by the fingerprint of its peer ID.
+//   - public.go uses the public IPFS DHT in place of the private DHT.
+//   - records.go stores provider records for other nodes.
 package find
 
 import (
@@ -34,42 +34,42 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Config says whom to find, and what is known.
+// Config configures a Finder.
 type Config struct {
 	Self   peer.ID
 	Log    *slog.Logger
-	Go     func(func()) // runs a goroutine, which ends with the context of Serve
+	Go     func(func()) // starts a goroutine, which ends with the context of Serve
 	Timing Timing
 
 	Members  func() []peer.ID
 	IsMember func(peer.ID) bool
-	Guests   []peer.ID                  // others whose addresses are remembered as those of members are
-	Known    map[peer.ID][]ma.Multiaddr // by the operator's word
+	Guests   []peer.ID                  // non-members whose addresses are also remembered
+	Known    map[peer.ID][]ma.Multiaddr // addresses that the operator has configured
 	Seeds    []string                   // multiaddrs that end in /p2p/ID, or /dnsaddr/NAME
-	Resolver *madns.Resolver            // of such names
-	Store    Store                      // nil: nothing outlives the process
+	Resolver *madns.Resolver            // resolves /dnsaddr names
+	Store    Store                      // persists addresses; may be nil
 
-	Federation [32]byte // under which to be found; zero: not to be found
-	Server     bool     // serve the DHT from the start, and not only once others can dial this node
-	Findable   bool     // be found under the fingerprint of Self, in place of Federation
+	Federation [32]byte // ID under which the node announces itself; zero disables that
+	Server     bool     // serve the DHT from the start, without waiting for AutoNAT
+	Findable   bool     // announce under the fingerprint of Self, in place of Federation
 	Client     bool     // never serve the DHT; overrides Server
-	Local      bool     // addresses that mean something else elsewhere are good
+	Local      bool     // accept and publish private and loopback addresses
 	Public     bool     // be a client of the public IPFS DHT, in place of the private DHT; overrides Server
 
 	CanDial func(ma.Multiaddr) bool // whether this node has a transport for an address; needed with Public
 
-	Cards Cards                                // nil: none are exchanged
-	Tell  func(member peer.ID, items [][]byte) // sends items to a member, which gives them to Hear
-	Found func(member peer.ID)                 // there are new addresses of it
+	Cards Cards                                // nil disables the exchange of cards
+	Tell  func(member peer.ID, items [][]byte) // sends items to a member's HandleItem
+	Found func(member peer.ID)                 // called when a member has a new card
 
 	Metrics Metrics
 }
 
-// Metrics are counters of what happens here.
+// Metrics holds the collectors that a Finder updates.
 type Metrics struct {
-	Limited   prometheus.Counter       // requests that our DHT refuses
+	Limited   prometheus.Counter       // DHT requests refused by the rate limit
 	Lies      prometheus.Counter       // answers that are out of bounds
-	Reentries prometheus.Counter       // into the DHT, while no server of it is known
+	Reentries prometheus.Counter       // attempts to join the DHT while the routing table is empty
 	Lookups   *prometheus.HistogramVec // seconds, by outcome
 	Adverts   *prometheus.CounterVec   // by outcome
 	Cards     *prometheus.CounterVec   // by outcome
@@ -82,19 +82,19 @@ func outcome(ok bool) string {
 	return "failed"
 }
 
-// Timing is every duration of this package that a member can notice.
+// Timing holds all durations of this package that another member can observe.
 type Timing struct {
-	Gossip    time.Duration // from a reason to tell members of addresses until it is done
-	Resolve   time.Duration // of the name of a seed
-	Lookup    time.Duration // of one search in the DHT
-	Query     time.Duration // to connect to a server of the DHT, or to be answered by it
-	Settled   time.Duration // from the first answer of a search, and as long again as that took, until it is enough
-	Searches  time.Duration // between two searches for a federation that find nobody
-	Meeting   time.Duration // for which one answer of the meeting point serves all members
-	Advertise time.Duration // of one round through the DHT
+	Gossip    time.Duration // delay that batches changes before they are gossiped
+	Resolve   time.Duration // time-out for resolving the DNS name of a seed node
+	Lookup    time.Duration // time-out of one search in the DHT
+	Query     time.Duration // time-out for connecting to a DHT server, or for its answer
+	Settled   time.Duration // a search ends this long after twice the time of its first answer
+	Searches  time.Duration // pause after a search for a federation that found no peer
+	Meeting   time.Duration // how long the provider records of the federation are cached
+	Advertise time.Duration // time-out of one announcement in the DHT
 }
 
-// DefaultTiming is for the internet.
+// DefaultTiming suits nodes that are connected over the internet.
 var DefaultTiming = Timing{
 	Gossip:    2 * time.Second,
 	Resolve:   10 * time.Second,
@@ -106,8 +106,8 @@ var DefaultTiming = Timing{
 	Advertise: 30 * time.Second,
 }
 
-// A Finder finds peers. Methods are safe for concurrent use; those with a context work
-// after Serve.
+// A Finder finds the addresses of peers. Its methods are safe for concurrent use. Methods that use the network may be
+// called only after Serve.
 type Finder struct {
 	cfg     Config
 	started time.Time
@@ -121,14 +121,14 @@ type Finder struct {
 	messenger *kadpb.ProtocolMessenger
 	records   *records
 	entering  atomic.Bool   // Enter was called
-	lookups   chan struct{} // bounds look-ups at once
+	lookups   chan struct{} // a semaphore of size maxLookups
 
-	meeting chan struct{}              // held while searching, or reading what follows
-	met     map[peer.ID][]ma.Multiaddr // members by the last answer from the meeting point
-	at      time.Time                  // of that answer
+	meeting chan struct{}              // a lock for met and at; it is held during a search
+	met     map[peer.ID][]ma.Multiaddr // addresses of members from the last search at the meeting point
+	at      time.Time                  // time of that search
 }
 
-// New returns what is known without asking anybody.
+// New returns a Finder that knows the configured and stored addresses. It does not use the network.
 func New(cfg Config) (*Finder, error) {
 	f := &Finder{cfg: cfg, started: time.Now(), cards: newCards(), lookups: make(chan struct{}, maxLookups), meeting: make(chan struct{}, 1)}
 	seeds, err := parseSeeds(cfg.Seeds)
@@ -146,12 +146,12 @@ func New(cfg Config) (*Finder, error) {
 	return f, f.openBook()
 }
 
-// Serve answers others in the DHT. It is called before the host listens.
+// Serve starts the DHT on h. It must be called before the host listens.
 func (f *Finder) Serve(ctx context.Context, h host.Host, ways *reach.Ways) error {
 	f.host, f.ways = h, ways
 	for _, s := range f.seeds {
 		for _, i := range s.infos {
-			h.ConnManager().Protect(i.ID, SeedTag) // it may dial us first
+			h.ConnManager().Protect(i.ID, SeedTag) // the seed node may dial this node first
 		}
 	}
 	if err := f.watchAddrs(ctx); err != nil {
@@ -163,8 +163,8 @@ func (f *Finder) Serve(ctx context.Context, h host.Host, ways *reach.Ways) error
 	return nil
 }
 
-// Enter makes this node known, and begins to look for others. It is called once the host
-// listens: dialed before, one would see us at a port that nobody can use.
+// Enter dials the seed nodes, joins the DHT and announces this node. It must be called after the host listens.
+// Otherwise peers would observe this node at an ephemeral port that cannot be dialed.
 func (f *Finder) Enter(ctx context.Context) error {
 	f.entering.Store(true)
 	if f.cfg.Cards != nil {

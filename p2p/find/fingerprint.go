@@ -13,9 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Anybody can announce itself under the key of a federation. The key of a fingerprint is different: it contains the
-// fingerprint, so that a server can check that a record comes from the one peer that the key stands for. Strangers who
-// learn the key can neither push the record out nor hide it among records of their own.
+// Any peer can announce itself under the key of a federation. The key of a fingerprint is different: it contains the
+// fingerprint, so a server can check that a record comes from the peer with that fingerprint. An attacker that learns
+// the key can neither evict the record nor hide it among other records.
 const fingerprintTag = "frostfed/fingerprint/1"
 
 // fingerprintPrefix is what precedes the fingerprint in such a key: the header of an identity multihash, and the tag.
@@ -48,14 +48,15 @@ func mayProvide(key string, id peer.ID) bool {
 	return want == string(got[:])
 }
 
-// Locate searches once for the peer that has a fingerprint and is Config.Findable. It yields what each seed says,
-// and then what most servers of the DHT say. Seeds come first because anybody can run servers, which may answer first,
-// and with false addresses. Every hint has the fingerprint; its addresses are unverified.
+// Locate searches once for the peer that has fingerprint fp and has set Config.Findable. It yields the answer of each
+// seed node, and then the addresses that the most DHT servers returned. Seed nodes come first because an attacker can
+// run DHT servers that answer quickly with false addresses. The peer ID of every hint matches fp, but its addresses are
+// unverified.
 func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[Hint] {
 	key := f.keyOf(fp)
 	ctx = onlyProviders(ctx, func(id peer.ID) bool { return protocols.NodeID(id).Fingerprint() == fp })
 	return func(yield func(Hint) bool) {
-		// offer yields a record of one or more servers if it is valid, and reports whether to go on.
+		// offer yields a record if it is valid, and reports whether to continue.
 		offer := func(id peer.ID, addrs []ma.Multiaddr, servers int) bool {
 			if len(addrs) == 0 || protocols.NodeID(id).Fingerprint() != fp {
 				return true
@@ -64,7 +65,8 @@ func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[
 		}
 		for _, seed := range f.connectedSeeds() {
 			named, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())
-			if err == nil && len(named) > 0 && !offer(named[0].ID, named[0].Addrs, 1) { // a correct server has one
+			// A correct server has at most one record under this key.
+			if err == nil && len(named) > 0 && !offer(named[0].ID, named[0].Addrs, 1) {
 				return
 			}
 		}

@@ -18,40 +18,39 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// meetingTag keeps the key under which a federation is found apart from every
-// other hash of its ID.
+// meetingTag separates the DHT key of a federation from every other hash of the federation's ID.
 const meetingTag = "frostfed/meeting/1"
 
 // meetingPoint is the key in the DHT under which members of a federation announce themselves:
 // CIDv1(raw, sha2-256(meetingTag || id)). Anyone who holds the ID can look there.
 func meetingPoint(id [32]byte) cid.Cid { return hashKey(meetingTag + string(id[:])) }
 
-// Members announce themselves at, and search, the 20 servers that are nearest to the meeting
-// point, as in any DHT, and also at so many others that a node happens to know, its
-// seeds among them. Anyone can be nearest to a key: identities cost nothing.
-// But among N servers two nodes that each pick k by chance have some k*k/N in common,
-// 4 of 1000, and nobody can be in between without being most of the DHT.
+// As in any Kademlia DHT, members announce themselves at the 20 servers that are closest to the meeting point, and
+// search there. An attacker can occupy those positions, because identities are free. So members also use up to
+// maxExtraServers servers, which are their seed nodes and random servers from their routing tables. Two nodes that each
+// pick k of N servers at random have about k*k/N in common, which is 4 if N is 1,000. To control all of the common
+// servers, an attacker must run most of the DHT.
 const (
 	maxAcquaintances = 64
-	maxHeard         = 256 // servers, in one search
+	maxHeard         = 256 // servers whose answers count in one search
 )
 
-// A Hint is a peer that the DHT names as a member of a federation. Anyone can have
-// itself named: it is a place to ask, and nothing more.
+// A Hint is a peer that the DHT lists under a key. Any peer can list itself as a member of a federation, so a hint
+// proves nothing about membership.
 type Hint struct {
 	ID      protocols.NodeID
 	Addrs   []string // multiaddrs; may be empty
-	Servers int      // of the DHT, that name it
+	Servers int      // number of DHT servers that returned the peer
 }
 
 const maxHints = 256
 
-// Federation asks the DHT who says that it belongs to a federation, until somebody
-// is named or ctx ends. It returns at most maxHints; those that most servers name come
-// first.
+// Federation searches the DHT for peers that claim to belong to a federation, until it finds a peer or ctx ends. It
+// returns at most 256 hints. The peers that the most servers returned come first.
 func (f *Finder) Federation(ctx context.Context, id [32]byte) []Hint {
 	var found []*rumor
-	_ = repeat.Until(ctx, f.cfg.Timing.Searches, func() (bool, error) { // perhaps no seed is connected yet
+	// The search is repeated, because no seed node may be connected yet.
+	_ = repeat.Until(ctx, f.cfg.Timing.Searches, func() (bool, error) {
 		found = f.meet(ctx, meetingPoint(id))
 		return len(found) > 0, nil
 	})
@@ -60,19 +59,19 @@ func (f *Finder) Federation(ctx context.Context, id [32]byte) []Hint {
 	})
 }
 
-// rumor is what servers of the DHT say of one peer.
+// A sighting aggregates the answers of DHT servers about one peer.
 type rumor struct {
 	id      peer.ID
-	servers int            // that name it
-	addrs   map[string]int // in bytes, and how many servers name each
+	servers int            // number of servers that returned the peer
+	addrs   map[string]int // number of servers that returned each address, by its binary form
 }
 
-// drawnAddrs is the number of places that rumor.best fills by chance.
+// drawnAddrs is the number of addresses that sighting.best picks at random.
 const drawnAddrs = 2
 
-// best returns the addresses that most servers name, so that one that lies about a
-// member does not hide it. The last places go to random other addresses, so that liars who outnumber the honest servers
-// do not hide the member in every search.
+// best returns the addresses that the most servers returned, so that one malicious server cannot hide a member. The
+// last drawnAddrs addresses are picked at random from the rest, so that even a majority of malicious servers cannot
+// hide the member in every search.
 func (r *rumor) best() (out []ma.Multiaddr) {
 	addrs := slices.SortedFunc(maps.Keys(r.addrs), func(a, b string) int {
 		return cmp.Or(r.addrs[b]-r.addrs[a], cmp.Compare(a, b))
@@ -82,27 +81,27 @@ func (r *rumor) best() (out []ma.Multiaddr) {
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
 	for _, a := range addrs[:min(len(addrs), maxFound)] {
-		if m, err := ma.NewMultiaddrBytes([]byte(a)); err == nil { // they were read before
+		if m, err := ma.NewMultiaddrBytes([]byte(a)); err == nil { // always succeeds, because a was parsed before
 			out = append(out, m)
 		}
 	}
 	return out
 }
 
-// meet asks for the word that was left under a key of the DHT, until the
-// search is complete or the first answer is so old that those still to come are not
-// worth waiting for. Members that most servers name come first.
+// meet collects the provider records under a DHT key. It ends when the search is complete, or soon after the first
+// answer; see search. The peers that the most servers returned come first.
 func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
 	return f.search(ctx, key, f.cfg.Timing.Settled)
 }
 
-// meetPatiently is meet, but an answer does not shorten the search. In the public DHT the honest servers are several
-// steps away, so one liar that answers at once would end every search before they are asked.
+// meetPatiently is like meet, but an answer does not shorten the search. In the public DHT the honest servers are
+// several hops away, so one malicious server that answers at once would end every search before they are asked.
 func (f *Finder) meetPatiently(ctx context.Context, key cid.Cid) []*rumor {
 	return f.search(ctx, key, f.cfg.Timing.Lookup)
 }
 
-// search ends when it is complete, or after twice the time of the first answer plus settled.
+// search collects the provider records under a DHT key. It ends when the DHT query is complete, or at twice the time of
+// the first answer plus settled.
 func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration) []*rumor {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -133,7 +132,8 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 	if own, err := f.records.GetProviders(ctx, key.Hash()); err == nil {
 		hear(f.cfg.Self, own)
 	}
-	// The DHT's own answer would be the first word about each peer, true or not.
+	// The hook sees every answer. FindProvidersAsync itself would return only the first record for each peer, which may
+	// be false.
 	ctx = context.WithValue(ctx, hearing{}, hear)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -149,14 +149,15 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 	})
 }
 
-// acquaintances calls ask for the connected seeds and some other servers that we know, a few at a time.
+// askKnownServers calls ask for the connected seed nodes and for random servers from the routing table, a few at a
+// time.
 func (f *Finder) acquaintances(ask func(peer.ID)) {
 	var known []peer.ID
 	if !f.cfg.Public { // among the many servers of the public DHT, two random choices would rarely overlap
 		known = f.dht.RoutingTable().ListPeers()
 	}
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
-	seeds := f.connectedSeeds() // strangers can fill the routing table
+	seeds := f.connectedSeeds() // these come first, because an attacker can fill the routing table
 	known = append(seeds, slices.DeleteFunc(known, func(id peer.ID) bool { return slices.Contains(seeds, id) })...)
 	slots := make(chan struct{}, 2*maxLookups)
 	var wg sync.WaitGroup
@@ -170,7 +171,7 @@ func (f *Finder) acquaintances(ask func(peer.ID)) {
 	wg.Wait()
 }
 
-// leaveWord announces this node under a key of the DHT.
+// announce stores this node's provider record under a DHT key.
 func (f *Finder) leaveWord(ctx context.Context, key cid.Cid) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -181,10 +182,9 @@ func (f *Finder) leaveWord(ctx context.Context, key cid.Cid) error {
 	return f.dht.Provide(ctx, key, true)
 }
 
-// advertise announces this node under a key of the DHT, at once and again
-// whenever our addresses change or advertisePeriod is over. libp2p's own loop
-// would wait for minutes after a start without neighbours, and for hours with the
-// addresses of the first moment.
+// advertise announces this node under a DHT key. It does so at once, whenever the node's addresses change, and at least
+// every advertisePeriod. libp2p's own loop would wait for minutes if it starts without peers, and would keep outdated
+// addresses for hours.
 func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 	changed, err := f.host.EventBus().Subscribe(new(event.EvtLocalAddressesUpdated))
 	if err != nil {
@@ -199,7 +199,7 @@ func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 				err := f.leaveWord(tell, key)
 				cancel()
 				if err == nil {
-					// At first few servers are known, soon more.
+					// Repeat sooner after startup, because the routing table is still growing.
 					failures, wait = 0, min(advertisePeriod, time.Since(f.started)+f.cfg.Timing.Advertise)-f.ways.Delay(16)/2
 				}
 				f.cfg.Metrics.Adverts.WithLabelValues(outcome(err == nil)).Inc()

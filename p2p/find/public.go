@@ -52,8 +52,8 @@ func (f *Finder) atMemberKey(ctx context.Context, member peer.ID) []ma.Multiaddr
 	return nil
 }
 
-// CheckDHT returns an error unless a peer that speaks these protocols serves the public DHT, if public is true, or
-// else the private DHT. The error says what the peer serves instead.
+// CheckDHT returns an error unless a peer with the supported protocols serves the expected DHT: the public DHT if
+// public is true, and otherwise the private DHT. The error describes what the peer serves instead.
 func CheckDHT(spoken []protocol.ID, public bool) error {
 	servesPublic, servesPrivate := slices.Contains(spoken, PublicProtocol), slices.Contains(spoken, Protocol)
 	switch {

@@ -14,34 +14,33 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// What a DHT server remembers for others.
+// These constants bound the provider records that a DHT server stores.
 const (
 	providersPerKey  = 256
-	providersPerNet  = 32       // of a key, in one network: IPv4 /24, IPv6 /48
-	keysPerProvider  = 16       // federations that one node is a member of
-	maxProviders     = 16 << 10 // in all; with maxFound usual addresses about 10 MB, with the longest some ten times that
+	providersPerNet  = 32       // per key and network (IPv4 /24, IPv6 /48)
+	keysPerProvider  = 16       // the most keys under which one peer can be listed
+	maxProviders     = 16 << 10 // in total; about 10 MB with typical addresses, 100 MB at worst
 	providerValidity = time.Hour
-	advertisePeriod  = 20 * time.Minute // so a record outlives two lost renewals
+	advertisePeriod  = 20 * time.Minute // so a record survives two lost renewals
 )
 
-// records keeps in memory which nodes say that they belong to a federation.
-// Anybody may say so; what one can make us hold is bounded, and one network
-// cannot crowd out the others.
+// records is an in-memory store of provider records. Any peer may add a record. The store bounds the records of each
+// peer, and one network cannot crowd out the other networks.
 type records struct {
 	host  host.Host
 	hints hints
 
 	mu    sync.Mutex
 	keys  map[string][]provider
-	each  map[peer.ID]int      // keys of a provider
-	nets  map[netip.Prefix]int // providers of a network, for all keys
+	each  map[peer.ID]int      // number of records of each provider
+	nets  map[netip.Prefix]int // number of records of each network, over all keys
 	total int
-	swept time.Time // when all were last looked through
+	swept time.Time // time of the last sweep by expireAll
 }
 
 type provider struct {
 	info peer.AddrInfo
-	net  netip.Prefix // that its connection came from
+	net  netip.Prefix // the network from which the provider connected
 	at   time.Time
 }
 
@@ -61,7 +60,7 @@ func (p *records) network(id peer.ID) netip.Prefix {
 		if _, ok := peers.RelayOf(c.RemoteMultiaddr()); ok {
 			continue
 		}
-		if n := peers.Subnet(c.RemoteMultiaddr(), 24, 48); n.IsValid() { // about what one customer of a provider has
+		if n := peers.Subnet(c.RemoteMultiaddr(), 24, 48); n.IsValid() { // roughly what one organisation controls
 			return n
 		}
 	}
@@ -87,7 +86,7 @@ func (p *records) add(key string, one provider) {
 	} else if p.total >= maxProviders {
 		p.expireAll(one.at)
 		if p.total >= maxProviders && !p.makeRoom(one.net) {
-			return // what is known stays; it is refreshed or expires
+			return // the existing records stay until they expire
 		}
 	}
 	p.keys[key] = append(p.keys[key], one)
@@ -96,8 +95,8 @@ func (p *records) add(key string, one provider) {
 	p.total++
 }
 
-// makeRoom drops a provider of the network that has most, if that is more than the one
-// that asks has.
+// makeRoom drops a record of the network with the most records, if that network has at least two records more than the
+// network asks. It reports whether it dropped a record.
 func (p *records) makeRoom(asks netip.Prefix) bool {
 	most := asks
 	for n, count := range p.nets {
@@ -114,7 +113,7 @@ func (p *records) makeRoom(asks netip.Prefix) bool {
 			return true
 		}
 	}
-	return false // unreachable: it has some
+	return false // unreachable: that network has records
 }
 
 func (p *records) drop(key string, i int) {
@@ -140,7 +139,8 @@ func (p *records) expire(key string, now time.Time) {
 	}
 }
 
-// expireAll looks through everything, so not at each attempt of a flood.
+// expireAll removes all expired records. It runs at most once a minute, so that a flood of records cannot force
+// constant scans.
 func (p *records) expireAll(now time.Time) {
 	if now.Sub(p.swept) < time.Minute {
 		return
@@ -180,8 +180,8 @@ func oldest(set []provider, n netip.Prefix) int {
 	return found
 }
 
-// GetProviders implements records.ProviderStore: some of them, of every network
-// in turn.
+// GetProviders implements records.ProviderStore. It returns a random sample of at most maxAnswerProviders, taken
+// round-robin from the providers' networks.
 func (p *records) GetProviders(_ context.Context, key []byte) ([]peer.AddrInfo, error) {
 	p.mu.Lock()
 	p.expire(string(key), time.Now())

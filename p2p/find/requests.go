@@ -14,18 +14,17 @@ import (
 
 var errRequest = errors.New("request to the DHT is out of bounds")
 
-// maxRequest is the largest request to our DHT, in bytes. A request names a key and
-// at most the addresses of its sender: 2 KiB are many.
+// maxRequest is the largest DHT request that is accepted, in bytes. A request holds a key and at most the addresses of
+// its sender, so it rarely exceeds 2 KiB.
 const maxRequest = 16 << 10
 
-// boundedHost is a host as the DHT gets it: streams that others open end at the
-// first message that announces more than maxRequest. The DHT's own bound is 4 MiB,
-// which it allocates at the announcement and which, once decoded, are 200: a few
-// strangers would be enough to fill the memory of a machine. And it gives up early on
-// those who do not answer, since liars can name many of them.
+// boundedHost is the host that is given to the DHT. It resets an inbound stream at the first message whose length
+// prefix exceeds maxRequest. The DHT's own limit is 4 MiB, which it allocates on reading the prefix and which can
+// decode to 200 MiB, so a few attackers could exhaust the machine's memory. boundedHost also shortens dials, because a
+// malicious server can return many peers that never answer.
 type boundedHost struct {
 	host.Host
-	limit time.Duration // of one dial
+	limit time.Duration // time-out of one dial
 }
 
 func (b boundedHost) Connect(ctx context.Context, to peer.AddrInfo) error {
@@ -38,15 +37,14 @@ func (b boundedHost) SetStreamHandler(id protocol.ID, handle network.StreamHandl
 	b.Host.SetStreamHandler(id, func(s network.Stream) { handle(&boundedStream{Stream: s}) })
 }
 
-// boundedStream lets messages of a protocol of libp2p pass, each a varint of its
-// length and that many bytes, as long as they are small.
+// boundedStream passes varint-delimited messages through, and resets the stream if a message exceeds maxRequest.
 type boundedStream struct {
 	network.Stream
-	prefix []byte // of the length that is being read
+	prefix []byte // the bytes of the length prefix that have been read so far
 	body   uint64 // bytes of the message that are still to come
 }
 
-// Read implements io.Reader. No byte of a length out of bounds is handed on.
+// Read implements io.Reader. It fails before the caller has seen the whole of an excessive length prefix.
 func (b *boundedStream) Read(p []byte) (int, error) {
 	n, err := b.Stream.Read(p)
 	for rest := p[:n]; len(rest) > 0; {
@@ -60,7 +58,7 @@ func (b *boundedStream) Read(p []byte) (int, error) {
 		rest = rest[1:]
 		length, size := binary.Uvarint(b.prefix)
 		if size == 0 && len(b.prefix) < binary.MaxVarintLen16 {
-			continue // more to come
+			continue // the prefix is incomplete
 		}
 		if size <= 0 || length > maxRequest {
 			b.ResetWithError(network.StreamProtocolViolation)

@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	maxResolved = 16 // nodes that are taken from one DNS name
+	maxResolved = 16 // the most nodes that are used from one DNS name
 
-	// warnAfter failures in a row a seed is logged as unreachable, once per outage.
+	// warnAfter is the number of consecutive failures after which a seed node is logged as unreachable, once per
+	// outage.
 	warnAfter = 4
 )
 
-// SeedTag marks seeds for the connection manager, which closes no connections of peers
-// that have a tag.
+// SeedTag marks seed nodes in the connection manager, which never trims the connections of tagged peers.
 const SeedTag = "frostfed/seed"
 
-// seedAddr is a seed of the configuration: addresses of one node, or a DNS name
-// (/dnsaddr/NAME) whose TXT records name nodes, which may change.
+// A seedAddr is a configured seed node. It holds either the addresses of one node, or a DNS name (/dnsaddr/NAME) whose
+// TXT records list a changing set of nodes.
 type seedAddr struct {
 	id    peer.ID // empty for a name
 	text  []string
@@ -38,7 +38,7 @@ type seedAddr struct {
 	name  ma.Multiaddr    // nil for a node
 }
 
-// parseSeeds joins addresses of one node.
+// parseSeeds parses the entries of Config.Seeds, and merges the addresses that belong to one node.
 func parseSeeds(list []string) (out []seedAddr, err error) {
 	addrs, err := peers.Parse("seed", list)
 	if err != nil {
@@ -63,8 +63,8 @@ func parseSeeds(list []string) (out []seedAddr, err error) {
 	return out, nil
 }
 
-// Resolve finds the nodes that a seed of a configuration stands for: the one that its
-// address names, or those of a DNS name.
+// Resolve returns the nodes that an entry of Config.Seeds refers to: the node at that address, or the nodes listed
+// under a /dnsaddr name.
 func Resolve(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 	parsed, err := parseSeeds([]string{text})
 	if err != nil {
@@ -79,17 +79,17 @@ func Resolve(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 	return s.current(), nil
 }
 
-// A seed is where a node enters the DHT. A seed that is also a member is dialed by
-// its keeper, not here.
+// A seed is the state of one configured seed node, through which this node joins the DHT. If the seed node is also a
+// member, package p2p dials it, and this package does not.
 type seed struct {
 	seedAddr
 
 	mu      sync.Mutex
-	found   []peer.AddrInfo // by the name
-	failure string          // of the last attempt, one line; empty while connected
+	found   []peer.AddrInfo // the nodes to which the DNS name last resolved
+	failure string          // error of the last dial, as one line; empty while connected
 }
 
-// current are the nodes that the seed stands for now.
+// current returns the nodes that the entry currently refers to.
 func (s *seed) current() []peer.AddrInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *seed) note(failure string) {
 
 var errNoSeed = errors.New("the name has no record 'dnsaddr=/.../p2p/ID' of another node")
 
-// resolve takes over what the name stands for now, but ourselves.
+// resolve looks up the DNS name and stores the resulting nodes, except self.
 func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) error {
 	addrs, err := with.Resolve(ctx, s.name)
 	if err != nil {
@@ -132,15 +132,15 @@ func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) 
 	return nil
 }
 
-// SeedInfo is the state of the way to one seed.
+// SeedInfo is the state of the connection to one seed node.
 type SeedInfo struct {
-	ID        protocols.NodeID // of a DNS name, the node that is connected; else empty
+	ID        protocols.NodeID // for a DNS name, the connected node, or empty if none is connected
 	Addrs     []string         // as configured
 	Connected bool
-	LastError string // why it is not connected, or why it does not lead into the DHT although it is
+	LastError string // why it is not connected, or why it cannot be used to join the DHT
 }
 
-// Seeds returns the state of every configured seed but ourselves, in order.
+// Seeds returns the state of every configured seed node except this node, in the order of the configuration.
 func (f *Finder) Seeds() []SeedInfo {
 	out := make([]SeedInfo, len(f.seeds))
 	for i, s := range f.seeds {
@@ -157,16 +157,17 @@ func (f *Finder) Seeds() []SeedInfo {
 	return out
 }
 
-// checkSeed returns an error if a connected seed has said that it does not serve the DHT that this node uses.
+// checkSeed returns an error if identify shows that a connected seed node does not serve the DHT that this node uses.
 func (f *Finder) checkSeed(id peer.ID) error {
-	spoken, _ := f.host.Peerstore().GetProtocols(id) // none until the seed is identified
+	spoken, _ := f.host.Peerstore().GetProtocols(id) // empty until identify has completed
 	if !slices.Contains(spoken, identify.IDPush) || f.cfg.IsMember(id) {
 		return nil
 	}
 	return CheckDHT(spoken, f.cfg.Public)
 }
 
-// Witness returns the first seed, which tells us our address. It is empty for a name.
+// Observer returns the first seed node, from which this node learns its public address. The result is empty if there is
+// no seed node, or if the first entry is a DNS name.
 func (f *Finder) Witness() peer.ID {
 	if len(f.seeds) == 0 {
 		return ""
@@ -174,7 +175,7 @@ func (f *Finder) Witness() peer.ID {
 	return f.seeds[0].id
 }
 
-// SeedNodes returns the nodes that the seeds stand for now.
+// SeedNodes returns the peer IDs of all seed nodes, including the nodes that DNS names have resolved to.
 func (f *Finder) SeedNodes() (out []peer.ID) {
 	for _, s := range f.seeds {
 		for _, i := range s.current() {
@@ -184,12 +185,12 @@ func (f *Finder) SeedNodes() (out []peer.ID) {
 	return out
 }
 
-// connectedSeeds returns the nodes of seeds to which there is a connection.
+// connectedSeeds returns the seed nodes that are connected.
 func (f *Finder) connectedSeeds() []peer.ID {
 	return slices.DeleteFunc(f.SeedNodes(), func(id peer.ID) bool { return !f.ways.Connected(id) })
 }
 
-// connected returns a node of the seed to which there is a connection, or "".
+// connected returns a connected node of the entry s, or "".
 func (f *Finder) connected(s *seed) peer.ID {
 	for _, i := range s.current() {
 		if f.ways.Connected(i.ID) {
@@ -199,13 +200,13 @@ func (f *Finder) connected(s *seed) peer.ID {
 	return ""
 }
 
-// keep stays connected to a seed; of a name, to one of its nodes.
+// keep maintains the connection to a seed node. For a DNS name, it maintains a connection to one of the listed nodes.
 func (f *Finder) keep(ctx context.Context, s *seed) {
-	warned := false // that it serves another DHT
+	warned := false // whether the warning about a wrong DHT has been logged
 	for failures := 0; ; {
 		if !f.cfg.IsMember(s.id) && f.connected(s) == "" {
 			if err := f.dial(ctx, s); err != nil && ctx.Err() == nil {
-				if !errors.Is(err, swarm.ErrDialBackoff) { // that only says that the DHT has just dialed it too
+				if !errors.Is(err, swarm.ErrDialBackoff) { // a back-off only means that the DHT has just dialed it too
 					s.note(peers.Reason(err))
 				}
 				if failures++; failures == warnAfter {
@@ -221,7 +222,7 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 				f.cfg.Log.Warn("seed does not lead into the DHT", "seed", s.text[0], "err", err)
 			}
 		}
-		// Connected or not, look again later: seeds need not be back at once.
+		// Check again later, whether or not the seed node is connected now.
 		if !repeat.Pause(ctx, f.ways.Delay(failures)) {
 			return
 		}
@@ -242,7 +243,7 @@ func (f *Finder) dial(ctx context.Context, s *seed) error {
 		if err = f.ways.Dial(ctx, i); err == nil {
 			return nil
 		}
-		if s.name != nil { // it may stand for other nodes next time
+		if s.name != nil { // the name may resolve to other nodes next time
 			f.host.ConnManager().Unprotect(i.ID, SeedTag)
 		}
 	}

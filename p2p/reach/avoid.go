@@ -16,23 +16,22 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// What a relay did wrong. It cannot read or change what it carries, but it can drop,
-// delay and garble it, and say that there is a circuit where there is none. Whether it
-// is at fault or the member behind it cannot be told, so it is only avoided: for this
-// member, for a while, and as long as another relay is there.
+// These are the ways in which a relay can fail. A relay cannot read or forge the traffic that it carries, but it can
+// drop, delay and corrupt it, and it can accept a circuit that leads nowhere. This node cannot determine whether the
+// relay or the member behind it is at fault. So it only avoids the relay for that member, for a limited time, and while
+// another relay is available.
 const (
-	silent  = "silent"  // it gave no answer, or carried nothing, in time
+	silent  = "silent"  // a dial or a heartbeat through the relay timed out
 	slow    = "slow"    // heartbeats through it take longer than Timing.Slow
-	garbled = "garbled" // what came through it is not what was sent
-	broken  = "broken"  // a circuit ended, which happens
+	garbled = "garbled" // the handshake through the relay failed
+	broken  = "broken"  // a circuit ended, which can have harmless causes
 )
 
-// enoughFaults is when a relay is avoided. Circuits end for good reasons too, when a
-// member restarts or another hole is to be punched.
+// enoughFaults is the number of broken circuits or slow heartbeats after which a relay is avoided. Circuits also end
+// for harmless reasons, such as the restart of a member.
 const enoughFaults = 3
 
-// libp2p makes one circuit at a time to a peer, and waits a minute for a relay that does
-// not answer.
+// libp2p dials one circuit to a peer at a time, and by default waits a minute for a relay that does not answer.
 func init() { client.DialTimeout = 4 * time.Second }
 
 // A circuit leads to a member through a relay.
@@ -60,7 +59,7 @@ func (w *Ways) blame(c circuit, reason string) {
 	}
 }
 
-// avoided returns the circuits that failed.
+// avoided returns the pairs of relay and member that are currently avoided.
 func (w *Ways) avoided() map[circuit]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,10 +72,10 @@ func (w *Ways) avoided() map[circuit]bool {
 	return out
 }
 
-// rounds puts addresses of a member into the order in which to dial them: its own with
-// the circuits of one relay, then those of one relay after the other, those that are
-// connected first. libp2p would not try a second relay while the first one does nothing,
-// nor tell which it was. Relays that failed are left out, unless there is no other.
+// rounds groups the addresses of a member into successive dials. The first round has the direct addresses and the
+// circuits of one relay. Each later round has the circuits of one more relay, and connected relays come first. Given
+// all addresses at once, libp2p would not try a second relay while the first hangs, and would not report which relay
+// hung. Avoided relays are left out, unless no other relay remains.
 func (w *Ways) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 	out := [][]ma.Multiaddr{nil}
 	circuits := make(map[peer.ID][]ma.Multiaddr)
@@ -108,7 +107,7 @@ func (w *Ways) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 	return out
 }
 
-// judge blames the relay among addrs for an attempt to reach a member that failed.
+// blameRelay records a failed dial to a member against the relay in addrs, if there is one.
 func (w *Ways) judge(member peer.ID, addrs []ma.Multiaddr, err error) {
 	i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
 	if i < 0 {
@@ -116,7 +115,7 @@ func (w *Ways) judge(member peer.ID, addrs []ma.Multiaddr, err error) {
 	}
 	relay, _ := peers.RelayOf(addrs[i])
 	if !w.Connected(relay) {
-		return // it is away, and so are its circuits
+		return // the relay itself is down, which explains the failure
 	}
 	var dial *dialError
 	if errors.As(err, &dial) {
@@ -130,7 +129,7 @@ func (w *Ways) judge(member peer.ID, addrs []ma.Multiaddr, err error) {
 	case peers.IsTimeout(err):
 		w.blame(circuit{relay, member}, silent)
 	case strings.HasPrefix(err.Error(), "error opening relay circuit"):
-		// It says why not: most often the member has no slot there.
+		// The relay gave a proper refusal, usually because the member has no reservation there.
 	default:
 		w.blame(circuit{relay, member}, garbled)
 	}
@@ -144,8 +143,8 @@ func (w *Ways) GiveUp(member peer.ID) {
 	w.cfg.Host.Network().ClosePeer(member)
 }
 
-// lost notes that a connection ended. If it was the only one to a member, and the relay is
-// still there, that counts against the relay.
+// lost handles the end of a connection. If it was a circuit and the last connection to a member, and the relay is still
+// connected, the loss counts against the relay.
 func (w *Ways) lost(c network.Conn) {
 	id := c.RemotePeer()
 	if w.Connected(id) {
@@ -162,7 +161,8 @@ func (w *Ways) lost(c network.Conn) {
 	}
 }
 
-// leaveSlow gives up a relayed link that is slow. It returns false if there is no other relay.
+// leaveSlow closes a slow relayed connection and blames its relay. If no other relay is available, it does nothing and
+// returns false.
 func (w *Ways) leaveSlow(c circuit) bool {
 	bad := w.avoided()
 	if !slices.ContainsFunc(w.candidates(), func(r peer.AddrInfo) bool {
@@ -175,11 +175,11 @@ func (w *Ways) leaveSlow(c circuit) bool {
 	return true
 }
 
-const maxRelays = 256 // whose circuits are counted
+const maxRelays = 256 // the most relays for which Admits keeps a rate limiter
 
-// Admits reports whether a relay may bring us another connection: at first twice as many as
-// there are members, which may start all at once, and then one a second. A relay that
-// floods is not avoided, since strangers can flood through one that is honest.
+// Admits reports whether another inbound circuit through relay is within its rate limit. The burst is about twice the
+// number of members, which may all start at once, and the rate is one circuit per second. A relay that exceeds the
+// limit is not avoided, because an attacker can flood through an honest relay.
 func (w *Ways) Admits(relay peer.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// In hole punching, the end that has accepted a circuit asks and the dialer answers. libp2p takes a renewed circuit for
-// inbound at both ends, so both would ask and neither would answer. The types in this file show its hole-punching
-// service the true direction.
+// In hole punching (DCUtR), the end that has accepted a circuit initiates, and the dialer responds. libp2p treats a
+// renewed circuit as inbound at both ends, so both would initiate and neither would respond. The types in this file
+// show the true direction to libp2p's hole-punching service.
 
 type directedHost struct{ host.Host }
 
@@ -33,7 +33,7 @@ func (n directedNetwork) StopNotify(to network.Notifiee) { n.Network.StopNotify(
 type directedNotifiee struct{ network.Notifiee }
 
 // Connected implements network.Notifiee. It makes the service punch a hole, which is not worth repeating for each
-// renewal: Ways.Improve has a schedule for that.
+// renewal; Manager.Improve schedules the later attempts.
 func (d directedNotifiee) Connected(n network.Network, c network.Conn) {
 	isRenewal := slices.ContainsFunc(n.ConnsToPeer(c.RemotePeer()), func(old network.Conn) bool {
 		return old != c && meterOf(old) != nil && !isDialed(old)

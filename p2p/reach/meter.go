@@ -14,23 +14,24 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// libp2p does not count the bytes of a circuit, dials no peer that is connected, and puts new streams on the connection
-// that already has the most. Renewing a circuit needs all three to be different, and this file makes them so.
+// libp2p does not count the bytes of a circuit, does not dial a peer that is already connected, and puts new streams on
+// the connection that has the most streams. This file changes all three behaviours, because they prevent the renewal of
+// circuits.
 
 // A meter is the socket of one circuit, below the encryption. It counts the same bytes as the relay.
 type meter struct {
 	manet.Conn
-	stat network.ConnStats // the relay's, with this meter under meterKey
+	stat network.ConnStats // the circuit's statistics, with this meter under meterKey
 
 	serial   uint64        // rises with each circuit of this node
 	began    time.Time     // before the handshake
 	maxBytes int64         // the relay's limit for each direction; 0 if there is none that renewal can keep up with
-	maxTime  time.Duration // the relay's limit; 0 likewise
+	maxTime  time.Duration // the relay's time limit; 0 under the same condition
 
 	dialed    bool         // this node has dialed it
 	sent      atomic.Int64 // bytes
 	received  atomic.Int64 // bytes
-	booked    atomic.Int64 // bytes that writers have announced with Ways.AwaitCapacity
+	booked    atomic.Int64 // bytes that writers have announced with Manager.AwaitCapacity
 	spent     atomic.Bool  // so many bytes are used that a renewal is due
 	follows   atomic.Bool  // it has replaced another circuit
 	successor atomic.Pointer[network.Conn]
@@ -42,7 +43,7 @@ type meter struct {
 
 type meterKey struct{}
 
-// meterOf returns the meter of a connection, or nil if it is no circuit of a CircuitUpgrader.
+// meterOf returns the meter of a connection, or nil if the connection is not a circuit of a CircuitUpgrader.
 func meterOf(c any) *meter {
 	withStat, ok := c.(network.ConnStat)
 	if !ok {
@@ -98,7 +99,7 @@ func (m *meter) Close() error {
 	return m.Conn.Close()
 }
 
-// spend notes how many bytes are used in one direction. A quarter of the limit makes a renewal due, because the next
+// spend records how many bytes are used in one direction. A renewal is due at a quarter of the limit, because the next
 // write of the other end may be too large for the rest of a public relay's circuit.
 func (m *meter) spend(used int64) {
 	if m.maxBytes > 0 && used > m.maxBytes/4 && !m.spent.Swap(true) {
@@ -122,15 +123,15 @@ type meteredConn struct {
 // Stat implements network.ConnStat.
 func (c meteredConn) Stat() network.ConnStats { return c.meter.stat }
 
-// IsClosed is also true while a newer circuit to the same peer is open. libp2p then opens no more streams on this
-// circuit, and the streams that it has go on.
+// IsClosed also returns true while a newer circuit to the same peer is open. libp2p then opens no more streams on this
+// circuit, and the existing streams continue.
 func (c meteredConn) IsClosed() bool {
 	next := c.meter.successor.Load()
 	return c.CapableConn.IsClosed() || next != nil && !(*next).IsClosed()
 }
 
-// A CircuitUpgrader is the upgrader for libp2p's circuit transport. With it, Ways renews circuits before their relays
-// end them.
+// A CircuitUpgrader is the upgrader for libp2p's circuit transport. It lets a Manager renew circuits before their
+// relays end them.
 type CircuitUpgrader struct {
 	transport.Upgrader
 	serial   atomic.Uint64
@@ -195,7 +196,7 @@ func (l *circuitListener) pump() {
 		if c, l.err = l.Listener.Accept(); l.err != nil {
 			return
 		}
-		l.conns <- meteredConn{c, meterOf(c)} // libp2p calls Accept until that fails
+		l.conns <- meteredConn{c, meterOf(c)} // libp2p calls Accept until Accept fails, so this cannot block for ever
 	}
 }
 

@@ -10,23 +10,22 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// Public reports whether others can dial this node.
+// Public reports whether peers can dial this node directly.
 func (w *Ways) Public() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.public
 }
 
-// Proven returns the addresses of this node that others dialed back, and those that they
-// could not.
+// Proven returns the addresses of this node at which an AutoNAT dial-back succeeded, and those at which it failed.
 func (w *Ways) Proven() (reachable, unreachable []ma.Multiaddr) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.reachable, w.unreachable
 }
 
-// startPublic turns what AutoNAT version 2 finds out per address into the event of
-// version 1, which is the only one that libp2p's choice of relays and the DHT listen to.
+// startPublic translates the per-address results of AutoNAT v2 into the reachability event of AutoNAT v1. libp2p's
+// AutoRelay and the DHT subscribe only to the v1 event.
 func (w *Ways) startPublic(ctx context.Context) error {
 	sub, err := w.cfg.Host.EventBus().Subscribe(new(event.EvtHostReachableAddrsChanged), eventbus.BufSize(16))
 	if err != nil {
@@ -55,8 +54,8 @@ func (w *Ways) startPublic(ctx context.Context) error {
 	w.cfg.Go(func() {
 		defer emitter.Close()
 		defer sub.Close()
-		// One address is enough to be public. When the last is lost, as during a
-		// change of address, others are given time to confirm the next.
+		// One reachable address makes the node public. When the last such address is lost, as during a change of
+		// address, the node stays public for Timing.LeavePublic, so that peers can confirm a new address.
 		private := time.NewTimer(0)
 		private.Stop()
 		defer private.Stop()
@@ -68,7 +67,7 @@ func (w *Ways) startPublic(ctx context.Context) error {
 				w.reachable, w.unreachable = found.Reachable, found.Unreachable
 				w.mu.Unlock()
 				switch {
-				case !w.cfg.Learn: // noted, for the operator; it changes nothing
+				case !w.cfg.Learn: // reachability is configured, so the result is only displayed
 				case len(found.Reachable) > 0:
 					private.Stop()
 					if !w.Public() {

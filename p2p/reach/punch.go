@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// startPunching offers to punch holes. The service of libp2p's own host punches once for
-// each connection; this one can be told to.
+// startPunching starts the hole-punching service. The service that libp2p would create tries only once per connection.
+// With its own instance, this package can start further attempts.
 func (w *Ways) startPunching() (err error) {
 	if w.cfg.NoPunch {
 		return nil
@@ -34,7 +34,7 @@ type tracer func(*holepunch.Event)
 // Trace implements holepunch.EventTracer.
 func (t tracer) Trace(e *holepunch.Event) { t(e) }
 
-// traced counts attempts, and remembers which holes were punched.
+// traced counts the hole-punching attempts, and records when an attempt succeeded.
 func (w *Ways) traced(e *holepunch.Event) {
 	count := func(method string, ok bool) {
 		outcome := "failed"
@@ -53,31 +53,31 @@ func (w *Ways) traced(e *holepunch.Event) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.punched[e.Remote] = time.Now().Add(-evt.EllapsedTime)
-	case *holepunch.DirectDialEvt: // back to a peer that came through a relay
+	case *holepunch.DirectDialEvt: // a direct dial to a peer that connected through a relay
 		count("dial_back", evt.Success)
 	case *holepunch.ProtocolErrorEvt:
 		w.cfg.Log.Debug("cannot agree on when to punch a hole", "member", e.Remote, "err", evt.Error)
 	}
 }
 
-// canPunch reports whether we offer hole punching yet. libp2p does once a peer has told us
-// an address that is public, some 0.3 s after the first identify.
+// canPunch reports whether this node offers hole punching yet. libp2p offers it once a peer has observed a public
+// address of this node, about 0.3 s after the first identify.
 func (w *Ways) canPunch() bool {
 	return slices.Contains(w.cfg.Host.Mux().Protocols(), holepunch.Protocol)
 }
 
-// Upkeep is what Improve remembers of one member. The zero value is ready.
+// Upkeep is the state that Improve keeps for one member. The zero value is ready to use.
 type Upkeep struct {
 	relayedSince time.Time
-	slow         int // heartbeats in a row that took too long through a relay
-	attempts     int // to make the link direct
+	slow         int // consecutive heartbeats that were too slow through a relay
+	attempts     int // attempts to replace the circuit by a direct connection
 	upgrading    atomic.Bool
-	circuit      *meter // at the last heartbeat; nil if the link was not relayed
+	circuit      *meter // the circuit at the last heartbeat; nil if the link was not relayed
 	moved        int64  // bytes that circuit had carried by then
 }
 
 // busyBytes is the traffic between two heartbeats above which a heartbeat may have waited behind the members' own
-// frames. Its round trip then says nothing about the relay, and leaving the relay would only add retransmissions.
+// frames. Its round trip then does not measure the relay, and leaving the relay would only add retransmissions.
 const busyBytes = 16 << 10
 
 // wasBusy reports whether a circuit has carried more than busyBytes, or was renewed, since the last call.
@@ -93,9 +93,10 @@ func (u *Upkeep) wasBusy(c network.Conn) bool {
 	return u.moved-before > busyBytes
 }
 
-// Improve looks after the way to a connected member, at each heartbeat: rtt is how long it
-// took, and addrs are those of the member. libp2p tries to punch a hole once, when a relayed
-// connection begins, and closes none that is no longer needed.
+// Improve maintains the connection to a member, and is called after each heartbeat. rtt is the heartbeat's round-trip
+// time, and addrs are the member's addresses. Improve leaves a slow relay, retries hole punching, and closes circuits
+// once a direct connection exists. libp2p itself tries hole punching only once per relayed connection, and never closes
+// redundant circuits.
 func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
 	if w.cfg.Own == nil {
 		return
@@ -113,7 +114,7 @@ func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 	case c == nil:
 	case relay == "":
 		if time.Since(c.Stat().Opened) < w.cfg.Timing.Settle {
-			return // streams are on their way to the better connection
+			return // streams are still moving to the direct connection
 		}
 		for _, old := range w.cfg.Host.Network().ConnsToPeer(member) {
 			if _, ok := relayed(old); ok {
@@ -124,7 +125,7 @@ func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 		m := meterOf(c)
 		isRenewal := m != nil && m.follows.Load()
 		if opened := c.Stat().Opened; opened.After(u.relayedSince) && !isRenewal {
-			u.relayedSince, u.attempts = opened, 0 // what stood in the way may be gone
+			u.relayedSince, u.attempts = opened, 0 // on a new circuit, the earlier obstacle may be gone
 		}
 		wait := w.cfg.Timing.Upgrades[min(u.attempts, len(w.cfg.Timing.Upgrades)-1)]
 		if time.Since(u.relayedSince) < wait || u.upgrading.Swap(true) {
@@ -141,9 +142,8 @@ func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 	}
 }
 
-// upgrade tries to reach a member directly that is relayed: perhaps one of us can be
-// dialed by now, else a hole can be punched. The protocol wants that of the end that did
-// not make the relayed connection.
+// upgrade tries to connect directly to a relayed member. It first dials the member, which may have become reachable,
+// and then tries hole punching. The protocol requires that the end that accepted the circuit initiates hole punching.
 func (w *Ways) upgrade(ctx context.Context, member peer.ID) {
 	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "upgrade"), w.cfg.Timing.Upgrade)
 	defer cancel()

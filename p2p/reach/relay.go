@@ -21,41 +21,40 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// What one circuit may carry, each way, before the relay cuts it. Circuits are cut
-// to bound what a relay gives away; a peer that still needs one opens the next.
+// These constants limit the bytes in each direction and the duration of one circuit, which bounds the relay's cost. The
+// relay ends a circuit at either limit, and the peers then open a new circuit.
 const (
-	// Between members: a key generation for 128 members is about 30 MB for each
-	// (PERFORMANCE 8.2), so a day's work fits many times.
+	// These limits apply to members. They are generous: a key generation for 128 members moves about 30 MB per member.
 	memberBytes = 1 << 30
 	memberTime  = 24 * time.Hour
 
-	// With strangers: enough to ask something, or to agree on a hole to punch.
+	// These limits apply to non-member peers. They suffice to ask a question or to coordinate hole punching.
 	strangerBytes = 128 << 10
 	strangerTime  = 2 * time.Minute
 
-	strangerSlots = 128 // in all, of which 8 per IP address
+	strangerSlots = 128 // reservations in total, with at most 8 per IP address
 
-	// StrangerCircuits is how many circuits of one stranger, and to one peer, may be open.
+	// NonMemberCircuits is the most circuits of non-members that may be open from one peer, or to one peer.
 	StrangerCircuits = 16
 
 	relayBuffer = 4 << 10 // per direction of a circuit
 	maxRequest  = 4 << 10 // bytes of a request to a relay
 )
 
-// service relays for others, while we are public: for members with large limits, for
-// strangers with small ones. libp2p's relay knows one set of limits, so there are two,
-// behind one handler that tells them apart. A member's reservation counts in both, so that
-// strangers, for example applicants, reach a private member too, under the limits of strangers.
+// service is the relay service, which runs while this node is public. Members get large limits, and non-member peers
+// get small limits. libp2p's relay has only one set of limits, so the service runs two relays behind one stream
+// handler. A member's reservation is made in both relays, so that non-members such as applicants can reach a private
+// member under the small limits.
 type service struct {
 	host     host.Host
 	members  int
 	isMember func(peer.ID) bool
-	local    bool // also addresses that are not public go into reservations
-	slots    int  // see Config.StrangerSlots
+	local    bool // reservations may also contain addresses that are not public
+	slots    int  // see Config.NonMemberSlots
 
 	mu     sync.Mutex
 	closed bool
-	relays []*relay.Relay // for members, for strangers; none while off
+	relays []*relay.Relay // the relays for members and for non-members; nil while the service is off
 }
 
 func (r *service) limits() (members, strangers relay.Resources) {
@@ -122,7 +121,7 @@ func (r *service) close() error {
 	return err
 }
 
-// captured is a host that keeps the one handler it is given to itself.
+// captured is a host that stores the stream handler that it is given, and does not register it.
 type captured struct {
 	host.Host
 	handler network.StreamHandler
@@ -149,7 +148,7 @@ func (r *service) handle(s network.Stream, members, strangers network.StreamHand
 	members(&replayed{Stream: s, in: io.MultiReader(bytes.NewReader(request), s)})
 }
 
-// readRequest reads one request to a relay, and no byte more.
+// readRequest reads exactly one hop request, and returns its encoding and its type.
 func readRequest(s network.Stream) (request []byte, kind pbv2.HopMessage_Type, err error) {
 	if err := s.SetReadDeadline(time.Now().Add(relay.StreamTimeout)); err != nil {
 		return nil, 0, err
@@ -165,7 +164,7 @@ func readRequest(s network.Stream) (request []byte, kind pbv2.HopMessage_Type, e
 	return again.Bytes(), msg.GetType(), err
 }
 
-// replayed is a stream of which something was read already.
+// replayed is a stream that first returns the bytes that were already read from it.
 type replayed struct {
 	network.Stream
 	in io.Reader
@@ -173,7 +172,7 @@ type replayed struct {
 
 func (r *replayed) Read(p []byte) (int, error) { return r.in.Read(p) }
 
-// unheard is a stream that says what it is given, and whose answers nobody hears.
+// discardingStream is a stream that reads from in and discards all writes.
 type unheard struct {
 	network.Stream
 	in io.Reader

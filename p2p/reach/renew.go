@@ -31,7 +31,7 @@ func (w *Ways) connected(ctx context.Context, c network.Conn) {
 	}
 }
 
-// supersede tells the circuits to the peer of a new connection which of them is the newest.
+// supersede marks all but the newest circuit to the peer of a new connection as replaced.
 func (w *Ways) supersede(added network.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,7 +74,7 @@ func (w *Ways) tend(ctx context.Context, c network.Conn, m *meter) {
 			isDue = true
 		case <-m.wake:
 			if m.spent.Load() && !m.dialed && !isDue && !c.IsClosed() {
-				timer.Reset(w.cfg.Timing.Dial / 2) // the dialer goes first, and writers wait twice as long
+				timer.Reset(w.cfg.Timing.Dial / 2) // the dialer renews first; writers wait twice this long
 				continue
 			}
 			isDue = isDue || m.spent.Load()
@@ -101,7 +101,7 @@ func (w *Ways) tend(ctx context.Context, c network.Conn, m *meter) {
 	}
 }
 
-// renew opens another circuit to the peer of old, through any relay at which that peer may have a slot.
+// renew opens another circuit to the peer of old, through any relay at which that peer may have a reservation.
 func (w *Ways) renew(ctx context.Context, old network.Conn) (err error) {
 	member := old.RemotePeer()
 	addrs := slices.Concat(w.cfg.Host.Peerstore().Addrs(member), w.Circuits(member))
@@ -124,13 +124,14 @@ func (w *Ways) renew(ctx context.Context, old network.Conn) (err error) {
 	return err
 }
 
-// closeWhenQuiet closes a replaced circuit once no bytes are on their way. Closing would discard such bytes.
+// closeWhenQuiet closes a replaced circuit once no bytes are in flight on it. Closing earlier would discard those
+// bytes.
 func (w *Ways) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) {
 	const minQuiet = 100 * time.Millisecond
 	handshake := c.Stat().Opened.Sub(m.began) // more than a round trip
 	ticker := time.NewTicker(max(minQuiet, min(handshake, w.cfg.Timing.Settle)))
 	defer ticker.Stop()
-	for before := int64(-1); c.IsClosed(); { // it is needed again if its successor breaks
+	for before := int64(-1); c.IsClosed(); { // the circuit is needed again if its successor breaks
 		moved := m.sent.Load() + m.received.Load()
 		if moved == before {
 			_ = c.Close() // an error means that it has ended already

@@ -22,18 +22,18 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// These are the numbers of relay reservations that a private node keeps. Public relays come and go without notice, so a
-// node in the public network keeps an extra reservation.
+// A slot is a relay reservation. These are the numbers of slots that a private node keeps. Public relays come and go
+// without notice, so a node in the public network keeps an extra slot.
 const (
 	wantedSlots       = 2
 	wantedPublicSlots = 3
 )
 
-// slotTag is the tag with which libp2p protects the connection to a relay that keeps a slot for this node.
+// slotTag is the tag with which libp2p protects the connection to a relay on which this node has a reservation.
 const slotTag = "autorelay"
 
-// startSlots has libp2p keep slots on relays while we are private. By default it would
-// wait 30 s between two looks for relays and an hour after a refusal.
+// startSlots starts libp2p's AutoRelay, which keeps reservations while this node is private. It shortens the defaults,
+// which are 30 s between two searches for relays and an hour after a refusal.
 func (w *Ways) startSlots(ctx context.Context) error {
 	sub, err := w.cfg.Host.EventBus().Subscribe([]any{
 		new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerProtocolsUpdated), new(event.EvtAutoRelayAddrsUpdated),
@@ -82,8 +82,8 @@ func (w *Ways) startSlots(ctx context.Context) error {
 	return nil
 }
 
-// A slotHost shows libp2p few addresses of each relay. libp2p announces 100 circuit addresses in all, so a stranger's
-// relay that claims more addresses could otherwise displace this node's other relays.
+// A slotHost shows libp2p only a few addresses of each relay. libp2p announces at most 100 circuit addresses, so a
+// public relay that claims more addresses could otherwise displace this node's other relays.
 type slotHost struct{ *basichost.BasicHost }
 
 // Peerstore implements host.Host.
@@ -116,8 +116,8 @@ func (s slotStore) Addrs(relay peer.ID) (kept []ma.Multiaddr) {
 	return kept
 }
 
-// source returns relays on which we may keep a slot, at most num: those that did not fail,
-// if there are any. An empty answer would cost a whole interval, so it waits for one.
+// source is AutoRelay's peer source. It returns at most num relays, and leaves out the relays that have failed unless
+// all have. It waits until it has a candidate, because after an empty result AutoRelay waits a whole interval.
 func (w *Ways) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 	out := make(chan peer.AddrInfo, num)
 	go func() {
@@ -146,12 +146,13 @@ func (w *Ways) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 	return out
 }
 
-// candidates are the peers that may relay for us, are connected directly and offer it.
+// candidates returns the directly connected peers that offer the relay service and that this node may use.
 func (w *Ways) candidates() []peer.AddrInfo {
 	ids := w.cfg.Relays()
 	if w.cfg.PublicRelays {
 		for _, c := range w.cfg.Host.Network().Conns() {
-			if c.Stat().Direction == network.DirOutbound { // a stranger cannot apply by connecting to this node
+			// an attacker cannot become a candidate by connecting to this node
+			if c.Stat().Direction == network.DirOutbound {
 				ids = append(ids, c.RemotePeer())
 			}
 		}
@@ -159,8 +160,8 @@ func (w *Ways) candidates() []peer.AddrInfo {
 	return w.relaysAmong(ids)
 }
 
-// spread shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no slot yet. One
-// operator or one outage then rarely takes all slots. If too few relays would remain, it keeps all.
+// spread shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no reservation yet.
+// One operator or one outage then rarely affects all reservations. If too few relays would remain, spread keeps all.
 func (w *Ways) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
 	taken := make(map[netip.Prefix]bool)
@@ -196,7 +197,7 @@ func (w *Ways) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
 	return out
 }
 
-// good are the candidates that failed for no member.
+// good returns the candidates that are not avoided for any member.
 func (w *Ways) good() []peer.AddrInfo {
 	bad := w.failed()
 	return slices.DeleteFunc(w.candidates(), func(r peer.AddrInfo) bool { return bad[r.ID] })
@@ -211,9 +212,9 @@ func (w *Ways) failed() map[peer.ID]bool {
 	return out
 }
 
-// leaveBadSlots gives up a slot when all of ours are on relays that failed, and another
-// relay is there: nobody else could reach us. libp2p looks for another slot when the
-// connection to a relay ends, and only then.
+// leaveBadSlots gives up one reservation if all reservations are on failed relays and a good relay is available.
+// Otherwise no peer could reach this node. It closes the connection to the relay, because only that makes libp2p look
+// for another reservation.
 func (w *Ways) leaveBadSlots() {
 	ours, bad := w.Slots(), w.failed()
 	if len(ours) == 0 || slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] }) || len(w.good()) == 0 {
@@ -223,14 +224,14 @@ func (w *Ways) leaveBadSlots() {
 	w.cfg.Host.Network().ClosePeer(ours[0])
 }
 
-// Slots returns the relays that keep a slot for this node.
+// Slots returns the relays on which this node has a reservation.
 func (w *Ways) Slots() []peer.ID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.relays)
 }
 
-// HasSlot reports whether a relay keeps a slot for this node.
+// HasSlot reports whether this node has a reservation on a relay.
 func (w *Ways) HasSlot(relay peer.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -247,14 +248,14 @@ func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
 	return out
 }
 
-// Circuits returns addresses of a member by way of each relay at hand: relays are shared,
-// so most have a slot for a private member, and no look-up is needed. There are none as
-// long as a hole could soon be punched instead.
+// Circuits returns a circuit address of the member to through each connected relay. Members share their relays, so one
+// of these guesses usually works and saves a DHT look-up. Shortly after startup, while hole punching is not yet
+// available, Circuits returns nothing.
 func (w *Ways) Circuits(to peer.ID) (out []ma.Multiaddr) {
 	if !w.cfg.NoPunch && !w.canPunch() && time.Since(w.started) <= w.cfg.Timing.PunchReady {
 		return nil
 	}
-	for _, r := range w.relaysAmong(w.cfg.Relays()) { // no stranger is asked on the off chance
+	for _, r := range w.relaysAmong(w.cfg.Relays()) { // public relays are not guessed at
 		if r.ID != to {
 			out = append(out, ma.StringCast("/p2p/"+r.ID.String()+"/p2p-circuit"))
 		}

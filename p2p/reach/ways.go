@@ -1,13 +1,13 @@
-// Package reach makes and keeps ways to peers whose addresses are known: direct
-// connections, holes punched through NATs, and circuits through relays.
+// Package reach establishes and maintains connections to peers whose addresses are known: directly, by hole punching,
+// or through circuit relays. A slot, in this package, is a relay reservation.
 //
-//   - ways.go: dials peers, and tells how they are connected
-//   - punch.go: makes a relayed connection direct when it can
-//   - avoid.go: notes which relays fail, and leaves them
-//   - renew.go: replaces a circuit before its relay ends it; meter.go and direction.go adapt libp2p to that
-//   - slots.go: keeps slots on relays while nobody can dial this node
-//   - public.go: learns from others whether they can
-//   - relay.go: relays for members while they can, and a little for strangers
+//   - manager.go dials peers, and reports how they are connected.
+//   - punch.go replaces a relayed connection by a direct connection when possible.
+//   - avoid.go records which relays fail, and avoids them.
+//   - renew.go replaces a circuit before its relay ends it; meter.go and direction.go adapt libp2p to that.
+//   - slots.go keeps reservations on relays while this node cannot be dialed.
+//   - public.go learns from AutoNAT whether this node can be dialed.
+//   - relay.go runs the relay service, with large limits for members and small limits for other peers.
 package reach
 
 import (
@@ -36,56 +36,57 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// Config says what is there to reach others, and for whom to relay.
+// Config configures a Manager.
 type Config struct {
 	Host host.Host
-	// Own is Host if this program made it. It is nil if Host belongs to the application, which then sees to hole
-	// punching, relays and reachability itself.
+	// Own is Host if this program created the host. It is nil if Host belongs to the application, which is then
+	// responsible for hole punching, relays and reachability.
 	Own      *basichost.BasicHost
-	Upgrader *CircuitUpgrader   // of Own
-	Backoff  *swarm.DialBackoff // of Host; nil if its network is not libp2p's swarm
+	Upgrader *CircuitUpgrader   // the upgrader of Own's circuit transport
+	Backoff  *swarm.DialBackoff // Host's dial back-off; nil if its network is not libp2p's swarm
 
 	Log    *slog.Logger
-	Go     func(func()) // runs a goroutine, which ends with the context of Start
+	Go     func(func()) // starts a goroutine, which ends with the context of Start
 	Timing Timing
 
-	Public  bool                  // others can dial this node
-	Learn   bool                  // what other nodes prove changes that
-	Seen    func() []ma.Multiaddr // public addresses of this node, at which holes can be punched
-	NoPunch bool                  // punch no holes, because that would show Seen to the other peer
-	Witness peer.ID               // the peer that tells them is dialed by TCP; may be empty
+	Public  bool                  // the node starts as publicly reachable
+	Learn   bool                  // AutoNAT's results override Public
+	Seen    func() []ma.Multiaddr // returns this node's public addresses, for hole punching
+	NoPunch bool                  // disables hole punching, which would reveal Seen to the peer
+	Witness peer.ID               // reports this node's address, so TCP is preferred for it; may be empty
 
-	Members  int                // most there will ever be
-	IsMember func(peer.ID) bool // members get more of our relay
-	Relays   func() []peer.ID   // may relay for this node
-	NoRelay  bool               // relay for nobody, even when public
-	Local    bool               // relay also at addresses that are not public
+	Members  int                // the most members that there will be
+	IsMember func(peer.ID) bool // members get larger limits on this node's relay
+	Relays   func() []peer.ID   // returns the peers that this node may use as relays
+	NoRelay  bool               // do not act as a relay, even if this node is public
+	Local    bool               // offer the relay at addresses that are not public too
 
-	// PublicRelays lets strangers relay for this node too. It needs consent, because a relay sees who talks to whom.
+	// PublicRelays lets this node also use relays run by third parties. The operator must opt in, because a relay sees
+	// which peers communicate.
 	PublicRelays bool
 
-	StrangerSlots int // that the relay keeps for all strangers together; 0 means 128
+	StrangerSlots int // reservations that the relay grants to all non-members together; 0 means 128
 
 	Punches    *prometheus.CounterVec // by method and outcome
 	BadRelays  *prometheus.CounterVec // by reason
-	Registerer prometheus.Registerer  // of libp2p's own metrics; may be nil
+	Registerer prometheus.Registerer  // for libp2p's own metrics; may be nil
 }
 
-// Timing is every duration of this package that a member can notice.
+// Timing holds all durations of this package that another member can observe.
 type Timing struct {
-	Dial        time.Duration // of one dial
-	MinRedial   time.Duration // see Ways.Delay
+	Dial        time.Duration // time-out of one dial
+	MinRedial   time.Duration // see Manager.Delay
 	MaxRedial   time.Duration
-	PunchReady  time.Duration    // since the start, until relays are used although no hole can be punched
-	Settle      time.Duration    // from a direct connection until relayed ones are closed
-	LeavePublic time.Duration    // without an address that others can dial
-	Slow        time.Duration    // round trip of a relayed link that is worth another relay
-	Avoid       time.Duration    // for which a relay that failed is not used while there are others
-	Upgrade     time.Duration    // of one attempt to make a relayed link direct
-	Upgrades    [5]time.Duration // before each such attempt; the last is repeated
+	PunchReady  time.Duration    // how long after startup Circuits waits for hole punching to be ready
+	Settle      time.Duration    // how long circuits stay open after a direct connection exists
+	LeavePublic time.Duration    // how long the node stays public without a confirmed address
+	Slow        time.Duration    // round-trip time above which another relay is tried
+	Avoid       time.Duration    // how long a failed relay is avoided
+	Upgrade     time.Duration    // time-out of one attempt to make a relayed link direct
+	Upgrades    [5]time.Duration // pauses before these attempts; the last pause is repeated
 }
 
-// DefaultTiming is for the internet.
+// DefaultTiming suits nodes that are connected over the internet.
 var DefaultTiming = Timing{
 	Dial:        10 * time.Second,
 	MinRedial:   500 * time.Millisecond,
@@ -96,30 +97,30 @@ var DefaultTiming = Timing{
 	Slow:        time.Second,
 	Avoid:       10 * time.Minute,
 	Upgrade:     5 * time.Second,
-	// libp2p's own attempt takes up to 20 s. What was lost on the way keeps addresses busy
-	// for a minute: Linux waits that long for the end of a TCP handshake.
+	// libp2p's own attempt takes up to 20 s. After a lost packet an address pair stays busy for a minute, because Linux
+	// waits that long for a TCP handshake to complete.
 	Upgrades: [5]time.Duration{20 * time.Second, 30 * time.Second, 30 * time.Second, 2 * time.Minute, 10 * time.Minute},
 }
 
-// Ways are the ways between this node and others. Methods are safe for concurrent use.
+// A Manager establishes and maintains this node's connections. Its methods are safe for concurrent use.
 type Ways struct {
 	cfg     Config
 	started time.Time
 	service service
 	holes   *holepunch.Service
 	slots   *autorelay.AutoRelay
-	news    chan struct{} // another peer may relay for this node
+	news    chan struct{} // signals that a new relay candidate may exist
 
 	mu                     sync.Mutex
 	public                 bool
 	reachable, unreachable []ma.Multiaddr            // proven by AutoNAT version 2
-	relays                 []peer.ID                 // keep a slot for this node, as far as their addresses are public
-	punched                map[peer.ID]time.Time     // of peers that are connected
-	faults                 map[circuit]faults        // of members, through relays of the configuration or of members' cards
-	circuits               map[peer.ID]*rate.Limiter // to this node, by relay; at most maxRelays
+	relays                 []peer.ID                 // relays with a reservation and a public address
+	punched                map[peer.ID]time.Time     // when a hole was punched to each connected peer
+	faults                 map[circuit]faults        // recent failures, by relay and member
+	circuits               map[peer.ID]*rate.Limiter // limits inbound circuits, by relay; at most maxRelays
 }
 
-// New returns ways on which nothing happens before Start.
+// New returns a Manager, which does nothing until Start is called.
 func New(cfg Config) *Ways {
 	return &Ways{
 		cfg: cfg, started: time.Now(), public: cfg.Public, news: make(chan struct{}, 1),
@@ -130,7 +131,8 @@ func New(cfg Config) *Ways {
 	}
 }
 
-// Start is called before the host listens. Its goroutines end with ctx.
+// Start starts hole punching, relay reservations and the relay service. It must be called before the host listens. Its
+// goroutines end with ctx.
 func (w *Ways) Start(ctx context.Context) error {
 	w.cfg.Host.Network().Notify(&network.NotifyBundle{
 		ConnectedF:    func(_ network.Network, c network.Conn) { w.connected(ctx, c) },
@@ -151,14 +153,15 @@ func (w *Ways) Start(ctx context.Context) error {
 	return nil
 }
 
-// Close ends what Start began in libp2p. It is called before the host is closed.
+// Close stops the libp2p services that Start has started. It must be called before the host is closed.
 func (w *Ways) Close() error {
 	err := w.service.close()
 	if w.holes != nil {
 		err = errors.Join(err, w.holes.Close())
 	}
 	if w.slots != nil {
-		// Twice: news of our reachability that come while it closes start the search for relays again.
+		// AutoRelay is closed twice, because a reachability event during the first Close restarts its search for
+		// relays.
 		err = errors.Join(err, w.slots.Close(), w.slots.Close())
 	}
 	return err
@@ -179,14 +182,14 @@ func (w *Ways) Direct(id peer.ID) network.Conn {
 	return nil
 }
 
-// Path returns the best connection to a peer, or nil; the relay that it goes through,
-// or ""; and whether it goes through a hole that was punched.
+// Path returns the best connection to a peer, or nil. relay is the relay of that connection, or empty if it is direct.
+// punched reports whether the connection was established by hole punching.
 func (w *Ways) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
 	if c = w.Direct(id); c != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		at, ok := w.punched[id]
-		return c, "", ok && c.Stat().Opened.After(at.Add(-time.Second)) // it opened when the hole was punched
+		return c, "", ok && c.Stat().Opened.After(at.Add(-time.Second)) // c is not older than the hole
 	}
 	for _, c := range w.cfg.Host.Network().ConnsToPeer(id) {
 		if relay, ok := relayed(c); ok && !c.IsClosed() {
@@ -196,12 +199,12 @@ func (w *Ways) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
 	return nil, "", false
 }
 
-// relayed returns the relay that a connection goes through, and whether it does.
+// relayed returns the relay of a connection, and reports whether the connection is relayed.
 func relayed(c network.Conn) (peer.ID, bool) { return peers.RelayOf(c.RemoteMultiaddr()) }
 
-// Delay is how long to wait after so many failures before a peer is dialed again. It
-// doubles from MinRedial to MaxRedial; the upper half of it is random, so that members
-// that lost each other do not meet again in step.
+// Delay returns how long to wait before the next dial after a number of consecutive failures. The delay doubles from
+// MinRedial to MaxRedial. It is then shortened at random by up to half, so that two members do not keep dialing each
+// other simultaneously.
 func (w *Ways) Delay(failures int) time.Duration {
 	d := w.cfg.Timing.MaxRedial
 	if failures < 16 {
@@ -210,28 +213,28 @@ func (w *Ways) Delay(failures int) time.Duration {
 	return d/2 + rand.N(d/2+1)
 }
 
-// Connect dials a member at addrs, by one relay after the other. It returns nil once the
-// member is connected, else what went wrong at the first addresses.
+// Connect dials a member at addrs, and tries the relays one after another. It returns nil once the member is connected,
+// and otherwise the error of the first round of dials.
 func (w *Ways) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
 	w.leaveBadSlots()
 	var first error
 	for i, addrs := range w.rounds(member, addrs) {
 		if w.cfg.Own != nil && !w.Connected(member) {
-			w.cfg.Host.Peerstore().ClearAddrs(member) // else libp2p tries those of the last round too
+			w.cfg.Host.Peerstore().ClearAddrs(member) // otherwise libp2p also retries the previous round
 		}
 		err := w.Dial(ctx, peer.AddrInfo{ID: member, Addrs: addrs})
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		if i == 0 {
-			first = err // of its own addresses: says most
+			first = err // this round has the direct addresses, so its error is the most useful
 		}
 		w.judge(member, addrs, err)
 	}
 	return first
 }
 
-// Dial connects to a peer at the addresses given, and those that libp2p knows.
+// Dial connects to a peer at the given addresses and at the addresses in libp2p's peerstore.
 func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), w.cfg.Timing.Dial)
 	defer cancel()
@@ -254,20 +257,20 @@ func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 }
 
 // DialApart dials the first of addrs alone, and then a random other address alone. It is for addresses from several
-// strangers, after Dial has failed with all of them. libp2p dials eight addresses and one circuit of a peer at a time,
-// so one liar's addresses that never answer keep a true address from being tried.
+// untrusted DHT servers, after Dial has failed with all of them together. libp2p dials eight addresses and one circuit
+// of a peer at a time, so one malicious server's unresponsive addresses can keep the true address from being tried.
 func (w *Ways) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
 	if len(addrs) > 2 {
 		addrs = []ma.Multiaddr{addrs[0], addrs[1+rand.N(len(addrs)-1)]}
 	}
 	err := network.ErrNoRemoteAddrs
 	for _, a := range addrs {
-		// libp2p clears up a failed dial in the background, and would drop a new dial that is waiting by then.
+		// libp2p cleans up a failed dial in the background, and would drop a new dial that is already waiting then.
 		if !repeat.Pause(ctx, w.cfg.Timing.MinRedial) {
 			return ctx.Err()
 		}
 		if w.cfg.Own != nil && !w.Connected(id) {
-			w.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every stranger's word there
+			w.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every server's addresses there
 		}
 		if err = w.Dial(ctx, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{a}}); err == nil || ctx.Err() != nil {
 			break
@@ -276,17 +279,17 @@ func (w *Ways) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) 
 	return err
 }
 
-// forgetBackoff has libp2p dial at once. It has a back-off of its own, per address and up
-// to 5 minutes; ours is the one that counts, and the error must be the real one.
+// forgetBackoff clears libp2p's dial back-off, which lasts up to 5 minutes per address. This package has its own
+// back-off, and a dial must return the real error and not libp2p's back-off error.
 func (w *Ways) forgetBackoff(id peer.ID) {
 	if w.cfg.Backoff != nil {
 		w.cfg.Backoff.Clear(id)
 	}
 }
 
-// Witnessed leaves out all but the TCP addresses of the witness, if it has any. A hole can
-// be punched only at an address of ours that somebody saw, and libp2p would use QUIC with
-// all who speak it.
+// PreferTCP returns only the TCP addresses of to if it is Config.Observer and has any, and otherwise returns to
+// unchanged. A TCP hole can be punched only at an address that a peer has observed over TCP, and libp2p would use QUIC
+// with every peer that supports it.
 func (w *Ways) Witnessed(to peer.AddrInfo) peer.AddrInfo {
 	if to.ID != w.cfg.Witness {
 		return to
@@ -301,15 +304,16 @@ func (w *Ways) Witnessed(to peer.AddrInfo) peer.AddrInfo {
 	return peer.AddrInfo{ID: to.ID, Addrs: tcp}
 }
 
-// dialError tells of one address what went wrong, and knows it of all.
+// dialError displays the failure at one address, and keeps the failures at all addresses.
 type dialError struct {
 	first swarm.TransportError
 	all   *swarm.DialError
 }
 
-// ExplainDial returns an error that names one address of a failed dial, which has tried at least one. It prefers an
-// address that was really dialed. libp2p lists the addresses that it has skipped first: those without a transport,
-// those that the gater refuses, and those of this node, which two machines with a bridge for containers may share.
+// ExplainDial returns an error that describes one address of a failed dial. all must have at least one entry.
+// ExplainDial prefers an address that was really dialed. libp2p lists the skipped addresses first: addresses without a
+// transport, addresses that the gater refuses, and this node's own addresses, which two machines with a container
+// bridge may share.
 func ExplainDial(all *swarm.DialError) error {
 	dialed := slices.IndexFunc(all.DialErrors, func(e swarm.TransportError) bool {
 		return !errors.Is(e.Cause, swarm.ErrDialToSelf) && !errors.Is(e.Cause, swarm.ErrNoTransport) &&

@@ -8,21 +8,21 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// lane is one protocol's share of a conversation: a sliding window each way.
+// A stream is the part of a conversation that carries one protocol. It has a sliding window in each direction.
 type lane struct {
 	protocol protocols.Protocol
 
 	// Sending. flight[i] has sequence number base+i.
-	queue    []outgoing // messages not in a frame yet, in order
-	cut      int        // bytes of queue[0] that already are
+	queue    []outgoing // messages that are not yet packed into a frame, in order
+	cut      int        // bytes of queue[0] that are already packed
 	base     uint64     // first frame not acknowledged
 	flight   []flight
-	inFlight int // bytes of flight
+	inFlight int // message bytes in flight
 
 	// Receiving.
-	expect  uint64            // next frame to hand up
+	expect  uint64            // next frame to deliver
 	early   [window][]segment // frames after it, by sequence number modulo window
-	partial []byte            // beginning of a message
+	partial []byte            // the fragments of an incomplete message
 	discard bool              // the current message is too large: skip to its end
 	ackDue  bool
 }
@@ -33,27 +33,27 @@ type outgoing struct {
 	quiet bool
 }
 
-// flight is a frame not acknowledged. Its segments never change, so that the
-// receiver may take any copy of it; the header is written anew at each sending.
+// flight is an unacknowledged frame. Its segments never change, so the receiver may use any copy. Its header is written
+// anew for each transmission.
 type flight struct {
 	segments []segment
-	bytes    int  // of messages
+	bytes    int  // message bytes in the frame
 	ends     int  // messages that end in it
 	quiet    bool // the sender does not wait for its acknowledgement
 	due      bool // to be sent with the next transmit
 	sent     bool
-	sentAt   protocols.Time // first
+	sentAt   protocols.Time // time of the first transmission
 	resent   bool
-	held     bool // the receiver has it, out of order
+	held     bool // the receiver has selectively acknowledged it
 }
 
-// waiting reports whether there is something to send, or to be acknowledged soon.
+// waiting reports whether the stream has messages to send, or ordinary frames that await an acknowledgement.
 func (l *lane) waiting() bool {
 	return len(l.queue) > 0 || slices.ContainsFunc(l.flight, func(fl flight) bool { return !fl.quiet })
 }
 
-// transmit sends what is due. The acknowledgement rides on every data frame and
-// travels alone only if there is none.
+// transmit sends the frames that are due. Every data frame carries the acknowledgement, so a separate ack frame is sent
+// only if no data frame is.
 func (l *lane) transmit(p *peer, e *Effects) {
 	for len(l.queue) > 0 && len(l.flight) < window && l.inFlight < flightBytes {
 		l.pack()
@@ -90,7 +90,8 @@ func (l *lane) transmit(p *peer, e *Effects) {
 	}
 }
 
-// silent reports whether nothing is due: the rule, since each input of a member asks all lanes.
+// isIdle reports whether nothing is due. That is the common case, because every input makes the member check all
+// streams.
 func (l *lane) silent() bool {
 	for i := range l.flight {
 		if l.flight[i].due {
@@ -100,10 +101,11 @@ func (l *lane) silent() bool {
 	return !l.ackDue
 }
 
-// pack fills one frame from the queue: whole messages, and the beginning of the
-// one that does not fit.
+// pack fills one frame from the queue with complete messages, followed by the start of the first message that does not
+// fit.
 func (l *lane) pack() {
-	// Quiet frames never fill the window: there is room for one that gets an acknowledgement.
+	// Quiet frames may fill only half of the window, so that there is always room for a frame that elicits an
+	// acknowledgement.
 	fl := flight{due: true, quiet: len(l.flight) < window/2 && l.inFlight < flightBytes/2}
 	room := maxSegments
 	for len(l.queue) > 0 && room > segmentHeader {
@@ -116,7 +118,7 @@ func (l *lane) pack() {
 		l.cut += n
 		if n == len(rest) {
 			fl.ends++
-			l.queue[0].body = nil // let it go with its frame
+			l.queue[0].body = nil // the body can then be freed with its frame
 			l.queue, l.cut = l.queue[1:], 0
 		}
 	}
@@ -124,8 +126,8 @@ func (l *lane) pack() {
 	l.inFlight += fl.bytes
 }
 
-// acknowledged takes what the receiver says it has. It returns false if that was
-// never sent. An older acknowledgement than one seen before says nothing.
+// acknowledged processes a cumulative and a selective acknowledgement. It returns false if they cover a frame that was
+// never sent. It ignores an outdated acknowledgement.
 func (l *lane) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	if ack < l.base {
 		return true
@@ -135,8 +137,8 @@ func (l *lane) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 		return false
 	}
 	for _, fl := range l.flight[:n] {
-		// Whether an acknowledgement answers the first copy or a later one cannot be
-		// known: only frames sent once measure (Karn, Partridge 1987).
+		// Only frames that were sent once give a round-trip sample, because an acknowledgement does not identify the
+		// copy that it responds to (Karn and Partridge, 1987).
 		if fl.sent && !fl.resent && !fl.held && !fl.quiet {
 			p.measure(p.now - fl.sentAt)
 		}
@@ -162,12 +164,13 @@ func (l *lane) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	return true
 }
 
-// lossAfter is how many later frames the receiver must hold until a frame counts as lost, as
-// in TCP (RFC 6675): fewer may have overtaken it.
+// lossAfter is the number of later frames that must have arrived before a frame counts as lost, as in TCP (RFC 6675).
+// Fewer frames may simply have overtaken it.
 const lossAfter = 3
 
-// hasten sends lost frames again at once, and quiet ones as soon as a later frame arrived: no timer runs for them. The timer would not do so while there is traffic,
-// because every acknowledgement restarts it.
+// fastRetransmit marks lost frames for immediate resending. The timer would not resend them while traffic flows,
+// because every acknowledgement restarts it. A quiet frame has no timer, so it counts as lost as soon as one later
+// frame has arrived.
 func (l *lane) hasten() {
 	later := 0
 	for i := len(l.flight) - 1; i >= 0; i-- {
@@ -180,15 +183,16 @@ func (l *lane) hasten() {
 	}
 }
 
-// receive takes a data frame: hands up what is complete, holds what came early.
+// receive processes a data frame. It delivers the messages that are complete, and buffers a frame that arrived out of
+// order.
 func (l *lane) receive(p *peer, f frame, e *Effects) {
 	l.ackDue = l.ackDue || f.kind == kindData || f.seq != l.expect
 	switch slot := f.seq % window; {
-	case f.seq < l.expect: // again
+	case f.seq < l.expect: // a duplicate
 	case f.seq >= l.expect+window:
 		// An honest sender's window begins at or before l.expect.
 		e.Blame(p.id, FaultWindow, "")
-	case f.seq != l.expect && l.early[slot] != nil: // again
+	case f.seq != l.expect && l.early[slot] != nil: // a duplicate
 	case f.seq != l.expect:
 		if cost := memory(f.segments); p.early+cost <= earlyBytes {
 			l.early[slot] = f.segments
@@ -205,7 +209,7 @@ func (l *lane) receive(p *peer, f frame, e *Effects) {
 	}
 }
 
-// accept hands up the messages of the frame that was expected.
+// accept delivers the messages of the next expected frame.
 func (l *lane) accept(p *peer, segs []segment, e *Effects) {
 	l.expect++
 	for _, s := range segs {
@@ -221,7 +225,7 @@ func (l *lane) accept(p *peer, segs []segment, e *Effects) {
 			e.Out = append(e.Out, Received{p.id, l.protocol, append(l.partial, s.data...)})
 			l.partial = nil
 		default:
-			// A copy, so that a small message does not pin its 64 KiB frame.
+			// The message is copied, so that a small message does not keep its 64 KiB frame in memory.
 			e.Out = append(e.Out, Received{p.id, l.protocol, bytes.Clone(s.data)})
 		}
 	}
@@ -237,8 +241,8 @@ func (l *lane) heldBits() uint64 {
 	return bits
 }
 
-// memory is what holding segments costs. Counting the slice, too, keeps frames of
-// one-byte messages from taking ten times their size.
+// memory returns the bytes needed to buffer segs. It includes the overhead of each segment; otherwise a frame of
+// one-byte messages would use ten times the memory that it is charged for.
 func memory(segs []segment) int {
 	const overhead = 40 // a segment, and its header in the frame it aliases
 	n := overhead * len(segs)

@@ -9,33 +9,30 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Bounds of what is held for one peer. Each stops the same attack: a peer that is
-// away, mute or malicious making us hold memory without end. With the protocols of
-// this version a peer at all its limits costs about 10 MiB, 127 such peers 1.3 GiB;
-// honest ones cost next to nothing.
+// These constants bound the memory for one peer, so that a peer that is offline, silent or malicious cannot make this
+// node hold unlimited memory. A peer at all its limits costs about 10 MiB, and 127 such peers cost 1.3 GiB. Honest
+// peers cost very little.
 const (
-	// MaxOutbox and MaxOutboxBytes bound the messages not yet acknowledged. What
-	// exceeds them is dropped, and Resumed says so once the peer caught up.
+	// MaxOutbox and MaxOutboxBytes bound the unacknowledged messages. Further messages are dropped, and Resumed is
+	// emitted once the peer has caught up.
 	MaxOutbox      = 4096
 	MaxOutboxBytes = 4 << 20
 
-	// flightBytes bounds the bytes in flight on one lane, so that a time-out on a
-	// slow line repeats no more than this.
+	// flightBytes bounds the bytes in flight on one stream, and thus the bytes that one time-out resends.
 	flightBytes = 256 << 10
 
-	// earlyBytes bounds the frames held out of order, over all lanes of a peer.
-	// One that does not fit is dropped unacknowledged and comes again.
+	// earlyBytes bounds the out-of-order frames that are buffered for all streams of a peer. A frame that does not fit
+	// is dropped without an acknowledgement, so the peer resends it.
 	earlyBytes = 1 << 20
 
-	// sendBurst and sendRate, per second, bound the bytes that a peer is sent, whatever
-	// it does to be sent more: restart, reconnect, acknowledge nothing, or ask for much. A
-	// key generation of 128 members takes 240 kB to each. What is beyond waits, in the order
-	// of the lanes. Acknowledgements alone, and hellos, never wait.
+	// sendBurst, and sendRate per second, bound the bytes sent to one peer. They hold even if the peer provokes traffic
+	// by restarting, reconnecting, withholding acknowledgements or making many requests. For comparison, a key
+	// generation of 128 members sends 240 kB to each peer. Data beyond the limit waits, in the order of the streams.
+	// Hellos and bare acknowledgements never wait.
 	sendBurst = 16 << 20
 	sendRate  = 256_000
 
-	// MaxProtocols bounds the lanes of a peer. Each may hold one unfinished
-	// message of MaxMessage bytes.
+	// MaxProtocols bounds the streams of a peer. Each stream may hold one incomplete message of MaxMessage bytes.
 	MaxProtocols = 8
 )
 
@@ -50,12 +47,12 @@ const (
 	resumeMin  = 10_000
 )
 
-// ErrConfig is returned by New and Add for what contradicts itself.
+// ErrConfig is wrapped by the errors of New and Add.
 var ErrConfig = errors.New("invalid configuration")
 
-// Faults a peer can commit.
+// These are the kinds of faults that the machine reports.
 const (
-	FaultNotPeer         = "not_peer"          // a frame from someone who is no peer
+	FaultNotPeer         = "not_peer"          // a frame from a node that is not a peer
 	FaultUnknownProtocol = "unknown_protocol"  // a frame on a protocol not in Config.Protocols
 	FaultMalformed       = "malformed_frame"   // a frame that does not decode
 	FaultBadAck          = "bad_ack"           // acknowledges frames never sent
@@ -63,19 +60,18 @@ const (
 	FaultOversized       = "oversized_message" // fragments that add up to more than MaxMessage
 )
 
-// Config of a Machine.
+// Config configures a Machine.
 type Config struct {
 	Self      protocols.NodeID
-	Peers     []protocols.NodeID   // the others, without Self, without repetition
-	Protocols []protocols.Protocol // at most MaxProtocols; nil: protocols.Acknowledged
+	Peers     []protocols.NodeID   // the other nodes, without Self and without duplicates
+	Protocols []protocols.Protocol // at most MaxProtocols; nil means protocols.Acknowledged()
 
-	// Boot names this run of the process: 64 random bits, not 0. It must be
-	// fresh at each start, because memory, and with it all sequence numbers,
-	// begins anew; it need not be secret or unpredictable.
+	// Incarnation identifies this run of the process. It is 64 random bits, and must not be 0. It must be new at each
+	// start, because all sequence numbers start again. It need not be secret or unpredictable.
 	Boot uint64
 }
 
-// Event is what happened: Received, Resumed, Stalled or Recovered.
+// An Event is a Received, Resumed, Stalled or Recovered.
 type Event interface{ event() }
 
 // Received is the next message of a peer on one protocol. Body belongs to the
@@ -86,16 +82,16 @@ type Received struct {
 	Body     []byte
 }
 
-// Resumed says that messages to Peer were lost and that it can be spoken to again:
-// it restarted, or its outbox had overflowed and is now empty. Messages sent before
-// may or may not have arrived; repeat what still matters.
+// Resumed reports that messages to Peer may have been lost, and that new messages will be delivered again. Either the
+// peer has restarted, or its outbox had overflowed and is now empty. The caller should resend the messages that the
+// peer still needs.
 type Resumed struct{ Peer protocols.NodeID }
 
-// Stalled says that Peer has not acknowledged anything for 15 seconds, or up to 30 on a slow path,
-// although messages wait for it. Sending to it stays possible.
+// Stalled reports that Peer has acknowledged nothing for 15 seconds, or up to 30 on a slow path, although messages are
+// waiting for it. The caller may keep sending to it.
 type Stalled struct{ Peer protocols.NodeID }
 
-// Recovered ends Stalled.
+// Recovered reports that a stalled peer has responded again.
 type Recovered struct{ Peer protocols.NodeID }
 
 func (Received) event()  {}
@@ -103,19 +99,19 @@ func (Resumed) event()   {}
 func (Stalled) event()   {}
 func (Recovered) event() {}
 
-// Effects of this machine. Persist and Work are always empty.
+// Effects are the effects of a Machine. Persist and Work are always empty.
 type Effects = protocols.Effects[Event]
 
-// Machine speaks with all peers. It is not safe for concurrent use.
+// A Machine holds the conversations with all peers. It is not safe for concurrent use.
 type Machine struct {
 	cfg   Config
 	peers map[protocols.NodeID]*peer
-	order []*peer // by NodeID: effects never follow the order of a map
+	order []*peer // sorted by NodeID, so that the order of effects is deterministic
 	now   protocols.Time
 }
 
-// New makes a machine that knows its peers but takes all of them for unreachable
-// until PeerUp. It returns ErrConfig if cfg contradicts itself.
+// New returns a machine in which every peer is unreachable until PeerUp is called. It returns ErrConfig if cfg is
+// invalid.
 func New(cfg Config) (*Machine, error) {
 	if cfg.Protocols == nil {
 		cfg.Protocols = protocols.Acknowledged()
@@ -137,9 +133,9 @@ func New(cfg Config) (*Machine, error) {
 	return m, nil
 }
 
-// Add begins a conversation with one more peer, unreachable until PeerUp. Boot takes
-// the place of Config.Boot in it and must be as fresh: a peer that was removed and
-// comes back may remember the conversation before. Errors are ErrConfig.
+// Add starts a conversation with a new peer, which is unreachable until PeerUp is called. incarnation replaces
+// Config.Incarnation in this conversation. It must be a new value, because a peer that was removed earlier may remember
+// the old conversation. Add returns ErrConfig if incarnation is 0, or if id is this node or a known peer.
 func (m *Machine) Add(id protocols.NodeID, boot uint64) error {
 	if boot == 0 || id == m.cfg.Self || m.peers[id] != nil {
 		return fmt.Errorf("acked: add peer: %w: boot is 0, or it is self or known", ErrConfig)
@@ -152,25 +148,24 @@ func (m *Machine) Add(id protocols.NodeID, boot uint64) error {
 	return nil
 }
 
-// Remove ends the conversation with a peer, and drops what waits for it. Its frames
-// are faults from now on. It does nothing if the peer is unknown.
+// Remove ends the conversation with a peer, and drops the messages queued for it. Later frames from it are reported as
+// faults. Remove does nothing if the peer is unknown.
 func (m *Machine) Remove(id protocols.NodeID) {
 	delete(m.peers, id)
 	m.order = slices.DeleteFunc(m.order, func(p *peer) bool { return p.id == id })
 }
 
-// Send queues body (1 to MaxMessage bytes) for to; the next Tick transmits it,
-// together with whatever else was queued meanwhile. The machine reads body until it
-// is acknowledged: do not change it. Several Sends may share one.
+// Send queues body, of 1 to MaxMessage bytes, for the peer to. The next Tick transmits it together with the other
+// queued messages. The caller must not change body afterwards, but may pass the same body to several calls.
 //
-// If the peer's outbox is full the message is dropped, and Resumed follows when
-// the peer has caught up. Another size, peer or protocol is a bug of the caller: Send panics.
+// If the peer's outbox is full, the message is dropped, and Resumed follows when the peer has caught up. Send panics if
+// the size is out of range, or if the peer or protocol is unknown.
 func (m *Machine) Send(now protocols.Time, to protocols.NodeID, protocol protocols.Protocol, body []byte) {
 	m.send(now, to, protocol, body, false)
 }
 
-// SendQuietly is Send for a message that should cause no acknowledgement of its own. If it is lost while
-// the connection lasts, it is only sent again after a later message on the same protocol.
+// SendQuietly is like Send, but the message causes no acknowledgement of its own. If it is lost while the connection
+// lasts, it is resent only after a later message on the same protocol.
 func (m *Machine) SendQuietly(now protocols.Time, to protocols.NodeID, protocol protocols.Protocol, body []byte) {
 	m.send(now, to, protocol, body, true)
 }
@@ -184,10 +179,9 @@ func (m *Machine) send(now protocols.Time, to protocols.NodeID, protocol protoco
 	p.enqueue(now, p.lane(protocol), body, quiet)
 }
 
-// Step takes a frame that arrived from a peer and owns it from now on. Effects hold the messages it
-// completes, in order. The acknowledgement leaves with the next Tick: as long as
-// the driver commits the effects of Step no later than those of that Tick, an
-// acknowledged message is a durable one.
+// Step processes a frame from a peer, and takes ownership of raw. The effects hold the messages that the frame
+// completes, in order. The next Tick sends the acknowledgement. An acknowledged message is therefore durable, provided
+// that the driver commits the effects of Step no later than the effects of that Tick.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, raw []byte) Effects {
 	m.now = now
 	var e Effects
@@ -221,7 +215,7 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 	return e
 }
 
-// Deadline is when Tick must be called next: at once if anything waits to leave.
+// Deadline returns the time at which Tick must be called next. It is the current time if frames are ready to be sent.
 func (m *Machine) Deadline() protocols.Time {
 	d := protocols.Never
 	for _, p := range m.order {
@@ -230,20 +224,20 @@ func (m *Machine) Deadline() protocols.Time {
 	return d
 }
 
-// PeerUp says that id can be reached. The next Tick resends whatever it has not
-// acknowledged. Unknown peers are ignored.
+// PeerUp marks id as reachable. The next Tick resends all frames that it has not acknowledged. Unknown peers are
+// ignored.
 func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) {
 	m.now = now
 	if p := m.peers[id]; p != nil {
-		p.estimate, p.late = protocols.Estimate{}, 0 // it may be reached by another road now
+		p.estimate, p.late = protocols.Estimate{}, 0 // the route may have changed
 		p.up, p.dirty = true, true
 		p.resendAt, p.attempts = protocols.Never, 0
 		p.repeat()
 	}
 }
 
-// PeerDown says that id cannot be reached. Messages to it wait, within bounds, and
-// nothing is sent. Unknown peers are ignored.
+// PeerDown marks id as unreachable. Nothing is sent to it, and its messages wait in the bounded outbox. Unknown peers
+// are ignored.
 func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 	m.now = now
 	if p := m.peers[id]; p != nil {
@@ -253,14 +247,14 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 
 // Stats describes the conversation with one peer.
 type Stats struct {
-	Greeted     bool // its boot is known
+	Greeted     bool // the peer's incarnation is known
 	Attempts    int  // time-outs since anything was last acknowledged
-	OutboxBytes int  // not acknowledged
+	OutboxBytes int  // bytes that are not yet acknowledged
 
-	protocols.Estimate // of the path that is in use since PeerUp
+	protocols.Estimate // measured since the last PeerUp
 }
 
-// Stats reports on one peer; false if it is unknown.
+// Stats returns the statistics of one peer, or false if the peer is unknown.
 func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 	p := m.peers[id]
 	if p == nil {

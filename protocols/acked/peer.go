@@ -6,40 +6,39 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// peer is the conversation with one peer: who it is (its boot), what waits for it,
-// and the one timer of it all.
+// peer is the state of the conversation with one peer: its incarnation, its outbox and its retransmission timer.
 type peer struct {
 	id    protocols.NodeID
-	self  uint64  // our boot in this conversation
+	self  uint64  // this node's incarnation in this conversation
 	lanes []*lane // in the order of Config.Protocols
 
 	up    bool
-	dirty bool // something may be ready to leave
+	dirty bool // frames may be ready to send
 
-	// Greeting. A boot is believed only when it answers a question asked of it,
-	// so a late frame of an earlier boot can never displace the living one.
-	boot   uint64         // 0: unknown
-	ping   uint64         // the question that waits for an answer; 0: none
-	asked  uint64         // questions so far
+	// These fields hold the handshake. An incarnation is accepted only when it responds to a challenge, so a delayed
+	// frame of an earlier incarnation can never displace the current incarnation.
+	boot   uint64         // the peer's incarnation, or 0 if it is unknown
+	ping   uint64         // the outstanding challenge, or 0
+	asked  uint64         // number of challenges so far
 	hello  bool           // a hello is due
-	pong   uint64         // the answer it carries; 0: none
-	pongTo uint64         // the boot that asked
-	met    protocols.Time // when boot was accepted
+	pong   uint64         // the response to put into that hello, or 0
+	pongTo uint64         // the incarnation that sent the challenge
+	met    protocols.Time // when incarnation was accepted
 
-	// Outbox, over all lanes.
+	// These fields hold the outbox of all streams together.
 	messages, bytes int
-	lost            bool           // overflowed: drop all until it is empty, then Resumed
-	resumeAt        protocols.Time // but not before this
+	lost            bool           // the outbox overflowed; new messages are dropped until Resumed
+	resumeAt        protocols.Time // the earliest time for that Resumed
 
-	// The timer runs while the peer is up and owes us an answer.
-	resendAt protocols.Time // Never: not running
-	attempts int            // time-outs since the last answer
-	since    protocols.Time // when the peer began to owe us an answer, or last gave one
+	// The timer runs while the peer is up and owes a response.
+	resendAt protocols.Time // Never while the timer is stopped
+	attempts int            // time-outs since the last response
+	since    protocols.Time // when the peer began to owe a response, or last sent one
 	stalled  bool
 
-	now protocols.Time // of the last input
+	now protocols.Time // time of the last input
 
-	// estimate holds the round trips measured since PeerUp. Stats adds what the peer owes.
+	// estimate holds the round trips measured since PeerUp. Stats fills in its fields Owes and OwesSince.
 	estimate protocols.Estimate
 
 	// late counts the answers since the last measurement that came only after a time-out.
@@ -47,8 +46,8 @@ type peer struct {
 
 	early int // bytes held out of order
 
-	budget protocols.Bucket // of bytes
-	freeAt protocols.Time   // when frames that wait for sendRate may leave; Never: none does
+	budget protocols.Bucket // limits the bytes sent
+	freeAt protocols.Time   // when budget allows the next frame; Never if no frame waits for it
 }
 
 func (p *peer) lane(proto protocols.Protocol) *lane {
@@ -57,8 +56,8 @@ func (p *peer) lane(proto protocols.Protocol) *lane {
 
 func (p *peer) enqueue(now protocols.Time, l *lane, body []byte, quiet bool) {
 	if p.lost || p.messages == MaxOutbox || p.bytes+len(body) > MaxOutboxBytes {
-		// Dropping everything from here on, rather than what happens not to fit,
-		// lets the peer see a prefix of the messages and then a fresh start.
+		// All later messages are dropped too, even those that would fit. The peer then sees a prefix of the messages,
+		// without gaps, followed by a fresh start.
 		p.lost = true
 		return
 	}
@@ -78,8 +77,8 @@ func (p *peer) step(now protocols.Time, l *lane, f frame, e *Effects) {
 		return
 	}
 	if p.boot == 0 || f.boots != bootsOf(p.boot, p.self) {
-		// It was meant for, or comes from, a boot that has ended or that we
-		// have not met. Its sender repeats it once we know each other.
+		// The frame is from or for an incarnation that has ended or is not yet known. Its sender resends it after the
+		// handshake.
 		p.ask()
 		return
 	}
@@ -93,7 +92,7 @@ func (p *peer) step(now protocols.Time, l *lane, f frame, e *Effects) {
 	}
 }
 
-// greet handles a hello: answer its question, check its answer.
+// handleHello schedules the response to a hello's challenge, and checks the hello's response to this node's challenge.
 func (p *peer) greet(now protocols.Time, f frame, e *Effects) {
 	if f.ping != 0 {
 		p.hello, p.pong, p.pongTo = true, f.ping, f.from
@@ -101,9 +100,8 @@ func (p *peer) greet(now protocols.Time, f frame, e *Effects) {
 	switch {
 	case p.ping != 0 && f.pong == p.ping && f.to == p.self:
 		if f.from != p.boot && p.boot != 0 && now < p.met+resendMin {
-			// Resumed makes the machines above say much again. A peer that
-			// restarts faster than this does it to make us talk; the question
-			// stays open and the timer repeats it.
+			// Resumed makes the protocols above resend many messages, so a peer could amplify traffic by restarting
+			// rapidly. The challenge stays open, and the timer repeats it.
 			return
 		}
 		p.ping = 0
@@ -114,11 +112,11 @@ func (p *peer) greet(now protocols.Time, f frame, e *Effects) {
 	case f.from != p.boot:
 		p.ask()
 	case f.to != p.self && f.to != 0:
-		p.ask() // it takes us for an earlier boot
+		p.ask() // the peer still expects an earlier incarnation of this node
 	}
 }
 
-// ask starts a question unless one is on its way; the timer repeats it.
+// challenge schedules a new challenge unless one is outstanding. The timer repeats it.
 func (p *peer) ask() {
 	if p.ping != 0 {
 		return
@@ -127,9 +125,9 @@ func (p *peer) ask() {
 	p.ping, p.hello = p.asked, true
 }
 
-// meet accepts the peer's boot. If it is not its first, the peer lost its memory:
-// sequence numbers begin anew on both sides, and what waited for it goes, because
-// it may refer to what was said before.
+// acceptIncarnation records the peer's incarnation. If it replaces an earlier incarnation, the peer has lost its
+// memory. Sequence numbers then start again on both sides, and the outbox is dropped, because its messages may depend
+// on earlier messages.
 func (p *peer) meet(now protocols.Time, boot uint64, e *Effects) {
 	first := p.boot == 0
 	p.boot, p.met = boot, now
@@ -143,8 +141,8 @@ func (p *peer) meet(now protocols.Time, boot uint64, e *Effects) {
 	e.Out = append(e.Out, Resumed{p.id})
 }
 
-// resume says that the peer has all that was not dropped. The machines above then repeat what matters. If that is
-// more than the outbox holds, it would go on without end, so it waits longer than the first time.
+// resume emits Resumed once an outbox that overflowed is empty. The protocols above then resend their messages. If
+// these overflow the outbox again, the cycle could repeat for ever, so two such events are at least resumeMin apart.
 func (p *peer) resume(now protocols.Time, e *Effects) {
 	if p.lost && p.messages == 0 && now >= p.resumeAt {
 		p.lost, p.resumeAt = false, now+resumeMin
@@ -152,7 +150,7 @@ func (p *peer) resume(now protocols.Time, e *Effects) {
 	}
 }
 
-// progress notes that the peer gave an answer that was owed.
+// progress records that the peer has sent a response that it owed.
 func (p *peer) progress(now protocols.Time, e *Effects) {
 	if p.attempts > 0 {
 		p.late++
@@ -164,7 +162,7 @@ func (p *peer) progress(now protocols.Time, e *Effects) {
 	}
 }
 
-// repeat makes everything the peer owes an answer to leave again.
+// repeat marks the challenge and all unacknowledged frames for resending.
 func (p *peer) repeat() {
 	p.hello = p.hello || p.ping != 0
 	for _, l := range p.lanes {
@@ -174,8 +172,8 @@ func (p *peer) repeat() {
 	}
 }
 
-// waiting reports whether messages wait for the peer or its acknowledgement. Quiet ones that were sent do
-// not, unless others were dropped: then the outbox must get empty.
+// waiting reports whether messages wait to be sent or acknowledged. Quiet messages that were sent count only after an
+// overflow, because the outbox must then become empty.
 func (p *peer) waiting() bool {
 	return p.messages > 0 && (p.lost || slices.ContainsFunc(p.lanes, (*lane).waiting))
 }
@@ -183,7 +181,7 @@ func (p *peer) waiting() bool {
 // owes reports whether the peer has been sent anything that it must answer.
 func (p *peer) owes() bool { return p.ping != 0 || p.waiting() }
 
-// measure takes the round-trip time of a frame that was sent once.
+// measure records the round-trip time of a frame that was sent once.
 func (p *peer) measure(rtt protocols.Time) {
 	p.estimate.Observe(rtt)
 	p.late = 0
@@ -216,7 +214,7 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 	if !p.up {
 		return
 	}
-	ready := p.dirty || now >= p.freeAt // else no lane has anything to send
+	ready := p.dirty || now >= p.freeAt // otherwise no stream has anything to send
 	if now >= p.resendAt {
 		p.attempts++
 		p.resendAt = protocols.Never
@@ -259,7 +257,7 @@ func (p *peer) send(e *Effects, proto protocols.Protocol, f frame) {
 	e.Send = append(e.Send, protocols.Envelope{To: p.id, Protocol: proto, Body: body})
 }
 
-// mayAfford reports whether another frame with messages may leave now.
+// hasBudget reports whether the rate limit allows another data frame now.
 func (p *peer) mayAfford() bool {
 	if p.budget.Left(p.now) > 0 {
 		return true

@@ -10,57 +10,54 @@ import (
 
 // Sizes in bytes.
 const (
-	// MaxFrame is the largest frame: what the transport carries in one piece.
+	// MaxFrame is the size of the largest frame that is given to the transport.
 	MaxFrame = 64 << 10
 	// MaxMessage is the largest message; it travels as 17 frames.
 	MaxMessage = 1 << 20
 
-	dataHeader    = 1 + 8 + 9 + 5 + 9     // kind, boots, ack, held, seq: the most that they take
+	dataHeader    = 1 + 8 + 9 + 5 + 9     // the maximum sizes of kind, incarnations, ack, held and seq
 	segmentHeader = 1 + 2                 // more, length
 	maxSegments   = MaxFrame - dataHeader // room for segments in one data frame
 
-	// window is the number of frames in flight on one lane. The held bitmap has
-	// a bit for each of them but the first, so it must not exceed 33.
+	// window is the number of frames in flight on one stream. The held bitmap has a bit for each of them but the first,
+	// so window must not exceed 33.
 	window = 32
 )
 
 // Frame kinds. The values are part of the wire format.
 const (
-	kindHello = 1 // who I am; asks for or gives an answer
+	kindHello = 1 // the handshake: incarnations, a challenge and a response
 	kindAck   = 2 // acknowledgement alone
 	kindData  = 3 // acknowledgement and messages
-	kindQuiet = 4 // the same, and the sender does not wait for an acknowledgement
+	kindQuiet = 4 // like kindData, but the sender does not wait for an acknowledgement
 )
 
 // A frame is one of four kinds; all integers are big-endian.
 //
 //	hello: kind u8=1 | from u64 | to u64 | ping u64 | pong u64
-//	ack:   kind u8=2 | boots u64 | ack number | held number
-//	data:  kind u8=3 | boots u64 | ack number | held number | seq number | segment...
+//	ack:   kind u8=2 | incarnations u64 | ack number | held number
+//	data:  kind u8=3 | incarnations u64 | ack number | held number | seq number | segment...
 //	quiet: kind u8=4 | as data
 //
 //	segment: more u8 | length u16 | that many bytes
 //
-// A number is as package codec writes it: one byte if it is below 128.
+// A number is the variable-length integer of package codec, which needs one byte for values below 128.
 //
-// from is the boot of the sender, never 0. to is the boot of the receiver as far
-// as the sender knows it; only a hello without pong may say 0, "unknown". ping
-// and pong are 0 when absent. The other frames name both at once: boots is from, exclusive or
-// to with its halves exchanged.
+// from is the sender's incarnation, and is never 0. to is the receiver's incarnation as far as the sender knows it.
+// Only a hello without a pong may set to to 0, which means unknown. ping and pong are 0 when absent. The other frames
+// combine from and to in one field; see incarnationsOf.
 //
-// ack is the sequence number of the frame the receiver waits for: all before it
-// were handed up. Bit i of held says that frame ack+1+i waits in its memory. seq
-// counts the data frames of one lane and pair of boots, from 0. Both are below
-// 2^63.
+// ack is the sequence number of the next frame that the receiver expects; all earlier frames were delivered. Bit i of
+// held is set if frame ack+1+i is buffered. seq counts the data frames of one stream and one pair of incarnations,
+// from 0. ack and seq are below 2^63.
 //
-// A segment holds at least one byte. more is 1 if the message goes on in the next
-// data frame, then this is the frame's last segment; otherwise 0, and the message
-// is complete.
+// A segment holds at least one byte. more is 1 if the message continues in the next data frame, and the segment must
+// then be the last of its frame. more is 0 if the segment completes its message.
 type frame struct {
 	kind       byte
-	from, to   uint64 // of a hello
+	from, to   uint64 // only in a hello
 	ping, pong uint64
-	boots      uint64 // of all others, see bootsOf
+	boots      uint64 // in all other kinds; see incarnationsOf
 	ack        uint64
 	held       uint64
 	seq        uint64
@@ -74,12 +71,11 @@ type segment struct {
 
 var errFrame = errors.New("malformed frame")
 
-// maxSeq keeps sums of a sequence number and the window from wrapping. No honest
-// sender lives to see it.
+// maxSeq keeps the sum of a sequence number and the window from overflowing. No honest sender ever reaches it.
 const maxSeq = 1 << 63
 
-// bootsOf names the sender's and the receiver's boot in half of the bytes. Two pairs of random boots have one name as
-// rarely as two processes have one boot.
+// incarnationsOf combines the sender's and the receiver's incarnation into 8 bytes. Two pairs of random incarnations
+// collide with probability 2^-64, as two single incarnations do.
 func bootsOf(from, to uint64) uint64 { return from ^ bits.RotateLeft64(to, 32) }
 
 // decode parses a frame. Segments alias b.
@@ -122,8 +118,8 @@ func (f *frame) form(c *codec.Codec) {
 
 func (f *frame) hasSegments() bool { return f.kind == kindData || f.kind == kindQuiet }
 
-// Messages returns the messages that a frame holds whole, and the last part of one that began in an earlier frame. They alias
-// the frame. It is for those that listen in: simulators, demonstrations and tests.
+// Messages returns the complete messages in a frame, including the last fragment of a message that began in an earlier
+// frame. The results alias raw. Messages is for simulators, demonstrations and tests that inspect traffic.
 func Messages(raw []byte) (out [][]byte) {
 	f, err := decode(raw)
 	if err != nil {

@@ -2,47 +2,48 @@ package overlay
 
 import "github.com/frostfed/frostfed/protocols"
 
-// Budgets in bytes for a second, and at once. A source pays for what is forwarded for
-// it, after its signature was verified, so that nobody can spend another's budget; a
-// neighbour pays for all it hands over, genuine or not.
+// These are the budgets, as rates in bytes per second and bursts in bytes. A source is charged for a frame only after
+// its signature is verified, so no member can spend another member's budget. A neighbour is charged for every frame
+// that it sends, valid or not.
 const (
 	sourceRate  = 128 << 10
 	sourceBurst = 4 << 20
-	// A neighbour may serve every source its full share. Any less and it would have
-	// to drop frames of some in favour of others, at whose wish?
-	neighbourRate  = sourceRate  // times the members
-	neighbourBurst = sourceBurst // times the members
+	// A neighbour's budget covers the full budgets of all sources. With a smaller budget, an honest neighbour would
+	// have to drop the frames of some sources in favour of other sources.
+	neighbourRate  = sourceRate  // multiplied by the number of members
+	neighbourBurst = sourceBurst // multiplied by the number of members
 	// nodeRate bounds what a member forwards in all: about 32 Mbit/s.
 	nodeRate  = 4 << 20
 	nodeBurst = 32 << 20
 
-	// Frames of one source that wait to leave. The oldest give way: what carries
-	// something that matters is sent again.
+	// maxQueued bounds the queued bytes of one source. When the queue is full, the oldest frames are dropped, and
+	// package acked resends their contents.
 	maxQueued = 1 << 20
 	// quantum is the number of bytes that each source may send in its turn.
 	quantum = 16 << 10
 
-	// Link states of one source: each makes everybody compute routes again. One in
-	// two seconds after a burst of four, where an honest one sends one in five.
+	// Link states are limited per source, because each makes all members recompute their routes. The limit is one every
+	// two seconds after a burst of four. An honest source sends at most one every five seconds.
 	linkStateEvery = 2000
 	linkStateBurst = 4
 
-	// Link states that a neighbour hands over, those of all members together. An honest one
-	// passes each on once, and all that it knows when it connects.
-	neighbourLinksRate  = 1 // times the members
-	neighbourLinksBurst = 8 // times the members
+	// These constants limit the link states that one neighbour forwards, from all sources together. An honest neighbour
+	// forwards each link state once, and sends all that it knows when it connects.
+	neighbourLinksRate  = 1 // multiplied by the number of members
+	neighbourLinksBurst = 8 // multiplied by the number of members
 
-	// strikes is the number of bad signatures after which the neighbour that forwarded them is ignored for muteFor. An
-	// honest one forwards none.
+	// strikes is the number of bad signatures after which the neighbour that forwarded them is ignored for muteFor
+	// milliseconds. An honest neighbour never forwards a bad signature.
 	strikes = 3
 	muteFor = 60_000
 )
 
 const _ = uint(maxQueued - MaxFrame) // a burst below one frame would stop everything
 
-// pay charges a source for a frame, by its number, that was marked. After a restart we do
-// not know which of its numbers we had seen, so whoever kept old frames could spend all
-// that the source has. So what comes after one with a later number gets the upper half.
+// pay charges a source for the frame with sequence number seq, which must already be marked in the window. After a
+// restart this node does not know which frames it has seen, so an attacker could replay old frames to exhaust the
+// source's budget. A frame that arrives after a frame with a higher number may therefore spend only the upper half of
+// the bucket.
 func (s *source) pay(now protocols.Time, seq uint64, size int64) bool {
 	if late := seq+1 < s.window.Next(); late && s.bucket.Left(now) < sourceBurst/2 {
 		return false
@@ -50,7 +51,7 @@ func (s *source) pay(now protocols.Time, seq uint64, size int64) bool {
 	return s.bucket.Take(now, size)
 }
 
-// queued is a frame that waits to leave, and for whom.
+// queued is a frame that waits to be sent, with its next hops.
 type queued struct {
 	raw []byte
 	to  []uint16
@@ -61,7 +62,7 @@ func (q queued) cost() int { return len(q.raw) * len(q.to) }
 // queue holds the frames of one source.
 type queue struct {
 	frames  []queued
-	bytes   int // of frames, each counted once
+	bytes   int // each frame counts once, however many next hops it has
 	deficit int
 }
 
@@ -76,9 +77,8 @@ func (q *queue) pop() queued {
 	return f
 }
 
-// drain sends what the node's budget allows, the sources taking turns: deficit round
-// robin (Shreedhar, Varghese 1996), so that one with many or large frames delays the
-// others no more than one with few.
+// drain sends queued frames as far as the node's budget allows. It serves the sources by deficit round robin (Shreedhar
+// and Varghese, 1996), so that a source with many or large frames gets no more than its share.
 func (m *Machine) drain(now protocols.Time, e *Effects) {
 	for m.waiting > 0 && m.node.Left(now) > 0 {
 		q := &m.sources[m.turn].queue
@@ -105,7 +105,7 @@ func (m *Machine) drain(now protocols.Time, e *Effects) {
 	}
 }
 
-// enqueue puts a frame of src into its queue; the oldest give way.
+// enqueue adds a frame to the queue of src. If the queue is full, it drops the oldest frames.
 func (m *Machine) enqueue(src uint16, raw []byte, to ...uint16) {
 	if len(to) == 0 {
 		return

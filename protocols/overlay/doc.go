@@ -1,90 +1,85 @@
-// Package overlay carries packets between members over other members, where there is
-// no connection between the two: signed frames over disjoint routes, and as the last
-// resort to everybody.
+// Package overlay carries packets between two members that have no connection, by forwarding them through other
+// members. It sends signed frames over node-disjoint routes, and floods them as a last resort.
 //
 // # Model
 //
-// The members are the vertices of a graph; an edge is a connection between two, both
-// ends of which are authenticated by the transport. Up to b members (Config.Faulty)
-// are malicious: as forwarders they drop, delay, repeat, reorder, change and invent
-// frames, and claim links that do not exist. Roster and identity keys are known.
+// The members are the vertices of a graph, and the edges are connections that the transport has authenticated. Every
+// member knows the roster and all identity keys. Up to b members (Config.Faulty) are Byzantine. They may drop, delay,
+// replay, reorder, modify and forge frames, and claim links that do not exist.
 //
-//   - A frame delivered as from a member was signed by it, for this member, under
-//     this roster. Its content is as public as the route: package sealed closes it.
-//   - What is flooded reaches every member that is connected by honest ones, as far
-//     as their budgets go, whatever the malicious do. That is the best possible: no
-//     frame gets past a cut of malicious members.
-//   - Of b+1 routes without a common member in the sender's view one has honest
-//     members only, and its links are real: a link between honest members is claimed
-//     by them alone. So it delivers, whatever lies are in the view.
-//   - Nobody but members is carried for, and each within a budget that nobody else
-//     can spend.
+//   - A delivered frame was signed by its source, for this member and this roster. Forwarders can read its content,
+//     so package sealed encrypts the content.
+//   - A flooded frame reaches every member to which a path of honest members exists, within their budgets. No
+//     protocol can do better, because no frame can cross a cut of Byzantine members.
+//   - Among b+1 node-disjoint routes in the sender's view, one has only honest members. Its links are real, because
+//     only the two ends of a link can claim it. That route therefore works, whatever false links the view contains.
+//   - Frames are forwarded only for members, and each member has a budget that no other member can spend.
 //
 // # Frames
 //
-//	routed      to one member, along the members it names
-//	flood       to one member, over everybody
-//	link state  to everybody: with whom the source is connected. It is not forwarded to
-//	            the source's own neighbours
+//	routed      goes to one member, along a route that the source has chosen
+//	flood       goes to one member, through all members
+//	link state  lists the source's neighbours, and goes to all members; it is not forwarded to
+//	            those neighbours, which have it from the source
 //
-// The comment of frame in wire.go is their exact form. Nothing in a frame changes on
-// its way, and all of it is signed by its source. So a forwarder that changes one is
-// found out by the next, and one that meddles with what is first to arrive gains
-// nothing over one that drops. An honest member hands over nothing that it has not
-// verified: a member that hands over a bad signature did it itself, and is ignored for a while.
+// The comment at the top of wire.go gives the exact encoding. The source signs the whole frame, and no field changes in
+// transit. The next hop therefore detects any modification, and a forwarder gains no more by modifying a frame than by
+// dropping it. An honest member forwards only verified frames, so a neighbour that sends a bad signature is faulty, and
+// is ignored for a while.
 //
-// # What happens to a frame
+// # Processing of a frame
 //
-//	size, form --> budget of the neighbour --> roster, source, destination
-//	  --> place on the route, neighbour before us --> number not seen, budget left
-//	  --> signature --> number seen, budget of the source --> delivered or queued
+//	size and encoding --> neighbour's budget --> roster, source and destination
+//	   --> position on the route and previous hop --> replay check, source has budget left
+//	   --> signature --> mark as seen, charge the source --> deliver or queue
 //
-// Before the signature is verified nothing is remembered and nobody but the neighbour
-// is charged. Queues are one for each source and served in turns.
+// Until the signature is verified, nothing is remembered and only the neighbour is charged. Each source has its own
+// queue, and the queues are served round-robin.
 //
-// # Numbers
+// # Replay protection
 //
-// (source, boot, number) names a frame. Of each source the newest boot and a window of
-// numbers are remembered, so a frame passes once. Redundant copies of a body on
-// several routes are several frames, with their own numbers: that a copy was seen says
-// nothing about another.
+// A frame is identified by its source, the source's incarnation and a sequence number. The incarnation is a counter
+// that grows with each start of the source. A member remembers the newest incarnation and a window of sequence numbers
+// for each source, so it processes each frame once. Copies of a body on several routes are separate frames with their
+// own numbers, so one copy never suppresses another.
 //
-// # The ladder
+// # Escalation
 //
-// The caller passes the number of earlier attempts, which package acked counts.
+// The caller passes the number of earlier attempts, which package acked counts. That number selects the routes:
 //
-//	0         the route with the fewest failures, then the cheapest
-//	1         all disjoint routes, b+1 but at most maxDisjoint
-//	2, ...    flood; also where no route is known, and to answer one who floods
+//	0       the route with the fewest failures, and among those the cheapest
+//	1       all disjoint routes: b+1, but at least two and at most four
+//	2, ...  a flood, which is also used if no route is known, and to reply to a flood
 //
-// Answers are not acknowledged, so a member that only answers would never climb: the member that
-// waits floods its question again, and is answered by a flood.
+// Acknowledgements are not acknowledged, so a member that only acknowledges would never escalate. Instead, the waiting
+// member floods its message, and the receiver replies to a flood with a flood.
 //
-// A failure is that what went along one route was not acknowledged in time
-// (Unanswered). It changes the order of the routes for a while, and never their set.
+// A route fails if a message sent along it alone is not acknowledged in time ([Machine.Unanswered]). A failure changes
+// the order of the routes for a while, but never removes a route.
 //
 // # States of a link
 //
-//	unknown --Link up--> up: in our link state, the neighbour is told all we know
-//	up --Link down--> down: no longer in our link state
-//	claimed by one end --claimed by the other, too--> used for routes
-//	claimed --no link state of an end for linkStateExpiry--> forgotten
+//	unknown             --Link up-->                   up: in our link state; the neighbour gets all link states
+//	up                  --Link down-->                 down: no longer in our link state
+//	claimed by one end  --claimed by the other end-->  used for routes
+//	claimed             --a link state expires-->      forgotten
 //
-// # What is persisted, and why
+// # Persistence
 //
-// The boot, which grows with each start, before the first frame leaves: else peers
-// would take the frames of the new process for repetitions. A member with old records
-// is told by its own link state: its neighbours keep that, and send it whenever the member
-// uses an earlier boot. It continues with a later one (Rebooted).
+// Only the incarnation is persisted, before the first frame is sent. Otherwise peers would treat the frames of a
+// restarted member as replays.
 //
-// # What is not guaranteed
+// A member that was restored from old records reuses an earlier incarnation. Its neighbours keep its newest link state,
+// and send that back whenever the member uses an earlier incarnation. The member then continues with a later
+// incarnation ([Rebooted]).
 //
-// Delivery of any one frame: package acked repeats. Anything about time when all
-// routes pass malicious members. That forwarders do not see who sends to whom. That a
-// forwarder which drops is found out.
+// # Not guaranteed
 //
-// Sources: R. Perlman, Network Layer Protocols with Byzantine Robustness, 1988 (signed
-// link states, a budget for each source); D. Dolev, The Byzantine Generals Strike
-// Again, 1982, and K. Menger, 1927 (how many routes); J. W. Suurballe, Disjoint Paths
-// in a Network, 1974; RFC 6206 (repeating link states).
+// Any single frame may be lost; package acked resends its content. There is no bound on latency if all routes pass
+// through Byzantine members. Forwarders see the source and the destination of a frame. A forwarder that drops frames is
+// not identified.
+//
+// Sources: R. Perlman, Network Layer Protocols with Byzantine Robustness, 1988 (signed link states, a budget for each
+// source); D. Dolev, The Byzantine Generals Strike Again, 1982, and K. Menger, 1927 (the number of routes); J. W.
+// Suurballe, Disjoint Paths in a Network, 1974; RFC 6206 (repeating link states).
 package overlay

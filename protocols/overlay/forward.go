@@ -6,15 +6,15 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// windowSize is the number of frames of a source that may overtake one before it counts as a repetition. 8 KiB for each
-// source, 1 MiB for 128.
+// windowSize is the number of later frames of a source that may overtake a frame before that frame is treated as a
+// replay. The window needs 8 KiB for each source, or 1 MiB for 128 sources.
 const windowSize = 1 << 16
 
-// Step takes a frame that a neighbour handed over, and owns it from now on.
+// Step processes a frame from a neighbour, and takes ownership of raw.
 //
-// The order of the checks matters. What is cheap comes before the signature. Nothing
-// is remembered, and nobody but the neighbour is charged, before the signature is
-// verified: else a forger could use up the numbers, or the budget, of another.
+// The order of the checks matters. The cheap checks come before the signature check. Until the signature is verified,
+// nothing is remembered and only the neighbour is charged. Otherwise a forger could use up another member's sequence
+// numbers or budget.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	m.now = now
 	var e Effects
@@ -34,7 +34,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		e.Blame(from, FaultMalformed, err.Error())
 		return e
 	case f.epoch != m.cfg.Epoch || f.roster != m.roster:
-		// Not the neighbour's fault: rosters change, and not everywhere at once.
+		// This is not a fault, because members do not all switch to a new roster at the same time.
 		m.stats.OtherContext++
 		return e
 	case m.nobody(f.src) || f.dst != everybody && m.nobody(f.dst) || slices.ContainsFunc(f.route, m.nobody):
@@ -44,10 +44,10 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		m.ownEcho(now, at, f, raw, &e)
 		return e
 	}
-	next := -1 // our place on the route, plus one
+	next := -1 // the position on the route that follows this member
 	if f.kind == kindRouted {
-		// The neighbour must be the one before us: else a stranger to the route could
-		// have us spend the numbers of its frames where they do not belong.
+		// The neighbour must be the previous hop. Otherwise a member off the route could deliver the frame first, and
+		// the copy that follows the route would be dropped as a replay.
 		i := slices.Index(f.route, m.self)
 		if i < 1 || f.route[i-1] != at {
 			e.Blame(from, FaultMisrouted, "")
@@ -80,7 +80,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		return e
 	}
 	switch {
-	case f.kind == kindLinkState: // has a budget of its own
+	case f.kind == kindLinkState: // link states have their own budget
 		m.hear(now, news{f, raw, at}, &e)
 	case f.dst == m.self:
 		if p := &m.paths[f.src]; f.kind == kindRouted {
@@ -103,11 +103,11 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	return e
 }
 
-// nobody reports whether a position lies beyond the roster.
+// outOfRange reports whether a position lies beyond the roster.
 func (m *Machine) nobody(at uint16) bool { return int(at) >= len(m.members) }
 
-// worthChecking reports whether a frame may count if its source signed it. Checking that takes
-// longest, and a member can send genuine frames without end.
+// worthChecking reports whether a frame would be used if its signature is valid. Verification is the most expensive
+// step, and a member can send an unlimited number of validly signed frames.
 func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *frame, size int) bool {
 	if f.kind == kindLinkState && f.boot == s.linkBoot && f.seq <= s.linkSeq {
 		m.stats.Repeated++
@@ -126,8 +126,7 @@ func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *
 	return true
 }
 
-// Roster returns the first bytes of the Config.Context that a frame belongs to, for callers with machines for several;
-// nil if the frame is too short.
+// Roster returns the prefix of Config.Context that a frame carries, or nil if the frame is too short.
 func Roster(raw []byte) []byte {
 	const at = 1 + 1 + 4
 	if len(raw) < at+rosterSize {
@@ -136,9 +135,9 @@ func Roster(raw []byte) []byte {
 	return raw[at : at+rosterSize]
 }
 
-// ownEcho looks at a frame that says it is ours: most often our own flood that comes
-// back. If it is later than anything this member remembers to have sent, its records
-// are of before that.
+// handleOwnFrame handles a frame whose source is this member. Usually it is this member's own flood coming back. If the
+// frame is newer than any frame that this member remembers sending, the member was restored from old records, and it
+// moves to a later incarnation.
 func (m *Machine) ownEcho(now protocols.Time, at uint16, f frame, raw []byte, e *Effects) {
 	if f.boot < m.boot || f.boot == m.boot && f.seq <= m.seq || f.boot == maxSeq-1 {
 		m.stats.Repeated++
@@ -149,12 +148,12 @@ func (m *Machine) ownEcho(now protocols.Time, at uint16, f frame, raw []byte, e 
 		return
 	}
 	m.setBoot(f.boot+1, e)
-	m.linkDue = now // our old link state shadows what we say until we say it as the new boot
+	m.linkDue = now // peers keep the old link state until the new incarnation sends one
 	e.Out = append(e.Out, Rebooted{Boot: m.boot})
 }
 
-// strike notes a bad signature. Verification is what a neighbour can make us work with,
-// so one that hands over a few is not listened to for a while.
+// strike records a bad signature. A neighbour that sends several is ignored for a while, because each verification
+// costs CPU time.
 func (m *Machine) strike(now protocols.Time, neighbour uint16, e *Effects) {
 	m.stats.BadSignatures++
 	e.Blame(m.members[neighbour].ID, FaultSignature, "")

@@ -8,9 +8,8 @@ import (
 
 // Times in milliseconds.
 const (
-	// A link state is repeated so much later, twice as late each time, up to the
-	// refresh (the trickle of RFC 6206): a change that was lost is heard of soon, and
-	// a federation at rest is nearly silent.
+	// A link state is repeated after linkStateMin, and the interval then doubles up to linkStateRefresh, as in Trickle
+	// (RFC 6206). A lost update is thus repaired soon, and an idle federation sends almost nothing.
 	linkStateMin     = 5_000
 	linkStateRefresh = 5 * 60_000
 	// linkStateExpiry is the time after which the links of a silent member are forgotten, counted from the arrival of
@@ -18,45 +17,46 @@ const (
 	linkStateExpiry = 15 * 60_000
 )
 
-// neighbour is one who may have a connection to us.
+// neighbour is the state of the direct link to one member, which may be down.
 type neighbour struct {
 	up       bool
 	cost     uint8
 	bucket   protocols.Bucket
-	links    protocols.Bucket // link states that it may hand over
+	links    protocols.Bucket // limits the link states that it forwards
 	strikes  int
-	tell     bool           // it is to be told what we know,
-	tellFrom protocols.Time // not before
+	tell     bool           // all known link states must be sent to it
+	tellFrom protocols.Time // the earliest time for that
 	remindAt protocols.Time // earliest time of the next reminder
 	muted    protocols.Time // ignored until then
 }
 
-// source is one whose frames pass here.
+// source is the state for the frames that one member originates.
 type source struct {
-	boot   uint64 // the newest heard of
+	boot   uint64 // the newest incarnation seen
 	window protocols.Window
 	bucket protocols.Bucket
 	queue  queue
 
 	key               [32]byte
-	linkBoot, linkSeq uint64 // of the newest link state heard
-	linkNews          *news  // it, while it waits for linkTokens
+	linkBoot, linkSeq uint64 // identify the newest link state received
+	linkNews          *news  // that link state, while it waits for linkTokens
 	links             []link
 	linkFrame         []byte
 	newest            []byte           // the last linkFrame; kept after that expires
-	linkAt            protocols.Time   // when it was taken
+	linkAt            protocols.Time   // when linkFrame was applied
 	linkTokens        protocols.Bucket // a token for each millisecond
 }
 
-// news is a link state that a neighbour handed over.
+// A receivedLinkState is a link state frame, with the neighbour that sent it.
 type news struct {
 	frame
 	raw  []byte
 	from uint16
 }
 
-// Link is called when a neighbour connects or disconnects, or when its round-trip time, in milliseconds, changed; 0 is
-// not known. The caller has authenticated the neighbour. One that is not in the roster is ignored.
+// Link must be called when a neighbour connects or disconnects, and when its round-trip time changes. rtt is in
+// milliseconds, or 0 if it is unknown. The caller must have authenticated the neighbour. A peer that is not in the
+// roster is ignored.
 func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt protocols.Time) Effects {
 	var e Effects
 	at, ok := m.index[id]
@@ -84,9 +84,9 @@ func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt pro
 	return e
 }
 
-// introduce tells a new neighbour what we know: it may have been away. Its own link
-// state, too: if that is later than it remembers it learns that its records are old.
-// One that comes and goes all the time is told no more often than links change.
+// syncLinkStates sends all known link states to a newly connected neighbour, which may have missed some. They include
+// the neighbour's own link state, from which it learns if its records are old. A neighbour that keeps reconnecting gets
+// them at most once per linkStateMin.
 func (m *Machine) introduce(now protocols.Time, to uint16) {
 	n := &m.neighbours[to]
 	if !n.up || !n.tell || now < n.tellFrom {
@@ -100,8 +100,9 @@ func (m *Machine) introduce(now protocols.Time, to uint16) {
 	}
 }
 
-// remind sends a neighbour its own newest link state, because it uses an earlier boot than that: its records are old.
-// introduce does the same when the connection comes up, but that frame may be lost, or the links forgotten.
+// remind sends a neighbour its own newest link state, because the neighbour uses an earlier incarnation and so must
+// have old records. syncLinkStates does the same when the connection comes up, but that frame may be lost, or the link
+// state may have expired.
 func (m *Machine) remind(now protocols.Time, to uint16) {
 	if n, s := &m.neighbours[to], &m.sources[to]; n.up && s.newest != nil && now >= n.remindAt {
 		n.remindAt = now + linkStateMin
@@ -109,10 +110,11 @@ func (m *Machine) remind(now protocols.Time, to uint16) {
 	}
 }
 
-// near keeps a time at the border between two costs from being news all the time.
+// near reports whether two costs differ by at most one. Ignoring such changes keeps a round-trip time at the border
+// between two costs from causing constant updates.
 func near(a, b uint8) bool { return max(a, b)-min(a, b) <= 1 }
 
-// links are our own.
+// links returns this member's own links that are up.
 func (m *Machine) links() []link {
 	var out []link
 	for i, n := range m.neighbours {
@@ -123,7 +125,7 @@ func (m *Machine) links() []link {
 	return out
 }
 
-// tellLinks floods our link state.
+// floodLinks floods this member's link state.
 func (m *Machine) tellLinks(now protocols.Time) {
 	m.linkSent = now
 	m.linkDue = now + m.linkWait
@@ -133,7 +135,7 @@ func (m *Machine) tellLinks(now protocols.Time) {
 	m.enqueue(m.self, raw, m.upBut(m.self)...)
 }
 
-// upBut lists the neighbours that are up, but one.
+// upExcept returns the neighbours that are up, except the neighbour not.
 func (m *Machine) upBut(not uint16) []uint16 {
 	var out []uint16
 	for i, n := range m.neighbours {
@@ -144,9 +146,9 @@ func (m *Machine) upBut(not uint16) []uint16 {
 	return out
 }
 
-// hear takes a link state whose signature was verified. Older ones than the newest cost
-// their source nothing: a member that kept some could spend the source's budget when we restart. An earlier
-// boot does not get here.
+// handleLinkState processes a link state whose signature has been verified. An outdated link state is not charged to
+// its source; otherwise an attacker could replay old link states after this member restarts and exhaust the source's
+// budget. Step has already dropped the frames of earlier incarnations.
 func (m *Machine) hear(now protocols.Time, n news, e *Effects) {
 	s := &m.sources[n.src]
 	if n.boot == s.linkBoot && n.seq <= s.linkSeq {
@@ -159,8 +161,7 @@ func (m *Machine) hear(now protocols.Time, n news, e *Effects) {
 	m.learn(now, n.src, e)
 }
 
-// learn puts the newest link state of a member to use and passes it on, once its budget
-// allows that.
+// applyLinkState applies and forwards the pending link state of src, if the source's budget allows that.
 func (m *Machine) learn(now protocols.Time, src uint16, e *Effects) {
 	s := &m.sources[src]
 	n := s.linkNews
@@ -192,7 +193,7 @@ func (s *source) claims(member uint16) bool {
 	return slices.ContainsFunc(s.links, func(l link) bool { return l.to == member })
 }
 
-// expire forgets the links of those not heard of.
+// expire forgets the links of members whose link state has expired.
 func (m *Machine) expire(now protocols.Time) {
 	for i := range m.sources {
 		s := &m.sources[i]
@@ -203,7 +204,8 @@ func (m *Machine) expire(now protocols.Time) {
 	}
 }
 
-// tellReach ends each step in which the graph may have changed. It compares who can be reached with before.
+// reportReach emits a Reach event for each member whose reachability has changed. Every step that may change the graph
+// ends with it.
 func (m *Machine) tellReach(e *Effects) {
 	if m.knownVersion == m.version {
 		return

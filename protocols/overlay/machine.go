@@ -10,47 +10,49 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Errors of New and Restore: mistakes of the caller, and records that are not ours.
+// New and Restore return errors that wrap ErrConfig for an invalid Config, and ErrRecord for a record that cannot be
+// parsed.
 var (
 	ErrConfig = errors.New("invalid configuration")
 	ErrRecord = errors.New("damaged record")
 )
 
-// Faults a member can commit. Those of a neighbour are what an honest one never hands
-// over; they are seen here only and convince nobody else.
+// These are the kinds of faults that the machine reports. The faults of a neighbour concern frames that an honest
+// member never forwards. Only the receiver observes them, so they cannot be proved to other members.
 const (
-	FaultNotMember = "not_member"        // a frame from someone who is not in the roster
-	FaultMalformed = "malformed_frame"   // the neighbour: a frame that does not decode
-	FaultMisrouted = "misrouted_frame"   // the neighbour: a frame that should not be here
-	FaultSignature = "overlay_bad_frame" // the neighbour: a frame its source did not sign
-	FaultLinkState = "bad_link_state"    // the source: a link state of no form
+	FaultNotMember = "not_member"        // a frame from a peer that is not in the roster
+	FaultMalformed = "malformed_frame"   // the neighbour sent a frame that does not decode
+	FaultMisrouted = "misrouted_frame"   // the neighbour sent a frame off its route
+	FaultSignature = "overlay_bad_frame" // the neighbour sent a frame with a bad signature
+	FaultLinkState = "bad_link_state"    // the source signed a malformed link state
 )
 
-// Member is one of the roster.
+// A Member is an entry of the roster.
 type Member struct {
 	ID       protocols.NodeID
-	Identity [32]byte // Ed25519 public key, from its card: signs frames
+	Identity [32]byte // the Ed25519 public key from its card, which verifies its frames
 }
 
-// Config of a Machine. All fields are required unless they say otherwise.
+// Config configures a Machine. All fields are required unless they are marked as optional.
 type Config struct {
-	// Context is a hash of federation, epoch and roster; Epoch the number of that.
-	// Frames of another context are dropped.
+	// Context is a hash of the federation, the epoch and the roster. Epoch is the number of the epoch. Frames with
+	// another context or epoch are dropped.
 	Context [32]byte
 	Epoch   uint32
-	// Members in the order of the roster; Self is among them.
+	// Members is the roster, in order. It must contain Self.
 	Members []Member
 	Self    protocols.NodeID
 	// Sign makes an Ed25519 signature by this member's identity key.
 	Sign func(preimage []byte) [64]byte
-	// Key is told to all members: the overlay key of this one. May be zero.
+	// Key is this member's overlay key for package sealed, which its link state announces to all members. It is
+	// optional.
 	Key [32]byte
-	// Faulty is the number of malicious members that frames must get past: they take one more disjoint routes than
-	// that. 0: the f of package protocols for this many members.
+	// Faulty is the number of Byzantine members that routing must tolerate. A retry uses Faulty+1 disjoint routes, but
+	// at most four. It is optional; 0 means protocols.MaxFaulty of the roster's size.
 	Faulty int
 }
 
-// maxDisjoint bounds the routes taken at once; beyond it, flooding costs no more.
+// maxDisjoint bounds the routes that are used at once. More routes would cost as much as a flood.
 const maxDisjoint = 4
 
 func (c *Config) disjoint() int { return min(max(c.Faulty+1, 2), maxDisjoint) }
@@ -58,27 +60,27 @@ func (c *Config) disjoint() int { return min(max(c.Faulty+1, 2), maxDisjoint) }
 // Event is a Delivered, Rebooted, Reach or Announced.
 type Event interface{ event() }
 
-// Delivered is a body that From sent to this member; its signature was verified. It
-// may come more than once, on several routes. Body belongs to the receiver.
+// Delivered is a body that From sent to this member, with a verified signature. The same body may arrive more than
+// once, over several routes. Body belongs to the receiver of the event.
 type Delivered struct {
 	From protocols.NodeID
 	Body []byte
 }
 
-// Rebooted reports that this member's records are older than its messages: another member holds a link state of a later
-// boot, signed by this one. It continues as Boot, which is later still.
+// Rebooted reports that this member was restored from old records: another member holds a frame that this member signed
+// and does not remember. The machine continues with Incarnation, which is later than that frame's incarnation.
 type Rebooted struct{ Boot uint64 }
 
-// Reach reports that a member can be reached over links that both their ends claim, or no longer can. It is reliable if
-// honest members connect the two, once their link states have arrived; liars can make it report a member that cannot be
-// reached.
+// Reach reports that a member has become reachable or unreachable over links that both of their ends claim. A member to
+// which a path of honest members exists is reported as up once their link states have arrived. Byzantine members can
+// make an unreachable member appear up.
 type Reach struct {
 	Member protocols.NodeID
 	Up     bool
 }
 
-// Announced is the Config.Key of a member, if it is new. The member signed it with its
-// identity key, so nobody on the way could give another.
+// Announced reports a new Config.Key of a member. The member signed the key with its identity key, so no forwarder can
+// have replaced it.
 type Announced struct {
 	Member protocols.NodeID
 	Key    [32]byte
@@ -89,10 +91,10 @@ func (Delivered) event() {}
 func (Rebooted) event()  {}
 func (Reach) event()     {}
 
-// Effects of this machine. Work is always empty.
+// Effects are the effects of a Machine. Work is always empty.
 type Effects = protocols.Effects[Event]
 
-// Machine forwards. It is not safe for concurrent use.
+// A Machine originates, forwards and delivers the frames of one member. It is not safe for concurrent use.
 type Machine struct {
 	cfg     Config
 	members []Member
@@ -104,8 +106,8 @@ type Machine struct {
 	neighbours []neighbour
 	sources    []source
 	paths      []paths
-	version    uint64 // of the graph; grows with each change
-	ownVersion uint64 // of our own links
+	version    uint64 // grows with each change of the graph
+	ownVersion uint64 // grows with each change of this member's own links
 
 	known        graph
 	knownVersion uint64
@@ -113,13 +115,13 @@ type Machine struct {
 	linkDue, linkSent, linkWait protocols.Time
 
 	node    protocols.Bucket
-	turn    int // whose queue is served next
+	turn    int // the source whose queue is served next
 	waiting int // frames in queues
 	now     protocols.Time
 	stats   Stats
 }
 
-// One record, "boot": version u8=1 | boot u64 of the last run.
+// The machine has one record, with the key "boot" and the value: version u8=1 | incarnation u64 of the last run.
 const (
 	bootKey       = "boot"
 	recordVersion = 1
@@ -129,7 +131,7 @@ func bootRecord(boot uint64) protocols.Record {
 	return protocols.Record{Key: bootKey, Value: binary.BigEndian.AppendUint64([]byte{recordVersion}, boot)}
 }
 
-// restoreBoot returns the boot of the last run, 0 if there was none.
+// restoreIncarnation returns the incarnation of the last run, or 0 if this is the first run.
 func restoreBoot(records []protocols.Record) (uint64, error) {
 	var boot uint64
 	for _, r := range records {
@@ -152,8 +154,8 @@ func CheckRecords(records []protocols.Record) error {
 // New starts a member that has no records yet.
 func New(cfg Config) (*Machine, Effects, error) { return Restore(cfg, nil) }
 
-// Restore starts a member from its records. The effects hold its new boot, which must
-// be durable before the first frame leaves.
+// Restore starts a member from its records. The effects hold its new incarnation, which must be durable before the
+// first frame is sent.
 func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) {
 	var e Effects
 	n := len(cfg.Members)
@@ -195,10 +197,11 @@ func (m *Machine) setBoot(boot uint64, e *Effects) {
 	e.Persist = append(e.Persist, bootRecord(boot))
 }
 
-// Boot returns the number of this run, by which others can order this member's messages.
+// Incarnation returns the number of this run, which grows with each start. Peers use it to order this member's messages
+// across restarts.
 func (m *Machine) Boot() uint64 { return m.boot }
 
-// sign completes a frame of ours with the next number.
+// sign sets the header of one of this member's frames, with the next sequence number, and returns the signed encoding.
 func (m *Machine) sign(f frame) []byte {
 	m.seq++
 	f.epoch, f.roster, f.src, f.boot, f.seq = m.cfg.Epoch, m.roster, m.self, m.boot, m.seq
@@ -207,10 +210,9 @@ func (m *Machine) sign(f frame) []byte {
 	return append(raw, signature[:]...)
 }
 
-// Originate sends a body of 1 to MaxBody bytes to a member. try climbs the ladder: 0
-// takes the best route, 1 all disjoint ones, 2 and more flood, as does whatever has
-// no route, and an answer to a member that floods. Another size or member is a bug of
-// the caller: Originate panics.
+// Originate sends a body of 1 to MaxBody bytes to a member. try is the number of earlier attempts: 0 uses the best
+// route, 1 uses all disjoint routes, and 2 or more floods. Originate also floods if no route is known, or if the member
+// has just flooded to this member. It panics if the size is out of range, or if to is not another member.
 func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte, try int) Effects {
 	m.now = now
 	var e Effects
@@ -220,8 +222,8 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 	}
 	p := m.routesTo(at)
 	if try < 2 && now < p.floodedAt+answerFor && now >= p.answeredAt+answerEvery {
-		// The member floods, so what we answered by a route did not get there. Nobody
-		// acknowledges an answer: without this it would take the same route for ever.
+		// The member is flooding, so this member's routed replies did not arrive. Replies are not acknowledged, so
+		// without this rule they would use the same route for ever.
 		try, p.answeredAt = 2, now
 	}
 	if try == 0 {
@@ -248,9 +250,9 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 	return e
 }
 
-// Unanswered is called when a member did not acknowledge a message in time. The route that was taken alone comes after
-// the others for a while. Only the caller that waits for an acknowledgement knows this: a first message of a handshake, say, is not
-// an attempt that failed, though it climbs the ladder too.
+// Unanswered must be called when a member has not acknowledged a message in time. The route that was used alone then
+// ranks behind the other routes for a while. The machine cannot infer this from the parameter try of Originate, because
+// the first message of a handshake also has a try above 0, although nothing has failed.
 func (m *Machine) Unanswered(now protocols.Time, id protocols.NodeID) {
 	m.now = now
 	if at, ok := m.index[id]; ok && at != m.self {
@@ -258,12 +260,12 @@ func (m *Machine) Unanswered(now protocols.Time, id protocols.NodeID) {
 	}
 }
 
-// heardFor is the time during which an answer may take the route of a received frame, if the link states do not give
-// one yet.
+// reverseFor is the time in milliseconds during which a reply may use the reversed route of a received frame, if the
+// link states give no route yet.
 const heardFor = 10_000
 
-// A member that floods is answered by floods for answerFor, but not more often than
-// each answerEvery: else it could have us spend the budget that we share among all.
+// After a flood from a member, replies to that member are flooded for answerFor milliseconds, but at most once per
+// answerEvery. Otherwise that member could exhaust this member's budget, which the traffic to all members shares.
 const (
 	answerFor   = 2_000
 	answerEvery = 250
@@ -275,7 +277,7 @@ func (m *Machine) along(to uint16, route []uint16, body []byte) {
 	m.enqueue(m.self, m.sign(frame{kind: kindRouted, dst: to, route: route, body: body}), route[1])
 }
 
-// Tick sends link states and what waited for budget.
+// Tick sends the link states that are due, and the frames that were waiting for budget.
 func (m *Machine) Tick(now protocols.Time) Effects {
 	m.now = now
 	var e Effects

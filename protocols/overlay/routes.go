@@ -6,17 +6,16 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// graph holds the links of all members: those that both ends claim, and this member's own, which it sees. A link that
-// only one end claims would let a liar draw traffic to itself.
+// graph holds the links of each member. It has only links that both ends claim, because a Byzantine member could
+// otherwise attract traffic by claiming links to all members.
 type graph [][]link
 
-// disjoint finds up to k routes from one member to another that share no member but
-// their ends, of least cost together, cheapest first: successive shortest paths in
-// the graph in which each member between is an edge of capacity one (Suurballe 1974).
+// disjoint returns up to k node-disjoint routes between two members, with the least total cost, cheapest first. It
+// computes successive shortest paths in a flow network in which each intermediate member is an edge of capacity one
+// (Suurballe 1974).
 //
-// If k is one more than the number of malicious members, one of k routes has none on
-// it, whatever they claim: claims about links between honest members are true, and
-// the routes have no member in common.
+// If k exceeds the number of Byzantine members, one of k routes has only honest members, because the routes share no
+// intermediate member. That route is real, because claims about links between honest members are true.
 func (g graph) disjoint(from, to uint16, k int) [][]uint16 {
 	f := newFlow(g, from, to)
 	for range k {
@@ -27,18 +26,18 @@ func (g graph) disjoint(from, to uint16, k int) [][]uint16 {
 	return f.routes()
 }
 
-// flow is the residual graph. Member v is node 2v, where frames arrive, and 2v+1,
-// where they leave. edges come in pairs: i and i^1 are opposite.
+// flow is the residual graph. Member v is split into node 2v, where frames arrive, and node 2v+1, where they leave.
+// Edges come in pairs: edge i^1 is the reverse of edge i.
 type flow struct {
 	from, to int
-	first    [][]int32 // edges by node they leave
+	first    [][]int32 // the outgoing edges of each node
 	edges    []edge
 }
 
 type edge struct {
 	to   int32
-	free bool // can take one unit
-	real bool // a link, in its own direction
+	free bool // has residual capacity
+	real bool // is the forward edge of a link
 	cost int32
 }
 
@@ -60,9 +59,9 @@ func (f *flow) add(a, b int, cost int32, real bool) {
 	f.edges = append(f.edges, edge{int32(a), false, false, -cost})
 }
 
-// augment sends one more unit along the cheapest path left (Bellman and Ford: residual
-// costs are negative). Ties go to the earlier edge, so that the result depends on the graph
-// alone.
+// augment sends one more unit of flow along the cheapest remaining path, and reports whether a path exists. It uses
+// Bellman-Ford, because residual costs can be negative. Ties go to the earlier edge, so that the result depends only on
+// the graph.
 func (f *flow) augment() bool {
 	const far = 1 << 30
 	dist, via := slices.Repeat([]int32{far}, len(f.first)), make([]int32, len(f.first))
@@ -89,7 +88,7 @@ func (f *flow) augment() bool {
 	return true
 }
 
-// routes reads the units off the links they took.
+// routes decomposes the flow into routes.
 func (f *flow) routes() [][]uint16 {
 	type found struct {
 		route []uint16
@@ -125,7 +124,7 @@ func (f *flow) routes() [][]uint16 {
 // collect returns the links that both ends claim.
 func (m *Machine) collect() graph {
 	claims := protocols.Map(m.sources, func(s source) []link { return s.links })
-	claims[m.self] = m.links() // those that are up
+	claims[m.self] = m.links() // this member's links that are up
 	g := make(graph, len(claims))
 	for a, links := range claims {
 		for _, l := range links {
@@ -139,7 +138,7 @@ func (m *Machine) collect() graph {
 	return g
 }
 
-// from returns the members that can be reached from one, by index.
+// from reports for each member, by index, whether it is reachable from start.
 func (g graph) from(start uint16) []bool {
 	reached := make([]bool, len(g))
 	reached[start] = true
@@ -156,36 +155,35 @@ func (g graph) from(start uint16) []bool {
 
 // paths are the routes to one member.
 type paths struct {
-	version, ownVersion uint64         // of the graph they were computed from
-	searched            protocols.Time // when
+	version, ownVersion uint64         // the versions from which routes was computed
+	searched            protocols.Time // when routes was computed
 	routes              [][]uint16
-	failures            []int          // of each route
-	failedAt            protocols.Time // when the last of them was noted
-	last                int            // the route taken alone; -1: none since a failure was noted
-	since               protocols.Time // when it was first taken
-	heard               []uint16       // the route, from us, that the last routed frame from there took
-	heardAt             protocols.Time // when
-	floodedAt           protocols.Time // when a flood from there last came for us
-	answeredAt          protocols.Time // when one of those was last answered by a flood
-	tried               []uint16       // over whom the last body went there, in all its attempts
+	failures            []int          // number of failures of each route
+	failedAt            protocols.Time // time of the last failure
+	last                int            // the route used for first attempts; -1 after a failure
+	since               protocols.Time // when that route was first used
+	heard               []uint16       // the reversed route of the last routed frame from the member
+	heardAt             protocols.Time // when that frame arrived
+	floodedAt           protocols.Time // when the last flood from the member to this member arrived
+	answeredAt          protocols.Time // when this member last replied with a flood
+	tried               []uint16       // the forwarders of all attempts to send the last body
 }
 
-// recomputeAfter is the least time, in milliseconds, between two searches for routes to
-// one member while only others change their links: a liar that does so all the time
-// costs at most one search for each member in it.
+// recomputeAfter is the minimum time in milliseconds between two route computations for one destination, unless this
+// member's own links change. It bounds the CPU time that a Byzantine member can waste by constantly changing its links.
 const recomputeAfter = 2_000
 
 const (
 	// answerWithin is the time, in milliseconds, before which a missing answer does not count against a route: package
 	// acked waits as long for its first acknowledgement, or longer.
 	answerWithin = 1_000
-	// forgetAfter the last failure they are forgotten: a member that restarted must not
-	// cost a detour for ever, and one that drops a frame now and then gains one time-out.
+	// forgetAfter is the time in milliseconds after the last failure at which all failures are forgotten. A forwarder
+	// that once restarted thus causes no permanent detour, and a Byzantine forwarder gains only one time-out per
+	// period.
 	forgetAfter = 10 * 60_000
 )
 
-// routesTo returns the disjoint routes to a member. They are searched for when they are
-// needed and the graph has changed.
+// routesTo returns the disjoint routes to a member. It recomputes them if the graph has changed.
 func (m *Machine) routesTo(to uint16) *paths {
 	p := &m.paths[to]
 	if m.now >= p.failedAt+forgetAfter {
@@ -206,9 +204,8 @@ func (m *Machine) routesTo(to uint16) *paths {
 	return p
 }
 
-// best is the route with the fewest failures, of those the cheapest. A failure
-// changes the order and never the set: a member that forwards well until it matters must not be
-// able to push an honest route out of it.
+// best returns the index of the route with the fewest failures, and among those the cheapest. A failure never removes a
+// route, so that Byzantine members cannot push the honest route out of the set.
 func (p *paths) best() int {
 	if len(p.failures) == 0 {
 		return -1
@@ -216,8 +213,9 @@ func (p *paths) best() int {
 	return slices.Index(p.failures, slices.Min(p.failures))
 }
 
-// fail counts against the route taken alone that nothing was acknowledged. If it was
-// taken only now, what is missing was sent before, or waited for a session.
+// fail counts a missing acknowledgement against the route that was used alone. It does not count if the route was
+// chosen less than answerWithin ago, because the message was then sent over an earlier route, or was waiting for a
+// session.
 func (p *paths) fail(now protocols.Time) {
 	if p.last >= 0 && now >= p.since+answerWithin {
 		p.failures[p.last]++

@@ -8,11 +8,11 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey" // without which no program with this tag runs, but tests
 )
 
-// Simulations with the build tag exponents (crypto/internal/secp) have no security, but its costs:
-// each frame is verified by all that forward it. There a hash takes the place of the signature. It is of
-// one source and one frame as a signature is, but anybody could make it.
+// The build tag exponents (see crypto/internal/secp) makes simulations fast by replacing cryptography with insecure
+// substitutes. Every forwarder verifies every frame, so under this tag a hash replaces the signature. The hash depends
+// on the source and the frame, as a signature does, but anybody can compute it.
 
-// Sign stands for the signature of the source.
+// Sign returns the insecure substitute for the source's signature.
 func Sign(key ed25519.PrivateKey, preimage []byte) [64]byte {
 	return mark(key.Public().(ed25519.PublicKey), preimage)
 }

@@ -6,21 +6,21 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Stats counts what happened since the start.
+// Stats counts the frames that a Machine has handled since it started.
 type Stats struct {
-	Routed, Floods  uint64 // frames of our own, by how they left
-	Forwarded       uint64 // frames of others
-	Delivered       uint64 // frames for us
-	Sent, SentBytes uint64 // frames handed to neighbours
+	Routed, Floods  uint64 // frames that this member originated, by kind
+	Forwarded       uint64 // frames forwarded for other members
+	Delivered       uint64 // frames addressed to this member
+	Sent, SentBytes uint64 // frames and bytes sent to neighbours
 	Repeated        uint64 // frames seen before
 	OverBudget      uint64 // frames dropped because neighbour or source had no budget left
-	Dropped         uint64 // frames that gave way to later ones in their queue
+	Dropped         uint64 // frames dropped from a full queue
 	OtherContext    uint64 // frames of another epoch or roster
 	Checked         uint64 // frames whose signature was checked
 	BadSignatures   uint64 // frames their source did not sign
 }
 
-// Add sums what several machines counted.
+// Add adds the counters of o to s.
 func (s *Stats) Add(o Stats) {
 	s.Routed += o.Routed
 	s.Floods += o.Floods
@@ -36,17 +36,19 @@ func (s *Stats) Add(o Stats) {
 	s.BadSignatures += o.BadSignatures
 }
 
-// Stats reports on the whole machine.
+// Stats returns the machine's counters.
 func (m *Machine) Stats() Stats { return m.stats }
 
 // Route describes how frames reach one member.
 type Route struct {
-	Hops     []protocols.NodeID // members between on the best route, in order; nil if none is known
-	Disjoint int                // routes without a common member, up to as many as are used; 0: frames are flooded
-	Tried    []protocols.NodeID // members over whom the last frame went, all its attempts; without a route also our neighbours
+	Hops     []protocols.NodeID // the forwarders on the best route, in order; nil if no route is known
+	Disjoint int                // number of disjoint routes in use; 0 means that frames are flooded
+	// Tried lists the forwarders of all attempts to send the last body. If no route is known, it also lists this
+	// member's neighbours.
+	Tried []protocols.NodeID
 }
 
-// Route reports on one member; false if it is not in the roster.
+// Route describes the routes to a member. It returns false if id is not another member of the roster.
 func (m *Machine) Route(id protocols.NodeID) (Route, bool) {
 	at, ok := m.index[id]
 	if !ok || at == m.self {
@@ -61,7 +63,7 @@ func (m *Machine) Route(id protocols.NodeID) (Route, bool) {
 	}
 	tried := p.tried
 	if r.Disjoint == 0 {
-		tried = append(slices.Clone(tried), m.upBut(at)...) // none of these knows a way
+		tried = append(slices.Clone(tried), m.upBut(at)...) // none of these neighbours has a route
 	}
 	r.Tried = protocols.Map(tried, name)
 	slices.Sort(r.Tried)

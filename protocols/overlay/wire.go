@@ -11,23 +11,22 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A frame is the same bytes from its source to wherever it ends; all integers are
-// big-endian.
+// A frame does not change between its source and its destination. All integers are big-endian.
 //
 //	version u8=1 | kind u8 | epoch u32 | roster [8] | src u16 | dst u16
-//	boot u64 | seq u64 | hops u8 | route u16 ... | length u16 | body | signature [64]
+//	incarnation u64 | seq u64 | hops u8 | route u16 ... | length u16 | body | signature [64]
 //
 //	kind: 0 routed, hops 2 to maxRoute, route from src to dst, both included
 //	      1 flood, hops 0
 //	      2 link state, hops 0, dst is everybody (0xffff)
 //
-// Members are named by their position in the roster; epoch and roster, the first
-// eight bytes of Config.Context, say which one. boot and seq name the frame.
-// signature is Ed25519, by the identity key of src, over signTag and all before it.
+// Members are identified by their position in the roster. The field roster is the first eight bytes of Config.Context;
+// together with epoch, it identifies the roster. src, incarnation and seq identify the frame. signature is an Ed25519
+// signature by the identity key of src, over signTag and all preceding bytes.
 //
-// There is no field that changes on the way, so no time to live: one who forwards
-// could use it to make the copy that arrives first the one that goes no further. A
-// route has an end, and a flood passes each member once.
+// A frame has no time-to-live field. A forwarder could lower such a field, so that the first copy to arrive goes no
+// further and suppresses the other copies. The field is also unnecessary, because a route is finite and a flood passes
+// each member once.
 const (
 	version = 1
 
@@ -41,8 +40,7 @@ const (
 	rosterSize = 8
 	headSize   = 1 + 1 + 4 + rosterSize + 2 + 2 + 8 + 8 + 1
 
-	// maxRoute is the most members on a route. Where the shortest is longer there is
-	// the flood.
+	// maxRoute is the most members on a route. If the shortest route is longer, frames are flooded.
 	maxRoute = 16
 
 	// MaxBody is the largest body, in bytes: a packet of package sealed fits.
@@ -77,10 +75,10 @@ func decode(b []byte) (frame, error) {
 	return f, nil
 }
 
-// maxSeq is beyond what any source lives to send, and to start.
+// maxSeq bounds sequence numbers and incarnations. No honest source ever reaches it.
 const maxSeq = 1 << 62
 
-// encode writes a frame that decode accepts, but for the signature: that follows.
+// encode returns the encoding of a frame without its signature, which the caller appends.
 func (f frame) encode() []byte { return codec.Write(f.form) }
 
 func (f *frame) form(c *codec.Codec) {
@@ -113,12 +111,12 @@ func verify(key ed25519.PublicKey, raw []byte) bool {
 	return verifySignature(key, preimage(raw[:at]), raw[at:])
 }
 
-// The body of a link state names the neighbours of its source, and its Config.Key:
+// The body of a link state holds the source's Config.Key and its neighbours:
 //
 //	key [32] | count u8 | (member u16 | cost u8) ...
 //
-// in ascending order, none of them the source. cost is 1 to maxCost: what a link
-// adds to the length of a route.
+// The neighbours are in ascending order, and do not include the source. cost is from 1 to maxCost. The cost of a route
+// is the sum of the costs of its links.
 const maxCost = 16
 
 type link struct {
@@ -152,9 +150,9 @@ func formLinks(c *codec.Codec, key *[32]byte, links *[]link) {
 	})
 }
 
-// costOf turns the round-trip time of a link into its cost: one hop, and one more for
-// each doubling beyond 8 ms, so that small changes of the network change nothing and
-// a lie moves no more than the first choice. 0 is a time that is not known.
+// costOf converts the round-trip time of a link into its cost: 1, plus 1 for each doubling beyond 16 ms. The scale is
+// coarse, so that small fluctuations change no route. A false cost can affect only which routes are preferred. An rtt
+// of 0 means unknown.
 func costOf(rtt protocols.Time) uint8 {
 	return uint8(min(max(1, bits.Len64(uint64(rtt))-3), maxCost))
 }

@@ -12,11 +12,11 @@ import (
 
 const prologueTag = "frostfed/sealed/kk/1"
 
-// state begins a handshake with p. The ephemeral secret comes from ephemeral, so that
-// the same state can be made again.
+// state returns a new handshake state for p. The ephemeral secret is a parameter, so that the same state can be
+// rebuilt.
 //
-// The prologue binds roster and roles: two members with different rosters, or one
-// whose first message is reflected to it, do not get past the first tag.
+// The prologue binds the roster and both roles. The first message therefore fails authentication if the members have
+// different rosters, or if it is reflected to its sender.
 func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noise.HandshakeState {
 	from, to, own := p.m.index, p.index, p.m.cfg.Members[p.m.index].Overlay
 	if !initiator {
@@ -37,20 +37,21 @@ func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noi
 	return state
 }
 
-// asking is a handshake that this member began. It holds what it takes to build the
-// state again, not the state: one bad answer spoils that permanently.
+// An initiation is a handshake that this member has started. It holds the inputs from which the Noise state can be
+// rebuilt, because one invalid answer would corrupt a stored state permanently.
 type asking struct {
 	ephemeral [32]byte
 	payload   []byte
-	session   uint32 // at our end
+	session   uint32 // the session number that this member has chosen
 	packet    []byte
 	begun     protocols.Time
-	sent      protocols.Time // last
-	next      protocols.Time // when it is repeated
+	sent      protocols.Time // when packet was last sent
+	next      protocols.Time // when packet is resent
 	wait      protocols.Time
 }
 
-// ask begins a handshake unless one is under way, or the last began just now.
+// initiate starts a handshake unless one is in progress. If the last handshake started less than handshakeSpacing ago,
+// the new handshake is postponed.
 func (p *peer) ask(now protocols.Time, e *Effects) {
 	if p.asking != nil {
 		return
@@ -77,8 +78,8 @@ func (p *peer) ask(now protocols.Time, e *Effects) {
 	p.emitFirst(e)
 }
 
-// emitFirst sends the first message. Retries escalate from all routes to flooding. It skips the single
-// route, because queued messages wait for it.
+// emitFirst sends the first message. The first attempt uses all disjoint routes, and retries are flooded. It never uses
+// a single route, because queued messages are waiting for the handshake.
 func (p *peer) emitFirst(e *Effects) {
 	p.tries++
 	p.emit(p.asking.packet, p.tries, e)
@@ -90,7 +91,7 @@ func (p *peer) drop(a *asking) {
 	p.asking = nil
 }
 
-// freeNumber draws a number no session of this peer has.
+// freeNumber returns a random session number that is not in use with this peer.
 func (p *peer) freeNumber() uint32 {
 	for {
 		var b [4]byte
@@ -105,7 +106,7 @@ func (p *peer) freeNumber() uint32 {
 // first answers the first message of a handshake.
 func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	if bytes.Equal(message, p.answered.first) {
-		// The answer was lost. The same one, so that there is one session, not two.
+		// The answer was lost. The same answer is resent, so that only one session results.
 		p.answered.times++
 		p.emit(p.answered.packet, 1+p.answered.times, e)
 		return
@@ -125,9 +126,9 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 		p.refused++
 		return
 	}
-	begun := payload[:16] // boot and count
+	begun := payload[:16] // incarnation and count
 	if bytes.Compare(begun, p.greatest[:]) <= 0 {
-		// Repeated by somebody on the way: the peer has begun a later one since.
+		// This is a replay, because the peer has started the same or a later handshake before.
 		p.refused++
 		return
 	}
@@ -147,7 +148,7 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	p.emit(packet, 1, e)
 }
 
-// answer tries a second message on the handshake that this member began.
+// answer processes the second message of the handshake that this member has started.
 func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
 	a := p.asking
 	if a == nil {
@@ -161,7 +162,7 @@ func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
 	defer clear(secret[:])
 	state := p.state(true, &secret, &a.ephemeral)
 	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {
-		panic(fmt.Sprintf("sealed: %v", err)) // it worked in ask
+		panic(fmt.Sprintf("sealed: %v", err)) // the same call succeeded in initiate
 	}
 	reply, there, back, err := state.ReadMessage(nil, message)
 	if err != nil || binary.BigEndian.Uint32(reply[4:]) != a.session {
@@ -173,12 +174,12 @@ func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
 	p.add(s)
 	p.establish(now, s)
 	if p.current != s || len(p.waiting) == 0 {
-		p.sealPiece(now, s, piece{}, 1, e) // the peer sends nothing before it heard us
+		p.sealPiece(now, s, piece{}, 1, e) // the responder sends nothing until it has received a packet
 	}
 	p.flush(now, e)
 }
 
-// answered is the last first message and the answer it got.
+// answered holds the peer's latest first message and this member's answer to it.
 type answered struct {
 	first, packet []byte
 	session       *session

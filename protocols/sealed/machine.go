@@ -14,84 +14,85 @@ import (
 
 // Times in milliseconds.
 const (
-	// RekeyAfter is the age at which a session in use is replaced. The responder
-	// waits a little longer, so that usually only one of the two begins.
+	// RekeyAfter is the age at which a session in use is replaced. The responder waits responderGrace longer, so that
+	// usually only one end initiates.
 	RekeyAfter     = 10 * 60_000
 	responderGrace = 60_000
-	// RetireAfter is the time for which a session that is no longer sent on is kept, for packets in flight.
+	// RetireAfter is how long a replaced session is kept for packets that are still in flight.
 	RetireAfter = 2 * 60_000
-	// IdleAfter ends a session that nobody uses: package acked repeats what is not
-	// acknowledged every half minute, so nothing waits for this one.
+	// IdleAfter is how long an unused session is kept. Package acked resends unacknowledged messages at least every 30
+	// seconds, so no message is pending after this time.
 	IdleAfter = 15 * 60_000
-	// abandonAfter ends a handshake for which no message waits.
+	// abandonAfter is how long a handshake is retried after a session was last needed.
 	abandonAfter = 60_000
-	// askSpacing is the least time between two handshakes begun with a peer.
+	// handshakeSpacing is the minimum time between two handshakes that this member starts with one peer.
 	askSpacing = 2_000
-	// A first message is repeated after askMin, then after twice as long, up to askMax.
-	// That is as often as in WireGuard: a forwarder that drops half of all packets lets
-	// one handshake in four through, and everything waits for it.
+	// A first message is resent after retryMin, and the interval then doubles up to retryMax, which is WireGuard's
+	// interval. The cap is low because all messages wait for the handshake, and a forwarder that drops half of all
+	// packets lets only one handshake in four succeed.
 	askMin = 1_000
 	askMax = 5_000
-	// askFresh is the time after which a new first message replaces it. The responder keeps an unconfirmed session for
-	// RetireAfter, so it still has what it answered before.
+	// restartAfter is the time after which a new first message replaces an unanswered one. It is below RetireAfter, so
+	// the responder still has the unconfirmed session for any first message that is being resent.
 	askFresh = 60_000
-	// crossing is the time within which two sessions count as begun by both ends at once.
+	// crossing is the time within which two sessions count as initiated simultaneously by both ends.
 	crossing = 10_000
 )
 
-// Bounds of what is held and done for one peer.
+// These constants bound the memory and the work for one peer.
 const (
-	// A handshake message costs up to 0.3 ms. So much of a core, and no more, can be
-	// taken by one peer: 8 in a second, after a burst of 8.
+	// handshakesPerSecond is the rate and the burst of one peer's handshake messages. Each costs up to 0.3 ms of CPU
+	// time.
 	handshakesPerSecond = 8
-	// A responder cannot know which of several first messages is alive.
+	// The responder keeps several sessions, because it cannot know which first message the initiator still uses.
 	maxUnconfirmed = 4
 	maxEstablished = 4
-	// Messages that wait for a session: a few small ones. The rest comes again.
+	// These bound the messages that wait for a session. Package acked resends the messages that are dropped.
 	maxWaiting      = 32
 	maxWaitingBytes = 256 << 10
-	// Unfinished messages: the window of package acked, 256 KiB in each of a few
-	// lanes, arrives mixed. 1 MiB for a peer, 127 MiB for 127 of them at their worst.
+	// These bound the partly received messages. Package acked has 256 KiB in flight on each of a few streams, and their
+	// pieces arrive interleaved. The worst case is 1 MiB per peer, or 127 MiB for 127 peers.
 	maxPartial      = 64
 	maxPartialBytes = 1 << 20
 
-	// windowSize is the number of packets that may overtake one: fewer are in flight to a peer over several routes.
+	// windowSize is the number of later packets that may overtake a packet. It exceeds the packets in flight to a peer
+	// over all routes.
 	windowSize = 1024
 
 	rekeyPackets = 1 << 20
 	rekeyBytes   = 1 << 30
-	// maxCounter is far below what the cipher allows, 2^64-1 packets, and far above
-	// rekeyPackets. The library does not check it for us.
+	// maxCounter is a hard limit on the packets of a session. It is far above rekeyPackets, and far below the cipher's
+	// limit of 2^64-1. The Noise library does not check explicit counters.
 	maxCounter = 1 << 32
 )
 
 // ErrConfig reports a Config that cannot work.
 var ErrConfig = errors.New("invalid configuration")
 
-// Faults a peer can commit.
+// These are the kinds of faults that the machine reports.
 const (
-	FaultNotPeer    = "not_peer"             // a packet from someone who is not in the roster
-	FaultMalformed  = "malformed_packet"     // a packet, or a plaintext, of no known form
-	FaultOverlayKey = "unusable_overlay_key" // a card with a key of low order, or with ours
+	FaultNotPeer    = "not_peer"             // a packet from a node that is not in the roster
+	FaultMalformed  = "malformed_packet"     // a packet or plaintext that does not decode
+	FaultOverlayKey = "unusable_overlay_key" // a key of low order, or a copy of this member's key
 )
 
-// Member is one of the roster.
+// A Member is an entry of the roster.
 type Member struct {
 	ID      protocols.NodeID
-	Overlay [32]byte // X25519 public key, from its card; zeros if that is not known here
+	Overlay [32]byte // the X25519 public key from its card; zero if it is not known yet
 }
 
-// Config of a Machine. All fields are required.
+// Config configures a Machine. All fields are required.
 type Config struct {
 	// Context is a hash of federation, epoch and roster.
 	Context [32]byte
-	// Members in the order of the roster; Self is among them.
+	// Members is the roster, in order. It must contain Self.
 	Members []Member
 	Self    protocols.NodeID
 	// Secret returns a copy of this member's overlay secret key.
 	Secret func() [32]byte
-	// Boot is greater than at every earlier start of this member, if it could be
-	// arranged; SetBoot corrects it. Peers refuse handshakes of an earlier boot.
+	// Incarnation must be greater than at every earlier start of this member, because peers refuse the handshakes of an
+	// earlier incarnation. If the member was restored from old records, SetIncarnation corrects the value.
 	Boot uint64
 	Rand io.Reader // cryptographically secure
 }
@@ -99,15 +100,15 @@ type Config struct {
 // Event is a Packet or an Opened.
 type Event interface{ event() }
 
-// Packet is to be carried to a member. It stands in Effects.Out, not in Send,
-// because it goes through package overlay, which wants to know the attempt.
+// A Packet must be carried to the member To. It is an event in Effects.Out and not an envelope in Effects.Send, because
+// package overlay also needs Try to choose the routes.
 type Packet struct {
 	To   protocols.NodeID
 	Body []byte
-	Try  int // 0 for the first attempt; handshakes begin at 1, because others wait for them
+	Try  int // number of earlier attempts; handshakes start at 1, because messages wait for them
 }
 
-// Opened is a message. Its sender is proved. Body belongs to the receiver of the event.
+// Opened is a decrypted message whose sender is authenticated. Body belongs to the receiver of the event.
 type Opened struct {
 	From protocols.NodeID
 	Body []byte
@@ -116,7 +117,7 @@ type Opened struct {
 func (Packet) event() {}
 func (Opened) event() {}
 
-// Effects of this machine. Persist, Send and Work are always empty.
+// Effects are the effects of a Machine. Persist, Send and Work are always empty.
 type Effects = protocols.Effects[Event]
 
 // Machine holds the sessions with all peers. It is not safe for concurrent use.
@@ -124,12 +125,12 @@ type Machine struct {
 	cfg   Config
 	index uint16
 	peers map[protocols.NodeID]*peer
-	order []*peer // in the order of the roster: effects never follow that of a map
-	count uint64  // handshakes begun, over all peers
+	order []*peer // in the order of the roster, so that the order of effects is deterministic
+	count uint64  // handshakes that this member has started, with all peers
 }
 
-// New makes a machine without sessions. A member whose overlay key cannot be used is
-// named in a Fault and never spoken to; it harms only itself, so it is no error.
+// New returns a machine without sessions. If another member's overlay key is unusable, New reports a Fault and the
+// machine exchanges no packets with that member. That is not an error, because it harms only that member.
 func New(cfg Config) (*Machine, Effects, error) {
 	var e Effects
 	if cfg.Rand == nil || cfg.Secret == nil || len(cfg.Members) > protocols.MaxRoster {
@@ -159,13 +160,13 @@ func New(cfg Config) (*Machine, Effects, error) {
 	return m, e, nil
 }
 
-// check reports whether the peer's key can be used. With our own key as the peer's, a
-// handshake succeeds with ourselves. With a key of low order everybody knows the shared
-// secret; the library refuses it.
+// check sets p.unusable, and reports a fault if the peer's key is invalid. If the peer's key equalled this member's
+// key, this member could complete a handshake with itself. A key of low order gives a publicly known shared secret, and
+// the library refuses it.
 func (p *peer) check(secret *[32]byte, e *Effects) {
 	p.unusable = true
 	if p.static == [32]byte{} {
-		return // not known
+		return // the key is not known yet
 	}
 	if _, err := curve25519.X25519(secret[:], p.static[:]); err != nil || p.static == p.m.cfg.Members[p.m.index].Overlay {
 		e.Blame(p.id, FaultOverlayKey, "")
@@ -174,8 +175,8 @@ func (p *peer) check(secret *[32]byte, e *Effects) {
 	p.unusable = false
 }
 
-// SetKey sets the overlay key of a peer, unless one is known: the caller has it from the peer itself, and a key from a
-// card has more signatures.
+// SetKey sets the overlay key of a peer, unless a key is already known. It is for a key that the peer itself has
+// announced, which must not override the key in the peer's card.
 func (m *Machine) SetKey(id protocols.NodeID, overlay [32]byte) Effects {
 	var e Effects
 	if p := m.peers[id]; p != nil && p.static == [32]byte{} {
@@ -187,7 +188,7 @@ func (m *Machine) SetKey(id protocols.NodeID, overlay [32]byte) Effects {
 	return e
 }
 
-// PublicKey is the overlay key that belongs to a secret.
+// PublicKey returns the X25519 public key of an overlay secret.
 func PublicKey(secret *[32]byte) [32]byte {
 	public, err := curve25519.X25519(secret[:], curve25519.Basepoint)
 	if err != nil {
@@ -196,8 +197,8 @@ func PublicKey(secret *[32]byte) [32]byte {
 	return [32]byte(public)
 }
 
-// SetBoot replaces Config.Boot, when it turned out that peers have seen a later one.
-// Peers refuse the handshakes that are under way, so these begin again.
+// SetIncarnation replaces Config.Incarnation after the member has learned that peers have seen a later incarnation. It
+// restarts the handshakes in progress, because peers would refuse them.
 func (m *Machine) SetBoot(boot uint64) {
 	m.cfg.Boot = boot
 	for _, p := range m.order {
@@ -208,9 +209,9 @@ func (m *Machine) SetBoot(boot uint64) {
 	}
 }
 
-// Send seals a message of 1 to MaxMessage bytes for a peer, or begins a handshake and
-// holds the message for it, within bounds. try is how often the message was sent
-// before. Another size or peer is a bug of the caller: Send panics.
+// Send encrypts a message of 1 to MaxMessage bytes for a peer. If there is no session, Send starts a handshake and
+// keeps the message in a bounded queue. try is the number of earlier attempts to send the message. Send panics if the
+// size is out of range or the peer is unknown.
 func (m *Machine) Send(now protocols.Time, to protocols.NodeID, message []byte, try int) Effects {
 	var e Effects
 	p := m.peers[to]
@@ -223,7 +224,7 @@ func (m *Machine) Send(now protocols.Time, to protocols.NodeID, message []byte, 
 	return e
 }
 
-// Step handles a packet. from is the sender according to the member that delivered it.
+// Step processes a packet. from is the claimed sender, which selects the key and the sessions that are tried.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	var e Effects
 	p := m.peers[from]
@@ -266,13 +267,13 @@ func (m *Machine) Deadline() protocols.Time {
 	return d
 }
 
-// Established reports whether messages for a peer leave at once.
+// Established reports whether a session with a peer exists, so that messages are sent without a handshake.
 func (m *Machine) Established(id protocols.NodeID) bool {
 	p := m.peers[id]
 	return p != nil && p.current != nil
 }
 
-// random fills b.
+// random fills b from Config.Rand.
 func (m *Machine) random(b []byte) {
 	if _, err := io.ReadFull(m.cfg.Rand, b); err != nil {
 		panic(fmt.Sprintf("sealed: read randomness: %v", err)) // the reader of package crypto/rand never fails

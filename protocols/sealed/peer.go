@@ -19,23 +19,23 @@ type peer struct {
 	asking   *asking
 	askDue   bool
 	tries    int            // first messages sent since there was last a session
-	askFrom  protocols.Time // no new one before
-	wanted   protocols.Time // when somebody last wanted a session
+	askFrom  protocols.Time // the earliest time for a new handshake
+	wanted   protocols.Time // when a session was last needed
 	answered answered
-	greatest [16]byte         // boot and count of the newest handshake that the peer began
-	work     protocols.Bucket // handshake messages that may be worked on
+	greatest [16]byte         // incarnation and count of the peer's newest handshake
+	work     protocols.Bucket // limits the handshake messages that are processed
 
 	sessions []*session // oldest first
-	current  *session   // the one that is sent on; nil: none
+	current  *session   // the session used for sending, or nil
 	waiting  []waiting
-	bytes    int // of waiting
+	bytes    int // total size of waiting
 
-	handshakes uint64 // completed
+	handshakes uint64 // number of completed handshakes
 	repeated   uint64 // packets whose counter had been used or was too old
 	refused    uint64 // packets that did not verify, or came too fast
 }
 
-// waiting is a message that came before there was a session.
+// waiting is a message that waits for a session.
 type waiting struct {
 	message []byte
 	try     int
@@ -64,7 +64,7 @@ func (p *peer) send(now protocols.Time, message []byte, try int, e *Effects) {
 	}
 }
 
-// hold keeps a message until there is a session; the oldest give way.
+// hold queues a message until a session exists. If the queue is full, it drops the oldest messages.
 func (p *peer) hold(message []byte, try int) {
 	p.waiting = append(p.waiting, waiting{message, try})
 	p.bytes += len(message)
@@ -92,16 +92,16 @@ func (p *peer) sealPiece(now protocols.Time, s *session, pc piece, try int, e *E
 	p.emit(packet, try, e)
 }
 
-// data opens a packet.
+// data decrypts a data packet, and delivers the message that it completes.
 func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 	s := p.session(pk.session)
 	if s == nil {
-		// A restart, of one of us. The sender is told by a handshake: there is no
-		// message that says "unknown session", because anybody could send it.
+		// One end has restarted, so this member starts a new handshake. The protocol has no "unknown session" message,
+		// because a forwarder could forge it.
 		p.wanted = now
 		p.ask(now, e)
 		if a := p.asking; a != nil {
-			// The peer can be heard: no reason to wait long for its answer.
+			// Packets from the peer arrive, so the back-off of the handshake is reset.
 			a.wait, a.next = askMin, min(a.next, max(now, a.sent+askSpacing))
 		}
 		return
@@ -115,7 +115,8 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 		p.refused++
 		return
 	}
-	// Only now: a forgery must neither use up a counter nor confirm a session.
+	// The state changes only after authentication, so that a forgery can neither use up a counter nor confirm a
+	// session.
 	s.window.Mark(pk.counter)
 	s.opened, s.used = now, now
 	s.bytes += uint64(len(plain))
@@ -136,14 +137,14 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 	}
 }
 
-// add keeps a session that a handshake made; the oldest unconfirmed one gives way.
+// add stores a new session. If there are too many unconfirmed sessions, it removes the oldest.
 func (p *peer) add(s *session) {
 	p.sessions = append(p.sessions, s)
 	p.bound(maxUnconfirmed, func(s *session) bool { return !s.established })
 }
 
-// establish begins to send on a session, or only to receive if the other end began
-// one at the same time that has precedence.
+// establish marks a session as established, and makes it the session for sending. If both ends initiated simultaneously
+// and the current session has precedence, the new session is used only for receiving.
 func (p *peer) establish(now protocols.Time, s *session) {
 	s.established, s.born = true, now
 	p.tries = 0
@@ -151,16 +152,16 @@ func (p *peer) establish(now protocols.Time, s *session) {
 	old := p.current
 	if old == nil || !simultaneous(old, s) || old.counter+maxPieces > maxCounter || p.byLower(s) {
 		if old != nil {
-			old.opened = now // what is on its way may take RetireAfter from here
+			old.opened = now // packets in flight on the old session get RetireAfter from now
 		}
 		p.current = s
 	}
 	p.bound(maxEstablished, func(s *session) bool { return s.established && s != p.current })
 }
 
-// simultaneous reports whether both ends began at once: the first message of one of
-// the sessions, which follow each other closely, came while the other was being
-// asked for. If it came later it may tell of a restart.
+// simultaneous reports whether both ends initiated at once. That is so if the sessions were established close together,
+// and the peer's first message arrived while this member's own handshake was in progress. A first message that arrives
+// later may indicate a restart of the peer.
 func simultaneous(old, s *session) bool {
 	return (old.crossed || s.crossed) && s.born < old.born+crossing
 }
@@ -168,8 +169,8 @@ func simultaneous(old, s *session) bool {
 // byLower reports whether the member with the lower index began the session.
 func (p *peer) byLower(s *session) bool { return s.initiated == (p.m.index < p.index) }
 
-// bound removes a session of a kind if there are more than limit: the one on which
-// nothing opened for longest.
+// bound removes one session if more than limit sessions match kind. It removes the session that has gone longest
+// without receiving a packet.
 func (p *peer) bound(limit int, kind func(*session) bool) {
 	all := slices.DeleteFunc(slices.Clone(p.sessions), func(s *session) bool { return !kind(s) })
 	if len(all) > limit {
@@ -178,7 +179,7 @@ func (p *peer) bound(limit int, kind func(*session) bool) {
 	}
 }
 
-// remove ends sessions.
+// remove deletes the sessions for which over returns true.
 func (p *peer) remove(over func(*session) bool) {
 	p.sessions = slices.DeleteFunc(p.sessions, func(s *session) bool {
 		if !over(s) {
@@ -188,7 +189,7 @@ func (p *peer) remove(over func(*session) bool) {
 			p.current = nil
 		}
 		if s == p.answered.session {
-			p.answered = answered{} // it should no longer be announced
+			p.answered = answered{} // the answer must not be resent for a deleted session
 		}
 		return true
 	})

@@ -10,27 +10,27 @@ import (
 
 // session is one pair of keys with a peer.
 type session struct {
-	initiated   bool // by this member
-	established bool // the peer is known to have it, too: it may be sent on
-	crossed     bool // begun by the peer, while we were asking for one
+	initiated   bool // this member was the initiator
+	established bool // the peer is known to have the keys, so the session may be used for sending
+	crossed     bool // the peer initiated it while this member's own handshake was in progress
 	own, theirs uint32
 	seal, open  noise.Cipher
 
-	counter uint64 // of the next packet to send
+	counter uint64 // counter of the next packet to send
 	window  protocols.Window
-	bytes   uint64 // both ways
+	bytes   uint64 // plaintext bytes in both directions
 
 	born   protocols.Time // when it was established
-	opened protocols.Time // when a packet opened last
-	used   protocols.Time // when a packet was sent or opened last
+	opened protocols.Time // when a packet was last decrypted
+	used   protocols.Time // when a packet was last sent or decrypted
 
 	partial      []partial // unfinished messages, oldest first
 	partialBytes int
 }
 
-// newSession takes the two states that the library returns: always the one from initiator
-// to responder first. Only their ciphers are used, with the session's own counters:
-// the library's counters end a session with the first packet that is lost.
+// newSession creates a session from the two cipher states of a handshake. there is the direction from initiator to
+// responder. The session uses their ciphers with explicit counters, because the library's implicit counters would break
+// the session at the first lost packet.
 func newSession(now protocols.Time, initiated bool, own, theirs uint32, there, back *noise.CipherState) *session {
 	if !initiated {
 		there, back = back, there
@@ -39,7 +39,7 @@ func newSession(now protocols.Time, initiated bool, own, theirs uint32, there, b
 		window: protocols.NewWindow(windowSize), opened: now, used: now}
 }
 
-// worn reports whether the session should be replaced.
+// needsRekey reports whether the session should be replaced.
 func (s *session) worn(now protocols.Time) bool {
 	after := protocols.Time(RekeyAfter)
 	if !s.initiated {
@@ -53,11 +53,11 @@ type partial struct {
 	first  uint64 // counter of its first piece
 	count  uint8
 	pieces [maxPieces][]byte
-	held   uint8 // pieces
+	held   uint8 // number of pieces received
 	bytes  int
 }
 
-// collect takes a piece and returns the message if it was the last one missing.
+// collect stores a piece, and returns the message if the piece completes it.
 func (s *session) collect(counter uint64, pc piece) []byte {
 	if pc.count == 1 {
 		return pc.data
@@ -76,7 +76,7 @@ func (s *session) collect(counter uint64, pc piece) []byte {
 	}
 	m := &s.partial[at]
 	if m.count != pc.count || m.pieces[pc.position] != nil {
-		return nil // the peer contradicts itself: its message stays unfinished
+		return nil // the peer's pieces are inconsistent, so the message stays incomplete
 	}
 	m.pieces[pc.position] = pc.data
 	m.held++

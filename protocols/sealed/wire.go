@@ -13,22 +13,21 @@ import (
 // A packet is one of three kinds; integers are big-endian.
 //
 //	first:  kind u8=1 | Noise KK message 1 (32 bytes of key, 20 of payload, 16 of tag)
-//	answer: kind u8=2 | Noise KK message 2 (32 bytes of key,  8 of payload, 16 of tag)
+//	answer: kind u8=2 | Noise KK message 2 (32 bytes of key, 8 of payload, 16 of tag)
 //	data:   kind u8=3 | session u32 | counter u64 | ciphertext
 //
-//	payload of first:  boot u64 | count u64 | session of the initiator u32
+//	payload of first:  incarnation u64 | count u64 | session of the initiator u32
 //	payload of answer: session of the responder u32 | session of the initiator u32
 //
-// The number of a session is chosen at random by the end that receives under it. In
-// a handshake it is inside the ciphertext, so that nobody can change it on the way.
-// The 13 bytes before the ciphertext of data are its associated data; the nonce is
-// the counter.
+// Each end chooses the random session number under which it receives. In a handshake the number is encrypted, so that a
+// forwarder cannot change it. In a data packet, the 13 bytes before the ciphertext are the associated data, and the
+// counter is the nonce.
 //
-// A plaintext of data has one of paddedSizes bytes:
+// The plaintext of a data packet has one of the lengths in paddedSizes:
 //
 //	position u8 | count u8 | length u16 | that many bytes | zeros
 //
-// count 0 is a packet without a message: it only confirms.
+// A packet with count 0 carries no message, and only confirms the session.
 const (
 	kindFirst  = 1
 	kindAnswer = 2
@@ -47,13 +46,13 @@ const (
 	maxPiece    = 12<<10 - pieceHeader
 	maxPieces   = 6
 
-	// MaxMessage is the largest message, in bytes: six pieces. A frame of package
-	// acked, 64 KiB, and the name of its protocol fit.
+	// MaxMessage is the size of the largest message in bytes, which is six pieces. It has room for a 64 KiB frame of
+	// package acked and the name of its protocol.
 	MaxMessage = maxPieces * maxPiece
 )
 
-// paddedSizes of plaintexts. An acknowledgement and a vote look alike, a vote and a
-// key generation message do not; hiding more would cost more.
+// paddedSizes lists the lengths to which plaintexts are padded. A forwarder cannot distinguish an acknowledgement from
+// a vote, but can distinguish a vote from a key generation message. Hiding that too would cost much more bandwidth.
 var paddedSizes = []int{256, 1 << 10, 4 << 10, 12 << 10}
 
 var errPacket = errors.New("malformed packet")
@@ -61,15 +60,15 @@ var errPacket = errors.New("malformed packet")
 // packet is a decoded packet; the slices alias what was decoded.
 type packet struct {
 	kind    byte
-	noise   []byte // of a handshake
-	session uint32 // of data, as all below
+	noise   []byte // only in a handshake
+	session uint32 // this field and the following fields are only in data
 	counter uint64
 	header  []byte
 	sealed  []byte
 }
 
-// decodePacket parses a packet. It checks sizes exactly: those of handshakes are
-// fixed, and data has one of four.
+// decodePacket parses a packet. It checks sizes exactly: a handshake message has a fixed size, and a data packet has
+// one of four sizes.
 func decodePacket(b []byte) (packet, error) {
 	var p packet
 	s := cryptobyte.String(b)
@@ -97,7 +96,7 @@ func dataHead(session uint32, counter uint64) []byte {
 	return binary.BigEndian.AppendUint64(b, counter)
 }
 
-// piece is a part of a message: the one at position of count.
+// A piece is a fragment of a message. position is its index among the count fragments.
 type piece struct {
 	position, count uint8
 	data            []byte
@@ -113,8 +112,8 @@ func (p piece) encode() []byte {
 	return b
 }
 
-// decodePiece parses a plaintext. data aliases it. Whatever it accepts, encode turns
-// into the same bytes again.
+// decodePiece parses a plaintext, and the result aliases b. It accepts only the canonical encoding that encode
+// produces.
 func decodePiece(b []byte) (piece, error) {
 	var p piece
 	var length uint16

@@ -1,4 +1,4 @@
-// Package peers has what the packages of p2p ask of a peer's ID, addresses and words.
+// Package peers has helpers for peer IDs, multiaddrs and peer-supplied text, which the packages under p2p share.
 package peers
 
 import (
@@ -23,7 +23,7 @@ func IsEd25519(id peer.ID) bool {
 	return err == nil && key.Type() == pb.KeyType_Ed25519
 }
 
-// RelayOf returns the relay of a circuit address, and whether it is one.
+// RelayOf returns the relay of a circuit address, and reports whether a is a circuit address.
 func RelayOf(a ma.Multiaddr) (peer.ID, bool) {
 	var relay peer.ID
 	for _, c := range a {
@@ -37,8 +37,8 @@ func RelayOf(a ma.Multiaddr) (peer.ID, bool) {
 	return "", false
 }
 
-// Subnet returns the first bits of an address, ip4 or ip6 of them. It is zero for an
-// address without IP. A peer that comes through a relay counts as the relay.
+// Subnet returns the subnet of a, with a prefix of ip4 bits for IPv4 and ip6 bits for IPv6. It returns the zero value
+// for a multiaddr without an IP address. For a circuit address, it returns the subnet of the relay.
 func Subnet(a ma.Multiaddr, ip4, ip6 int) netip.Prefix {
 	ip, _ := manet.ToIP(a)
 	addr, _ := netip.AddrFromSlice(ip)
@@ -51,10 +51,10 @@ func Subnet(a ma.Multiaddr, ip4, ip6 int) netip.Prefix {
 	return net
 }
 
-// Customer is the subnet that one customer of a provider has: an IPv4 address, or an IPv6 /56.
+// Customer returns the subnet that one customer of an ISP typically controls: an IPv4 address, or an IPv6 /56.
 func Customer(a ma.Multiaddr) netip.Prefix { return Subnet(a, 32, 56) }
 
-// Rate limits what each customer does, see Customer.
+// Rate returns a limiter that applies the limit each to every subnet that Customer returns.
 func Rate(each rate.Limit) rate.SubnetLimiter {
 	return rate.SubnetLimiter{
 		IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: each}},
@@ -63,10 +63,10 @@ func Rate(each rate.Limit) rate.SubnetLimiter {
 	}
 }
 
-// ErrAddress says that an address of the configuration is not usable.
+// ErrAddress means that an address in the configuration is not usable.
 var ErrAddress = errors.New("unusable address")
 
-// Parse reads multiaddrs. What says in errors what they are for.
+// Parse parses multiaddrs. The parameter what describes their purpose in error messages.
 func Parse(what string, list []string) ([]ma.Multiaddr, error) {
 	out := make([]ma.Multiaddr, len(list))
 	for i, s := range list {
@@ -79,20 +79,20 @@ func Parse(what string, list []string) ([]ma.Multiaddr, error) {
 	return out, nil
 }
 
-// MaxLine bounds, in bytes, what is shown of a text that a peer had a hand in.
+// MaxLine is the most bytes that are displayed of a text that a peer can influence.
 const MaxLine = 300
 
-// Line makes any bytes a short line of valid text.
+// Line turns arbitrary bytes into one line of valid UTF-8, of at most MaxLine bytes.
 func Line(s string) string {
 	s = strings.Join(strings.Fields(s), " ")
 	return strings.ToValidUTF8(s[:min(len(s), MaxLine)], "")
 }
 
-// Reason is the text of an error in one line. It may hold an address or a line per
-// attempt, partly chosen by the peer.
+// Reason returns the text of an error as a Line. A dial error may have one line per attempt, and may contain addresses
+// that the peer chose.
 func Reason(err error) string { return Line(err.Error()) }
 
-// IsTimeout reports whether an error says that something took too long.
+// IsTimeout reports whether err is a time-out.
 func IsTimeout(err error) bool {
 	var t interface{ Timeout() bool }
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &t) && t.Timeout()
