@@ -114,9 +114,10 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	}
 	a.last = append(a.last, conns.Close)
 	isMember := func(id peer.ID) bool {
-		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, find.SeedTag) || h.ways.HasSlot(id)
+		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, find.SeedTag) || h.paths.HasSlot(id)
 	}
-	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember, h.find.Home)
+	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember,
+		h.find.IsKnownSubnet)
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
@@ -192,13 +193,16 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 
 // newAutoNAT creates the AutoNAT client and server. The server dials peers back from a second identity, so that it
 // cannot reuse an existing connection.
-func (a *assembled) newAutoNAT(cfg Config, gate gater, limits network.ResourceManager, seen []swarm.Option, opts []autonatv2.AutoNATOption) (*autonatv2.AutoNAT, error) {
+func (a *assembled) newAutoNAT(
+	cfg Config, gate gater, limits network.ResourceManager, seen []swarm.Option, opts []autonatv2.AutoNATOption,
+) (*autonatv2.AutoNAT, error) {
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("make a key to dial back with: %w", err)
 	}
 	bus := eventbus.NewBus()
-	sw, _, err := a.newSwarm(cfg, identity, bus, gate, limits, append(seen, swarm.WithDialRanker(swarm.NoDelayDialRanker), swarm.WithReadOnlyBlackHoleDetector())...)
+	sw, _, err := a.newSwarm(cfg, identity, bus, gate, limits,
+		append(seen, swarm.WithDialRanker(swarm.NoDelayDialRanker), swarm.WithReadOnlyBlackHoleDetector())...)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +215,10 @@ func (a *assembled) newAutoNAT(cfg Config, gate gater, limits network.ResourceMa
 
 // newSwarm creates the swarm of one identity. It runs Noise and yamux over the configured transports, and adds QUIC if
 // Config.QUIC is set.
-func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus, gate gater, limits network.ResourceManager, opts ...swarm.Option) (*swarm.Swarm, transport.Upgrader, error) {
+func (a *assembled) newSwarm(
+	cfg Config, identity crypto.PrivKey, bus event.Bus, gate gater, limits network.ResourceManager,
+	opts ...swarm.Option,
+) (*swarm.Swarm, transport.Upgrader, error) {
 	id, err := peer.IDFromPrivateKey(identity)
 	if err != nil {
 		return nil, nil, fmt.Errorf("derive peer id: %w", err)
@@ -228,7 +235,8 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 		swarm.WithDialRanker(rankDials),
 		swarm.WithMultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: cfg.nameResolver()}),
 	}, opts...)
-	sw, err := swarm.NewSwarm(id, peers, bus, append(opts, swarm.WithConnectionGater(gate), swarm.WithResourceManager(limits))...)
+	sw, err := swarm.NewSwarm(id, peers, bus,
+		append(opts, swarm.WithConnectionGater(gate), swarm.WithResourceManager(limits))...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("start libp2p: %w", err)
 	}
@@ -269,7 +277,9 @@ func (a *assembled) newSwarm(cfg Config, identity crypto.PrivKey, bus event.Bus,
 	return sw, up, nil
 }
 
-func (a *assembled) addQUIC(cfg Config, sw *swarm.Swarm, identity crypto.PrivKey, gate gater, limits network.ResourceManager) error {
+func (a *assembled) addQUIC(
+	cfg Config, sw *swarm.Swarm, identity crypto.PrivKey, gate gater, limits network.ResourceManager,
+) error {
 	secret, err := identity.Raw()
 	if err != nil {
 		return err

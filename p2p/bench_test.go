@@ -74,7 +74,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 
 // BenchmarkRawStream is the same over a bare libp2p stream: the floor.
 func BenchmarkRawStream(b *testing.B) {
-	alice, bob := stranger(b, "alice"), stranger(b, "bob")
+	alice, bob := nonMember(b, "alice"), nonMember(b, "bob")
 	if err := bob.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		b.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func BenchmarkRawStream(b *testing.B) {
 // until it has addresses of its five members, among -nodes servers of the DHT, a fifth
 // of which lie.
 func BenchmarkFind(b *testing.B) {
-	o := newOverlay(b, *overlayNodes*4/5, *overlayNodes/5, allLies)
+	o := newOverlay(b, *overlayNodes*4/5, *overlayNodes/5, allAttacks)
 	_, ids := o.join()
 	var all []time.Duration
 	for i := 0; b.Loop(); i++ {
@@ -126,7 +126,8 @@ func BenchmarkConnect(b *testing.B) {
 	b.ReportAllocs()
 	before := processorTime(b)
 	for i := 0; b.Loop(); i++ { // each from an address of its own, as limits are per address
-		c, err := wild.Dial(b.Context(), to, wild.Options{From: netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})})
+		c, err := wild.Dial(b.Context(), to,
+			wild.Options{From: netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})})
 		if err != nil {
 			b.Fatal(err)
 		}

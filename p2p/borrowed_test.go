@@ -24,7 +24,7 @@ func TestMemberRunsOnTheApplicationsHostAndLeavesItOpen(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		app := stranger(t, "bob")
+		app := nonMember(t, "bob")
 		for run := 1; run <= 2; run++ {
 			bob := start(t, on(t, app, "bob", ids, alice.Addrs()[0]))
 			alice.awaitCount(PeerUp{ID: bob.ID()}, run)
@@ -57,7 +57,7 @@ func TestRemovedMemberIsDownAlthoughTheApplicationKeepsTheConnection(t *testing.
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		app := stranger(t, "bob")
+		app := nonMember(t, "bob")
 		bob := start(t, on(t, app, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		bob.setMembers()
@@ -71,12 +71,12 @@ func TestRemovedMemberIsDownAlthoughTheApplicationKeepsTheConnection(t *testing.
 func TestUnusableHostIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
-		busy := stranger(t, "bob")
+		busy := nonMember(t, "bob")
 		start(t, on(t, busy, "bob", ids))
 		listening := config(t, "alice", ids)
-		listening.Host = stranger(t, "alice")
+		listening.Host = nonMember(t, "alice")
 		for name, cfg := range map[string]Config{
-			"another identity":      on(t, stranger(t, "mallory"), "alice", ids),
+			"another identity":      on(t, nonMember(t, "mallory"), "alice", ids),
 			"a second member":       on(t, busy, "bob", ids),
 			"with a listen address": listening,
 		} {
@@ -91,7 +91,7 @@ func TestAnswerersIncludePeersThatAreNoMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 1)
 		alice := start(t, config(t, "alice", ids))
-		alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+		alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 		bob := start(t, config(t, "bob", nil, alice.Addrs()[0]))
 		eventually(t, "bob finds that alice answers", func() bool {
 			return slices.Equal(bob.Answerers(HistoryProtocol), []protocols.NodeID{alice.ID()})

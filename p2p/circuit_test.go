@@ -92,13 +92,16 @@ func TestCircuitsAreNotNested(t *testing.T) {
 			t.Errorf("over two relays: %s", got)
 		}
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
-		if err := carol.Connect(ctx, peer.AddrInfo{ID: bob.self, Addrs: []ma.Multiaddr{through(alice.self, bob.self)}}); err != nil {
+		if err := carol.Connect(ctx, peer.AddrInfo{
+			ID: bob.self, Addrs: []ma.Multiaddr{through(alice.self, bob.self)},
+		}); err != nil {
 			t.Fatal(err)
 		}
 		if got := askRelay(t, carol, bob.self, connectTo(dave.ID())); got != pbv2.Status_PERMISSION_DENIED {
 			t.Errorf("a circuit over a circuit: %s", got)
 		}
-		if got := askRelay(t, carol, bob.self, &pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()}); got != pbv2.Status_PERMISSION_DENIED {
+		if got := askRelay(t, carol, bob.self,
+			&pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()}); got != pbv2.Status_PERMISSION_DENIED {
 			t.Errorf("a slot over a circuit: %s", got)
 		}
 	})
@@ -106,7 +109,7 @@ func TestCircuitsAreNotNested(t *testing.T) {
 
 // A stranger's circuit is cut after what strangers may send, and so many are open at
 // once and no more.
-func TestCircuitsOfStrangersAreCut(t *testing.T) {
+func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 1)
 		alice := start(t, config(t, "alice", ids))
@@ -122,7 +125,8 @@ func TestCircuitsOfStrangersAreCut(t *testing.T) {
 			received <- n
 		})
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
-		if err := mallory.Connect(ctx, peer.AddrInfo{ID: eve.ID(), Addrs: []ma.Multiaddr{through(alice.self, eve.ID())}}); err != nil {
+		if err := mallory.Connect(ctx,
+			peer.AddrInfo{ID: eve.ID(), Addrs: []ma.Multiaddr{through(alice.self, eve.ID())}}); err != nil {
 			t.Fatal(err)
 		}
 		s, err := mallory.NewStream(ctx, eve.ID(), "/test")
@@ -135,19 +139,19 @@ func TestCircuitsOfStrangersAreCut(t *testing.T) {
 		for err == nil {
 			_, err = s.Write(make([]byte, 4<<10))
 		}
-		if n := <-received; n == 0 || n > strangerBytes {
-			t.Errorf("%d bytes passed, want at most %d", n, strangerBytes)
+		if n := <-received; n == 0 || n > nonMemberBytes {
+			t.Errorf("%d bytes passed, want at most %d", n, nonMemberBytes)
 		}
 		eventually(t, "the circuit is closed", func() bool { return len(mallory.Network().ConnsToPeer(eve.ID())) == 0 })
 
 		refused := 0
-		for range reach.StrangerCircuits + 1 {
+		for range reach.NonMemberCircuits + 1 {
 			if askRelay(t, mallory, alice.self, connectTo(eve.ID())) == pbv2.Status_RESOURCE_LIMIT_EXCEEDED {
 				refused++
 			}
 		}
 		if refused != 1 {
-			t.Errorf("%d of %d circuits refused", refused, reach.StrangerCircuits+1)
+			t.Errorf("%d of %d circuits refused", refused, reach.NonMemberCircuits+1)
 		}
 	})
 }
@@ -169,7 +173,8 @@ func mallory(t *testing.T, instead func(peer.ID) peer.ID) (*node, *evilRelay) {
 	cfg.NoRelay = true // not honestly
 	seed := start(t, cfg)
 	evil := &evilRelay{Host: seed.host, instead: instead}
-	service, err := relay.New(evil, relay.WithInfiniteLimits(), relay.WithReservationAddressFilter(func(ma.Multiaddr) bool { return true }))
+	service, err := relay.New(evil, relay.WithInfiniteLimits(),
+		relay.WithReservationAddressFilter(func(ma.Multiaddr) bool { return true }))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,22 +225,28 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 			}
 			return to
 		})
-		alice, bob, carol := start(t, private(t, "alice", ids)), start(t, private(t, "bob", ids)), start(t, private(t, "carol", ids))
+		alice, bob, carol := start(t, private(t, "alice", ids)), start(t, private(t, "bob", ids)),
+			start(t, private(t, "carol", ids))
 		reserve(t, bob.host, seed)
 		reserve(t, carol.host, seed)
 		if err := alice.host.Connect(deadline(t), info(t, seed)); err != nil {
 			t.Fatal(err)
 		}
-		err := alice.host.Connect(deadline(t), peer.AddrInfo{ID: bob.self, Addrs: []ma.Multiaddr{through(seed.self, bob.self)}})
+		err := alice.host.Connect(deadline(t), peer.AddrInfo{
+			ID: bob.self, Addrs: []ma.Multiaddr{through(seed.self, bob.self)},
+		})
 		var mismatch sec.ErrPeerIDMismatch
 		if !errors.As(err, &mismatch) || mismatch.Expected != bob.self || mismatch.Actual != carol.self {
 			t.Fatalf("alice means bob and is connected to carol: %v", err)
 		}
-		if len(alice.host.Network().ConnsToPeer(carol.self)) != 0 || len(carol.host.Network().ConnsToPeer(alice.self)) != 0 {
+		if len(alice.host.Network().ConnsToPeer(carol.self)) != 0 ||
+			len(carol.host.Network().ConnsToPeer(alice.self)) != 0 {
 			t.Error("a connection is left")
 		}
 		// The same relay, asked for whom it does not swap.
-		if err := alice.host.Connect(deadline(t), peer.AddrInfo{ID: carol.self, Addrs: []ma.Multiaddr{through(seed.self, carol.self)}}); err != nil {
+		if err := alice.host.Connect(deadline(t), peer.AddrInfo{
+			ID: carol.self, Addrs: []ma.Multiaddr{through(seed.self, carol.self)},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrNotMember means that a peer is not a member.
-var ErrStranger = errors.New("not a member")
+var ErrNotMember = errors.New("not a member")
 
 // Probe requests a member's current time. ahead is how far the member's clock is ahead of ours. The value is the
 // member's own claim, and is accurate to half of the round-trip time rtt. Probe does not dial a member that is not
@@ -38,9 +38,9 @@ var ErrStranger = errors.New("not a member")
 func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.Duration, err error) {
 	l := h.link(peer.ID(id))
 	if l == nil {
-		return 0, 0, ErrStranger
+		return 0, 0, ErrNotMember
 	}
-	if !h.ways.Connected(l.id) {
+	if !h.paths.Connected(l.id) {
 		return 0, 0, errDown
 	}
 	select {

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func TestProbeTellsTheClock(t *testing.T) {
+func TestProbeReportsTheClockOffset(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		late := config(t, "bob", ids)
@@ -35,7 +35,7 @@ func TestProbeTellsTheClock(t *testing.T) {
 			t.Errorf("a member that is away: %v", err)
 		}
 		_, mallory := key(t, "mallory")
-		if _, _, err := alice.Probe(deadline(t), protocols.NodeID(mallory)); !errors.Is(err, ErrStranger) {
+		if _, _, err := alice.Probe(deadline(t), protocols.NodeID(mallory)); !errors.Is(err, ErrNotMember) {
 			t.Errorf("a stranger: %v", err)
 		}
 	})
@@ -47,7 +47,7 @@ func TestProbeHostile(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		mallory := stranger(t, "mallory")
+		mallory := nonMember(t, "mallory")
 		if err := mallory.Connect(deadline(t), info(t, alice)); err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestProbeHostile(t *testing.T) {
 			t.Error("a stranger was answered")
 		}
 
-		bob := stranger(t, "bob")
+		bob := nonMember(t, "bob")
 		answer := make(chan []byte, 1)
 		bob.SetStreamHandler(clockID, func(s network.Stream) {
 			s.Write(<-answer)
@@ -68,7 +68,7 @@ func TestProbeHostile(t *testing.T) {
 		if err := bob.Connect(deadline(t), info(t, alice)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "bob is connected", func() bool { return alice.ways.Connected(ids[1]) })
+		eventually(t, "bob is connected", func() bool { return alice.paths.Connected(ids[1]) })
 		answer <- []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 		if _, ahead, err := alice.Probe(deadline(t), protocols.NodeID(ids[1])); err != nil || ahead < 1000*time.Hour {
 			t.Errorf("ahead by %v, %v", ahead, err)

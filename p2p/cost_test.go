@@ -22,16 +22,17 @@ import (
 	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
-// BenchmarkWorkOfStrangers measures the processor time of what strangers may do, that of their own end
+// BenchmarkWorkOfNonMembers measures the processor time of what strangers may do, that of their own end
 // included, and adds up as much of it as the limits allow.
-func BenchmarkWorkOfStrangers(t *testing.B) {
+func BenchmarkWorkOfNonMembers(t *testing.B) {
 	const n = 5
 	alice := start(t, config(t, "alice", nil))
-	alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+	alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 	dialed := 0
 	dial := func() *wild.Conn { // limits are per address, too
 		dialed++
-		c, err := wild.Dial(t.Context(), info(t, alice), wild.Options{From: netip.AddrFrom4([4]byte{127, 9, 1, byte(dialed)})})
+		c, err := wild.Dial(t.Context(), info(t, alice),
+			wild.Options{From: netip.AddrFrom4([4]byte{127, 9, 1, byte(dialed)})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,10 +48,11 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 			least = min(least, processorTime(t)-began)
 		}
 		each := float64(least) / float64(count) / float64(check)
-		t.Logf("%6d %-19s in a second, each as much work as %6.3f signature checks: %5.0f", inSecond, what, each, each*float64(inSecond))
+		t.Logf("%6d %-19s in a second, each as much work as %6.3f signature checks: %5.0f", inSecond, what, each,
+			each*float64(inSecond))
 		total += each * float64(inSecond)
 	}
-	measure("handshakes", strangersHandshakes, 50, func() {
+	measure("handshakes", nonMembersHandshakes, 50, func() {
 		for range 50 {
 			c := dial()
 			if _, err := c.Protocols(t.Context()); err != nil {
@@ -60,7 +62,7 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 		}
 	})
 	conns := 2 * (2*n + 32)
-	measure("streams", strangersHandshakes*strangerStreamBurst+conns*strangerStreamRate, 10*100, func() {
+	measure("streams", nonMembersHandshakes*nonMemberStreamBurst+conns*nonMemberStreamRate, 10*100, func() {
 		for range 10 {
 			c := dial()
 			defer c.Close()
@@ -78,7 +80,7 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 	})
 	c := dial()
 	defer c.Close()
-	measure("tiny frames", strangersBytes/(2*readCost), MaxQuestion, func() { // of each, header and body are read
+	measure("tiny frames", nonMembersBytes/(2*readCost), MaxQuestion, func() { // of each, header and body are read
 		s, err := c.Open(t.Context(), wireID(HistoryProtocol))
 		if err != nil {
 			t.Fatal(err)
@@ -103,7 +105,8 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 		}
 		ask, answers := pbio.NewDelimitedWriter(s), pbio.NewDelimitedReader(r, 256<<10)
 		for i := range 100 {
-			if err := ask.WriteMsg(kadpb.NewMessage(kadpb.Message_FIND_NODE, binary.BigEndian.AppendUint32(nil, uint32(i)), 0)); err != nil {
+			if err := ask.WriteMsg(kadpb.NewMessage(kadpb.Message_FIND_NODE,
+				binary.BigEndian.AppendUint32(nil, uint32(i)), 0)); err != nil {
 				t.Fatal(err)
 			}
 			if err := answers.ReadMsg(new(kadpb.Message)); err != nil {
@@ -113,7 +116,8 @@ func BenchmarkWorkOfStrangers(t *testing.B) {
 	})
 	t.Logf("together %.0f checks, of %v each", total, check)
 	if total > bounds.StrangersWork {
-		t.Errorf("strangers can cost as much as %.0f signature checks a second, want at most %d", total, bounds.StrangersWork)
+		t.Errorf("strangers can cost as much as %.0f signature checks a second, want at most %d", total,
+			bounds.StrangersWork)
 	}
 }
 
@@ -139,30 +143,31 @@ func checkTime(t testing.TB) time.Duration {
 	return (processorTime(t) - began) / count
 }
 
-// TestMemoryOfStrangers: strangers come from everywhere, and open all the connections and streams that
+// TestMemoryOfNonMembers: strangers come from everywhere, and open all the connections and streams that
 // they get. What they send and nobody reads is accounted for by libp2p, so its limit is added.
-func TestMemoryOfStrangers(t *testing.T) {
+func TestMemoryOfNonMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 5)
 		alice := start(t, config(t, "alice", ids))
 		before := heap()
 		for i := range 250 {
-			c, err := wild.Dial(deadline(t), info(t, alice), wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 1, byte(i)}))})
+			c, err := wild.Dial(deadline(t), info(t, alice),
+				wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 1, byte(i)}))})
 			if err != nil {
 				continue
 			}
 			defer c.Close()
-			for range strangerStreams {
+			for range nonMemberStreams {
 				c.OpenSilent(deadline(t)) // may be refused
 			}
 		}
 		synctest.Wait()
 		held, conns := heap()-before, len(alice.host.Network().Conns())
-		t.Logf("%d connections hold %d MiB, and %d MiB unread", conns, held>>20, strangersMemory(len(ids))>>20)
+		t.Logf("%d connections hold %d MiB, and %d MiB unread", conns, held>>20, nonMembersMemory(len(ids))>>20)
 		if conns < 30 {
 			t.Errorf("strangers have only %d connections", conns)
 		}
-		if held += strangersMemory(len(ids)); held > bounds.StrangersMemory {
+		if held += nonMembersMemory(len(ids)); held > bounds.StrangersMemory {
 			t.Errorf("strangers can have a member hold %d MiB, want at most %d", held>>20, bounds.StrangersMemory>>20)
 		}
 	})
@@ -186,12 +191,14 @@ func TestMemoryOfOneMember(t *testing.T) {
 			}
 		}
 		held := heap() - before
-		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20, (memberUnread+maxInbox*MaxFrame)>>20)
+		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20,
+			(memberUnread+maxInbox*MaxFrame)>>20)
 		if held < len(Channels())*maxQueueBytes/2 {
 			t.Errorf("only %d bytes wait for a member that does not read", held)
 		}
 		if held += memberUnread + maxInbox*MaxFrame; held > bounds.MemberConnection {
-			t.Errorf("a member can have another one hold %d MiB, want at most %d", held>>20, bounds.MemberConnection>>20)
+			t.Errorf("a member can have another one hold %d MiB, want at most %d", held>>20,
+				bounds.MemberConnection>>20)
 		}
 	})
 }

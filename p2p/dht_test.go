@@ -64,9 +64,9 @@ func TestFindFederation(t *testing.T) {
 }
 
 // liar is a DHT server that answers every question alike.
-func liar(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message) (host.Host, string) {
+func attacker(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message) (host.Host, string) {
 	t.Helper()
-	h := stranger(t, name)
+	h := nonMember(t, name)
 	h.SetStreamHandler(find.Protocol, func(s network.Stream) {
 		defer s.Close()
 		r, w := pbio.NewDelimitedReader(s, 1<<20), pbio.NewDelimitedWriter(s)
@@ -80,7 +80,9 @@ func liar(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message)
 				s.Write([]byte("\x05xxxxx"))
 				return
 			}
-			if w.WriteMsg(&kadpb.Message{Type: q.GetType(), CloserPeers: a.CloserPeers, ProviderPeers: a.ProviderPeers}) != nil {
+			if w.WriteMsg(&kadpb.Message{
+				Type: q.GetType(), CloserPeers: a.CloserPeers, ProviderPeers: a.ProviderPeers,
+			}) != nil {
 				return
 			}
 		}
@@ -96,7 +98,7 @@ func liar(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message)
 }
 
 // Members whose seeds lie find each other through the one that does not.
-func TestLyingSeeds(t *testing.T) {
+func TestMaliciousSeedNodes(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		flood := &kadpb.Message{}
@@ -114,9 +116,9 @@ func TestLyingSeeds(t *testing.T) {
 			}
 			return &kadpb.Message{CloserPeers: p, ProviderPeers: p}
 		}
-		_, one := liar(t, "liar1", func(*kadpb.Message) *kadpb.Message { return flood })
-		_, two := liar(t, "liar2", wrong)
-		_, three := liar(t, "liar3", func(*kadpb.Message) *kadpb.Message { return nil })
+		_, one := attacker(t, "liar1", func(*kadpb.Message) *kadpb.Message { return flood })
+		_, two := attacker(t, "liar2", wrong)
+		_, three := attacker(t, "liar3", func(*kadpb.Message) *kadpb.Message { return nil })
 		honest := start(t, config(t, "seed", nil))
 		seeds := []string{one, two, three, honest.Addrs()[0]}
 		alice := start(t, federationConfig(t, "alice", ids, seeds...))
@@ -132,7 +134,8 @@ func TestSeedByName(t *testing.T) {
 		_, ids := roster(t, 2)
 		seed := start(t, config(t, "seed", nil))
 		dns := &madns.MockResolver{TXT: map[string][]string{"_dnsaddr.seeds.example": {
-			"dnsaddr=" + deadAddr + "/p2p/" + numbered(t, 1).String(), "dnsaddr=/ip4/127.0.0.1/tcp/1", "v=spf1", "dnsaddr=" + seed.Addrs()[0],
+			"dnsaddr=" + deadAddr + "/p2p/" + numbered(t, 1).String(), "dnsaddr=/ip4/127.0.0.1/tcp/1", "v=spf1",
+			"dnsaddr=" + seed.Addrs()[0],
 		}}}
 		resolver, err := madns.NewResolver(madns.WithDefaultResolver(dns))
 		if err != nil {
@@ -146,7 +149,8 @@ func TestSeedByName(t *testing.T) {
 		alice, bob := start(t, named("alice")), start(t, named("bob"))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
-		if s := alice.Seeds(); len(s) != 1 || !s[0].Connected || s[0].ID != seed.ID() || s[0].Addrs[0] != "/dnsaddr/seeds.example" {
+		if s := alice.Seeds(); len(s) != 1 || !s[0].Connected || s[0].ID != seed.ID() ||
+			s[0].Addrs[0] != "/dnsaddr/seeds.example" {
 			t.Errorf("seeds: %+v", s)
 		}
 	})
@@ -161,7 +165,9 @@ func TestSeedByNameFails(t *testing.T) {
 		cfg := config(t, "alice", nil, "/dnsaddr/gone.example")
 		cfg.resolver = resolver
 		alice := start(t, cfg)
-		eventually(t, "the reason is shown", func() bool { return strings.Contains(alice.Seeds()[0].LastError, "has no record") })
+		eventually(t, "the reason is shown", func() bool {
+			return strings.Contains(alice.Seeds()[0].LastError, "has no record")
+		})
 	})
 }
 
@@ -191,7 +197,7 @@ func TestServersAreRemembered(t *testing.T) {
 func TestTableFillsAgain(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		var well atomic.Bool
-		server, addr := liar(t, "server", func(*kadpb.Message) *kadpb.Message {
+		server, addr := attacker(t, "server", func(*kadpb.Message) *kadpb.Message {
 			if !well.Load() {
 				return nil
 			}
@@ -213,7 +219,7 @@ func TestTableFillsAgain(t *testing.T) {
 func TestHugeRequestToDHT(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
-		mallory := stranger(t, "mallory")
+		mallory := nonMember(t, "mallory")
 		ping := []byte{2, 0x08, 0x05}
 		for _, huge := range []uint64{16<<10 + 1, network.MessageSizeMax, 1 << 62} {
 			s := open(t, mallory, alice, find.Protocol, ping)

@@ -25,7 +25,8 @@ func braggart(tb testing.TB, to *node, i int, protocols ...string) *wild.Conn {
 	for part := range 9 {
 		m := &identifypb.Identify{AgentVersion: proto.String("braggart"), Protocols: protocols}
 		for port := range 750 {
-			m.ListenAddrs = append(m.ListenAddrs, ma.StringCast(fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 1+part*750+port)).Bytes())
+			m.ListenAddrs = append(m.ListenAddrs,
+				ma.StringCast(fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 1+part*750+port)).Bytes())
 		}
 		raw, err := proto.Marshal(m)
 		if err != nil {
@@ -54,18 +55,18 @@ func bragged(n *node) (out []peer.ID) {
 	return out
 }
 
-func TestStrangersAreForgotten(t *testing.T) {
+func TestNonMembersAreForgotten(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
-		const strangers = 20
+		const nonMembers = 20
 		var conns []*wild.Conn
-		for i := range strangers {
+		for i := range nonMembers {
 			conns = append(conns, braggart(t, alice, i))
 		}
-		eventually(t, "all have told their addresses", func() bool { return len(bragged(alice)) == strangers })
+		eventually(t, "all have told their addresses", func() bool { return len(bragged(alice)) == nonMembers })
 		for _, id := range bragged(alice) {
 			if known := alice.host.Peerstore().Addrs(id); len(known) < 100 || len(known) > 500 {
 				t.Errorf("%d addresses of a stranger are known", len(known))
@@ -76,7 +77,9 @@ func TestStrangersAreForgotten(t *testing.T) {
 		}
 		bob.stop()
 		alice.awaitEvent(PeerDown{ID: bob.ID()})
-		eventually(t, "strangers are forgotten", func() bool { return len(alice.host.Peerstore().PeersWithAddrs()) == 2 })
+		eventually(t, "strangers are forgotten", func() bool {
+			return len(alice.host.Peerstore().PeersWithAddrs()) == 2
+		})
 		if len(alice.host.Peerstore().Addrs(bob.self)) == 0 {
 			t.Error("addresses of a member are forgotten")
 		}

@@ -52,7 +52,8 @@ func FuzzReadFrame(f *testing.F) {
 				}
 				if rest := b[before:]; len(rest) == 0 && err != io.EOF {
 					t.Fatalf("clean end reported as %v", err)
-				} else if len(rest) >= headerSize && bytes.Equal(rest[:headerSize], make([]byte, headerSize)) && !errors.Is(err, errFrameSize) {
+				} else if len(rest) >= headerSize && bytes.Equal(rest[:headerSize], make([]byte, headerSize)) &&
+					!errors.Is(err, errFrameSize) {
 					t.Fatalf("empty frame reported as %v", err)
 				}
 				return
@@ -87,8 +88,8 @@ func TestQueueBounds(t *testing.T) {
 func TestInstances(t *testing.T) {
 	a, b := [instanceSize]byte{1}, [instanceSize]byte{2}
 	for name, test := range map[string]struct {
-		spoke []byte
-		want  bool
+		observe []byte
+		want    bool
 	}{
 		"one process":                   {[]byte{1, 1, 1, 1}, false},
 		"restarts":                      {[]byte{1, 1, 2, 2, 3, 4, 5, 6, 7}, false},
@@ -104,8 +105,8 @@ func TestInstances(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var in instances
-			for _, i := range test.spoke {
-				in.spoke([instanceSize]byte{i})
+			for _, i := range test.observe {
+				in.observe([instanceSize]byte{i})
 			}
 			if in.cloned() != test.want {
 				t.Errorf("cloned = %v", in.cloned())
@@ -115,7 +116,7 @@ func TestInstances(t *testing.T) {
 	l := &link{}
 	var news int
 	for _, i := range [][instanceSize]byte{a, b, a, b, a, b} {
-		if _, n := l.spoke(i); n {
+		if _, n := l.observe(i); n {
 			news++
 		}
 	}

@@ -48,7 +48,7 @@ func (gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { 
 // InterceptAccept limits the rate of inbound circuits from each relay. A host with a lobby leaves that to the lobby.
 func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 	relay, circuit := peers.RelayOf(from.RemoteMultiaddr())
-	if !circuit || g.h == nil || g.h.lobby != nil || g.h.ways.Admits(relay) {
+	if !circuit || g.h == nil || g.h.lobby != nil || g.h.paths.Admits(relay) {
 		return true
 	}
 	g.h.metrics.limited.WithLabelValues("circuits").Inc()
@@ -64,7 +64,7 @@ func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
 	if _, circuit := peers.RelayOf(a); g.local || circuit || !isName && manet.IsPublicAddr(a) {
 		return true
 	}
-	ok := g.h.find.Vouched(id, a) || isName && manet.IsPublicAddr(a) && g.h.find.NamesRelay(id, a)
+	ok := g.h.find.IsTrustedAddr(id, a) || isName && manet.IsPublicAddr(a) && g.h.find.NamesRelay(id, a)
 	if !ok {
 		g.h.metrics.limited.WithLabelValues("private_address").Inc()
 	}

@@ -15,7 +15,7 @@ import (
 const gossipID = Prefix + "addresses/2"
 
 // sendGossip sends items to a member if it is up. A member that is down receives all items when it reconnects.
-func (h *Host) tell(id peer.ID, items [][]byte) {
+func (h *Host) sendGossip(id peer.ID, items [][]byte) {
 	l := h.link(id)
 	if l == nil || !l.isUp() {
 		return
@@ -33,7 +33,7 @@ func (h *Host) tell(id peer.ID, items [][]byte) {
 }
 
 // readGossip reads one stream of a member's gossip.
-func (h *Host) hearGossip(ctx context.Context, l *link, s network.Stream) {
+func (h *Host) readGossip(ctx context.Context, l *link, s network.Stream) {
 	defer s.Reset()
 	for {
 		if s.SetReadDeadline(time.Now().Add(h.timeout(l, h.timing.body))) != nil {
@@ -43,7 +43,7 @@ func (h *Host) hearGossip(ctx context.Context, l *link, s network.Stream) {
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if err != nil || !h.find.Hear(l.id, item) {
+		if err != nil || !h.find.HandleItem(l.id, item) {
 			if errors.Is(err, errFrameSize) || err == nil {
 				h.fault(ctx, l, FaultGossip, "")
 			}

@@ -85,7 +85,9 @@ func TestMemberIntroducesMembers(t *testing.T) {
 		eventually(t, "carol saved a card of bob", func() bool {
 			saved.mu.Lock()
 			defer saved.mu.Unlock()
-			return slices.ContainsFunc(saved.saved[bob.ID()], func(line string) bool { return strings.HasPrefix(line, "card ") })
+			return slices.ContainsFunc(saved.saved[bob.ID()], func(line string) bool {
+				return strings.HasPrefix(line, "card ")
+			})
 		})
 		carol.stop()
 		bob.stop()
@@ -117,7 +119,7 @@ func TestManyCardsOfOneMember(t *testing.T) {
 		}
 		before := heard()
 		for range 100 {
-			alice.find.Hear(ids[2], told(cardText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
+			alice.find.HandleItem(ids[2], told(cardText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
 			<-time.After(2 * fast.find.Gossip)
 		}
 		if n := heard() - before; n == 0 || n > 4*8 {
@@ -146,7 +148,7 @@ func TestMemberLeavesWhileItsCardIsSaved(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if !alice.find.Hear(ids[1], told(cardText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
+	if !alice.find.HandleItem(ids[1], told(cardText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
 		t.Error("a good card is a fault")
 	}
 	if alice.link(ids[1]) != nil {
@@ -160,7 +162,7 @@ func TestOwnOlderCard(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, carded(t, "alice", ids))
 		ahead := clock.Load() + 1_000_000
-		alice.find.Hear(ids[1], told(cardText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
+		alice.find.HandleItem(ids[1], told(cardText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
 		eventually(t, "she signs a newer one", func() bool {
 			issued, _ := alice.cardOf(alice.self)
 			return issued > ahead
@@ -177,8 +179,10 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 		cfg.AllowLoopback, cfg.Reachability = false, ReachPublic
 		cfg.Announce = []string{lan.String(), "/ip4/51.15.1.2/tcp/9470"}
 		alice := start(t, cfg)
-		eve := stranger(t, "eve")
-		at := peer.AddrInfo{ID: alice.self, Addrs: ma.FilterAddrs(alice.host.Network().ListenAddresses(), manet.IsIPLoopback)}
+		eve := nonMember(t, "eve")
+		at := peer.AddrInfo{
+			ID: alice.self, Addrs: ma.FilterAddrs(alice.host.Network().ListenAddresses(), manet.IsIPLoopback),
+		}
 		if err := eve.Connect(deadline(t), at); err != nil {
 			t.Fatal(err)
 		}
@@ -199,7 +203,7 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 		bob := start(t, bobConfig)
 		bob.awaitUp(ids...)
 		eventually(t, "bob is told", func() bool { return ma.Contains(bob.find.Addrs(alice.self), lan) })
-		if !bob.find.Vouched(alice.self, lan) || bob.find.Vouched(eve.ID(), lan) {
+		if !bob.find.IsTrustedAddr(alice.self, lan) || bob.find.IsTrustedAddr(eve.ID(), lan) {
 			t.Error("who may name a private address")
 		}
 	})
@@ -211,12 +215,12 @@ func TestPrivateAddressesAreNotDialed(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.AllowLoopback = false
 		alice := start(t, cfg)
-		bait := stranger(t, "mallory")
+		bait := nonMember(t, "mallory")
 		if err := bait.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 			t.Fatal(err)
 		}
-		err := alice.ways.Dial(deadline(t), peer.AddrInfo{ID: bait.ID(), Addrs: bait.Addrs()})
-		if err == nil || alice.ways.Connected(bait.ID()) {
+		err := alice.paths.Dial(deadline(t), peer.AddrInfo{ID: bait.ID(), Addrs: bait.Addrs()})
+		if err == nil || alice.paths.Connected(bait.ID()) {
 			t.Fatal("dialed")
 		}
 		if got := counter(t, alice.metrics.limited.WithLabelValues("private_address")); got == 0 {

@@ -59,7 +59,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			misses, failures, answered = 0, 0, true
 		} else {
 			out.reset()
-			if ctx.Err() != nil || !h.ways.Connected(l.id) {
+			if ctx.Err() != nil || !h.paths.Connected(l.id) {
 				return answered
 			}
 			l.noteError(err)
@@ -68,7 +68,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			if peers.IsTimeout(err) {
 				if misses++; misses == maxBusyMisses || misses >= maxMisses && !l.seenSince(sent) {
 					h.log.Warn("member does not answer", "member", l.id)
-					h.ways.GiveUp(l.id)
+					h.paths.GiveUp(l.id)
 					return answered
 				}
 				continue
@@ -80,14 +80,14 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			}
 			// Usually the stream was lost because a better connection replaced its connection. Retry soon, because the
 			// member does not count as up until it answers.
-			wait = min(wait, h.ways.Delay(failures))
+			wait = min(wait, h.paths.Delay(failures))
 			failures++
 		}
 		l.mu.Lock()
 		rtt := l.rtt
 		l.mu.Unlock()
-		h.ways.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep)
-		lost := func() bool { return !h.ways.Connected(l.id) }
+		h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep)
+		lost := func() bool { return !h.paths.Connected(l.id) }
 		if !h.rest(ctx, l, wait, lost) || lost() {
 			return answered
 		}
@@ -178,7 +178,7 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 		if dead := l.replaces(instance, s.Conn()); dead != nil {
 			dead.Close()
 		}
-		status, news := l.spoke(instance)
+		status, news := l.observe(instance)
 		if news {
 			h.log.Warn("two processes use the identity of a member", "member", l.id)
 			h.fault(ctx, l, FaultCloned, "two instances take turns")
@@ -195,20 +195,20 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead network.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if in := &l.instances; instance != in.current && !slices.Contains(in.past[:], instance) && l.heardOn != c {
-		dead = l.heardOn
+	if in := &l.instances; instance != in.current && !slices.Contains(in.past[:], instance) && l.heartbeatConn != c {
+		dead = l.heartbeatConn
 	}
-	l.heardOn = c
+	l.heartbeatConn = c
 	return dead
 }
 
 // observe records which process of the member sent a heartbeat. It returns the status to answer with, and whether this
 // heartbeat is the first to show that the member is cloned.
-func (l *link) spoke(instance [instanceSize]byte) (status byte, news bool) {
+func (l *link) observe(instance [instanceSize]byte) (status byte, news bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := l.instances.cloned()
-	l.instances.spoke(instance)
+	l.instances.observe(instance)
 	if !l.instances.cloned() {
 		return statusOK, false
 	}
@@ -232,7 +232,7 @@ const (
 
 func (in *instances) cloned() bool { return in.returns >= cloneReturns }
 
-func (in *instances) spoke(instance [instanceSize]byte) {
+func (in *instances) observe(instance [instanceSize]byte) {
 	if instance == in.current {
 		if in.run++; in.run >= calmRun {
 			in.returns = 0

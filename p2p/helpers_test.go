@@ -207,7 +207,8 @@ func same(a, b Event) bool { return fmt.Sprintf("%#v", a) == fmt.Sprintf("%#v", 
 func describe(peers []PeerInfo) string {
 	var b strings.Builder
 	for _, p := range peers {
-		fmt.Fprintf(&b, "\n%s up=%v connected=%v addr=%s error=%q", peer.ID(p.ID), p.Up, p.Connected, p.Addr, p.LastError)
+		fmt.Fprintf(&b, "\n%s up=%v connected=%v addr=%s error=%q", peer.ID(p.ID), p.Up, p.Connected, p.Addr,
+			p.LastError)
 	}
 	return b.String()
 }
@@ -235,13 +236,13 @@ func within(tb testing.TB, d time.Duration, what string, ok func() bool) {
 }
 
 // stranger is a bare libp2p host, under the identity of name.
-func stranger(tb testing.TB, name string, opts ...libp2p.Option) host.Host {
+func nonMember(tb testing.TB, name string, opts ...libp2p.Option) host.Host {
 	tb.Helper()
 	k, _ := key(tb, name)
-	return strangerAs(tb, k, opts...)
+	return nonMemberAs(tb, k, opts...)
 }
 
-func strangerAs(tb testing.TB, k crypto.PrivKey, opts ...libp2p.Option) host.Host {
+func nonMemberAs(tb testing.TB, k crypto.PrivKey, opts ...libp2p.Option) host.Host {
 	tb.Helper()
 	if len(opts) == 0 {
 		opts = []libp2p.Option{libp2p.Security(noise.ID, noise.New)}

@@ -30,14 +30,14 @@ const Prefix = "/frostfed/"
 
 // A Host is a running node. Its methods are safe for concurrent use.
 type Host struct {
-	host      host.Host // an *assembled, or a *borrowed if Config.Host is set
-	log       *slog.Logger
-	metrics   *metrics
-	find      *find.Finder
-	ways      *reach.Ways
-	strangers strangers
-	gate      gater
-	lobby     *lobby // nil without Config.Lobby
+	host       host.Host // an *assembled, or a *borrowed if Config.Host is set
+	log        *slog.Logger
+	metrics    *metrics
+	find       *find.Finder
+	paths      *reach.Manager
+	nonMembers nonMembers
+	gate       gater
+	lobby      *lobby // nil without Config.Lobby
 
 	probeConfig Config             // configures the probers that LocateAt creates
 	probes      singleflight.Group // merges concurrent calls of Probe, by member
@@ -91,15 +91,15 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	}
 
 	h := &Host{
-		log:       cfg.Logger,
-		self:      self,
-		findable:  cfg.Findable,
-		protocols: cfg.Protocols,
-		events:    make(chan Event),
-		wake:      make(chan struct{}, 1),
-		timing:    cfg.timing,
-		clock:     cfg.clock,
-		strangers: newStrangers(),
+		log:        cfg.Logger,
+		self:       self,
+		findable:   cfg.Findable,
+		protocols:  cfg.Protocols,
+		events:     make(chan Event),
+		wake:       make(chan struct{}, 1),
+		timing:     cfg.timing,
+		clock:      cfg.clock,
+		nonMembers: newNonMembers(),
 	}
 	h.probeConfig = Config{Agent: cfg.Agent, Proxy: cfg.Proxy, roots: cfg.roots, transport: cfg.transport}
 	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.AllowPrivate, anyKey: cfg.PublicNetwork}
@@ -129,7 +129,8 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	}
 	rand.Read(h.instance[:])
 	h.capacity = max(cfg.Capacity, len(cfg.Members))
-	h.roster.Store(newLinkSet(nil, slices.DeleteFunc(slices.Clone(cfg.Members), func(id peer.ID) bool { return id == self }), h.protocols))
+	h.roster.Store(newLinkSet(nil,
+		slices.DeleteFunc(slices.Clone(cfg.Members), func(id peer.ID) bool { return id == self }), h.protocols))
 
 	h.metrics = newMetrics(h)
 	if h.find, err = h.newFinder(cfg, addrs); err != nil {
@@ -143,7 +144,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.ways = h.newWays(cfg)
+	h.paths = h.newManager(cfg)
 	if err := h.metrics.register(cfg.Registerer); err != nil {
 		return nil, errors.Join(err, h.host.Close())
 	}
@@ -161,42 +162,44 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.AllowPrivate,
 		Public:   cfg.PublicNetwork,
 		CanDial:  func(a ma.Multiaddr) bool { return canDial(cmp.Or(cfg.Host, h.host).Network(), a) },
-		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, Tell: h.tell,
+		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, SendItems: h.sendGossip,
 		Found: func(id peer.ID) {
 			if l := h.link(id); l != nil {
 				l.moved.Store(true)
-				l.wakeKeeper() // the supervisor may be waiting for its next dial
+				l.wakeSupervisor() // the supervisor may be waiting for its next dial
 			}
 		},
 		Metrics: find.Metrics{
-			Limited: h.metrics.limited.WithLabelValues("dht"), Lies: h.metrics.lies, Reentries: h.metrics.refills,
-			Lookups: h.metrics.lookups, Adverts: h.metrics.adverts, Cards: h.metrics.cards,
+			Limited: h.metrics.limited.WithLabelValues("dht"), BadAnswers: h.metrics.badAnswers,
+			Reentries: h.metrics.refills,
+			Lookups:   h.metrics.lookups, Adverts: h.metrics.adverts, Cards: h.metrics.cards,
 		},
 	})
 }
 
-func (h *Host) newWays(cfg Config) *reach.Ways {
+func (h *Host) newManager(cfg Config) *reach.Manager {
 	slots := 0
 	if cfg.Seed {
 		slots = seedPlaces // a reservation ends with its connection, so the lobby also limits reservations
 	}
-	ways := reach.Config{
-		StrangerSlots: slots, NoPunch: cfg.Proxy.IsSet(), PublicRelays: cfg.PublicNetwork,
+	paths := reach.Config{
+		NonMemberSlots: slots, NoPunch: cfg.Proxy.IsSet(), PublicRelays: cfg.PublicNetwork,
 
 		Host: h.host, Log: h.log, Go: h.wg.Go, Timing: h.timing.reach,
-		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Witness: h.find.Witness(),
+		Public: h.mode == ReachPublic, Learn: h.mode == ReachAuto, Observer: h.find.Observer(),
 		Members:  h.capacity + len(cfg.RelayFor),
 		IsMember: func(id peer.ID) bool { return h.link(id) != nil || slices.Contains(cfg.RelayFor, id) },
-		Relays:   func() []peer.ID { return append(h.memberIDs(), h.find.SeedNodes()...) }, NoRelay: cfg.NoRelay, Local: cfg.AllowLoopback,
+		Relays:   func() []peer.ID { return append(h.memberIDs(), h.find.SeedNodes()...) }, NoRelay: cfg.NoRelay,
+		Local:   cfg.AllowLoopback,
 		Punches: h.metrics.punches, BadRelays: h.metrics.relays, Registerer: cfg.Registerer,
 	}
 	if s, ok := cmp.Or(cfg.Host, h.host).Network().(*swarm.Swarm); ok {
-		ways.Backoff = s.Backoff()
+		paths.Backoff = s.Backoff()
 	}
 	if own, ok := h.host.(*assembled); ok {
-		ways.Own, ways.Seen, ways.Upgrader = own.BasicHost, own.seen, own.circuits
+		paths.Own, paths.Seen, paths.Upgrader = own.BasicHost, own.seen, own.circuits
 	}
-	return reach.New(ways)
+	return reach.New(paths)
 }
 
 // start installs all stream handlers, then listens, and then starts the goroutines. In this order, no peer can connect
@@ -220,19 +223,19 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 		h.handle(wireID(p), func(l *link, s network.Stream) { h.read(ctx, p, l, s) })
 	}
 	if cfg.Cards != nil {
-		h.handle(gossipID, func(l *link, s network.Stream) { h.hearGossip(ctx, l, s) })
+		h.handle(gossipID, func(l *link, s network.Stream) { h.readGossip(ctx, l, s) })
 	}
 	h.handle(heartbeatID, func(l *link, s network.Stream) { h.answerHeartbeat(ctx, l, s) })
 	h.handle(clockID, func(l *link, s network.Stream) { h.answerClock(ctx, l, s) })
-	if err := h.find.Serve(ctx, h.host, h.ways); err != nil {
+	if err := h.find.Serve(ctx, h.host, h.paths); err != nil {
 		return err
 	}
 
 	if cfg.Host == nil {
-		h.forgetStrangers(ctx)
+		h.forgetNonMembers(ctx)
 	}
 
-	if err := h.ways.Start(ctx); err != nil {
+	if err := h.paths.Start(ctx); err != nil {
 		return err
 	}
 
@@ -288,7 +291,7 @@ func (h *Host) Close() error {
 		h.mu.Lock()
 		h.closed = true
 		h.mu.Unlock()
-		h.closeErr = errors.Join(h.find.Close(), h.ways.Close(), h.host.Close())
+		h.closeErr = errors.Join(h.find.Close(), h.paths.Close(), h.host.Close())
 		h.wg.Wait()
 		if _, ok := h.host.(*borrowed); ok {
 			h.unprotect()

@@ -27,7 +27,8 @@ func TestFiveMembersFindEachOtherFromOneSeed(t *testing.T) {
 			eventually(t, "every member is described", func() bool {
 				return !slices.ContainsFunc(nodes[i].Peers(), func(p PeerInfo) bool {
 					return !p.Up || !p.Connected || !p.Direct || p.Addr == "" || p.RTT <= 0 ||
-						p.LastSeen.IsZero() || !strings.HasPrefix(p.Agent, "frostfed-test/") || p.LastError != "" || p.Cloned
+						p.LastSeen.IsZero() || !strings.HasPrefix(p.Agent, "frostfed-test/") || p.LastError != "" ||
+						p.Cloned
 				})
 			})
 		}
@@ -153,7 +154,8 @@ func TestAnnouncedAddressesAreAdded(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.Announce = []string{"/dns4/alice.example/tcp/7700"}
 		got := strings.Join(start(t, cfg).Addrs(), " ")
-		if !strings.Contains(got, "/ip4/127.0.0.1/tcp/") || !strings.Contains(got, "/dns4/alice.example/tcp/7700/p2p/") {
+		if !strings.Contains(got, "/ip4/127.0.0.1/tcp/") ||
+			!strings.Contains(got, "/dns4/alice.example/tcp/7700/p2p/") {
 			t.Fatalf("addresses: %s", got)
 		}
 	})

@@ -78,11 +78,11 @@ func (n *node) frames() (count int) {
 	return count
 }
 
-func TestStrangerIsRefusedAndCounted(t *testing.T) {
+func TestNonMemberIsRefusedAndCounted(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		mallory := stranger(t, "mallory")
+		mallory := nonMember(t, "mallory")
 		for i, id := range []protocol.ID{wireID(protocols.Echo), wireID(protocols.Sign), heartbeatID} {
 			s := open(t, mallory, alice, id, appendFrame(nil, []byte("let me in")))
 			if code := resetCode(t, s); code != network.StreamGated {
@@ -128,7 +128,7 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				alice := start(t, config(t, "alice", ids))
-				bob := stranger(t, "bob") // a member that speaks its own dialect
+				bob := nonMember(t, "bob") // a member that speaks its own dialect
 				s := open(t, bob, alice, wireID(protocols.Sign), binary.BigEndian.AppendUint32(nil, header))
 				if code := resetCode(t, s); code != network.StreamProtocolViolation {
 					t.Errorf("reset with %#x", code)
@@ -140,7 +140,9 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 					t.Errorf("%v faults counted", got)
 				}
 				open(t, bob, alice, wireID(protocols.Sign), appendFrame(nil, []byte("sorry")))
-				alice.awaitEvent(Frame{From: protocols.NodeID(bob.ID()), Protocol: protocols.Sign, Body: []byte("sorry")})
+				alice.awaitEvent(Frame{
+					From: protocols.NodeID(bob.ID()), Protocol: protocols.Sign, Body: []byte("sorry"),
+				})
 			})
 		})
 	}
@@ -150,10 +152,12 @@ func TestTruncatedFrameTimesOut(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		bob := stranger(t, "bob")
+		bob := nonMember(t, "bob")
 		whole := appendFrame(nil, []byte("one whole frame"))
 		s := open(t, bob, alice, wireID(protocols.Echo), append(whole, 0, 0, 1, 0, 'x'))
-		alice.awaitEvent(Frame{From: protocols.NodeID(bob.ID()), Protocol: protocols.Echo, Body: []byte("one whole frame")})
+		alice.awaitEvent(Frame{
+			From: protocols.NodeID(bob.ID()), Protocol: protocols.Echo, Body: []byte("one whole frame"),
+		})
 		resetCode(t, s) // after timing.body, although the connection is fine
 		if alice.frames() != 1 {
 			t.Error("half a frame was delivered")
@@ -194,8 +198,9 @@ func TestHalfOpenFloodDoesNotBlockMembers(t *testing.T) {
 	})
 }
 
-// Strangers at a few addresses hold all connections whose peer is not known yet. A member behind a NAT, which nobody can dial, restarts
-// meanwhile. Another member lets it in where it was before, and so does a seed that relays for it, also if these restarted themselves.
+// Strangers at a few addresses hold all connections whose peer is not known yet. A member behind a NAT, which nobody
+// can dial, restarts meanwhile. Another member lets it in where it was before, and so does a seed that relays for it,
+// also if these restarted themselves.
 func TestHalfOpenFloodAndNAT(t *testing.T) {
 	for _, other := range []string{"member", "seed"} {
 		t.Run(other, func(t *testing.T) {
@@ -215,10 +220,12 @@ func testHalfOpenFloodAndNAT(t *testing.T, seed bool) {
 	bobs := config(t, "bob", ids, alice.Addrs()[0])
 	bobs.Listen = nil
 	bobs.transport = func(u transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
-		return &virtualTCP{net: internetOf(t), upgrader: u, limits: limits, from: netip.AddrFrom4([4]byte{127, 7, 7, 7})}, nil
+		return &virtualTCP{
+			net: internetOf(t), upgrader: u, limits: limits, from: netip.AddrFrom4([4]byte{127, 7, 7, 7}),
+		}, nil
 	}
 	bob := start(t, bobs)
-	connected := func() bool { return bob.ways.Connected(alice.self) && alice.ways.Connected(bob.self) }
+	connected := func() bool { return bob.paths.Connected(alice.self) && alice.paths.Connected(bob.self) }
 	eventually(t, "they meet", connected)
 	time.Sleep(time.Second) // until each knows the other's addresses
 	for _, restarts := range []string{"bob", "alice and bob"} {
@@ -233,7 +240,8 @@ func testHalfOpenFloodAndNAT(t *testing.T, seed bool) {
 			t.Fatal(err)
 		}
 		for i := range 300 {
-			c, err := from(t, netip.AddrFrom4([4]byte{127, 0, 1, byte(1 + i%8)})).DialContext(deadline(t), "tcp", target.String())
+			c, err := from(t, netip.AddrFrom4([4]byte{127, 0, 1, byte(1 + i%8)})).DialContext(deadline(t), "tcp",
+				target.String())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -252,7 +260,7 @@ func TestTLSOnlyPeerIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		bob := stranger(t, "bob", libp2p.Security(libp2ptls.ID, libp2ptls.New))
+		bob := nonMember(t, "bob", libp2p.Security(libp2ptls.ID, libp2ptls.New))
 		if err := bob.Connect(deadline(t), info(t, alice)); err == nil {
 			t.Fatal("connected without noise")
 		}
@@ -266,14 +274,14 @@ func TestRSAPeerIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mallory := strangerAs(t, k)
+		mallory := nonMemberAs(t, k)
 		// The handshake ends for the dialer before the listener refuses, so Connect
 		// may succeed; identify, which needs an answer, may not.
 		mallory.Connect(deadline(t), info(t, alice))
 		eventually(t, "mallory is disconnected", func() bool {
 			return mallory.Network().Connectedness(alice.self) != network.Connected
 		})
-		if alice.ways.Connected(mallory.ID()) {
+		if alice.paths.Connected(mallory.ID()) {
 			t.Error("connected to an RSA identity")
 		}
 		if counter(t, alice.metrics.limited.WithLabelValues("identity")) == 0 {
@@ -286,7 +294,7 @@ func TestRSAPeerIsRefused(t *testing.T) {
 // answers heartbeats, or not.
 func puppet(t *testing.T, name string, answer bool) (host.Host, []string) {
 	t.Helper()
-	h := stranger(t, name)
+	h := nonMember(t, name)
 	if err := h.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
@@ -370,13 +378,15 @@ func TestLostHeartbeatIsTriedAgainSoon(t *testing.T) {
 	})
 }
 
-func TestLyingHeartbeatIsAFault(t *testing.T) {
+func TestMalformedHeartbeatIsAFault(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", false)
 		bob.SetStreamHandler(heartbeatID, func(s network.Stream) { s.Write(make([]byte, pongSize)) })
 		alice := start(t, config(t, "alice", ids, addrs...))
-		alice.awaitEvent(PeerFault{protocols.Fault{Culprit: protocols.NodeID(bob.ID()), Kind: FaultHeartbeat, Detail: "answer"}})
+		alice.awaitEvent(PeerFault{
+			protocols.Fault{Culprit: protocols.NodeID(bob.ID()), Kind: FaultHeartbeat, Detail: "answer"},
+		})
 	})
 }
 

@@ -59,17 +59,17 @@ const (
 
 	// A non-member peer may need a stream for each circuit that this node relays for it, and a few more. The peers at
 	// one IP address can use less than half of the quota of all non-members.
-	strangerStreams = reach.StrangerCircuits + 4
-	strangersPerIP  = 12
+	nonMemberStreams = reach.NonMemberCircuits + 4
+	nonMembersPerIP  = 12
 
 	// These rates per second bound the CPU time that non-member peers can use, from any number of addresses. The rates
 	// of handshakes and bytes apply to all non-members together. The rate of streams applies to each connection, and a
 	// connection that exceeds it is closed. It allows for retries, because each question needs a new stream.
-	strangersHandshakes     = 32
-	strangersHandshakeBurst = 256
-	strangersBytes          = 4 << 20
-	strangerStreamRate      = 8
-	strangerStreamBurst     = 128
+	nonMembersHandshakes     = 32
+	nonMembersHandshakeBurst = 256
+	nonMembersBytes          = 4 << 20
+	nonMemberStreamRate      = 8
+	nonMemberStreamBurst     = 128
 
 	// memberBytes is the rate in bytes per second at which a member may send on one connection. It includes the traffic
 	// outside frames: relayed circuits and libp2p's own protocols. readCost is the minimum charge for one read from the
@@ -86,7 +86,9 @@ const _ = uint(inboundBurst - MaxFrame - frameCost)
 // libp2p's default of 8 connections and 16 dials per IP address locks out a member after a few restarts, and locks out
 // most members if they share a relay or a NAT. These limits allow two connections for every member behind one address.
 // Loopback gets no exemption, because a reverse proxy in front of the node would otherwise bypass the limits.
-func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(peer.ID) bool, isHome func(ma.Multiaddr) bool) (*quotas, error) {
+func newQuotas(
+	n int, protos []protocols.Protocol, stats bool, isMember func(peer.ID) bool, isKnownSubnet func(ma.Multiaddr) bool,
+) (*quotas, error) {
 	perIP := 2*n + 32
 	defaults := protocolLimits(n, protos)
 	var made []network.ResourceManager
@@ -106,9 +108,9 @@ func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(pee
 		System:      peerLimits(4*(n+16), 32*(n+16), memoryLimit/2+n*memberMemory),
 		PeerDefault: peerLimits(8, 64+2*n, memberUnread), // circuits overlap while they are renewed
 	}
-	strangers := rcmgr.PartialLimitConfig{
-		System:      peerLimits(2*perIP, 32*(n+16), strangersMemory(n)),
-		PeerDefault: peerLimits(4, strangerStreams, 2*strangerStreams*window),
+	nonMembers := rcmgr.PartialLimitConfig{
+		System:      peerLimits(2*perIP, 32*(n+16), nonMembersMemory(n)),
+		PeerDefault: peerLimits(4, nonMemberStreams, 2*nonMemberStreams*window),
 	}
 	memberOpts := []rcmgr.Option{noRate}
 	if !stats {
@@ -117,17 +119,21 @@ func newQuotas(n int, protos []protocols.Protocol, stats bool, isMember func(pee
 	err := errors.Join(
 		add(handshakes, noStats, connsPerIP(perIP), connRate(n, rate.Limit{})),
 		add(members, memberOpts...),
-		add(handshakes, noStats, connsPerIP(perIP), connRate(n, rate.Limit{RPS: strangersHandshakes, Burst: strangersHandshakeBurst})),
-		add(strangers, noStats, noRate, connsPerIP(strangersPerIP)))
+		add(handshakes, noStats, connsPerIP(perIP),
+			connRate(n, rate.Limit{RPS: nonMembersHandshakes, Burst: nonMembersHandshakeBurst})),
+		add(nonMembers, noStats, noRate, connsPerIP(nonMembersPerIP)))
 	if err != nil { // unreachable: none of the options fails
 		return nil, err
 	}
-	return &quotas{ResourceManager: made[1], members: quota{made[0], made[1]}, strangers: quota{made[2], made[3]}, isMember: isMember, isHome: isHome,
-		bytes: xrate.NewLimiter(strangersBytes, strangersBytes)}, nil
+	return &quotas{
+		ResourceManager: made[1], members: quota{made[0], made[1]}, nonMembers: quota{made[2], made[3]},
+		isMember: isMember, isKnownSubnet: isKnownSubnet,
+		bytes: xrate.NewLimiter(nonMembersBytes, nonMembersBytes),
+	}, nil
 }
 
 // nonMembersMemory returns the bytes that all non-member peers together may use on a member of a federation of n.
-func strangersMemory(n int) int { return memoryLimit/2 + n<<20 }
+func nonMembersMemory(n int) int { return memoryLimit/2 + n<<20 }
 
 // peerLimits returns limits that allow conns connections and streams streams in each direction.
 func peerLimits(conns, streams, memory int) rcmgr.ResourceLimits {
@@ -161,8 +167,12 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	// A circuit consists of one stream from the dialer to the relay, and one from the relay to the target. Between a
 	// member and a relay there can be up to 2n+16 circuits of members and 16 of non-members.
 	circuits := 2*n + 32
-	hops := rcmgr.BaseLimit{StreamsInbound: 32 * (n + 16), StreamsOutbound: 32 * (n + 16), Streams: 64 * (n + 16), Memory: memoryLimit / 4}
-	hopsOfPeer := rcmgr.BaseLimit{StreamsInbound: circuits, StreamsOutbound: circuits, Streams: 2 * circuits, Memory: memoryLimit / 16}
+	hops := rcmgr.BaseLimit{
+		StreamsInbound: 32 * (n + 16), StreamsOutbound: 32 * (n + 16), Streams: 64 * (n + 16), Memory: memoryLimit / 4,
+	}
+	hopsOfPeer := rcmgr.BaseLimit{
+		StreamsInbound: circuits, StreamsOutbound: circuits, Streams: 2 * circuits, Memory: memoryLimit / 16,
+	}
 	scaling.AddServiceLimit(relay.ServiceName, hops, rcmgr.BaseLimitIncrease{})
 	scaling.AddServicePeerLimit(relay.ServiceName, hopsOfPeer, rcmgr.BaseLimitIncrease{})
 	for _, id := range []protocol.ID{proto.ProtoIDv2Hop, proto.ProtoIDv2Stop} {
@@ -171,7 +181,9 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	// One stream per direction is in use. The rest of the limit is for stale streams, which remain if a member
 	// reconnects before this node notices the disconnection.
 	own := rcmgr.BaseLimit{StreamsInbound: 4, StreamsOutbound: 4, Streams: 8, Memory: 8 << 20}
-	all := rcmgr.BaseLimit{StreamsInbound: 4 * (n + 16), StreamsOutbound: 4 * (n + 16), Streams: 8 * (n + 16), Memory: memoryLimit}
+	all := rcmgr.BaseLimit{
+		StreamsInbound: 4 * (n + 16), StreamsOutbound: 4 * (n + 16), Streams: 8 * (n + 16), Memory: memoryLimit,
+	}
 	for _, p := range protos {
 		set(wireID(p), all, own)
 	}

@@ -31,16 +31,16 @@ type link struct {
 	busy  atomic.Bool // set by the writers after each write, and cleared by the supervisor at each heartbeat
 	moved atomic.Bool // set when the member has a new card, and cleared by the supervisor before it dials
 
-	mu        sync.Mutex
-	up        bool   // connected, and the peer has shown that it accepts us
-	epoch     uint64 // counts the times up became true
-	reported  uint64 // epoch of the last PeerUp event not followed by PeerDown; 0 for none
-	rtt       time.Duration
-	lastSeen  time.Time
-	lastError string
-	instances instances
-	heardOn   network.Conn // the connection of the last heartbeat received
-	cloned    bool         // the peer reports that two processes use this node's identity
+	mu            sync.Mutex
+	up            bool   // connected, and the peer has shown that it accepts us
+	epoch         uint64 // counts the times up became true
+	reported      uint64 // epoch of the last PeerUp event not followed by PeerDown; 0 for none
+	rtt           time.Duration
+	lastSeen      time.Time
+	lastError     string
+	instances     instances
+	heartbeatConn network.Conn // the connection of the last heartbeat received
+	cloned        bool         // the peer reports that two processes use this node's identity
 
 	upkeep reach.Upkeep // used only by the supervisor
 }
@@ -61,7 +61,7 @@ func newLink(id peer.ID, protos []protocols.Protocol) *link {
 	return l
 }
 
-func (l *link) wakeKeeper() {
+func (l *link) wakeSupervisor() {
 	select {
 	case l.changed <- struct{}{}:
 	default:
@@ -77,11 +77,11 @@ func (h *Host) connChanged(id peer.ID) {
 	}
 	l.mu.Lock()
 	// The check runs under the lock, so that the later of two concurrent callers sees the newest state.
-	if !h.ways.Connected(id) {
+	if !h.paths.Connected(id) {
 		l.up = false
 	}
 	l.mu.Unlock()
-	l.wakeKeeper()
+	l.wakeSupervisor()
 }
 
 // alive records that the member sent a frame or a heartbeat, which it sends only to peers that it accepts as members. A
@@ -89,7 +89,7 @@ func (h *Host) connChanged(id peer.ID) {
 func (h *Host) alive(l *link) {
 	l.mu.Lock()
 	l.lastSeen = time.Now()
-	became := !l.up && h.ways.Connected(l.id)
+	became := !l.up && h.paths.Connected(l.id)
 	if became {
 		l.up = true
 		l.epoch++
@@ -97,7 +97,7 @@ func (h *Host) alive(l *link) {
 	}
 	l.mu.Unlock()
 	if became {
-		l.wakeKeeper()
+		l.wakeSupervisor()
 	}
 }
 

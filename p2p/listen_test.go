@@ -21,11 +21,11 @@ func TestDialsFromListenPort(t *testing.T) {
 	}
 	for range 10 { // with a race, some of them fail
 		n := start(t, config(t, "alice", []peer.ID{alice}, seed.Addrs()[0]))
-		eventually(t, "the seed is connected", func() bool { return seed.ways.Direct(alice) != nil })
-		if c, want := seed.ways.Direct(alice), port(n.host.Addrs()[0]); c == nil || port(c.RemoteMultiaddr()) != want {
+		eventually(t, "the seed is connected", func() bool { return seed.paths.Direct(alice) != nil })
+		if c, want := seed.paths.Direct(alice), port(n.host.Addrs()[0]); c == nil || port(c.RemoteMultiaddr()) != want {
 			t.Errorf("the seed sees %v, not port %s", c, want)
 		}
 		n.stop()
-		eventually(t, "the seed is disconnected", func() bool { return seed.ways.Direct(alice) == nil })
+		eventually(t, "the seed is disconnected", func() bool { return seed.paths.Direct(alice) == nil })
 	}
 }

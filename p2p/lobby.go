@@ -91,8 +91,8 @@ func (q *quotas) openLobby() error {
 	if err != nil {
 		return err
 	}
-	shared := q.strangers.peers
-	q.strangers.peers = each
+	shared := q.nonMembers.peers
+	q.nonMembers.peers = each
 	q.lobby = newLobby(lobbyPlaces, lobbySpareRate)
 	return shared.Close()
 }
@@ -161,7 +161,7 @@ func (l *lobby) victim(relay peer.ID) int {
 	}
 	// A relay carries few circuits to one peer. If the new connection uses the last circuit, free a circuit for the
 	// next connection.
-	if circuits+1 >= reach.StrangerCircuits {
+	if circuits+1 >= reach.NonMemberCircuits {
 		if i := oldest(func(v visitor) bool { return v.relay == relay }); i >= 0 {
 			return i
 		}

@@ -48,7 +48,7 @@ func moveTo(t *testing.T, cfg *Config, at netip.Addr) {
 func hostMeeting(t *testing.T, cfg Config) *node {
 	cfg.Findable = true
 	n := start(t, cfg)
-	n.AnswerStrangers(FoundProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
+	n.HandleQuestions(FoundProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
 		if string(question) != password {
 			return nil
 		}
@@ -141,7 +141,7 @@ func (c *crowd) holdStreams(conn *wild.Conn) {
 
 // Strangers take every place, and come back as soon as they are thrown out. Every founder gets in at its first attempt
 // and keeps its connection.
-func TestStrangersCannotKeepFoundersOut(t *testing.T) {
+func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from one address": func(c *crowd, to peer.AddrInfo) {
 			c.add(300, 1, c.halfOpen(to))
@@ -222,7 +222,7 @@ func TestAdmittedFounderIsNotEvicted(t *testing.T) {
 		c := newCrowd(t)
 		c.add(2*lobbyPlaces, 1, c.halfOpen(info(t, meeting)))
 		time.Sleep(2 * time.Second) // virtual time
-		if !founder.ways.Connected(meeting.self) {
+		if !founder.paths.Connected(meeting.self) {
 			t.Error("strangers overfilled the lobby, and the admitted founder lost its connection; want it kept")
 		}
 		meeting.lobby.mu.Lock()
@@ -273,7 +273,7 @@ func fingerprintKey(id protocols.NodeID) []byte {
 
 // Strangers know the key of the meeting. They announce themselves under it from more networks than a server keeps
 // records for, and run most servers of the DHT, which name the host at addresses where nothing answers.
-func TestStrangersCannotHideTheMeetingInTheDHT(t *testing.T) {
+func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		internetOf(t).hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
 		seedConfig := config(t, "seed", nil)
@@ -308,8 +308,8 @@ func TestStrangersCannotHideTheMeetingInTheDHT(t *testing.T) {
 
 		founder := start(t, founderConfig(t, 1, seed.Addrs()[0]))
 		for i := range 8 {
-			liar := stranger(t, fmt.Sprint("liar-", i))
-			liar.SetStreamHandler(find.Protocol, func(s network.Stream) {
+			attacker := nonMember(t, fmt.Sprint("liar-", i))
+			attacker.SetStreamHandler(find.Protocol, func(s network.Stream) {
 				var m kadpb.Message
 				if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) == nil {
 					m.CloserPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: seed.self, Addrs: where(t, seed)}})
@@ -318,10 +318,12 @@ func TestStrangersCannotHideTheMeetingInTheDHT(t *testing.T) {
 				}
 				_ = s.Close()
 			})
-			if err := liar.Connect(t.Context(), info(t, founder)); err != nil {
+			if err := attacker.Connect(t.Context(), info(t, founder)); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the liar is a server for the founder", func() bool { return founder.find.Serves(liar.ID()) })
+			eventually(t, "the liar is a server for the founder", func() bool {
+				return founder.find.Serves(attacker.ID())
+			})
 		}
 		begin := time.Now()
 		id, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint())
@@ -350,7 +352,7 @@ func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
 }
 
 // The host of the meeting can be reached only through a relay, and strangers try to hold all circuits to it.
-func TestStrangersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
+func TestNonMembersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		seedConfig := config(t, "seed", nil)
 		seedConfig.Capacity, seedConfig.timing = protocols.MaxMembers, defaultTiming
@@ -360,11 +362,11 @@ func TestStrangersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
 			t.Fatal(err)
 		}
 		circuit := []ma.Multiaddr{ma.StringCast(seed.Addrs()[0] + "/p2p-circuit")}
-		for i := range reach.StrangerCircuits + 4 {
+		for i := range reach.NonMemberCircuits + 4 {
 			cfg := founderConfig(t, 100+i)
 			cfg.Reachability = ReachPrivate
 			// Whether the relay refuses this stranger does not matter.
-			_ = start(t, cfg).ways.Dial(t.Context(), peer.AddrInfo{ID: meeting.self, Addrs: circuit})
+			_ = start(t, cfg).paths.Dial(t.Context(), peer.AddrInfo{ID: meeting.self, Addrs: circuit})
 		}
 		for i := 1; i <= 4; i++ {
 			founder := start(t, founderConfig(t, i))

@@ -14,7 +14,7 @@ import (
 
 // Errors of Host.Locate and Host.LocateAt.
 var (
-	ErrNotAnnounced = errors.New("neither a seed nor the DHT knows the peer")
+	ErrNotAnnounced = errors.New("neither a seed node nor the DHT knows the peer")
 	ErrFingerprint  = errors.New("another peer answers at this address")
 )
 
@@ -28,7 +28,7 @@ func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.
 		if err == nil {
 			err = h.connectAdmitted(ctx, hint.ID, addrs)
 		}
-		if err != nil && hint.Servers > 1 && h.ways.DialApart(ctx, peer.ID(hint.ID), addrs) == nil {
+		if err != nil && hint.Servers > 1 && h.paths.DialApart(ctx, peer.ID(hint.ID), addrs) == nil {
 			err = nil
 		}
 		if err == nil {
@@ -67,5 +67,5 @@ func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.M
 func (h *Host) connectAdmitted(ctx context.Context, id protocols.NodeID, addrs []ma.Multiaddr) error {
 	h.Admit(id)
 	h.host.Peerstore().ClearAddrs(peer.ID(id)) // otherwise libp2p also waits for false addresses from the DHT
-	return h.ways.Dial(ctx, peer.AddrInfo{ID: peer.ID(id), Addrs: addrs})
+	return h.paths.Dial(ctx, peer.AddrInfo{ID: peer.ID(id), Addrs: addrs})
 }

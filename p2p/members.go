@@ -89,7 +89,7 @@ func (h *Host) SetMembers(members []Member) error {
 			if a, err := ma.NewMultiaddr(text); err == nil {
 				given[id] = append(given[id], a)
 			} else {
-				h.log.Warn("ignore address of a member", "member", id)
+				h.log.Warn("ignoring a malformed address of a member", "member", id)
 			}
 		}
 		ids = append(ids, id)
@@ -112,7 +112,7 @@ func (h *Host) SetMembers(members []Member) error {
 		if old.links[l.id] == nil {
 			h.host.ConnManager().Protect(l.id, memberTag)
 			wait := time.Duration(0)
-			if cmp.Compare(h.self, l.id) > 0 && !h.ways.Connected(l.id) {
+			if cmp.Compare(h.self, l.id) > 0 && !h.paths.Connected(l.id) {
 				wait = h.timing.yield // both ends learn of each other at the same time, so only one should dial
 			}
 			h.serve(l, wait)
@@ -148,7 +148,7 @@ func (h *Host) serve(l *link, wait time.Duration) {
 		case <-h.running.Done():
 		}
 	})
-	h.wg.Go(func() { h.keep(ctx, l, wait) })
+	h.wg.Go(func() { h.supervise(ctx, l, wait) })
 	for _, p := range h.protocols {
 		h.wg.Go(func() { h.write(ctx, l, p) })
 	}

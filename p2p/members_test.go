@@ -54,7 +54,9 @@ func TestMembersComeAndGo(t *testing.T) {
 		carol := start(t, room(t, "carol", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
-		eventually(t, "carol learns that she is no member", func() bool { return carol.Peers()[0].LastError == errRefused.Error() })
+		eventually(t, "carol learns that she is no member", func() bool {
+			return carol.Peers()[0].LastError == errRefused.Error()
+		})
 
 		// Carol becomes one: a peer that was already connected is taken as it is.
 		alice.setMembers(alice, bob, carol)
@@ -121,7 +123,9 @@ func TestSetMembersRefuses(t *testing.T) {
 			t.Error("a refused roster took effect")
 		}
 		// A card with nonsense for an address is no reason to refuse its owner.
-		if err := alice.SetMembers([]Member{{ID: many[0].ID, Addrs: []string{"nonsense"}}, many[0], {ID: alice.ID()}}); err != nil {
+		if err := alice.SetMembers([]Member{
+			{ID: many[0].ID, Addrs: []string{"nonsense"}}, many[0], {ID: alice.ID()},
+		}); err != nil {
 			t.Error(err)
 		}
 		if got := alice.Peers(); len(got) != 1 || got[0].ID != many[0].ID {

@@ -21,44 +21,70 @@ const (
 // metrics holds the Prometheus collectors of a host. Every label has a fixed set of values, except that the label
 // member has one value per member.
 type metrics struct {
-	reg     prometheus.Registerer
-	all     []prometheus.Collector
-	frames  *prometheus.CounterVec
-	bytes   *prometheus.CounterVec
-	drops   *prometheus.CounterVec
-	faults  *prometheus.CounterVec
-	refused prometheus.Counter
-	punches *prometheus.CounterVec
-	limited *prometheus.CounterVec
-	lies    prometheus.Counter
-	refills prometheus.Counter
-	lookups *prometheus.HistogramVec
-	adverts *prometheus.CounterVec
-	cards   *prometheus.CounterVec
-	relays  *prometheus.CounterVec
+	reg        prometheus.Registerer
+	all        []prometheus.Collector
+	frames     *prometheus.CounterVec
+	bytes      *prometheus.CounterVec
+	drops      *prometheus.CounterVec
+	faults     *prometheus.CounterVec
+	refused    prometheus.Counter
+	punches    *prometheus.CounterVec
+	limited    *prometheus.CounterVec
+	badAnswers prometheus.Counter
+	refills    prometheus.Counter
+	lookups    *prometheus.HistogramVec
+	adverts    *prometheus.CounterVec
+	cards      *prometheus.CounterVec
+	relays     *prometheus.CounterVec
 }
 
 func newMetrics(h *Host) *metrics {
 	opts := func(name, help string) prometheus.CounterOpts {
 		return prometheus.CounterOpts{Namespace: "frostfed", Subsystem: "p2p", Name: name, Help: help}
 	}
-	m := &metrics{
-		frames:  prometheus.NewCounterVec(opts("frames_total", "Frames sent to and received from members."), []string{"direction", "protocol"}),
-		bytes:   prometheus.NewCounterVec(opts("bytes_total", "Bytes in the bodies of frames sent to and received from members."), []string{"direction", "protocol"}),
-		drops:   prometheus.NewCounterVec(opts("drops_total", "Outgoing frames dropped: unknown, size, down, full, stream or closing. down is usual, full is a slow member."), []string{"reason"}),
-		faults:  prometheus.NewCounterVec(opts("faults_total", "Bytes that no correct member sends: frame_size, gossip, heartbeat or cloned."), []string{"kind"}),
-		refused: prometheus.NewCounter(opts("refused_streams_total", "Streams of member protocols that strangers opened.")),
+	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(opts(name, help), labels)
 	}
-	m.punches = prometheus.NewCounterVec(opts("hole_punches_total", "Attempts to make a relayed connection direct, by method (punch, dial_back) and outcome (ok, failed)."), []string{"method", "outcome"})
-	m.limited = prometheus.NewCounterVec(opts("limited_total", "Refused: dht (too many requests from one address), private_address (named to make this member dial it), circuits (too many connections through one relay), identity (not Ed25519)."), []string{"service"})
-	m.lies = prometheus.NewCounter(opts("dht_bad_answers_total", "Answers of the DHT that are out of bounds: a node lies, or runs another program."))
-	m.refills = prometheus.NewCounter(opts("dht_reentries_total", "Attempts to enter the DHT while no server of it is known. Grows while all seeds are down."))
-	m.lookups = prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: "frostfed", Subsystem: "p2p", Name: "dht_lookup_seconds",
-		Help: "Time of look-ups of members in the DHT, by outcome: ok or failed.", Buckets: []float64{.01, .03, .1, .3, 1, 3, 10}}, []string{"outcome"})
-	m.adverts = prometheus.NewCounterVec(opts("dht_adverts_total", "Rounds of advertising this member in the DHT, by outcome: ok or failed."), []string{"outcome"})
-	m.cards = prometheus.NewCounterVec(opts("cards_total", "Cards received from members: new, known, bad or limited."), []string{"outcome"})
-	m.relays = prometheus.NewCounterVec(opts("bad_relays_total", "Relays that failed: silent, slow (a round trip above 1 s while there was another relay), garbled, or broken (a circuit ended, also when a member restarts)."), []string{"reason"})
-	m.all = []prometheus.Collector{m.frames, m.bytes, m.drops, m.faults, m.refused, m.punches, m.limited, m.lies, m.refills, m.lookups, m.adverts, m.cards, m.relays, links{h}}
+	m := &metrics{
+		frames: counters("frames_total",
+			"Frames sent to and received from members.", "direction", "protocol"),
+		bytes: counters("bytes_total",
+			"Bytes in the bodies of frames sent to and received from members.", "direction", "protocol"),
+		drops: counters("drops_total",
+			"Outgoing frames dropped: unknown, size, down, full, stream or closing. down is normal; full means a "+
+				"slow member.", "reason"),
+		faults: counters("faults_total",
+			"Protocol violations by members: frame_size, gossip, heartbeat or cloned.", "kind"),
+		refused: prometheus.NewCounter(opts("refused_streams_total",
+			"Streams of member protocols that non-member peers opened.")),
+		punches: counters("hole_punches_total",
+			"Attempts to make a relayed connection direct, by method (punch, dial_back) and outcome (ok, failed).",
+			"method", "outcome"),
+		limited: counters("limited_total",
+			"Refused: dht (too many requests from one address), private_address (an untrusted peer supplied a "+
+				"private address), circuits (too many connections through one relay), identity (not Ed25519).",
+			"service"),
+		badAnswers: prometheus.NewCounter(opts("dht_bad_answers_total",
+			"DHT answers that exceeded a limit. The server is malicious or runs other software.")),
+		refills: prometheus.NewCounter(opts("dht_reentries_total",
+			"Attempts to join the DHT with an empty routing table. It grows while all seed nodes are down.")),
+		adverts: counters("dht_adverts_total",
+			"Rounds of advertising this member in the DHT, by outcome: ok or failed.", "outcome"),
+		cards: counters("cards_total",
+			"Cards received from members: new, known, bad or limited.", "outcome"),
+		relays: counters("bad_relays_total",
+			"Relays that failed: silent, slow (a round trip above 1 s while there was another relay), garbled, or "+
+				"broken (a circuit ended, also when a member restarts).", "reason"),
+		lookups: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Namespace: "frostfed", Subsystem: "p2p", Name: "dht_lookup_seconds",
+			Help:    "Time of look-ups of members in the DHT, by outcome: ok or failed.",
+			Buckets: []float64{.01, .03, .1, .3, 1, 3, 10},
+		}, []string{"outcome"}),
+	}
+	m.all = []prometheus.Collector{
+		m.frames, m.bytes, m.drops, m.faults, m.refused, m.punches, m.limited, m.badAnswers, m.refills, m.lookups,
+		m.adverts, m.cards, m.relays, links{h},
+	}
 	return m
 }
 
@@ -109,7 +135,7 @@ var (
 	relayedDesc = prometheus.NewDesc("frostfed_p2p_member_relayed",
 		"1 if the connection to that member leads through a relay.", []string{"member"}, nil)
 	slotsDesc = prometheus.NewDesc("frostfed_p2p_relay_slots",
-		"Relay reservations of this member. At 0 nobody can reach it if it is private.", nil, nil)
+		"Relay reservations of this member. A private member cannot be dialed while this is 0.", nil, nil)
 	publicDesc = prometheus.NewDesc("frostfed_p2p_public",
 		"1 if others can dial this member.", nil, nil)
 	membersDesc = prometheus.NewDesc("frostfed_p2p_members_up",
@@ -138,15 +164,15 @@ func (c links) Collect(ch chan<- prometheus.Metric) {
 		l.mu.Unlock()
 		members += up
 		ch <- prometheus.MustNewConstMetric(upDesc, prometheus.GaugeValue, up, l.id.String())
-		_, relay, _ := c.h.ways.Path(l.id)
+		_, relay, _ := c.h.paths.Path(l.id)
 		ch <- prometheus.MustNewConstMetric(relayedDesc, prometheus.GaugeValue, one(relay != ""), l.id.String())
 		if up == 1 {
 			ch <- prometheus.MustNewConstMetric(rttDesc, prometheus.GaugeValue, rtt, l.id.String())
 		}
 	}
 	ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, members)
-	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.ways.Slots())))
-	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, one(c.h.ways.Public()))
+	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.paths.Slots())))
+	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, one(c.h.paths.Public()))
 }
 
 func one(yes bool) float64 {

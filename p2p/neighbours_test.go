@@ -41,11 +41,11 @@ func TestNeighbours(t *testing.T) {
 		ctx := deadline(t)
 		if err := dave.host.Connect(ctx, info(t, alice)); err == nil {
 			// The handshake ends before the listener decides; the connection does not last.
-			eventually(t, "alice drops dave", func() bool { return !dave.ways.Connected(peer.ID(alice.ID())) })
+			eventually(t, "alice drops dave", func() bool { return !dave.paths.Connected(peer.ID(alice.ID())) })
 		}
-		if alice.ways.Connected(peer.ID(dave.ID())) {
+		if alice.paths.Connected(peer.ID(dave.ID())) {
 			t.Error("a stranger to the list is connected")
 		}
-		eventually(t, "dave reaches bob", func() bool { return bob.ways.Connected(peer.ID(dave.ID())) })
+		eventually(t, "dave reaches bob", func() bool { return bob.paths.Connected(peer.ID(dave.ID())) })
 	})
 }

@@ -69,7 +69,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		Cloned:    l.instances.cloned(),
 	}
 	l.mu.Unlock()
-	if c, relay, punched := h.ways.Path(l.id); c != nil {
+	if c, relay, punched := h.paths.Path(l.id); c != nil {
 		info.Connected, info.Direct, info.Path, info.Relay = true, relay == "", PathDirect, protocols.NodeID(relay)
 		if relay != "" {
 			info.Path = PathRelayed
@@ -80,7 +80,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		info.Addr = c.RemoteMultiaddr().String()
 		relays := h.find.Relays(l.id)
 		// Two private nodes that dial each other at the same moment can punch a hole by chance.
-		bothPrivate := !h.ways.Public() && len(relays) > 0 && manet.IsPublicAddr(c.RemoteMultiaddr())
+		bothPrivate := !h.paths.Public() && len(relays) > 0 && manet.IsPublicAddr(c.RemoteMultiaddr())
 		info.NeedsRelay = info.Path != PathDirect || bothPrivate
 		if relay != "" && !slices.Contains(relays, relay) {
 			relays = append(relays, relay)
@@ -125,9 +125,10 @@ type ReachInfo struct {
 
 // Reach returns the state of this node's reachability.
 func (h *Host) Reach() ReachInfo {
-	reachable, unreachable := h.ways.Proven()
-	return ReachInfo{Mode: h.mode, Public: h.ways.Public(),
+	reachable, unreachable := h.paths.Proven()
+	return ReachInfo{Mode: h.mode, Public: h.paths.Public(),
 		PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
-		Reachable: protocols.Map(reachable, ma.Multiaddr.String), Unreachable: protocols.Map(unreachable, ma.Multiaddr.String),
-		Relays: protocols.Map(h.ways.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
+		Reachable:   protocols.Map(reachable, ma.Multiaddr.String),
+		Unreachable: protocols.Map(unreachable, ma.Multiaddr.String),
+		Relays:      protocols.Map(h.paths.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
 }

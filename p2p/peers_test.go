@@ -11,7 +11,7 @@ import (
 
 // What a peer says of itself goes into answers of the API, which cannot be encoded
 // unless it is text.
-func TestWhatPeersSayIsText(t *testing.T) {
+func TestPeerSuppliedTextIsSanitized(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
@@ -24,7 +24,8 @@ func TestWhatPeersSayIsText(t *testing.T) {
 			t.Errorf("agent of %d bytes: %q", len(agent), agent)
 		}
 	})
-	if line := peers.Reason(errors.New("x" + strings.Repeat("ä", 1000))); !utf8.ValidString(line) || len(line) > peers.MaxLine {
+	if line := peers.Reason(errors.New("x" + strings.Repeat("ä", 1000))); !utf8.ValidString(line) ||
+		len(line) > peers.MaxLine {
 		t.Errorf("error of %d bytes: %q", len(line), line)
 	}
 }

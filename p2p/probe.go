@@ -74,11 +74,11 @@ type Reached struct {
 	Agent     string               // software name and version, as the peer reports them
 	Protocols []protocols.Protocol // the frostfed channels that it supports, sorted
 
-	spoken []protocol.ID // all libp2p protocols that it supports
+	supported []protocol.ID // all libp2p protocols that it supports
 }
 
 // CheckDHT returns an error unless the peer serves the DHT that a host with this Config.PublicNetwork uses.
-func (r Reached) CheckDHT(publicNetwork bool) error { return find.CheckDHT(r.spoken, publicNetwork) }
+func (r Reached) CheckDHT(publicNetwork bool) error { return find.CheckDHT(r.supported, publicNetwork) }
 
 // WrongPeerError means that a different peer answered at an address.
 type WrongPeerError struct {
@@ -87,7 +87,7 @@ type WrongPeerError struct {
 }
 
 func (e *WrongPeerError) Error() string {
-	return fmt.Sprintf("at %s answers %s instead of %s", e.Addr, peer.ID(e.Got), peer.ID(e.Want))
+	return fmt.Sprintf("the peer at %s is %s instead of %s", e.Addr, peer.ID(e.Got), peer.ID(e.Want))
 }
 
 // Dial connects to a peer at any of addrs, which may end in /p2p/ and its ID, and verifies that the peer holds the key
@@ -122,12 +122,12 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 		text, _ := agent.(string)
 		out.Agent = peers.Line(text)
 	}
-	spoken, err := p.host.Peerstore().GetProtocols(to.ID)
+	supported, err := p.host.Peerstore().GetProtocols(to.ID)
 	if err != nil {
 		return out, fmt.Errorf("read protocols: %w", err)
 	}
-	out.spoken = spoken
-	for _, s := range spoken {
+	out.supported = supported
+	for _, s := range supported {
 		if name, ok := strings.CutPrefix(string(s), Prefix); ok {
 			out.Protocols = append(out.Protocols, protocols.Protocol(name))
 		}
@@ -145,7 +145,10 @@ func probeError(err error) error {
 	for _, failed := range dial.DialErrors {
 		var other sec.ErrPeerIDMismatch
 		if errors.As(failed.Cause, &other) {
-			return &WrongPeerError{Want: protocols.NodeID(other.Expected), Got: protocols.NodeID(other.Actual), Addr: failed.Address.String()}
+			return &WrongPeerError{
+				Want: protocols.NodeID(other.Expected), Got: protocols.NodeID(other.Actual),
+				Addr: failed.Address.String(),
+			}
 		}
 	}
 	if len(dial.DialErrors) > 0 {

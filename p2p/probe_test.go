@@ -49,9 +49,11 @@ func TestProbeFindsAnotherPeer(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		_, err := prober(t).Dial(deadline(t), protocols.NodeID(ids[1]), []string{strings.Split(alice.Addrs()[0], "/p2p/")[0]})
+		_, err := prober(t).Dial(deadline(t), protocols.NodeID(ids[1]),
+			[]string{strings.Split(alice.Addrs()[0], "/p2p/")[0]})
 		var wrong *WrongPeerError
-		if !errors.As(err, &wrong) || wrong.Got != alice.ID() || wrong.Want != protocols.NodeID(ids[1]) || wrong.Addr == "" {
+		if !errors.As(err, &wrong) || wrong.Got != alice.ID() || wrong.Want != protocols.NodeID(ids[1]) ||
+			wrong.Addr == "" {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -120,9 +120,10 @@ func TestMemberWithAProxyShowsNoAddress(t *testing.T) {
 			if slices.ContainsFunc(known, hasIP) {
 				t.Errorf("alice's addresses, as she and bob know them, are %v; want no IP address", known)
 			}
-			spoken := alice.host.Mux().Protocols()
-			if slices.Contains(spoken, holepunch.Protocol) || slices.Contains(spoken, autonatv2.DialBackProtocol) {
-				t.Errorf("alice offers %v, want neither hole punching nor AutoNAT", spoken)
+			supported := alice.host.Mux().Protocols()
+			if slices.Contains(supported, holepunch.Protocol) ||
+				slices.Contains(supported, autonatv2.DialBackProtocol) {
+				t.Errorf("alice offers %v, want neither hole punching nor AutoNAT", supported)
 			}
 		})
 	}
@@ -178,7 +179,7 @@ func TestSettingsThatBypassTheProxyAreRefused(t *testing.T) {
 		"port mapping":  func(c *Config) { c.PortMapping = true },
 		"public":        func(c *Config) { c.Reachability = ReachPublic },
 		"seed in DNS":   func(c *Config) { c.Seeds = []string{"/dnsaddr/example.org"} },
-		"own host":      func(c *Config) { c.Host = stranger(t, "alice") },
+		"own host":      func(c *Config) { c.Host = nonMember(t, "alice") },
 		"proxy by name": func(c *Config) { c.Proxy.Address = "tor.example.org:9050" },
 		"login in URL":  func(c *Config) { c.Proxy.Address = "socks5://alice:secret@127.0.0.1:9050" },
 		"no address":    func(c *Config) { c.Proxy = Proxy{User: "alice"} },

@@ -88,7 +88,7 @@ func startIPFS(t *testing.T, identity crypto.PrivKey, ip string) *ipfsNode {
 		return addrs
 	})
 	n := &ipfsNode{records: make(map[string][]peer.ID)}
-	n.Host = strangerAs(t, identity, libp2p.Security(noise.ID, noise.New), withUDP)
+	n.Host = nonMemberAs(t, identity, libp2p.Security(noise.ID, noise.New), withUDP)
 	err := n.Network().Listen(ma.StringCast("/ip4/" + ip + "/tcp/4001"))
 	if err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestMembersAtHomeMeetThroughThePublicNetwork(t *testing.T) {
 	})
 }
 
-func TestMeetingIsFoundAmongStrangersRecords(t *testing.T) {
+func TestMeetingIsFoundAmongNonMembersRecords(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		ipfs := ipfsNetwork(t, 3)
 		cfg := atHome(t, 0, 1, ipfs[0].seed)
@@ -285,7 +285,7 @@ func TestLimitedCircuitsAreRenewedInTimeAndApart(t *testing.T) {
 				t.Errorf("a member lost its link %d times in seven minutes, want never", downs)
 			}
 			for _, id := range m.memberIDs() {
-				c, relay, _ := m.ways.Path(id)
+				c, relay, _ := m.paths.Path(id)
 				if relay == "" {
 					t.Fatalf("the link to %s is not relayed", id)
 				}
@@ -326,7 +326,7 @@ func TestSeedThatCannotWorkIsReportedWithItsCause(t *testing.T) {
 		ipfs := ipfsNetwork(t, 2)
 		cfg := config(t, "seed", nil)
 		own := start(t, cfg)
-		mute := stranger(t, "mute")
+		mute := nonMember(t, "mute")
 		if err := mute.Network().Listen(ma.StringCast("/ip4/51.9.0.1/tcp/1")); err != nil {
 			t.Fatal(err)
 		}

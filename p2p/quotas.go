@@ -29,10 +29,10 @@ type quota struct {
 type quotas struct {
 	network.ResourceManager // members.peers; it serves the scopes that belong to no peer
 
-	members, strangers quota
+	members, nonMembers quota
 
-	isMember func(peer.ID) bool      // also true for seed nodes and this node's relays
-	isHome   func(ma.Multiaddr) bool // whether a member is known at this IP address
+	isMember      func(peer.ID) bool      // also true for seed nodes and this node's relays
+	isKnownSubnet func(ma.Multiaddr) bool // whether a member is known at this IP address
 
 	bytes *rate.Limiter // limits the bytes that all non-members send
 	lobby *lobby        // if not nil, it limits inbound connections in place of the two quotas for handshakes
@@ -45,24 +45,27 @@ func (q *quotas) of(id peer.ID) network.ResourceManager {
 	if q.isMember(id) {
 		return q.members.peers
 	}
-	return q.strangers.peers
+	return q.nonMembers.peers
 }
 
 // OpenConnection implements network.ResourceManager.
-func (q *quotas) OpenConnection(dir network.Direction, usefd bool, remote ma.Multiaddr) (network.ConnManagementScope, error) {
+func (q *quotas) OpenConnection(
+	dir network.Direction, usefd bool, remote ma.Multiaddr,
+) (network.ConnManagementScope, error) {
 	c := &connScope{ConnManagementScope: &network.NullScope{}, q: q, dir: dir, usefd: usefd, remote: remote,
-		streams: rate.NewLimiter(strangerStreamRate, strangerStreamBurst), bytes: rate.NewLimiter(memberBytes, memberBytes)}
+		streams: rate.NewLimiter(nonMemberStreamRate, nonMemberStreamBurst),
+		bytes:   rate.NewLimiter(memberBytes, memberBytes)}
 	if dir == network.DirOutbound {
 		return c, nil // for an outbound connection, libp2p calls SetPeer at once
 	}
 	// The lobby of a seed node handles only TCP sockets, and members keep their own quota for handshakes.
-	c.visitor = q.lobby != nil && (!q.isSeed() || usefd && !q.isHome(remote))
+	c.visitor = q.lobby != nil && (!q.isSeed() || usefd && !q.isKnownSubnet(remote))
 	if c.visitor {
 		c.own = rate.NewLimiter(seedOwnBytes, lobbyBytes)
 		return c, nil
 	}
-	from := q.strangers
-	if q.isHome(remote) {
+	from := q.nonMembers
+	if q.isKnownSubnet(remote) {
 		from = q.members
 	}
 	var err error
@@ -81,15 +84,15 @@ func (q *quotas) OpenStream(id peer.ID, dir network.Direction) (network.StreamMa
 // VerifySourceAddress implements network.ResourceManager.
 func (q *quotas) VerifySourceAddress(from net.Addr) bool {
 	remote, err := manet.FromNetAddr(from)
-	if err == nil && q.isHome(remote) {
+	if err == nil && q.isKnownSubnet(remote) {
 		return q.members.handshakes.VerifySourceAddress(from)
 	}
-	return q.strangers.handshakes.VerifySourceAddress(from)
+	return q.nonMembers.handshakes.VerifySourceAddress(from)
 }
 
 // Close implements network.ResourceManager.
 func (q *quotas) Close() error {
-	err := errors.Join(q.members.close(), q.strangers.close())
+	err := errors.Join(q.members.close(), q.nonMembers.close())
 	if q.isSeed() {
 		err = errors.Join(err, q.shared.Close())
 	}
@@ -232,7 +235,7 @@ func (s socket) Close() error {
 
 // Read reads, and then waits for the rate limiter. Further bytes stay in the kernel's buffer meanwhile.
 func (s socket) Read(b []byte) (int, error) {
-	n, err := s.Conn.Read(b[:min(len(b), strangersBytes)])
+	n, err := s.Conn.Read(b[:min(len(b), nonMembersBytes)])
 	c := s.peer.conn
 	limit := c.bytes
 	switch {

@@ -59,7 +59,7 @@ func testMembersHaveAQuota(t *testing.T) {
 
 	address := func(i int) ma.Multiaddr { return ma.StringCast(fmt.Sprintf("/ip4/198.51.%d.%d/tcp/1", i>>8, i&255)) }
 	conns, streams := 0, 0
-	turn := time.Tick(time.Second / strangersHandshakes) // as fast as they may
+	turn := time.Tick(time.Second / nonMembersHandshakes) // as fast as they may
 	for i := 0; ; i++ {
 		<-turn
 		id := peer.ID(fmt.Sprint("stranger ", i))
@@ -97,7 +97,7 @@ func testMembersHaveAQuota(t *testing.T) {
 }
 
 // Strangers from all over the world together get so many handshakes, streams and bytes a second.
-func TestStrangersHaveARate(t *testing.T) {
+func TestNonMembersHaveARate(t *testing.T) {
 	const seconds = 10
 	address := func(i int) ma.Multiaddr {
 		return ma.StringCast(fmt.Sprintf("/ip4/198.%d.%d.%d/tcp/1", i>>16, i>>8&255, i&255))
@@ -118,7 +118,7 @@ func TestStrangersHaveARate(t *testing.T) {
 			}
 			<-turn
 		}
-		if most := strangersHandshakeBurst + seconds*strangersHandshakes; handshakes > most || handshakes < most/2 {
+		if most := nonMembersHandshakeBurst + seconds*nonMembersHandshakes; handshakes > most || handshakes < most/2 {
 			t.Errorf("%d handshakes in %d seconds, want at most %d", handshakes, seconds, most)
 		}
 
@@ -138,7 +138,7 @@ func TestStrangersHaveARate(t *testing.T) {
 			}
 			<-turn
 		}
-		if most := strangerStreamBurst + seconds*strangerStreamRate; streams > most || streams < most/2 {
+		if most := nonMemberStreamBurst + seconds*nonMemberStreamRate; streams > most || streams < most/2 {
 			t.Errorf("%d streams on one connection in %d seconds, want at most %d", streams, seconds, most)
 		}
 
@@ -151,7 +151,7 @@ func TestStrangersHaveARate(t *testing.T) {
 			}
 			read += n
 		}
-		if most := (1 + seconds) * strangersBytes; read > most+64<<10 || read < most/2 {
+		if most := (1 + seconds) * nonMembersBytes; read > most+64<<10 || read < most/2 {
 			t.Errorf("%d bytes in %d seconds, want at most %d", read, seconds, most)
 		}
 	})
@@ -169,12 +169,14 @@ func TestStreamsWithoutEnd(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		for _, name := range []string{"mallory", "bob"} {
 			identity, _ := key(t, name)
-			c, err := wild.Dial(deadline(t), info(t, alice), wild.Options{Identity: identity, Dialer: from(t, netip.AddrFrom4([4]byte{127, 0, 0, 9}))})
+			c, err := wild.Dial(deadline(t), info(t, alice), wild.Options{
+				Identity: identity, Dialer: from(t, netip.AddrFrom4([4]byte{127, 0, 0, 9})),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			for range 2 * strangerStreamBurst {
+			for range 2 * nonMemberStreamBurst {
 				s, err := c.OpenSilent(deadline(t))
 				if err != nil {
 					break

@@ -83,8 +83,8 @@ func TestRestartReconnects(t *testing.T) {
 	})
 }
 
-// A member loses power, and nothing tells the other one that their connection is dead. When it is back, frames go over the new
-// connection at once, and that is not given up with the old one.
+// A member loses power, and nothing tells the other one that their connection is dead. When it is back, frames go over
+// the new connection at once, and that is not given up with the old one.
 func TestPowerFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -177,7 +177,9 @@ func TestIdentityInUseTwice(t *testing.T) {
 		one := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		one.awaitUp(ids...)
 		two := start(t, config(t, "bob", ids, alice.Addrs()[0]))
-		alice.awaitEvent(PeerFault{protocols.Fault{Culprit: one.ID(), Kind: FaultCloned, Detail: "two instances take turns"}})
+		alice.awaitEvent(PeerFault{
+			protocols.Fault{Culprit: one.ID(), Kind: FaultCloned, Detail: "two instances take turns"},
+		})
 		one.awaitEvent(IdentityInUse{Witness: alice.ID()})
 		two.awaitEvent(IdentityInUse{Witness: alice.ID()})
 		if p := alice.Peers()[0]; !p.Cloned {
@@ -268,7 +270,7 @@ func TestCloseDrains(t *testing.T) {
 }
 
 // A peer that shuts the door at once is dialed again no faster than one that is away.
-func TestShutDoorIsNoReasonToHurry(t *testing.T) {
+func TestPeerThatClosesAtOnceIsDialedWithBackOff(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", true)

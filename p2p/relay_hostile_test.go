@@ -44,7 +44,7 @@ type hostileRelay struct {
 
 func newHostileRelay(t *testing.T, i int) *hostileRelay {
 	t.Helper()
-	m := &hostileRelay{Host: stranger(t, fmt.Sprint("mallory-", i), libp2p.Security(noise.ID, noise.New))}
+	m := &hostileRelay{Host: nonMember(t, fmt.Sprint("mallory-", i), libp2p.Security(noise.ID, noise.New))}
 	t.Cleanup(func() {
 		m.Close()
 		m.busy.Wait()
@@ -58,7 +58,9 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 		if request.GetType() == pbv2.HopMessage_RESERVE {
 			expires := uint64(time.Now().Add(time.Hour).Unix())
 			slot := &pbv2.Reservation{Expire: &expires, Addrs: [][]byte{ma.StringCast(m.addr).Bytes()}}
-			util.NewDelimitedWriter(s).WriteMsg(&pbv2.HopMessage{Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_OK.Enum(), Reservation: slot})
+			util.NewDelimitedWriter(s).WriteMsg(&pbv2.HopMessage{
+				Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_OK.Enum(), Reservation: slot,
+			})
 			s.Close()
 			return
 		}
@@ -108,7 +110,9 @@ func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 	defer out.Reset()
 	from := util.PeerInfoToPeerV2(peer.AddrInfo{ID: s.Conn().RemotePeer()})
 	var answer pbv2.StopMessage
-	if util.NewDelimitedWriter(out).WriteMsg(&pbv2.StopMessage{Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from}) != nil ||
+	if util.NewDelimitedWriter(out).WriteMsg(&pbv2.StopMessage{
+		Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from,
+	}) != nil ||
 		util.NewDelimitedReader(out, 4<<10).ReadMsg(&answer) != nil || util.NewDelimitedWriter(s).WriteMsg(ok) != nil {
 		return
 	}
@@ -178,7 +182,8 @@ func TestBadRelayIsLeft(t *testing.T) {
 					if test.manner == babbles { // which it does only when it is asked
 						alice.host.Network().ClosePeer(bob.self)
 					}
-					return counter(t, alice.metrics.relays.WithLabelValues(test.reason))+counter(t, bob.metrics.relays.WithLabelValues(test.reason)) > 0
+					return counter(t, alice.metrics.relays.WithLabelValues(test.reason))+counter(t,
+						bob.metrics.relays.WithLabelValues(test.reason)) > 0
 				}
 				if test.manner != delays { // which is put up with while there is no other
 					within(t, 2*time.Minute, "they say that the relay is "+test.reason, blamed)
@@ -186,10 +191,12 @@ func TestBadRelayIsLeft(t *testing.T) {
 				begin := time.Now()
 				seed := start(t, seedConfig)
 				through := func(n, to *node) bool {
-					_, by, _ := n.ways.Path(to.self)
+					_, by, _ := n.paths.Path(to.self)
 					return n.Peers()[0].Up && by == seed.self
 				}
-				within(t, 2*time.Minute, "they meet through another relay", func() bool { return through(alice, bob) && through(bob, alice) })
+				within(t, 2*time.Minute, "they meet through another relay", func() bool {
+					return through(alice, bob) && through(bob, alice)
+				})
 				t.Logf("they meet again %v after another relay came", time.Since(begin))
 				if !blamed() {
 					t.Errorf("nobody says that the relay is %s", test.reason)
@@ -214,7 +221,8 @@ func TestSlotsOnBadRelaysAreGivenUp(t *testing.T) {
 		}
 		alice, bob := member("alice"), member("bob")
 		within(t, time.Minute, "they meet and have their slots", func() bool {
-			return alice.Peers()[0].Up && bob.Peers()[0].Up && len(alice.ways.Slots()) == 2 && len(bob.ways.Slots()) == 2
+			return alice.Peers()[0].Up && bob.Peers()[0].Up && len(alice.paths.Slots()) == 2 &&
+				len(bob.paths.Slots()) == 2
 		})
 		for _, m := range bad {
 			m.manner.Store(int32(drops))
@@ -222,7 +230,7 @@ func TestSlotsOnBadRelaysAreGivenUp(t *testing.T) {
 		start(t, seedConfig)
 		begin := time.Now()
 		within(t, 5*time.Minute, "they meet through another relay", func() bool {
-			_, by, _ := alice.ways.Path(bob.self)
+			_, by, _ := alice.paths.Path(bob.self)
 			return alice.Peers()[0].Up && bob.Peers()[0].Up && by == seedID
 		})
 		t.Logf("they meet again after %v", time.Since(begin))
@@ -247,7 +255,9 @@ func TestRelayFloods(t *testing.T) {
 			}
 			from := util.PeerInfoToPeerV2(peer.AddrInfo{ID: numbered(t, i)})
 			var answer pbv2.StopMessage
-			if err := util.NewDelimitedWriter(s).WriteMsg(&pbv2.StopMessage{Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from}); err != nil {
+			if err := util.NewDelimitedWriter(s).WriteMsg(&pbv2.StopMessage{
+				Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from,
+			}); err != nil {
 				t.Fatal(err)
 			}
 			util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer) // taken or not

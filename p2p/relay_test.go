@@ -23,7 +23,7 @@ import (
 
 // What a relay passes in one circuit, each way, in bytes.
 const (
-	strangerBytes      = 128 << 10
+	nonMemberBytes     = 128 << 10
 	memberBytesRelayed = 1 << 30
 )
 
@@ -83,7 +83,7 @@ func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 		// More than a stranger's circuit carries.
 		body := bytes.Repeat([]byte{7}, MaxFrame)
 		sent := 0
-		for sent <= 2*strangerBytes {
+		for sent <= 2*nonMemberBytes {
 			if !alice.Send(bob.ID(), protocols.Sign, body) {
 				t.Fatal("send refused")
 			}
@@ -117,7 +117,7 @@ func TestRelayDies(t *testing.T) {
 		for _, n := range []*node{alice, bob, carol, dave} {
 			n.awaitUp(ids...)
 		}
-		_, by, _ := carol.ways.Path(dave.self)
+		_, by, _ := carol.paths.Path(dave.self)
 		first, second := alice, bob
 		if by == bob.self {
 			first, second = bob, alice
@@ -127,7 +127,9 @@ func TestRelayDies(t *testing.T) {
 		first.stop()
 		carol.awaitPath(dave.self, PathRelayed, second.self)
 		dave.awaitPath(carol.self, PathRelayed, second.self)
-		eventually(t, "carol sends to dave", func() bool { return carol.Send(dave.ID(), protocols.Sign, []byte("still here")) })
+		eventually(t, "carol sends to dave", func() bool {
+			return carol.Send(dave.ID(), protocols.Sign, []byte("still here"))
+		})
 		dave.awaitEvent(Frame{From: carol.ID(), Protocol: protocols.Sign, Body: []byte("still here")})
 	})
 }
@@ -143,12 +145,14 @@ func TestRelayedBecomesDirect(t *testing.T) {
 		bob := start(t, private(t, "bob", ids, seed.Addrs()[0]))
 		alice.awaitPath(bob.self, PathRelayed, seed.self)
 		bob.awaitPath(alice.self, PathRelayed, seed.self)
-		if err := bob.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil { // the router was mended
+		// the router was mended
+		if err := bob.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 			t.Fatal(err)
 		}
 		alice.awaitPath(bob.self, PathDirect, "")
 		eventually(t, "the relayed connection is closed", func() bool {
-			return len(alice.host.Network().ConnsToPeer(bob.self)) == 1 && len(bob.host.Network().ConnsToPeer(alice.self)) == 1
+			return len(alice.host.Network().ConnsToPeer(bob.self)) == 1 &&
+				len(bob.host.Network().ConnsToPeer(alice.self)) == 1
 		})
 		eventually(t, "alice sends", func() bool { return alice.Send(bob.ID(), protocols.Echo, []byte("direct")) })
 		bob.awaitEvent(Frame{From: alice.ID(), Protocol: protocols.Echo, Body: []byte("direct")})
@@ -157,7 +161,7 @@ func TestRelayedBecomesDirect(t *testing.T) {
 
 // relayClient is a bare host that speaks the relay protocol as a client.
 func relayClient(t *testing.T, name string) host.Host {
-	return stranger(t, name, libp2p.Security(noise.ID, noise.New), libp2p.EnableRelay())
+	return nonMember(t, name, libp2p.Security(noise.ID, noise.New), libp2p.EnableRelay())
 }
 
 func TestRelayLimits(t *testing.T) {
@@ -167,7 +171,7 @@ func TestRelayLimits(t *testing.T) {
 		for _, test := range []struct {
 			name  string
 			bytes uint64
-		}{{"bob", memberBytesRelayed}, {"mallory", strangerBytes}} {
+		}{{"bob", memberBytesRelayed}, {"mallory", nonMemberBytes}} {
 			h := relayClient(t, test.name)
 			if err := h.Connect(deadline(t), info(t, alice)); err != nil {
 				t.Fatal(err)
@@ -239,7 +243,7 @@ func TestReachabilityFollowsProof(t *testing.T) {
 		cfg := config(t, "alice", ids)
 		cfg.AllowLoopback = false
 		alice := start(t, cfg)
-		if alice.ways.Public() {
+		if alice.paths.Public() {
 			t.Fatal("public without proof")
 		}
 		prove, err := alice.host.EventBus().Emitter(new(event.EvtHostReachableAddrsChanged), eventbus.Stateful)
@@ -256,7 +260,7 @@ func TestReachabilityFollowsProof(t *testing.T) {
 				kad = kad || p == "/frostfed/kad/1.0.0"
 			}
 			if hop != kad {
-				return !alice.ways.Public() // on the way
+				return !alice.paths.Public() // on the way
 			}
 			return hop
 		}
@@ -269,11 +273,11 @@ func TestReachabilityFollowsProof(t *testing.T) {
 		if err := prove.Emit(event.EvtHostReachableAddrsChanged{Reachable: []ma.Multiaddr{addr}}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "it serves once public", func() bool { return alice.ways.Public() && serves() })
+		eventually(t, "it serves once public", func() bool { return alice.paths.Public() && serves() })
 		if err := prove.Emit(event.EvtHostReachableAddrsChanged{Unreachable: []ma.Multiaddr{addr}}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "it stops when private", func() bool { return !alice.ways.Public() && !serves() })
+		eventually(t, "it stops when private", func() bool { return !alice.paths.Public() && !serves() })
 	})
 }
 
@@ -312,8 +316,8 @@ func TestFirstSeedIsDialedByTCP(t *testing.T) {
 	}
 	seed := start(t, both("seed"))
 	alice := start(t, both("alice", seed.Addrs()...))
-	eventually(t, "the seed is connected", func() bool { return alice.ways.Direct(seed.self) != nil })
-	if at := alice.ways.Direct(seed.self).RemoteMultiaddr(); !strings.Contains(at.String(), "/tcp/") {
+	eventually(t, "the seed is connected", func() bool { return alice.paths.Direct(seed.self) != nil })
+	if at := alice.paths.Direct(seed.self).RemoteMultiaddr(); !strings.Contains(at.String(), "/tcp/") {
 		t.Errorf("connected at %v", at)
 	}
 }

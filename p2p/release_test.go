@@ -17,7 +17,7 @@ import (
 
 // A peer that leaves before its connection is accepted gives back its share of the
 // limits, although libp2p drops such a connection without a word.
-func TestConnectionsAreGivenBack(t *testing.T) {
+func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		nobody, nowhere := func(peer.ID) bool { return false }, func(ma.Multiaddr) bool { return false }
 		rm, err := newQuotas(2, nil, false, nobody, nowhere)
@@ -43,10 +43,14 @@ func TestConnectionsAreGivenBack(t *testing.T) {
 		}
 		defer l.Close()
 		inbound := func() (n int) {
-			rm.strangers.peers.ViewSystem(func(s network.ResourceScope) error { n = s.Stat().NumConnsInbound; return nil })
+			rm.nonMembers.peers.ViewSystem(func(s network.ResourceScope) error {
+				n = s.Stat().NumConnsInbound
+				return nil
+			})
 			return n
 		}
-		c, err := wild.Dial(deadline(t), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{l.Multiaddr()}}, wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
+		c, err := wild.Dial(deadline(t), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{l.Multiaddr()}},
+			wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
 		if err != nil {
 			t.Fatal(err)
 		}

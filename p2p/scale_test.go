@@ -26,7 +26,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-var overlayNodes = flag.Int("nodes", 20, "nodes of TestHostileDHT and of the benchmarks of finding; a fifth of them lie. 30 or more: TestEclipsedFederation too")
+var overlayNodes = flag.Int("nodes", 20,
+	"nodes of TestHostileDHT and of the benchmarks of finding; a fifth of them lie. 30 or more: "+
+		"TestEclipsedFederation too")
 
 // What hostile servers of the DHT answer.
 type lie int
@@ -36,7 +38,7 @@ const (
 	poison             // strangers that would be members of the federation, at addresses where nobody is
 	garbage            // peers that are none and addresses that are none, too many of them
 	silence            // nothing
-	lies
+	badAnswers
 )
 
 // overlay is a DHT in one process. Nodes have addresses of their own, as limits are
@@ -47,7 +49,7 @@ type overlay struct {
 	hostile []peer.AddrInfo
 	seeds   []string // two honest nodes
 	mu      sync.Mutex
-	asked   [lies]int // questions that hostile servers got
+	asked   [badAnswers]int // questions that hostile servers got
 }
 
 // meetingPoint is the key in the DHT under which members of a federation announce themselves.
@@ -56,8 +58,8 @@ func meetingPoint(id [32]byte) []byte {
 	return append([]byte{multihash.SHA2_256, sha256.Size}, h[:]...)
 }
 
-// allLies are told by as many servers each.
-var allLies = []lie{eclipse, poison, garbage, silence}
+// allAttacks are told by as many servers each.
+var allAttacks = []lie{eclipse, poison, garbage, silence}
 
 // newOverlay starts honest and hostile nodes, which take turns with lies. Those that
 // eclipse are nearest to the meeting point, of many thousands that they might have been.
@@ -84,7 +86,7 @@ func newOverlay(tb testing.TB, honest, hostile int, told []lie) *overlay {
 		if l == eclipse {
 			k = near[i/len(told)]
 		}
-		h := strangerAs(tb, k)
+		h := nonMemberAs(tb, k)
 		if err := h.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/127.2.0.%d/tcp/0", 1+i))); err != nil {
 			tb.Fatal(err)
 		}
@@ -169,12 +171,20 @@ func (o *overlay) answer(s network.Stream, l lie) {
 			if q.GetType() == kadpb.Message_GET_PROVIDERS {
 				for i := range 60 {
 					id := numbered(o, 1000+i)
-					a.ProviderPeers = append(a.ProviderPeers, wire([]peer.AddrInfo{{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(fmt.Sprintf("/ip4/127.3.0.%d/tcp/9", i+1))}}})...)
+					a.ProviderPeers = append(a.ProviderPeers,
+						wire([]peer.AddrInfo{
+							{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(fmt.Sprintf("/ip4/127.3.0.%d/tcp/9", i+1))}},
+						})...)
 				}
 			}
 		case garbage:
-			a.CloserPeers = append(a.CloserPeers, &kadpb.Message_Peer{Id: []byte("nobody"), Addrs: [][]byte{[]byte("nowhere")}})
-			a.CloserPeers[0] = &kadpb.Message_Peer{Id: []byte(o.honest[0].self), Addrs: slices.Repeat([][]byte{ma.StringCast("/ip4/127.3.0.1/tcp/9").Bytes()}, 1000)}
+			a.CloserPeers = append(a.CloserPeers, &kadpb.Message_Peer{
+				Id: []byte("nobody"), Addrs: [][]byte{[]byte("nowhere")},
+			})
+			a.CloserPeers[0] = &kadpb.Message_Peer{
+				Id:    []byte(o.honest[0].self),
+				Addrs: slices.Repeat([][]byte{ma.StringCast("/ip4/127.3.0.1/tcp/9").Bytes()}, 1000),
+			}
 			a.CloserPeers = a.CloserPeers[:min(len(a.CloserPeers), 20)]
 		}
 		if w.WriteMsg(a) != nil {
@@ -246,7 +256,7 @@ func TestHostileDHT(t *testing.T) {
 		t.Skip("starts dozens of nodes; -nodes=30 or more runs it")
 	}
 	hostile := *overlayNodes / 5
-	virtually(t, func(t *testing.T) { testLookup(t, *overlayNodes-hostile, hostile, allLies) })
+	virtually(t, func(t *testing.T) { testLookup(t, *overlayNodes-hostile, hostile, allAttacks) })
 }
 
 // All the servers nearest to the meeting point, where members announce themselves and others look
@@ -274,7 +284,8 @@ func testLookup(t *testing.T, honest, hostile int, told []lie) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	t.Logf("questions that hostile servers got: %d by nodes that eclipse, %d poison, %d garbage, %d silence", o.asked[eclipse], o.asked[poison], o.asked[garbage], o.asked[silence])
+	t.Logf("questions that hostile servers got: %d by nodes that eclipse, %d poison, %d garbage, %d silence",
+		o.asked[eclipse], o.asked[poison], o.asked[garbage], o.asked[silence])
 	for _, l := range told {
 		if o.asked[l] == 0 {
 			t.Errorf("nobody asked a server that does lie %d", l)
@@ -290,9 +301,9 @@ func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { virtually(t, testPoiso
 func testPoisoned(t *testing.T) {
 	names, ids := roster(t, 5)
 	// Whatever is asked, these know the answer: the peer, or all members, where nobody is.
-	var liars []string
+	var attackers []string
 	for i := range 4 {
-		_, addr := liar(t, fmt.Sprint("liar-", i), func(q *kadpb.Message) *kadpb.Message {
+		_, addr := attacker(t, fmt.Sprint("liar-", i), func(q *kadpb.Message) *kadpb.Message {
 			a := new(kadpb.Message)
 			for _, id := range append([]peer.ID{peer.ID(q.Key)}, ids...) {
 				p := &kadpb.Message_Peer{Id: []byte(id), Addrs: [][]byte{ma.StringCast("/ip4/127.3.0.1/tcp/9").Bytes()}}
@@ -300,9 +311,9 @@ func testPoisoned(t *testing.T) {
 			}
 			return a
 		})
-		liars = append(liars, addr)
+		attackers = append(attackers, addr)
 	}
-	poisoned := append(liars, deadAddr+"/p2p/"+numbered(t, 1).String())
+	poisoned := append(attackers, deadAddr+"/p2p/"+numbered(t, 1).String())
 
 	member := func(i int, seeds ...string) Config {
 		cfg := carded(t, names[i], ids, seeds...)

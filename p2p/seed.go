@@ -26,13 +26,13 @@ const (
 // openSeedLobby moves the inbound TCP connections of non-members from their shared quota to a lobby. It is called
 // before the host listens.
 func (q *quotas) openSeedLobby() error {
-	each, err := limitEachPeer(strangerStreams, connsPerIP(strangersPerIP),
+	each, err := limitEachPeer(nonMemberStreams, connsPerIP(nonMembersPerIP),
 		rcmgr.WithNetworkPrefixLimit([]rcmgr.NetworkPrefixLimit{}, []rcmgr.NetworkPrefixLimit{})) // loopback too
 	if err != nil {
 		return err
 	}
-	q.shared, q.strangers.peers = q.strangers.peers, each
-	q.lobby = newLobby(seedPlaces, rate.Limit{RPS: strangersHandshakes, Burst: strangersHandshakeBurst})
+	q.shared, q.nonMembers.peers = q.nonMembers.peers, each
+	q.lobby = newLobby(seedPlaces, rate.Limit{RPS: nonMembersHandshakes, Burst: nonMembersHandshakeBurst})
 	return nil
 }
 

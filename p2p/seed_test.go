@@ -28,7 +28,7 @@ func configOfSeed(t *testing.T) Config {
 
 // holdDHTStreams opens as many streams as a stranger may, and asks nothing.
 func (c *crowd) holdDHTStreams(conn *wild.Conn) {
-	for range strangerStreams - 1 { // the seed opens a stream too
+	for range nonMemberStreams - 1 { // the seed opens a stream too
 		_, _ = conn.Open(c.ctx, find.Protocol)
 	}
 }
@@ -42,14 +42,14 @@ func (c *crowd) reserveSlot(conn *wild.Conn) {
 
 // Each attack would use up a quota that all strangers share. The meeting announces itself and gets a slot on the
 // relay, and a founder finds it at its first attempt.
-func TestStrangersCannotKeepFoundersFromTheSeed(t *testing.T) {
+func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from 3 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(600, 3, c.halfOpen(to))
 			time.Sleep(11 * time.Second) // virtual time, which they need at the rate for all strangers
 		},
 		"streams from 6 addresses": func(c *crowd, to peer.AddrInfo) {
-			c.add(6*strangersPerIP, 6, c.connected(to, c.holdDHTStreams))
+			c.add(6*nonMembersPerIP, 6, c.connected(to, c.holdDHTStreams))
 		},
 		"relay slots from 17 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(17*8, 17, c.connected(to, c.reserveSlot))
@@ -82,7 +82,7 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 		cfg.RelayFor = []peer.ID{member}
 		seed := start(t, cfg)
 		c := newCrowd(t)
-		for i := range 6*strangersPerIP + 1 {
+		for i := range 6*nonMembersPerIP + 1 {
 			options := wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, byte(1 + i%7)}))}
 			if i == 0 { // the oldest connection of the only network
 				options.Identity = identity
@@ -104,7 +104,7 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 		if streams > seedPlaces || streams < seedPlaces/2 {
 			t.Errorf("strangers hold %d streams, want %d to %d", streams, seedPlaces/2, seedPlaces)
 		}
-		if !seed.ways.Connected(member) {
+		if !seed.paths.Connected(member) {
 			t.Error("strangers filled the seed, and a member lost its connection; want it kept")
 		}
 	})
@@ -130,7 +130,7 @@ func TestVisitorOfASeedHasBytesOfItsOwn(t *testing.T) {
 		}
 		defer c.Done()
 		for range 10 { // other strangers have sent the bytes of the next seconds
-			q.bytes.ReserveN(time.Now(), strangersBytes)
+			q.bytes.ReserveN(time.Now(), nonMembersBytes)
 		}
 		s := socket{endless{}, c.PeerScope().(peerOfConn)}
 		for i, wantWait := range []bool{false, true} {

@@ -115,7 +115,9 @@ func (v *virtualTCP) Dial(ctx context.Context, at ma.Multiaddr, id peer.ID) (tra
 	return c, err
 }
 
-func (v *virtualTCP) dial(ctx context.Context, at ma.Multiaddr, id peer.ID, scope network.ConnManagementScope) (transport.CapableConn, error) {
+func (v *virtualTCP) dial(
+	ctx context.Context, at ma.Multiaddr, id peer.ID, scope network.ConnManagementScope,
+) (transport.CapableConn, error) {
 	if err := scope.SetPeer(id); err != nil {
 		return nil, err
 	}

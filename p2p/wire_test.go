@@ -33,14 +33,14 @@ func TestWireFormsAreComplete(t *testing.T) {
 		cfg := config(t, "alice", ids)
 		cfg.Cards = testCards{ids[0]}
 		alice := start(t, cfg)
-		alice.AnswerStrangers(FoundProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
-		var spoken []protocols.Protocol
+		alice.HandleQuestions(FoundProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+		var supported []protocols.Protocol
 		for _, id := range alice.host.Mux().Protocols() {
 			if strings.HasPrefix(string(id), Prefix) {
-				spoken = append(spoken, channel(id))
+				supported = append(supported, channel(id))
 			}
 		}
-		t.Logf("%v", spoken)
-		wireform.Known(t, "..", spoken...)
+		t.Logf("%v", supported)
+		wireform.Known(t, "..", supported...)
 	})
 }

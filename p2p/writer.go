@@ -104,11 +104,11 @@ func (h *Host) write(ctx context.Context, l *link, p protocols.Protocol) {
 		if err := out.send(ctx, batch); err == nil {
 			h.metrics.sent(p, frames, size)
 			if !l.busy.Swap(true) {
-				l.wakeKeeper() // a heartbeat may be due now
+				l.wakeSupervisor() // a heartbeat may be due now
 			}
 		} else {
 			h.metrics.drops.WithLabelValues(dropStream).Add(float64(frames))
-			if ctx.Err() == nil && h.ways.Connected(l.id) {
+			if ctx.Err() == nil && h.paths.Connected(l.id) {
 				l.noteError(err)
 			}
 		}
@@ -145,7 +145,7 @@ func (o *outbound) send(ctx context.Context, b []byte) error {
 }
 
 func (o *outbound) try(ctx context.Context, b []byte) error {
-	for o.s == nil || !o.h.ways.AwaitCapacity(ctx, o.s.Conn(), len(b)) {
+	for o.s == nil || !o.h.paths.AwaitCapacity(ctx, o.s.Conn(), len(b)) {
 		if o.move(); o.s != nil {
 			continue
 		}
@@ -167,7 +167,7 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 // open opens a stream on an existing connection. Protocol negotiation is lazy, so a refusal shows only in a later
 // write, or in the heartbeat's read.
 func (o *outbound) open(ctx context.Context) error {
-	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "the keeper dials"), "frostfed")
+	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "the supervisor dials"), "frostfed")
 	ctx, cancel := context.WithTimeout(ctx, o.h.timeout(o.l, o.h.timing.write))
 	defer cancel()
 	s, err := o.h.host.NewStream(ctx, o.l.id, o.id)
@@ -181,7 +181,7 @@ func (o *outbound) open(ctx context.Context) error {
 // move closes a stream on a relayed connection once a direct connection or a newer circuit exists. The bytes that were
 // already written are still delivered.
 func (o *outbound) move() {
-	if o.s != nil && o.h.ways.Replaced(o.s.Conn()) {
+	if o.s != nil && o.h.paths.Replaced(o.s.Conn()) {
 		o.s.Close()
 		o.s = nil
 	}

@@ -14,18 +14,6 @@ func Map[S, T any](values []S, f func(S) T) (out []T) {
 	return out
 }
 
-// Only returns the single element of found. It returns the error none if found is empty, and the error many if found
-// has several elements.
-func Only[T any](found []T, none, many error) (one T, err error) {
-	switch len(found) {
-	case 0:
-		return one, none
-	case 1:
-		return found[0], nil
-	}
-	return one, many
-}
-
 // Count returns the number of values for which fits returns true.
 func Count[T any](values []T, fits func(T) bool) (n int) {
 	for _, v := range values {

@@ -19,11 +19,15 @@ func TestWindow(t *testing.T) {
 		counters := rapid.OneOf(
 			rapid.Uint64Max(3*windowSize),
 			rapid.Custom(func(t *rapid.T) uint64 { // near an edge of what was seen so far
-				d := rapid.SampledFrom([]uint64{0, 1, 2, 63, 64, 65, windowSize - 1, windowSize, windowSize + 1, windowSize + 64}).Draw(t, "back")
+				d := rapid.SampledFrom([]uint64{
+					0, 1, 2, 63, 64, 65, windowSize - 1, windowSize, windowSize + 1, windowSize + 64,
+				}).Draw(t, "back")
 				return max(next, d) - d
 			}),
 			rapid.Custom(func(t *rapid.T) uint64 {
-				return next + rapid.SampledFrom([]uint64{0, 1, 63, 64, 65, windowSize - 1, windowSize, windowSize + 63, windowSize + 64, 1 << 31}).Draw(t, "on")
+				return next + rapid.SampledFrom([]uint64{
+					0, 1, 63, 64, 65, windowSize - 1, windowSize, windowSize + 63, windowSize + 64, 1 << 31,
+				}).Draw(t, "on")
 			}))
 		for range 200 {
 			c := counters.Draw(t, "counter")

@@ -119,7 +119,7 @@ func serveMeeting(host *p2p.Host, meeting *founding.Meeting) p2p.Answer {
 		}
 		return reply
 	}
-	host.AnswerStrangers(p2p.FoundProtocol, answer)
+	host.HandleQuestions(p2p.FoundProtocol, answer)
 	return answer
 }
 

@@ -126,7 +126,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.Dir.clearRestored(n.db); err != nil {
 		return nil, err
 	}
-	n.Host.AnswerStrangers(p2p.HistoryProtocol, n.answerHistory)
+	n.Host.HandleQuestions(p2p.HistoryProtocol, n.answerHistory)
 	n.history.Go(n.followHistory)
 	return n, nil
 }

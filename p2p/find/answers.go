@@ -59,19 +59,19 @@ func (h hints) filter(in []ma.Multiaddr) []ma.Multiaddr {
 
 // requestSender sends each DHT request on its own stream, and bounds and filters the answer. libp2p's own sender would
 // read up to 4 MiB and accept all of it.
-type asker struct {
-	host   host.Host
-	protos []protocol.ID
-	hints  hints
-	anyKey bool          // peers need not have Ed25519 keys
-	limit  time.Duration // time-out of one request
-	lies   func()        // counts answers that exceed a bound
+type requestSender struct {
+	host       host.Host
+	protos     []protocol.ID
+	hints      hints
+	anyKey     bool          // peers need not have Ed25519 keys
+	limit      time.Duration // time-out of one request
+	badAnswers func()        // counts answers that exceed a bound
 }
 
 var errAnswer = errors.New("answer of the DHT is out of bounds")
 
 // SendRequest implements the DHT's MessageSender.
-func (a *asker) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {
+func (a *requestSender) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {
 	answer := new(kadpb.Message)
 	err := a.exchange(ctx, to, m, answer)
 	if err != nil {
@@ -85,19 +85,19 @@ func (a *asker) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (
 	if err := a.check(m, answer); err != nil {
 		return nil, err
 	}
-	if hear, ok := ctx.Value(hearing{}).(func(peer.ID, []peer.AddrInfo)); ok {
+	if onAnswer, ok := ctx.Value(answerHookKey{}).(func(peer.ID, []peer.AddrInfo)); ok {
 		var named []peer.AddrInfo
 		for _, i := range kadpb.PBPeersToPeerInfos(answer.ProviderPeers) {
 			named = append(named, *i)
 		}
-		hear(to, named)
+		onAnswer(to, named)
 	}
 	return answer, nil
 }
 
 // answerHookKey is a context key. Its value is a func(server peer.ID, providers []peer.AddrInfo), which is called for
 // each answer during a search.
-type hearing struct{}
+type answerHookKey struct{}
 
 type wanted struct{}
 
@@ -108,14 +108,14 @@ func onlyProviders(ctx context.Context, isWanted func(peer.ID) bool) context.Con
 }
 
 // SendMessage implements the DHT's MessageSender.
-func (a *asker) SendMessage(ctx context.Context, to peer.ID, m *kadpb.Message) error {
+func (a *requestSender) SendMessage(ctx context.Context, to peer.ID, m *kadpb.Message) error {
 	return a.exchange(ctx, to, m, nil)
 }
 
 // OnDisconnect implements the DHT's MessageSender; nothing is kept per peer.
-func (a *asker) OnDisconnect(context.Context, peer.ID) {}
+func (a *requestSender) OnDisconnect(context.Context, peer.ID) {}
 
-func (a *asker) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Message) error {
+func (a *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, a.limit)
 	defer cancel()
 	s, err := a.host.NewStream(ctx, to, a.protos...)
@@ -152,10 +152,12 @@ func (a *asker) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Messa
 }
 
 // check rejects an answer that exceeds the bounds, and otherwise filters its peers and addresses in place.
-func (a *asker) check(m, answer *kadpb.Message) error {
-	if answer.GetType() != m.GetType() || len(answer.CloserPeers) > maxAnswerPeers || len(answer.ProviderPeers) > maxAnswerProviders {
-		a.lies()
-		return fmt.Errorf("%w: %v with %d peers and %d providers", errAnswer, answer.GetType(), len(answer.CloserPeers), len(answer.ProviderPeers))
+func (a *requestSender) check(m, answer *kadpb.Message) error {
+	if answer.GetType() != m.GetType() || len(answer.CloserPeers) > maxAnswerPeers ||
+		len(answer.ProviderPeers) > maxAnswerProviders {
+		a.badAnswers()
+		return fmt.Errorf("%w: %v with %d peers and %d providers", errAnswer, answer.GetType(),
+			len(answer.CloserPeers), len(answer.ProviderPeers))
 	}
 	answer.Record = nil
 	answer.CloserPeers = a.clean(answer.CloserPeers)
@@ -166,19 +168,19 @@ func (a *asker) check(m, answer *kadpb.Message) error {
 // maxPeerID is the length in bytes of the longest peer ID, which holds a key of 42 bytes.
 const maxPeerID = 44
 
-func (a *asker) isPeer(raw []byte) bool {
+func (a *requestSender) isPeer(raw []byte) bool {
 	id, err := peer.IDFromBytes(raw)
 	return err == nil && len(raw) <= maxPeerID && (a.anyKey || peers.IsEd25519(id))
 }
 
-func (a *asker) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Peer) {
+func (a *requestSender) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Peer) {
 	for _, p := range in {
 		if p == nil || !a.isPeer(p.Id) {
-			a.lies()
+			a.badAnswers()
 			continue
 		}
 		if len(p.Addrs) > maxClaimed {
-			a.lies()
+			a.badAnswers()
 		}
 		addrs := a.hints.filter(p.Addresses())
 		p.Addrs = nil

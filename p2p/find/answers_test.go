@@ -13,8 +13,8 @@ import (
 
 // What an answer of the DHT says is cut to what can be true.
 func TestAnswersAreChecked(t *testing.T) {
-	lies := 0
-	a := asker{lies: func() { lies++ }}
+	badAnswers := 0
+	a := requestSender{badAnswers: func() { badAnswers++ }}
 	request := kadpb.NewMessage(kadpb.Message_GET_PROVIDERS, []byte("key"), 0)
 	good := ma.StringCast("/ip4/51.15.1.2/tcp/1").Bytes()
 	bad := ma.StringCast("/ip4/192.168.1.1/tcp/1").Bytes()
@@ -30,20 +30,45 @@ func TestAnswersAreChecked(t *testing.T) {
 		peers  int // left of CloserPeers; -1: all of it is refused
 		addrs  int // of the first
 	}{
-		"honest":                 {answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(good)}}, peers: 1, addrs: 1},
-		"private addresses":      {answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(bad, good)}}, peers: 1, addrs: 1},
-		"thousands of addresses": {answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(many...)}}, peers: 1, addrs: maxFound},
-		"garbage addresses":      {answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one([]byte("garbage"), nil)}}, peers: 1},
-		"no peer ID":             {answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{{Id: []byte("nobody")}, {}, one(good)}}, peers: 1, addrs: 1},
-		"too many peers":         {answer: &kadpb.Message{Type: request.Type, CloserPeers: make([]*kadpb.Message_Peer, maxAnswerPeers+1)}, peers: -1},
-		"too many providers":     {answer: &kadpb.Message{Type: request.Type, ProviderPeers: make([]*kadpb.Message_Peer, maxAnswerProviders+1)}, peers: -1},
-		"another question":       {answer: &kadpb.Message{Type: kadpb.Message_PING}, peers: -1},
+		"honest": {
+			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(good)}}, peers: 1,
+			addrs: 1,
+		},
+		"private addresses": {
+			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(bad, good)}}, peers: 1,
+			addrs: 1,
+		},
+		"thousands of addresses": {
+			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(many...)}}, peers: 1,
+			addrs: maxFound,
+		},
+		"garbage addresses": {
+			answer: &kadpb.Message{
+				Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one([]byte("garbage"), nil)},
+			}, peers: 1,
+		},
+		"no peer ID": {
+			answer: &kadpb.Message{
+				Type: request.Type, CloserPeers: []*kadpb.Message_Peer{{Id: []byte("nobody")}, {}, one(good)},
+			}, peers: 1, addrs: 1,
+		},
+		"too many peers": {
+			answer: &kadpb.Message{Type: request.Type, CloserPeers: make([]*kadpb.Message_Peer, maxAnswerPeers+1)},
+			peers:  -1,
+		},
+		"too many providers": {
+			answer: &kadpb.Message{
+				Type: request.Type, ProviderPeers: make([]*kadpb.Message_Peer, maxAnswerProviders+1),
+			}, peers: -1,
+		},
+		"another question": {answer: &kadpb.Message{Type: kadpb.Message_PING}, peers: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			lies = 0
+			badAnswers = 0
 			err := a.check(request, test.answer)
-			if honest := name == "honest" || name == "private addresses" || name == "garbage addresses"; honest != (lies == 0) {
-				t.Errorf("%d lies are counted", lies)
+			if honest := name == "honest" || name == "private addresses" ||
+				name == "garbage addresses"; honest != (badAnswers == 0) {
+				t.Errorf("%d lies are counted", badAnswers)
 			}
 			if test.peers < 0 {
 				if !errors.Is(err, errAnswer) {
@@ -51,7 +76,8 @@ func TestAnswersAreChecked(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || len(test.answer.CloserPeers) != test.peers || len(test.answer.CloserPeers[0].Addrs) != test.addrs {
+			if err != nil || len(test.answer.CloserPeers) != test.peers ||
+				len(test.answer.CloserPeers[0].Addrs) != test.addrs {
 				t.Fatalf("error %v, left: %v", err, test.answer.CloserPeers)
 			}
 		})

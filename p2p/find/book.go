@@ -44,21 +44,22 @@ const (
 // Besides the configured addresses, it holds the addresses at which each member was last reached, those in its newest
 // card, and the private addresses that it has gossiped. Addresses from DHT answers never enter the book.
 type book struct {
-	mu      sync.Mutex
-	roster  map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
-	learned map[peer.ID][]ma.Multiaddr // from identify; at most maxLearned each, best first
-	carded  map[peer.ID]card
-	told    map[peer.ID][]ma.Multiaddr
-	served  map[peer.ID][]ma.Multiaddr // non-member DHT servers; at most maxServers
-	came    map[peer.ID]netip.Prefix   // subnet of the last inbound connection; reveals a member's NAT
-	homes   map[netip.Prefix]bool      // cache for IsKnownSubnet; nil when it must be rebuilt
+	mu       sync.Mutex
+	roster   map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
+	learned  map[peer.ID][]ma.Multiaddr // from identify; at most maxLearned each, best first
+	carded   map[peer.ID]card
+	gossiped map[peer.ID][]ma.Multiaddr
+	served   map[peer.ID][]ma.Multiaddr // non-member DHT servers; at most maxServers
+	came     map[peer.ID]netip.Prefix   // subnet of the last inbound connection; reveals a member's NAT
+	subnets  map[netip.Prefix]bool      // cache for IsKnownSubnet; nil when it must be rebuilt
 
 	saving sync.Mutex
 }
 
 func (f *Finder) openBook() error {
 	f.book = book{learned: make(map[peer.ID][]ma.Multiaddr), carded: make(map[peer.ID]card),
-		told: make(map[peer.ID][]ma.Multiaddr), served: make(map[peer.ID][]ma.Multiaddr), came: make(map[peer.ID]netip.Prefix)}
+		gossiped: make(map[peer.ID][]ma.Multiaddr), served: make(map[peer.ID][]ma.Multiaddr),
+		came: make(map[peer.ID]netip.Prefix)}
 	if f.cfg.Store == nil {
 		return nil
 	}
@@ -92,7 +93,7 @@ func (f *Finder) load(id peer.ID, lines []string) {
 	addrs, err := peers.Parse("saved", list[:min(len(list), maxLearned)])
 	switch {
 	case err != nil:
-		f.cfg.Log.Warn("ignore saved addresses", "peer", id, "err", err)
+		f.cfg.Log.Warn("ignoring malformed saved addresses", "peer", id, "err", err)
 	case f.remembers(id):
 		b.learned[id] = addrs
 	case len(b.served) < maxServers && (f.cfg.Public || peers.IsEd25519(id)) && id != f.cfg.Self:
@@ -124,7 +125,7 @@ func (f *Finder) watchAddrs(ctx context.Context) error {
 func (f *Finder) SetMembers(cards map[peer.ID][]ma.Multiaddr) {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
-	f.book.roster, f.book.homes = cards, nil
+	f.book.roster, f.book.subnets = cards, nil
 }
 
 // Addrs returns the known addresses of a member, best first.
@@ -132,7 +133,8 @@ func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return ma.Unique(slices.Concat(b.learned[id], b.carded[id].addrs, b.told[id], f.cfg.Known[id], b.roster[id], b.served[id]))
+	return ma.Unique(slices.Concat(b.learned[id], b.carded[id].addrs, b.gossiped[id], f.cfg.Known[id], b.roster[id],
+		b.served[id]))
 }
 
 // Relays returns the relays in a member's newest card, each once.
@@ -149,15 +151,18 @@ func (f *Finder) Relays(id peer.ID) (relays []peer.ID) {
 
 // IsTrustedAddr reports whether a private address of a peer may be dialed. That is so if the address comes from the
 // operator or from the member itself.
-func (f *Finder) Vouched(id peer.ID, a ma.Multiaddr) bool {
+func (f *Finder) IsTrustedAddr(id peer.ID, a ma.Multiaddr) bool {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	named := func(a ma.Multiaddr) bool { // a may be the result of resolving a configured name
-		return len(a) > 0 && (a[0].Code() == ma.P_DNS || a[0].Code() == ma.P_DNS4 || a[0].Code() == ma.P_DNS6 || a[0].Code() == ma.P_DNSADDR)
+		return len(a) > 0 &&
+			(a[0].Code() == ma.P_DNS || a[0].Code() == ma.P_DNS4 || a[0].Code() == ma.P_DNS6 ||
+				a[0].Code() == ma.P_DNSADDR)
 	}
 	given := slices.Concat(f.cfg.Known[id], b.roster[id])
-	return slices.ContainsFunc(given, named) || ma.Contains(slices.Concat(given, b.learned[id], b.carded[id].addrs, b.told[id]), a)
+	return slices.ContainsFunc(given, named) ||
+		ma.Contains(slices.Concat(given, b.learned[id], b.carded[id].addrs, b.gossiped[id]), a)
 }
 
 // NamesRelay reports whether the operator or a member has given a circuit address that leads through a relay at a.
@@ -174,18 +179,18 @@ func (f *Finder) NamesRelay(relay peer.ID, a ma.Multiaddr) bool {
 // IsKnownSubnet reports whether a member or a seed node is known at the IP address of remote, from the configuration, a
 // card or an earlier connection. IPv6 addresses are compared by their /56 prefix, because hosts change the remaining
 // bits.
-func (f *Finder) Home(remote ma.Multiaddr) bool {
+func (f *Finder) IsKnownSubnet(remote ma.Multiaddr) bool {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.homes == nil {
-		b.homes = make(map[netip.Prefix]bool)
+	if b.subnets == nil {
+		b.subnets = make(map[netip.Prefix]bool)
 		add := func(addrs []ma.Multiaddr) {
 			for _, a := range addrs {
-				b.homes[peers.Customer(a)] = true
+				b.subnets[peers.Customer(a)] = true
 			}
 		}
-		for _, known := range []map[peer.ID][]ma.Multiaddr{f.cfg.Known, b.roster, b.learned, b.told} {
+		for _, known := range []map[peer.ID][]ma.Multiaddr{f.cfg.Known, b.roster, b.learned, b.gossiped} {
 			for _, addrs := range known {
 				add(addrs)
 			}
@@ -194,11 +199,11 @@ func (f *Finder) Home(remote ma.Multiaddr) bool {
 			add(c.addrs)
 		}
 		for _, from := range b.came {
-			b.homes[from] = true
+			b.subnets[from] = true
 		}
-		delete(b.homes, netip.Prefix{}) // DNS names have no subnet
+		delete(b.subnets, netip.Prefix{}) // DNS names have no subnet
 	}
-	return b.homes[peers.Customer(remote)]
+	return b.subnets[peers.Customer(remote)]
 }
 
 // servers returns the non-member DHT servers that this node has used before.
@@ -240,7 +245,7 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	if moved {
 		b.came[e.Peer] = from
 	}
-	b.learned[e.Peer], b.homes = addrs, nil
+	b.learned[e.Peer], b.subnets = addrs, nil
 	b.mu.Unlock()
 	if moved || !same && len(addrs) > 0 {
 		f.save(e.Peer)
@@ -260,7 +265,7 @@ func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 	_, known := b.served[e.Peer]
 	if !known && len(b.served) >= maxServers {
 		for id := range b.served {
-			if !f.ways.Connected(id) {
+			if !f.paths.Connected(id) {
 				gone = id
 			}
 		}
@@ -281,10 +286,10 @@ func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 }
 
 // setGossiped records the addresses that a member has gossiped for itself.
-func (b *book) tell(id peer.ID, addrs []ma.Multiaddr) {
+func (b *book) setGossiped(id peer.ID, addrs []ma.Multiaddr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.told[id], b.homes = addrs[:min(len(addrs), maxLearned)], nil
+	b.gossiped[id], b.subnets = addrs[:min(len(addrs), maxLearned)], nil
 }
 
 // newer stores a card if it is newer than the stored card of its member, and reports whether it did.
@@ -293,7 +298,7 @@ func (f *Finder) newer(c card) bool {
 	b.mu.Lock()
 	took := c.issued > b.carded[c.of].issued
 	if took {
-		b.carded[c.of], b.homes = c, nil
+		b.carded[c.of], b.subnets = c, nil
 	}
 	b.mu.Unlock()
 	if took {

@@ -94,8 +94,8 @@ type cards struct {
 
 // limits holds the rate limits of one member. They outlive its connections.
 type limits struct {
-	told    *rate.Limiter // limits the cards that the member sends
-	renewed *rate.Limiter // limits the member's own new cards that this node forwards
+	gossiped *rate.Limiter // limits the cards that the member sends
+	renewed  *rate.Limiter // limits the member's own new cards that this node forwards
 }
 
 func newCards() cards {
@@ -162,9 +162,9 @@ func (f *Finder) gossip() {
 	all, news := f.Items(), protocols.Map(slices.Collect(maps.Values(fresh)), encodeCard)
 	for _, id := range f.cfg.Members() {
 		if due[id] {
-			f.cfg.Tell(id, all)
+			f.cfg.SendItems(id, all)
 		} else if len(news) > 0 {
-			f.cfg.Tell(id, news)
+			f.cfg.SendItems(id, news)
 		}
 	}
 }
@@ -242,11 +242,11 @@ func (f *Finder) elsewhere(in []ma.Multiaddr) []ma.Multiaddr {
 
 // ours handles a card of this node that a peer has sent back. The card may date from before a restart, when the clock
 // was ahead. The current card must then be issued again with a later timestamp, or peers would ignore it.
-func (c *cards) ours(heard card) {
+func (c *cards) ours(echoed card) {
 	c.mu.Lock()
-	stale := heard.text != c.own.text && heard.issued >= c.own.issued
+	stale := echoed.text != c.own.text && echoed.issued >= c.own.issued
 	if stale {
-		c.after = max(c.after, heard.issued+1)
+		c.after = max(c.after, echoed.issued+1)
 	}
 	c.mu.Unlock()
 	if stale {
@@ -285,14 +285,14 @@ func encodeCard(text string) []byte { return append([]byte{itemCard}, text...) }
 
 // HandleItem processes one gossip item from a member. The item must not be empty. HandleItem returns false if the item
 // is malformed.
-func (f *Finder) Hear(from peer.ID, item []byte) bool {
+func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 	count := func(outcome string) { f.cfg.Metrics.Cards.WithLabelValues(outcome).Inc() }
 	kind, item := item[0], item[1:]
 	switch kind {
 	case itemAddrs:
 		addrs, ok := readAddrs(item)
 		if ok {
-			f.book.tell(from, f.elsewhere(addrs))
+			f.book.setGossiped(from, f.elsewhere(addrs))
 		}
 		return ok
 	case itemCard:
@@ -300,7 +300,7 @@ func (f *Finder) Hear(from peer.ID, item []byte) bool {
 			count("known")
 			return true
 		}
-		if !f.cards.limitsOf(from).told.Allow() {
+		if !f.cards.limitsOf(from).gossiped.Allow() {
 			count("limited")
 			return true
 		}

@@ -39,9 +39,10 @@ func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	t.Helper()
 	f, err := New(Config{
 		Self: members[0], Log: slog.New(slog.DiscardHandler), Store: store, Cards: unsigned{},
-		Members: func() []peer.ID { return members[1:] }, IsMember: func(id peer.ID) bool { return slices.Contains(members[1:], id) },
-		Found:   func(peer.ID) {},
-		Metrics: Metrics{Cards: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "cards"}, []string{"outcome"})},
+		Members:  func() []peer.ID { return members[1:] },
+		IsMember: func(id peer.ID) bool { return slices.Contains(members[1:], id) },
+		Found:    func(peer.ID) {},
+		Metrics:  Metrics{Cards: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "cards"}, []string{"outcome"})},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +66,7 @@ func (unsigned) Read(text string) (protocols.NodeID, uint64, []string, error) {
 }
 
 func TestGossipIsChecked(t *testing.T) {
-	alice, bob, carol, stranger := someone(t), someone(t), someone(t), someone(t)
+	alice, bob, carol, nonMember := someone(t), someone(t), someone(t), someone(t)
 	f := finder(t, nil, alice, bob, carol)
 	item := func(of peer.ID, issued uint64, addrs ...string) []byte {
 		text, err := json.Marshal(unsigned{of, issued, addrs})
@@ -90,7 +91,7 @@ func TestGossipIsChecked(t *testing.T) {
 		{"an older card", item(carol, 9, addr(2)), true, 1, 1},
 		{"the same age", item(carol, 10, addr(3)), true, 1, 1},
 		{"a newer card", item(carol, 11, addr(4)), true, 4, 1},
-		{"a stranger's card", item(stranger, 99, addr(5)), true, 4, 1},
+		{"a stranger's card", item(nonMember, 99, addr(5)), true, 4, 1},
 		{"our own card, by another", item(alice, 99, addr(6)), true, 4, 1},
 		{"no card", encodeCard("hello"), true, 4, 1},
 		{"too long", encodeCard(strings.Repeat("x", maxCardText+1)), false, 4, 1},
@@ -100,10 +101,15 @@ func TestGossipIsChecked(t *testing.T) {
 		{"no address", []byte{itemAddrs, 0}, false, 7, 1},
 		{"cut off", []byte{itemAddrs, 9, 1}, false, 7, 1},
 		{"garbage address", []byte{itemAddrs, 1, 255}, false, 7, 1},
-		{"too many addresses", append([]byte{itemAddrs}, bytes.Repeat(encodeAddrs([]ma.Multiaddr{ma.StringCast("/ip4/1.2.3.4")})[1:], maxLearned+1)...), false, 7, 1},
+		{
+			"too many addresses",
+			append([]byte{itemAddrs},
+				bytes.Repeat(encodeAddrs([]ma.Multiaddr{ma.StringCast("/ip4/1.2.3.4")})[1:], maxLearned+1)...), false,
+			7, 1,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if ok := f.Hear(bob, test.item); ok != test.ok {
+			if ok := f.HandleItem(bob, test.item); ok != test.ok {
 				t.Errorf("ok = %v", ok)
 			}
 			if got := f.Addrs(carol); len(got) != test.n || got[0].String() != addr(test.port) {
@@ -113,7 +119,7 @@ func TestGossipIsChecked(t *testing.T) {
 	}
 	// A flood of cards is not verified.
 	for i := range 1000 {
-		f.Hear(bob, item(carol, uint64(100+i), addr(1)))
+		f.HandleItem(bob, item(carol, uint64(100+i), addr(1)))
 	}
 	var limited dto.Metric
 	if err := f.cfg.Metrics.Cards.WithLabelValues("limited").Write(&limited); err != nil {

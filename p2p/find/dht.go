@@ -49,14 +49,14 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 		mode = dht.ModeServer
 	}
 	node := boundedHost{Host: f.host, limit: f.cfg.Timing.Query}
-	heard := local
+	filter := local
 	if f.cfg.Public {
-		heard.canDial = f.cfg.CanDial
+		filter.canDial = f.cfg.CanDial
 	}
 	ask := func(node host.Host, protos []protocol.ID) kadpb.MessageSenderWithDisconnect {
-		return &asker{
-			host: node, protos: protos, hints: heard, anyKey: f.cfg.Public,
-			limit: f.cfg.Timing.Query, lies: f.cfg.Metrics.Lies.Inc,
+		return &requestSender{
+			host: node, protos: protos, hints: filter, anyKey: f.cfg.Public,
+			limit: f.cfg.Timing.Query, badAnswers: f.cfg.Metrics.BadAnswers.Inc,
 		}
 	}
 	if f.messenger, err = kadpb.NewProtocolMessenger(ask(node, []protocol.ID{f.protocol()})); err != nil {
@@ -105,7 +105,7 @@ func (f *Finder) entries() (out []peer.AddrInfo) {
 	out = f.servers()
 	for _, s := range f.seeds {
 		for _, i := range s.current() {
-			out = append(out, f.ways.Witnessed(i))
+			out = append(out, f.paths.PreferTCP(i))
 		}
 	}
 	return out
@@ -120,9 +120,9 @@ func (f *Finder) reenter(ctx context.Context) {
 		} else {
 			var wg sync.WaitGroup
 			for _, s := range f.servers() {
-				if !f.ways.Connected(s.ID) {
+				if !f.paths.Connected(s.ID) {
 					// a server that is still down is dialed again in the next round
-					wg.Go(func() { _ = f.ways.Dial(ctx, s) })
+					wg.Go(func() { _ = f.paths.Dial(ctx, s) })
 				}
 			}
 			wg.Wait()
@@ -130,7 +130,7 @@ func (f *Finder) reenter(ctx context.Context) {
 			_ = f.dht.Bootstrap(ctx)
 			f.cfg.Metrics.Reentries.Inc()
 		}
-		if !repeat.Pause(ctx, f.ways.Delay(failures)) {
+		if !repeat.Pause(ctx, f.paths.Delay(failures)) {
 			return
 		}
 	}

@@ -58,21 +58,21 @@ type Config struct {
 
 	CanDial func(ma.Multiaddr) bool // whether this node has a transport for an address; needed with Public
 
-	Cards Cards                                // nil disables the exchange of cards
-	Tell  func(member peer.ID, items [][]byte) // sends items to a member's HandleItem
-	Found func(member peer.ID)                 // called when a member has a new card
+	Cards     Cards                                // nil disables the exchange of cards
+	SendItems func(member peer.ID, items [][]byte) // sends items to a member's HandleItem
+	Found     func(member peer.ID)                 // called when a member has a new card
 
 	Metrics Metrics
 }
 
 // Metrics holds the collectors that a Finder updates.
 type Metrics struct {
-	Limited   prometheus.Counter       // DHT requests refused by the rate limit
-	Lies      prometheus.Counter       // answers that are out of bounds
-	Reentries prometheus.Counter       // attempts to join the DHT while the routing table is empty
-	Lookups   *prometheus.HistogramVec // seconds, by outcome
-	Adverts   *prometheus.CounterVec   // by outcome
-	Cards     *prometheus.CounterVec   // by outcome
+	Limited    prometheus.Counter       // DHT requests refused by the rate limit
+	BadAnswers prometheus.Counter       // answers that are out of bounds
+	Reentries  prometheus.Counter       // attempts to join the DHT while the routing table is empty
+	Lookups    *prometheus.HistogramVec // seconds, by outcome
+	Adverts    *prometheus.CounterVec   // by outcome
+	Cards      *prometheus.CounterVec   // by outcome
 }
 
 func outcome(ok bool) string {
@@ -116,7 +116,7 @@ type Finder struct {
 	seeds   []*seed
 
 	host      host.Host
-	ways      *reach.Ways
+	paths     *reach.Manager
 	dht       *dht.IpfsDHT
 	messenger *kadpb.ProtocolMessenger
 	records   *records
@@ -130,7 +130,10 @@ type Finder struct {
 
 // New returns a Finder that knows the configured and stored addresses. It does not use the network.
 func New(cfg Config) (*Finder, error) {
-	f := &Finder{cfg: cfg, started: time.Now(), cards: newCards(), lookups: make(chan struct{}, maxLookups), meeting: make(chan struct{}, 1)}
+	f := &Finder{
+		cfg: cfg, started: time.Now(), cards: newCards(), lookups: make(chan struct{}, maxLookups),
+		meeting: make(chan struct{}, 1),
+	}
 	seeds, err := parseSeeds(cfg.Seeds)
 	if err != nil {
 		return nil, err
@@ -147,8 +150,8 @@ func New(cfg Config) (*Finder, error) {
 }
 
 // Serve starts the DHT on h. It must be called before the host listens.
-func (f *Finder) Serve(ctx context.Context, h host.Host, ways *reach.Ways) error {
-	f.host, f.ways = h, ways
+func (f *Finder) Serve(ctx context.Context, h host.Host, paths *reach.Manager) error {
+	f.host, f.paths = h, paths
 	for _, s := range f.seeds {
 		for _, i := range s.infos {
 			h.ConnManager().Protect(i.ID, SeedTag) // the seed node may dial this node first

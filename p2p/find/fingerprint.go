@@ -70,18 +70,18 @@ func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[
 				return
 			}
 		}
-		searches := []func(context.Context, cid.Cid) []*rumor{f.meet}
+		searches := []func(context.Context, cid.Cid) []*sighting{f.meet}
 		if f.cfg.Public { // the second search happens only if the caller has no use for the result of the first
 			searches = append(searches, f.meetPatiently)
 		}
 		for _, meet := range searches {
 			search, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
-			rumors := meet(search, key)
+			sightings := meet(search, key)
 			cancel()
-			if len(rumors) == 0 {
+			if len(sightings) == 0 {
 				return
 			}
-			for _, r := range rumors {
+			for _, r := range sightings {
 				if !offer(r.id, r.best(), r.servers) {
 					return
 				}

@@ -31,8 +31,8 @@ func meetingPoint(id [32]byte) cid.Cid { return hashKey(meetingTag + string(id[:
 // pick k of N servers at random have about k*k/N in common, which is 4 if N is 1,000. To control all of the common
 // servers, an attacker must run most of the DHT.
 const (
-	maxAcquaintances = 64
-	maxHeard         = 256 // servers whose answers count in one search
+	maxExtraServers = 64
+	maxAnswers      = 256 // servers whose answers count in one search
 )
 
 // A Hint is a peer that the DHT lists under a key. Any peer can list itself as a member of a federation, so a hint
@@ -48,19 +48,19 @@ const maxHints = 256
 // Federation searches the DHT for peers that claim to belong to a federation, until it finds a peer or ctx ends. It
 // returns at most 256 hints. The peers that the most servers returned come first.
 func (f *Finder) Federation(ctx context.Context, id [32]byte) []Hint {
-	var found []*rumor
+	var found []*sighting
 	// The search is repeated, because no seed node may be connected yet.
 	_ = repeat.Until(ctx, f.cfg.Timing.Searches, func() (bool, error) {
 		found = f.meet(ctx, meetingPoint(id))
 		return len(found) > 0, nil
 	})
-	return protocols.Map(found[:min(len(found), maxHints)], func(r *rumor) Hint {
+	return protocols.Map(found[:min(len(found), maxHints)], func(r *sighting) Hint {
 		return Hint{ID: protocols.NodeID(r.id), Servers: r.servers, Addrs: protocols.Map(r.best(), ma.Multiaddr.String)}
 	})
 }
 
 // A sighting aggregates the answers of DHT servers about one peer.
-type rumor struct {
+type sighting struct {
 	id      peer.ID
 	servers int            // number of servers that returned the peer
 	addrs   map[string]int // number of servers that returned each address, by its binary form
@@ -72,7 +72,7 @@ const drawnAddrs = 2
 // best returns the addresses that the most servers returned, so that one malicious server cannot hide a member. The
 // last drawnAddrs addresses are picked at random from the rest, so that even a majority of malicious servers cannot
 // hide the member in every search.
-func (r *rumor) best() (out []ma.Multiaddr) {
+func (r *sighting) best() (out []ma.Multiaddr) {
 	addrs := slices.SortedFunc(maps.Keys(r.addrs), func(a, b string) int {
 		return cmp.Or(r.addrs[b]-r.addrs[a], cmp.Compare(a, b))
 	})
@@ -90,38 +90,38 @@ func (r *rumor) best() (out []ma.Multiaddr) {
 
 // meet collects the provider records under a DHT key. It ends when the search is complete, or soon after the first
 // answer; see search. The peers that the most servers returned come first.
-func (f *Finder) meet(ctx context.Context, key cid.Cid) []*rumor {
+func (f *Finder) meet(ctx context.Context, key cid.Cid) []*sighting {
 	return f.search(ctx, key, f.cfg.Timing.Settled)
 }
 
 // meetPatiently is like meet, but an answer does not shorten the search. In the public DHT the honest servers are
 // several hops away, so one malicious server that answers at once would end every search before they are asked.
-func (f *Finder) meetPatiently(ctx context.Context, key cid.Cid) []*rumor {
+func (f *Finder) meetPatiently(ctx context.Context, key cid.Cid) []*sighting {
 	return f.search(ctx, key, f.cfg.Timing.Lookup)
 }
 
 // search collects the provider records under a DHT key. It ends when the DHT query is complete, or at twice the time of
 // the first answer plus settled.
-func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration) []*rumor {
+func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration) []*sighting {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
-	rumors, heard := make(map[peer.ID]*rumor), make(map[peer.ID]bool)
+	sightings, answered := make(map[peer.ID]*sighting), make(map[peer.ID]bool)
 	begin := time.Now()
-	hear := func(server peer.ID, named []peer.AddrInfo) {
+	onAnswer := func(server peer.ID, named []peer.AddrInfo) {
 		mu.Lock()
 		defer mu.Unlock()
-		if len(named) == 0 || heard[server] || len(heard) == maxHeard {
+		if len(named) == 0 || answered[server] || len(answered) == maxAnswers {
 			return
 		}
-		if heard[server] = true; len(heard) == 1 {
+		if answered[server] = true; len(answered) == 1 {
 			time.AfterFunc(time.Since(begin)+settled, cancel)
 		}
 		for _, i := range named {
-			r := rumors[i.ID]
+			r := sightings[i.ID]
 			if r == nil {
-				r = &rumor{id: i.ID, addrs: make(map[string]int)}
-				rumors[i.ID] = r
+				r = &sighting{id: i.ID, addrs: make(map[string]int)}
+				sightings[i.ID] = r
 			}
 			r.servers++
 			for _, a := range i.Addrs {
@@ -130,28 +130,28 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 		}
 	}
 	if own, err := f.records.GetProviders(ctx, key.Hash()); err == nil {
-		hear(f.cfg.Self, own)
+		onAnswer(f.cfg.Self, own)
 	}
 	// The hook sees every answer. FindProvidersAsync itself would return only the first record for each peer, which may
 	// be false.
-	ctx = context.WithValue(ctx, hearing{}, hear)
+	ctx = context.WithValue(ctx, answerHookKey{}, onAnswer)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for range f.dht.FindProvidersAsync(ctx, key, 0) {
 		}
 	})
-	f.acquaintances(func(server peer.ID) { _, _, _ = f.messenger.GetProviders(ctx, server, key.Hash()) })
+	f.askKnownServers(func(server peer.ID) { _, _, _ = f.messenger.GetProviders(ctx, server, key.Hash()) })
 	wg.Wait()
 	mu.Lock()
 	defer mu.Unlock()
-	return slices.SortedFunc(maps.Values(rumors), func(a, b *rumor) int {
+	return slices.SortedFunc(maps.Values(sightings), func(a, b *sighting) int {
 		return cmp.Or(b.servers-a.servers, cmp.Compare(a.id, b.id))
 	})
 }
 
 // askKnownServers calls ask for the connected seed nodes and for random servers from the routing table, a few at a
 // time.
-func (f *Finder) acquaintances(ask func(peer.ID)) {
+func (f *Finder) askKnownServers(ask func(peer.ID)) {
 	var known []peer.ID
 	if !f.cfg.Public { // among the many servers of the public DHT, two random choices would rarely overlap
 		known = f.dht.RoutingTable().ListPeers()
@@ -161,7 +161,7 @@ func (f *Finder) acquaintances(ask func(peer.ID)) {
 	known = append(seeds, slices.DeleteFunc(known, func(id peer.ID) bool { return slices.Contains(seeds, id) })...)
 	slots := make(chan struct{}, 2*maxLookups)
 	var wg sync.WaitGroup
-	for _, id := range known[:min(len(known), maxAcquaintances)] {
+	for _, id := range known[:min(len(known), maxExtraServers)] {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
@@ -172,11 +172,11 @@ func (f *Finder) acquaintances(ask func(peer.ID)) {
 }
 
 // announce stores this node's provider record under a DHT key.
-func (f *Finder) leaveWord(ctx context.Context, key cid.Cid) error {
+func (f *Finder) announce(ctx context.Context, key cid.Cid) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		self := peer.AddrInfo{ID: f.cfg.Self, Addrs: f.dht.FilteredAddrs()}
-		f.acquaintances(func(server peer.ID) { _ = f.messenger.PutProviderAddrs(ctx, server, key.Hash(), self) })
+		f.askKnownServers(func(server peer.ID) { _ = f.messenger.PutProviderAddrs(ctx, server, key.Hash(), self) })
 	})
 	defer wg.Wait()
 	return f.dht.Provide(ctx, key, true)
@@ -193,14 +193,15 @@ func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 	f.cfg.Go(func() {
 		defer changed.Close()
 		for failures := 0; ; {
-			wait := f.ways.Delay(failures)
+			wait := f.paths.Delay(failures)
 			if f.Servers() > 0 && f.CanAnnounce() {
-				tell, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
-				err := f.leaveWord(tell, key)
+				round, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
+				err := f.announce(round, key)
 				cancel()
 				if err == nil {
 					// Repeat sooner after startup, because the routing table is still growing.
-					failures, wait = 0, min(advertisePeriod, time.Since(f.started)+f.cfg.Timing.Advertise)-f.ways.Delay(16)/2
+					period := min(advertisePeriod, time.Since(f.started)+f.cfg.Timing.Advertise)
+					failures, wait = 0, period-f.paths.Delay(16)/2
 				}
 				f.cfg.Metrics.Adverts.WithLabelValues(outcome(err == nil)).Inc()
 			}

@@ -7,9 +7,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-func TestLiarsInTheMajorityDoNotHideAnAddressInEverySearch(t *testing.T) {
+func TestMaliciousMajorityDoesNotHideAnAddressInEverySearch(t *testing.T) {
 	honest := ma.StringCast("/ip4/52.0.0.1/tcp/9470")
-	r := rumor{addrs: map[string]int{string(honest.Bytes()): 1}}
+	r := sighting{addrs: map[string]int{string(honest.Bytes()): 1}}
 	for i := range maxFound {
 		r.addrs[string(ma.StringCast(fmt.Sprintf("/ip4/51.0.0.%d/tcp/1", i+1)).Bytes())] = 2
 	}

@@ -54,8 +54,8 @@ func (f *Finder) atMemberKey(ctx context.Context, member peer.ID) []ma.Multiaddr
 
 // CheckDHT returns an error unless a peer with the supported protocols serves the expected DHT: the public DHT if
 // public is true, and otherwise the private DHT. The error describes what the peer serves instead.
-func CheckDHT(spoken []protocol.ID, public bool) error {
-	servesPublic, servesPrivate := slices.Contains(spoken, PublicProtocol), slices.Contains(spoken, Protocol)
+func CheckDHT(supported []protocol.ID, public bool) error {
+	servesPublic, servesPrivate := slices.Contains(supported, PublicProtocol), slices.Contains(supported, Protocol)
 	switch {
 	case public && servesPublic, !public && servesPrivate:
 		return nil

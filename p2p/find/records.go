@@ -45,13 +45,18 @@ type provider struct {
 }
 
 func newRecords(h host.Host, hints hints) *records {
-	return &records{host: h, hints: hints, keys: make(map[string][]provider), each: make(map[peer.ID]int), nets: make(map[netip.Prefix]int)}
+	return &records{
+		host: h, hints: hints, keys: make(map[string][]provider), each: make(map[peer.ID]int),
+		nets: make(map[netip.Prefix]int),
+	}
 }
 
 // AddProvider implements records.ProviderStore. The DHT has checked that the
 // provider is the peer that is asking.
 func (p *records) AddProvider(_ context.Context, key []byte, info peer.AddrInfo) error {
-	p.add(string(key), provider{info: peer.AddrInfo{ID: info.ID, Addrs: p.hints.filter(info.Addrs)}, net: p.network(info.ID), at: time.Now()})
+	p.add(string(key), provider{
+		info: peer.AddrInfo{ID: info.ID, Addrs: p.hints.filter(info.Addrs)}, net: p.network(info.ID), at: time.Now(),
+	})
 	return nil
 }
 

@@ -42,7 +42,9 @@ func TestProvidersAreBounded(t *testing.T) {
 		t.Errorf("%d providers after a flood from one network", n)
 	}
 	for i := range 2000 { // of a thousand
-		p.add("federation", provider{info: peer.AddrInfo{ID: id(20_000 + i)}, net: from(10 + i%1000), at: now.Add(time.Duration(i))})
+		p.add("federation", provider{
+			info: peer.AddrInfo{ID: id(20_000 + i)}, net: from(10 + i%1000), at: now.Add(time.Duration(i)),
+		})
 	}
 	if n := len(p.keys["federation"]); n != providersPerKey || len(p.each) != n || p.total != n {
 		t.Errorf("%d providers, %d of them counted, %d in all", n, len(p.each), p.total)
@@ -54,11 +56,14 @@ func TestProvidersAreBounded(t *testing.T) {
 		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(100 + i/providersPerNet), at: now})
 	}
 	got, _ := p.GetProviders(t.Context(), []byte("federation"))
-	if len(got) != maxAnswerProviders || !slices.ContainsFunc(got, func(i peer.AddrInfo) bool { return i.ID == "honest" }) {
+	if len(got) != maxAnswerProviders ||
+		!slices.ContainsFunc(got, func(i peer.AddrInfo) bool { return i.ID == "honest" }) {
 		t.Errorf("%d providers in an answer, or the one of another network is not among them", len(got))
 	}
 	// What is not refreshed goes.
-	p.add("federation", provider{info: peer.AddrInfo{ID: "late"}, net: from(8), at: now.Add(providerValidity + time.Minute)})
+	p.add("federation", provider{
+		info: peer.AddrInfo{ID: "late"}, net: from(8), at: now.Add(providerValidity + time.Minute),
+	})
 	if p.total != 1 || len(p.keys["federation"]) != 1 {
 		t.Errorf("%d providers are left after their time", p.total)
 	}
@@ -76,7 +81,9 @@ func TestProvidersAreBounded(t *testing.T) {
 		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now})
 	}
 	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
-	if len(p.keys["federation"]) != 1 || p.total != maxProviders || p.nets[from(1)] != maxProviders-1 || len(p.nets) != 2 {
-		t.Errorf("%d providers of the federation, %d in all, %d of one network", len(p.keys["federation"]), p.total, p.nets[from(1)])
+	if len(p.keys["federation"]) != 1 || p.total != maxProviders || p.nets[from(1)] != maxProviders-1 ||
+		len(p.nets) != 2 {
+		t.Errorf("%d providers of the federation, %d in all, %d of one network", len(p.keys["federation"]), p.total,
+			p.nets[from(1)])
 	}
 }

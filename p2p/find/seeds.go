@@ -48,7 +48,8 @@ func parseSeeds(list []string) (out []seedAddr, err error) {
 		info, err := peer.AddrInfoFromP2pAddr(a)
 		if err != nil {
 			if a[0].Code() != ma.P_DNSADDR || len(a) != 1 {
-				return nil, fmt.Errorf("%w: seed %q: neither ends in /p2p/ID nor is /dnsaddr/NAME", peers.ErrAddress, list[i])
+				return nil, fmt.Errorf("%w: seed %q: neither ends in /p2p/ID nor is /dnsaddr/NAME", peers.ErrAddress,
+					list[i])
 			}
 			out = append(out, seedAddr{text: list[i : i+1], name: a})
 			continue
@@ -159,16 +160,16 @@ func (f *Finder) Seeds() []SeedInfo {
 
 // checkSeed returns an error if identify shows that a connected seed node does not serve the DHT that this node uses.
 func (f *Finder) checkSeed(id peer.ID) error {
-	spoken, _ := f.host.Peerstore().GetProtocols(id) // empty until identify has completed
-	if !slices.Contains(spoken, identify.IDPush) || f.cfg.IsMember(id) {
+	supported, _ := f.host.Peerstore().GetProtocols(id) // empty until identify has completed
+	if !slices.Contains(supported, identify.IDPush) || f.cfg.IsMember(id) {
 		return nil
 	}
-	return CheckDHT(spoken, f.cfg.Public)
+	return CheckDHT(supported, f.cfg.Public)
 }
 
 // Observer returns the first seed node, from which this node learns its public address. The result is empty if there is
 // no seed node, or if the first entry is a DNS name.
-func (f *Finder) Witness() peer.ID {
+func (f *Finder) Observer() peer.ID {
 	if len(f.seeds) == 0 {
 		return ""
 	}
@@ -187,13 +188,13 @@ func (f *Finder) SeedNodes() (out []peer.ID) {
 
 // connectedSeeds returns the seed nodes that are connected.
 func (f *Finder) connectedSeeds() []peer.ID {
-	return slices.DeleteFunc(f.SeedNodes(), func(id peer.ID) bool { return !f.ways.Connected(id) })
+	return slices.DeleteFunc(f.SeedNodes(), func(id peer.ID) bool { return !f.paths.Connected(id) })
 }
 
 // connected returns a connected node of the entry s, or "".
 func (f *Finder) connected(s *seed) peer.ID {
 	for _, i := range s.current() {
-		if f.ways.Connected(i.ID) {
+		if f.paths.Connected(i.ID) {
 			return i.ID
 		}
 	}
@@ -210,7 +211,7 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 					s.note(peers.Reason(err))
 				}
 				if failures++; failures == warnAfter {
-					f.cfg.Log.Warn("seed is unreachable", "seed", s.text[0], "err", peers.Reason(err))
+					f.cfg.Log.Warn("seed node is unreachable", "seed", s.text[0], "err", peers.Reason(err))
 				}
 			}
 		}
@@ -219,11 +220,11 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 			s.note("")
 			if err := f.checkSeed(node); err != nil && !warned {
 				warned = true
-				f.cfg.Log.Warn("seed does not lead into the DHT", "seed", s.text[0], "err", err)
+				f.cfg.Log.Warn("seed node does not serve the DHT that this node uses", "seed", s.text[0], "err", err)
 			}
 		}
 		// Check again later, whether or not the seed node is connected now.
-		if !repeat.Pause(ctx, f.ways.Delay(failures)) {
+		if !repeat.Pause(ctx, f.paths.Delay(failures)) {
 			return
 		}
 	}
@@ -240,7 +241,7 @@ func (f *Finder) dial(ctx context.Context, s *seed) error {
 	var err error
 	for _, i := range s.current() {
 		f.host.ConnManager().Protect(i.ID, SeedTag)
-		if err = f.ways.Dial(ctx, i); err == nil {
+		if err = f.paths.Dial(ctx, i); err == nil {
 			return nil
 		}
 		if s.name != nil { // the name may resolve to other nodes next time

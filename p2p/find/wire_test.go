@@ -24,7 +24,9 @@ func TestWireForm(t *testing.T) {
 	})
 	t.Run("kad", func(t *testing.T) { // libp2p's messages under a name of ours
 		var forms [][]byte
-		for _, kind := range []kadpb.Message_MessageType{kadpb.Message_FIND_NODE, kadpb.Message_GET_PROVIDERS, kadpb.Message_ADD_PROVIDER} {
+		for _, kind := range []kadpb.Message_MessageType{
+			kadpb.Message_FIND_NODE, kadpb.Message_GET_PROVIDERS, kadpb.Message_ADD_PROVIDER,
+		} {
 			m := kadpb.NewMessage(kind, []byte("key"), 0)
 			m.ProviderPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: "peer", Addrs: []ma.Multiaddr{addr}}})
 			var b bytes.Buffer

@@ -42,7 +42,7 @@ type faults struct {
 	last  time.Time
 }
 
-func (w *Ways) blame(c circuit, reason string) {
+func (w *Manager) blame(c circuit, reason string) {
 	w.cfg.BadRelays.WithLabelValues(reason).Inc()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -55,12 +55,13 @@ func (w *Ways) blame(c circuit, reason string) {
 	}
 	w.faults[c] = f
 	if f.count >= enoughFaults && !was {
-		w.cfg.Log.Warn("relay failed; using others if there are any", "relay", c.relay, "member", c.member, "reason", reason, "for", w.cfg.Timing.Avoid)
+		w.cfg.Log.Warn("relay failed; using others if there are any", "relay", c.relay, "member", c.member, "reason",
+			reason, "for", w.cfg.Timing.Avoid)
 	}
 }
 
 // avoided returns the pairs of relay and member that are currently avoided.
-func (w *Ways) avoided() map[circuit]bool {
+func (w *Manager) avoided() map[circuit]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := make(map[circuit]bool)
@@ -76,7 +77,7 @@ func (w *Ways) avoided() map[circuit]bool {
 // circuits of one relay. Each later round has the circuits of one more relay, and connected relays come first. Given
 // all addresses at once, libp2p would not try a second relay while the first hangs, and would not report which relay
 // hung. Avoided relays are left out, unless no other relay remains.
-func (w *Ways) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
+func (w *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 	out := [][]ma.Multiaddr{nil}
 	circuits := make(map[peer.ID][]ma.Multiaddr)
 	for _, m := range addrs {
@@ -108,7 +109,7 @@ func (w *Ways) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 }
 
 // blameRelay records a failed dial to a member against the relay in addrs, if there is one.
-func (w *Ways) judge(member peer.ID, addrs []ma.Multiaddr, err error) {
+func (w *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
 	i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
 	if i < 0 {
 		return
@@ -136,7 +137,7 @@ func (w *Ways) judge(member peer.ID, addrs []ma.Multiaddr, err error) {
 }
 
 // GiveUp closes the connections to a member that does not answer.
-func (w *Ways) GiveUp(member peer.ID) {
+func (w *Manager) GiveUp(member peer.ID) {
 	if _, relay, _ := w.Path(member); relay != "" {
 		w.blame(circuit{relay, member}, silent)
 	}
@@ -145,7 +146,7 @@ func (w *Ways) GiveUp(member peer.ID) {
 
 // lost handles the end of a connection. If it was a circuit and the last connection to a member, and the relay is still
 // connected, the loss counts against the relay.
-func (w *Ways) lost(c network.Conn) {
+func (w *Manager) lost(c network.Conn) {
 	id := c.RemotePeer()
 	if w.Connected(id) {
 		return
@@ -163,7 +164,7 @@ func (w *Ways) lost(c network.Conn) {
 
 // leaveSlow closes a slow relayed connection and blames its relay. If no other relay is available, it does nothing and
 // returns false.
-func (w *Ways) leaveSlow(c circuit) bool {
+func (w *Manager) leaveSlow(c circuit) bool {
 	bad := w.avoided()
 	if !slices.ContainsFunc(w.candidates(), func(r peer.AddrInfo) bool {
 		return r.ID != c.relay && r.ID != c.member && !bad[circuit{r.ID, c.member}]
@@ -180,7 +181,7 @@ const maxRelays = 256 // the most relays for which Admits keeps a rate limiter
 // Admits reports whether another inbound circuit through relay is within its rate limit. The burst is about twice the
 // number of members, which may all start at once, and the rate is one circuit per second. A relay that exceeds the
 // limit is not avoided, because an attacker can flood through an honest relay.
-func (w *Ways) Admits(relay peer.ID) bool {
+func (w *Manager) Admits(relay peer.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.circuits[relay]

@@ -11,14 +11,14 @@ import (
 )
 
 // Public reports whether peers can dial this node directly.
-func (w *Ways) Public() bool {
+func (w *Manager) Public() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.public
 }
 
 // Proven returns the addresses of this node at which an AutoNAT dial-back succeeded, and those at which it failed.
-func (w *Ways) Proven() (reachable, unreachable []ma.Multiaddr) {
+func (w *Manager) Proven() (reachable, unreachable []ma.Multiaddr) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.reachable, w.unreachable
@@ -26,7 +26,7 @@ func (w *Ways) Proven() (reachable, unreachable []ma.Multiaddr) {
 
 // startPublic translates the per-address results of AutoNAT v2 into the reachability event of AutoNAT v1. libp2p's
 // AutoRelay and the DHT subscribe only to the v1 event.
-func (w *Ways) startPublic(ctx context.Context) error {
+func (w *Manager) startPublic(ctx context.Context) error {
 	sub, err := w.cfg.Host.EventBus().Subscribe(new(event.EvtHostReachableAddrsChanged), eventbus.BufSize(16))
 	if err != nil {
 		return err

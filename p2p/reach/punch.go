@@ -16,13 +16,14 @@ import (
 
 // startPunching starts the hole-punching service. The service that libp2p would create tries only once per connection.
 // With its own instance, this package can start further attempts.
-func (w *Ways) startPunching() (err error) {
+func (w *Manager) startPunching() (err error) {
 	if w.cfg.NoPunch {
 		return nil
 	}
 	trace := holepunch.WithTracer(tracer(w.traced))
 	if reg := w.cfg.Registerer; reg != nil {
-		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)), tracer(w.traced))
+		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)),
+			tracer(w.traced))
 	}
 	w.holes, err = holepunch.NewService(directedHost{w.cfg.Own}, w.cfg.Own.IDService(), w.cfg.Seen, trace,
 		holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
@@ -35,7 +36,7 @@ type tracer func(*holepunch.Event)
 func (t tracer) Trace(e *holepunch.Event) { t(e) }
 
 // traced counts the hole-punching attempts, and records when an attempt succeeded.
-func (w *Ways) traced(e *holepunch.Event) {
+func (w *Manager) traced(e *holepunch.Event) {
 	count := func(method string, ok bool) {
 		outcome := "failed"
 		if ok {
@@ -62,7 +63,7 @@ func (w *Ways) traced(e *holepunch.Event) {
 
 // canPunch reports whether this node offers hole punching yet. libp2p offers it once a peer has observed a public
 // address of this node, about 0.3 s after the first identify.
-func (w *Ways) canPunch() bool {
+func (w *Manager) canPunch() bool {
 	return slices.Contains(w.cfg.Host.Mux().Protocols(), holepunch.Protocol)
 }
 
@@ -97,7 +98,7 @@ func (u *Upkeep) wasBusy(c network.Conn) bool {
 // time, and addrs are the member's addresses. Improve leaves a slow relay, retries hole punching, and closes circuits
 // once a direct connection exists. libp2p itself tries hole punching only once per relayed connection, and never closes
 // redundant circuits.
-func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
+func (w *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
 	if w.cfg.Own == nil {
 		return
 	}
@@ -144,7 +145,7 @@ func (w *Ways) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 
 // upgrade tries to connect directly to a relayed member. It first dials the member, which may have become reachable,
 // and then tries hole punching. The protocol requires that the end that accepted the circuit initiates hole punching.
-func (w *Ways) upgrade(ctx context.Context, member peer.ID) {
+func (w *Manager) upgrade(ctx context.Context, member peer.ID) {
 	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "upgrade"), w.cfg.Timing.Upgrade)
 	defer cancel()
 	_, err := w.cfg.Host.Network().DialPeer(ctx, member)

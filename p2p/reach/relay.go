@@ -29,13 +29,13 @@ const (
 	memberTime  = 24 * time.Hour
 
 	// These limits apply to non-member peers. They suffice to ask a question or to coordinate hole punching.
-	strangerBytes = 128 << 10
-	strangerTime  = 2 * time.Minute
+	nonMemberBytes = 128 << 10
+	nonMemberTime  = 2 * time.Minute
 
-	strangerSlots = 128 // reservations in total, with at most 8 per IP address
+	nonMemberSlots = 128 // reservations in total, with at most 8 per IP address
 
 	// NonMemberCircuits is the most circuits of non-members that may be open from one peer, or to one peer.
-	StrangerCircuits = 16
+	NonMemberCircuits = 16
 
 	relayBuffer = 4 << 10 // per direction of a circuit
 	maxRequest  = 4 << 10 // bytes of a request to a relay
@@ -57,7 +57,7 @@ type service struct {
 	relays []*relay.Relay // the relays for members and for non-members; nil while the service is off
 }
 
-func (r *service) limits() (members, strangers relay.Resources) {
+func (r *service) limits() (members, nonMembers relay.Resources) {
 	members = relay.Resources{
 		Limit:                 &relay.RelayLimit{Duration: memberTime, Data: memberBytes},
 		ReservationTTL:        time.Hour,
@@ -67,11 +67,11 @@ func (r *service) limits() (members, strangers relay.Resources) {
 		MaxReservationsPerIP:  r.members,
 		MaxReservationsPerASN: r.members,
 	}
-	strangers = relay.DefaultResources()
-	strangers.Limit = &relay.RelayLimit{Duration: strangerTime, Data: strangerBytes}
-	strangers.MaxReservations = cmp.Or(r.slots, strangerSlots)
-	strangers.MaxCircuits, strangers.BufferSize = StrangerCircuits, relayBuffer
-	return members, strangers
+	nonMembers = relay.DefaultResources()
+	nonMembers.Limit = &relay.RelayLimit{Duration: nonMemberTime, Data: nonMemberBytes}
+	nonMembers.MaxReservations = cmp.Or(r.slots, nonMemberSlots)
+	nonMembers.MaxCircuits, nonMembers.BufferSize = NonMemberCircuits, relayBuffer
+	return members, nonMembers
 }
 
 // turn starts or stops the service.
@@ -87,25 +87,26 @@ func (r *service) turn(on bool) error {
 		r.relays = nil
 		return err
 	}
-	forMembers, forStrangers := r.limits()
+	forMembers, forNonMembers := r.limits()
 	members, err := r.relay(forMembers)
 	if err != nil {
 		return fmt.Errorf("start relay for members: %w", err)
 	}
-	strangers, err := r.relay(forStrangers)
+	nonMembers, err := r.relay(forNonMembers)
 	if err != nil {
 		r.relays[0].Close()
 		r.relays = nil
-		return fmt.Errorf("start relay for strangers: %w", err)
+		return fmt.Errorf("start relay for non-members: %w", err)
 	}
-	r.host.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) { r.handle(s, members, strangers) })
+	r.host.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) { r.handle(s, members, nonMembers) })
 	return nil
 }
 
 // relay starts one of libp2p's relays, and returns its handler of requests.
 func (r *service) relay(limits relay.Resources) (network.StreamHandler, error) {
 	h := &captured{Host: r.host}
-	made, err := relay.New(h, relay.WithResources(limits), relay.WithReservationAddressFilter(func(a ma.Multiaddr) bool { return r.local || manet.IsPublicAddr(a) }))
+	made, err := relay.New(h, relay.WithResources(limits),
+		relay.WithReservationAddressFilter(func(a ma.Multiaddr) bool { return r.local || manet.IsPublicAddr(a) }))
 	if err != nil {
 		return nil, err
 	}
@@ -132,9 +133,9 @@ func (c *captured) SetStreamHandler(_ protocol.ID, handler network.StreamHandler
 }
 func (c *captured) RemoveStreamHandler(protocol.ID) {}
 
-func (r *service) handle(s network.Stream, members, strangers network.StreamHandler) {
+func (r *service) handle(s network.Stream, members, nonMembers network.StreamHandler) {
 	if !r.isMember(s.Conn().RemotePeer()) {
-		strangers(s)
+		nonMembers(s)
 		return
 	}
 	request, kind, err := readRequest(s)
@@ -143,7 +144,7 @@ func (r *service) handle(s network.Stream, members, strangers network.StreamHand
 		return
 	}
 	if kind == pbv2.HopMessage_RESERVE {
-		strangers(&unheard{Stream: s, in: bytes.NewReader(request)})
+		nonMembers(&discardingStream{Stream: s, in: bytes.NewReader(request)})
 	}
 	members(&replayed{Stream: s, in: io.MultiReader(bytes.NewReader(request), s)})
 }
@@ -173,19 +174,19 @@ type replayed struct {
 func (r *replayed) Read(p []byte) (int, error) { return r.in.Read(p) }
 
 // discardingStream is a stream that reads from in and discards all writes.
-type unheard struct {
+type discardingStream struct {
 	network.Stream
 	in io.Reader
 }
 
-func (u *unheard) Read(p []byte) (int, error)                   { return u.in.Read(p) }
-func (u *unheard) Write(p []byte) (int, error)                  { return len(p), nil }
-func (u *unheard) Close() error                                 { return nil }
-func (u *unheard) CloseWrite() error                            { return nil }
-func (u *unheard) CloseRead() error                             { return nil }
-func (u *unheard) Reset() error                                 { return nil }
-func (u *unheard) ResetWithError(network.StreamErrorCode) error { return nil }
-func (u *unheard) SetDeadline(time.Time) error                  { return nil }
-func (u *unheard) SetReadDeadline(time.Time) error              { return nil }
-func (u *unheard) SetWriteDeadline(time.Time) error             { return nil }
-func (u *unheard) Scope() network.StreamScope                   { return &network.NullScope{} }
+func (u *discardingStream) Read(p []byte) (int, error)                   { return u.in.Read(p) }
+func (u *discardingStream) Write(p []byte) (int, error)                  { return len(p), nil }
+func (u *discardingStream) Close() error                                 { return nil }
+func (u *discardingStream) CloseWrite() error                            { return nil }
+func (u *discardingStream) CloseRead() error                             { return nil }
+func (u *discardingStream) Reset() error                                 { return nil }
+func (u *discardingStream) ResetWithError(network.StreamErrorCode) error { return nil }
+func (u *discardingStream) SetDeadline(time.Time) error                  { return nil }
+func (u *discardingStream) SetReadDeadline(time.Time) error              { return nil }
+func (u *discardingStream) SetWriteDeadline(time.Time) error             { return nil }
+func (u *discardingStream) Scope() network.StreamScope                   { return &network.NullScope{} }

@@ -24,7 +24,7 @@ import (
 //     circuit is the newest, so if both closed circuits, none might remain.
 
 // connected is called for each new connection. It must not block.
-func (w *Ways) connected(ctx context.Context, c network.Conn) {
+func (w *Manager) connected(ctx context.Context, c network.Conn) {
 	w.supersede(c)
 	if m := meterOf(c); m != nil {
 		w.cfg.Go(func() { w.tend(ctx, c, m) })
@@ -32,7 +32,7 @@ func (w *Ways) connected(ctx context.Context, c network.Conn) {
 }
 
 // supersede marks all but the newest circuit to the peer of a new connection as replaced.
-func (w *Ways) supersede(added network.Conn) {
+func (w *Manager) supersede(added network.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	circuits := slices.DeleteFunc(w.cfg.Host.Network().ConnsToPeer(added.RemotePeer()), func(c network.Conn) bool {
@@ -64,7 +64,7 @@ func (m *meter) lifetime() time.Duration {
 }
 
 // tend renews one circuit when that is due, and closes it when it has been replaced.
-func (w *Ways) tend(ctx context.Context, c network.Conn, m *meter) {
+func (w *Manager) tend(ctx context.Context, c network.Conn, m *meter) {
 	timer := time.NewTimer(m.lifetime() - time.Since(m.began))
 	defer timer.Stop()
 	isDue, attempts := false, 0
@@ -102,7 +102,7 @@ func (w *Ways) tend(ctx context.Context, c network.Conn, m *meter) {
 }
 
 // renew opens another circuit to the peer of old, through any relay at which that peer may have a reservation.
-func (w *Ways) renew(ctx context.Context, old network.Conn) (err error) {
+func (w *Manager) renew(ctx context.Context, old network.Conn) (err error) {
 	member := old.RemotePeer()
 	addrs := slices.Concat(w.cfg.Host.Peerstore().Addrs(member), w.Circuits(member))
 	if isDialed(old) {
@@ -126,7 +126,7 @@ func (w *Ways) renew(ctx context.Context, old network.Conn) (err error) {
 
 // closeWhenQuiet closes a replaced circuit once no bytes are in flight on it. Closing earlier would discard those
 // bytes.
-func (w *Ways) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) {
+func (w *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) {
 	const minQuiet = 100 * time.Millisecond
 	handshake := c.Stat().Opened.Sub(m.began) // more than a round trip
 	ticker := time.NewTicker(max(minQuiet, min(handshake, w.cfg.Timing.Settle)))
@@ -149,7 +149,7 @@ func (w *Ways) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) {
 }
 
 // Replaced reports whether streams should leave a connection, because it is relayed and a better connection exists.
-func (w *Ways) Replaced(c network.Conn) bool {
+func (w *Manager) Replaced(c network.Conn) bool {
 	_, isCircuit := relayed(c)
 	return isCircuit && (c.IsClosed() || w.Direct(c.RemotePeer()) != nil)
 }
@@ -157,7 +157,7 @@ func (w *Ways) Replaced(c network.Conn) bool {
 // AwaitCapacity books size bytes that are about to be written against the byte limit of a circuit. If they would make
 // the relay cut the circuit, it waits for the next circuit, for at most Timing.Dial. It returns false if the caller
 // must move its stream to the next circuit and call AwaitCapacity again.
-func (w *Ways) AwaitCapacity(ctx context.Context, c network.Conn, size int) bool {
+func (w *Manager) AwaitCapacity(ctx context.Context, c network.Conn, size int) bool {
 	const (
 		unbooked = 8 << 10 // bytes for the handshake, identify and heartbeats
 		poll     = 10 * time.Millisecond

@@ -34,9 +34,10 @@ const slotTag = "autorelay"
 
 // startSlots starts libp2p's AutoRelay, which keeps reservations while this node is private. It shortens the defaults,
 // which are 30 s between two searches for relays and an hour after a refusal.
-func (w *Ways) startSlots(ctx context.Context) error {
+func (w *Manager) startSlots(ctx context.Context) error {
 	sub, err := w.cfg.Host.EventBus().Subscribe([]any{
-		new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerProtocolsUpdated), new(event.EvtAutoRelayAddrsUpdated),
+		new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerProtocolsUpdated),
+		new(event.EvtAutoRelayAddrsUpdated),
 	}, eventbus.BufSize(64))
 	if err != nil {
 		return err
@@ -118,7 +119,7 @@ func (s slotStore) Addrs(relay peer.ID) (kept []ma.Multiaddr) {
 
 // source is AutoRelay's peer source. It returns at most num relays, and leaves out the relays that have failed unless
 // all have. It waits until it has a candidate, because after an empty result AutoRelay waits a whole interval.
-func (w *Ways) source(ctx context.Context, num int) <-chan peer.AddrInfo {
+func (w *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 	out := make(chan peer.AddrInfo, num)
 	go func() {
 		defer close(out)
@@ -147,7 +148,7 @@ func (w *Ways) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 }
 
 // candidates returns the directly connected peers that offer the relay service and that this node may use.
-func (w *Ways) candidates() []peer.AddrInfo {
+func (w *Manager) candidates() []peer.AddrInfo {
 	ids := w.cfg.Relays()
 	if w.cfg.PublicRelays {
 		for _, c := range w.cfg.Host.Network().Conns() {
@@ -162,7 +163,7 @@ func (w *Ways) candidates() []peer.AddrInfo {
 
 // spread shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no reservation yet.
 // One operator or one outage then rarely affects all reservations. If too few relays would remain, spread keeps all.
-func (w *Ways) spread(relays []peer.AddrInfo) []peer.AddrInfo {
+func (w *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
 	taken := make(map[netip.Prefix]bool)
 	take := func(id peer.ID) (wasFree bool) {
@@ -185,12 +186,13 @@ func (w *Ways) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 }
 
 // relaysAmong returns the peers among ids that are connected directly and offer to relay, each once.
-func (w *Ways) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
+func (w *Manager) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
 	for _, id := range ids {
 		if w.Direct(id) == nil || slices.ContainsFunc(out, func(i peer.AddrInfo) bool { return i.ID == id }) {
 			continue
 		}
-		if protos, err := w.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop); err == nil && len(protos) > 0 {
+		if protos, err := w.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop); err == nil &&
+			len(protos) > 0 {
 			out = append(out, peer.AddrInfo{ID: id, Addrs: w.cfg.Host.Peerstore().Addrs(id)})
 		}
 	}
@@ -198,13 +200,13 @@ func (w *Ways) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
 }
 
 // good returns the candidates that are not avoided for any member.
-func (w *Ways) good() []peer.AddrInfo {
+func (w *Manager) good() []peer.AddrInfo {
 	bad := w.failed()
 	return slices.DeleteFunc(w.candidates(), func(r peer.AddrInfo) bool { return bad[r.ID] })
 }
 
 // failed returns the relays that are avoided for any member.
-func (w *Ways) failed() map[peer.ID]bool {
+func (w *Manager) failed() map[peer.ID]bool {
 	out := make(map[peer.ID]bool)
 	for c := range w.avoided() {
 		out[c.relay] = true
@@ -215,24 +217,24 @@ func (w *Ways) failed() map[peer.ID]bool {
 // leaveBadSlots gives up one reservation if all reservations are on failed relays and a good relay is available.
 // Otherwise no peer could reach this node. It closes the connection to the relay, because only that makes libp2p look
 // for another reservation.
-func (w *Ways) leaveBadSlots() {
+func (w *Manager) leaveBadSlots() {
 	ours, bad := w.Slots(), w.failed()
 	if len(ours) == 0 || slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] }) || len(w.good()) == 0 {
 		return
 	}
-	w.cfg.Log.Info("leave a relay", "relay", ours[0])
+	w.cfg.Log.Info("leaving a failed relay", "relay", ours[0])
 	w.cfg.Host.Network().ClosePeer(ours[0])
 }
 
 // Slots returns the relays on which this node has a reservation.
-func (w *Ways) Slots() []peer.ID {
+func (w *Manager) Slots() []peer.ID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.relays)
 }
 
 // HasSlot reports whether this node has a reservation on a relay.
-func (w *Ways) HasSlot(relay peer.ID) bool {
+func (w *Manager) HasSlot(relay peer.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Contains(w.relays, relay)
@@ -251,7 +253,7 @@ func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
 // Circuits returns a circuit address of the member to through each connected relay. Members share their relays, so one
 // of these guesses usually works and saves a DHT look-up. Shortly after startup, while hole punching is not yet
 // available, Circuits returns nothing.
-func (w *Ways) Circuits(to peer.ID) (out []ma.Multiaddr) {
+func (w *Manager) Circuits(to peer.ID) (out []ma.Multiaddr) {
 	if !w.cfg.NoPunch && !w.canPunch() && time.Since(w.started) <= w.cfg.Timing.PunchReady {
 		return nil
 	}

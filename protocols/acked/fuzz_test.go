@@ -16,12 +16,12 @@ import (
 
 // seeds are one valid frame of each shape, and near misses.
 func seeds() [][]byte {
-	data := frame{kind: kindData, boots: bootsOf(7, 9), ack: 3, held: 5, seq: 4,
+	data := frame{kind: kindData, incarnations: incarnationsOf(7, 9), ack: 3, held: 5, seq: 4,
 		segments: []segment{{false, []byte("whole")}, {true, []byte("begin")}}}.encode()
 	return [][]byte{
 		frame{kind: kindHello, from: 7, ping: 1}.encode(),
 		frame{kind: kindHello, from: 7, to: 9, ping: 1, pong: 2}.encode(),
-		frame{kind: kindAck, boots: bootsOf(7, 9), ack: 3, held: 1}.encode(),
+		frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 3, held: 1}.encode(),
 		data,
 		append([]byte{kindQuiet}, data[1:]...),
 		data[:len(data)-1],
@@ -41,8 +41,10 @@ func FuzzDecode(f *testing.F) {
 
 func TestDecodeErrors(t *testing.T) {
 	hello := frame{kind: kindHello, from: 7, to: 9, ping: 1, pong: 2}.encode()
-	ack := frame{kind: kindAck, boots: bootsOf(7, 9), ack: 3, held: 1}.encode()
-	data := frame{kind: kindData, boots: bootsOf(7, 9), seq: 4, segments: []segment{{false, []byte("whole")}}}.encode()
+	ack := frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 3, held: 1}.encode()
+	data := frame{
+		kind: kindData, incarnations: incarnationsOf(7, 9), seq: 4, segments: []segment{{false, []byte("whole")}},
+	}.encode()
 	with := func(b []byte, at int, v ...byte) []byte {
 		b = bytes.Clone(b)
 		copy(b[at:], v)
@@ -90,22 +92,26 @@ func TestDecodeErrors(t *testing.T) {
 
 func TestEncodeDecode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := frame{kind: kindData, boots: rapid.Uint64().Draw(t, "boots"),
+		want := frame{kind: kindData, incarnations: rapid.Uint64().Draw(t, "boots"),
 			ack: rapid.Uint64Max(maxSeq-1).Draw(t, "ack"), held: rapid.Uint64Max(1<<(window-1)-1).Draw(t, "held"),
 			seq: rapid.Uint64Max(maxSeq-1).Draw(t, "seq")}
 		for i := range rapid.IntRange(1, 5).Draw(t, "segments") {
-			want.segments = append(want.segments, segment{false, bytes.Repeat([]byte{byte(i)}, rapid.IntRange(1, 300).Draw(t, "len"))})
+			want.segments = append(want.segments, segment{
+				false, bytes.Repeat([]byte{byte(i)}, rapid.IntRange(1, 300).Draw(t, "len")),
+			})
 		}
 		want.segments[len(want.segments)-1].more = rapid.Bool().Draw(t, "more")
 		got, err := decode(want.encode())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.boots != want.boots || got.ack != want.ack || got.held != want.held || got.seq != want.seq || len(got.segments) != len(want.segments) {
+		if got.incarnations != want.incarnations || got.ack != want.ack || got.held != want.held ||
+			got.seq != want.seq || len(got.segments) != len(want.segments) {
 			t.Fatalf("got %+v want %+v", got, want)
 		}
 		for i := range got.segments {
-			if got.segments[i].more != want.segments[i].more || !bytes.Equal(got.segments[i].data, want.segments[i].data) {
+			if got.segments[i].more != want.segments[i].more ||
+				!bytes.Equal(got.segments[i].data, want.segments[i].data) {
 				t.Fatalf("segment %d differs", i)
 			}
 		}
@@ -122,7 +128,7 @@ func FuzzStep(f *testing.F) {
 		m := mustNew(t, "alice", 9, "mallory")
 		m.PeerUp(0, "mallory")
 		m.Tick(0)
-		greet(m, "mallory", 7)
+		handleHello(m, "mallory", 7)
 		m.Send(0, "mallory", protocols.Echo, []byte("x"))
 		m.Tick(0)
 		for i, raw := range [][]byte{a, b, a} {
@@ -141,7 +147,8 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// Frames of this package carry the messages of all channels, so all get new numbers with them. Quiet ones carry votes only.
+// Frames of this package carry the messages of all channels, so all get new numbers with them. Quiet ones carry votes
+// only.
 func TestWireForm(t *testing.T) {
 	wireform.Hold(t, seeds()[:4], protocols.Acknowledged()...)
 	t.Run("quiet", func(t *testing.T) { wireform.Hold(t, seeds()[4:5], protocols.Log) })

@@ -68,7 +68,7 @@ type Config struct {
 
 	// Incarnation identifies this run of the process. It is 64 random bits, and must not be 0. It must be new at each
 	// start, because all sequence numbers start again. It need not be secret or unpredictable.
-	Boot uint64
+	Incarnation uint64
 }
 
 // An Event is a Received, Resumed, Stalled or Recovered.
@@ -126,7 +126,7 @@ func New(cfg Config) (*Machine, error) {
 	}
 	m := &Machine{cfg: cfg, peers: make(map[protocols.NodeID]*peer, len(cfg.Peers))}
 	for _, id := range cfg.Peers {
-		if err := m.Add(id, cfg.Boot); err != nil {
+		if err := m.Add(id, cfg.Incarnation); err != nil {
 			return nil, err
 		}
 	}
@@ -136,14 +136,22 @@ func New(cfg Config) (*Machine, error) {
 // Add starts a conversation with a new peer, which is unreachable until PeerUp is called. incarnation replaces
 // Config.Incarnation in this conversation. It must be a new value, because a peer that was removed earlier may remember
 // the old conversation. Add returns ErrConfig if incarnation is 0, or if id is this node or a known peer.
-func (m *Machine) Add(id protocols.NodeID, boot uint64) error {
-	if boot == 0 || id == m.cfg.Self || m.peers[id] != nil {
-		return fmt.Errorf("acked: add peer: %w: boot is 0, or it is self or known", ErrConfig)
+func (m *Machine) Add(id protocols.NodeID, incarnation uint64) error {
+	if incarnation == 0 || id == m.cfg.Self || m.peers[id] != nil {
+		return fmt.Errorf("acked: add peer: %w: the incarnation is 0, or the peer is this node or already known",
+			ErrConfig)
 	}
-	p := &peer{id: id, self: boot, resendAt: protocols.Never, freeAt: protocols.Never, budget: protocols.Bucket{Rate: sendRate, Burst: sendBurst},
-		lanes: protocols.Map(m.cfg.Protocols, func(protocol protocols.Protocol) *lane { return &lane{protocol: protocol} })}
+	p := &peer{
+		id: id, self: incarnation, resendAt: protocols.Never, freeAt: protocols.Never,
+		budget: protocols.Bucket{Rate: sendRate, Burst: sendBurst},
+		streams: protocols.Map(m.cfg.Protocols, func(protocol protocols.Protocol) *stream {
+			return &stream{protocol: protocol}
+		}),
+	}
 	m.peers[id] = p
-	at, _ := slices.BinarySearchFunc(m.order, id, func(p *peer, id protocols.NodeID) int { return strings.Compare(string(p.id), string(id)) })
+	at, _ := slices.BinarySearchFunc(m.order, id, func(p *peer, id protocols.NodeID) int {
+		return strings.Compare(string(p.id), string(id))
+	})
 	m.order = slices.Insert(m.order, at, p)
 	return nil
 }
@@ -173,10 +181,10 @@ func (m *Machine) SendQuietly(now protocols.Time, to protocols.NodeID, protocol 
 func (m *Machine) send(now protocols.Time, to protocols.NodeID, protocol protocols.Protocol, body []byte, quiet bool) {
 	m.now = now
 	p := m.peers[to]
-	if p == nil || p.lane(protocol) == nil || len(body) == 0 || len(body) > MaxMessage {
+	if p == nil || p.stream(protocol) == nil || len(body) == 0 || len(body) > MaxMessage {
 		panic(fmt.Sprintf("acked: %s message of %d bytes to %q", protocol, len(body), to))
 	}
-	p.enqueue(now, p.lane(protocol), body, quiet)
+	p.enqueue(now, p.stream(protocol), body, quiet)
 }
 
 // Step processes a frame from a peer, and takes ownership of raw. The effects hold the messages that the frame
@@ -190,7 +198,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol proto
 		e.Blame(from, FaultNotPeer, "")
 		return e
 	}
-	l := p.lane(protocol)
+	l := p.stream(protocol)
 	if l == nil {
 		e.Blame(from, FaultUnknownProtocol, "")
 		return e
@@ -260,7 +268,7 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 	if p == nil {
 		return Stats{}, false
 	}
-	stats := Stats{Greeted: p.boot != 0, Attempts: p.attempts, OutboxBytes: p.bytes, Estimate: p.estimate}
+	stats := Stats{Greeted: p.incarnation != 0, Attempts: p.attempts, OutboxBytes: p.bytes, Estimate: p.estimate}
 	if p.waiting() {
 		stats.Owes, stats.OwesSince = true, p.since
 	}

@@ -10,12 +10,12 @@ import (
 )
 
 func TestConfig(t *testing.T) {
-	good := Config{Self: "alice", Peers: []protocols.NodeID{"bob"}, Boot: 1}
+	good := Config{Self: "alice", Peers: []protocols.NodeID{"bob"}, Incarnation: 1}
 	rows := []struct {
 		name string
 		bend func(*Config)
 	}{
-		{"no boot", func(c *Config) { c.Boot = 0 }},
+		{"no boot", func(c *Config) { c.Incarnation = 0 }},
 		{"self among peers", func(c *Config) { c.Peers = append(c.Peers, "alice") }},
 		{"peer twice", func(c *Config) { c.Peers = []protocols.NodeID{"bob", "bob"} }},
 		{"no protocols", func(c *Config) { c.Protocols = []protocols.Protocol{} }},
@@ -64,7 +64,10 @@ func TestSendPanics(t *testing.T) {
 }
 
 func TestSizes(t *testing.T) {
-	for _, size := range []int{1, maxSegments - segmentHeader - 1, maxSegments - segmentHeader, maxSegments - segmentHeader + 1, MaxFrame, 3 * MaxFrame, MaxMessage} {
+	for _, size := range []int{
+		1, maxSegments - segmentHeader - 1, maxSegments - segmentHeader, maxSegments - segmentHeader + 1, MaxFrame,
+		3 * MaxFrame, MaxMessage,
+	} {
 		p := newPair(t)
 		want := make([]byte, size)
 		for i := range want {
@@ -155,7 +158,7 @@ func TestBackOff(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	m.PeerUp(0, "bob")
 	m.Tick(0)
-	greet(m, "bob", 2)
+	handleHello(m, "bob", 2)
 	m.Send(0, "bob", protocols.Sign, []byte("x"))
 	var at []protocols.Time
 	for now := m.now; now < 130_000; now = m.Deadline() {
@@ -177,13 +180,13 @@ func TestBackOff(t *testing.T) {
 	}
 }
 
-// Without timer and resend one stalled member freezes all others. Here carol stays mute: bob is served at once, carol is reported, and
-// everything reaches her when she is back.
+// Without timer and resend one stalled member freezes all others. Here carol stays mute: bob is served at once, carol
+// is reported, and everything reaches her when she is back.
 func TestStalledPeerDelaysNobody(t *testing.T) {
 	p := pairWith(t, mustNew(t, "alice", 3, "bob", "carol"))
 	p.alice.PeerUp(0, "carol")
 	p.alice.Tick(0)
-	greet(p.alice, "carol", 9)
+	handleHello(p.alice, "carol", 9)
 	for i := range 10 {
 		for _, to := range []protocols.NodeID{"carol", "bob"} {
 			p.alice.Send(0, to, protocols.Echo, []byte{byte(i)})
@@ -208,7 +211,8 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 	if s := p.alice.peers["carol"]; !s.stalled || s.attempts == 0 || s.messages != 10 {
 		t.Fatalf("state for carol = %+v, want stalled, with attempts and 10 messages", s)
 	}
-	e := p.alice.Step(carolDown, "carol", protocols.Echo, frame{kind: kindAck, boots: bootsOf(9, 3), ack: 10}.encode())
+	e := p.alice.Step(carolDown, "carol", protocols.Echo,
+		frame{kind: kindAck, incarnations: incarnationsOf(9, 3), ack: 10}.encode())
 	if !reflect.DeepEqual(e.Out, []Event{Recovered{"carol"}}) {
 		t.Fatalf("after carol's acknowledgement: %v", e.Out)
 	}
@@ -286,29 +290,31 @@ func TestRestart(t *testing.T) {
 
 // Frames of a dead boot, replayed later, change nothing: neither who we think bob
 // is nor what is handed up.
-func TestOldBootCannotReturn(t *testing.T) {
+func TestOldIncarnationCannotReturn(t *testing.T) {
 	p := newPair(t)
 	var old [][]byte
 	for i := range uint64(40) {
 		old = append(old,
-			frame{kind: kindData, boots: bootsOf(2, 1), seq: i, segments: []segment{{false, []byte("old")}}}.encode(),
+			frame{
+				kind: kindData, incarnations: incarnationsOf(2, 1), seq: i, segments: []segment{{false, []byte("old")}},
+			}.encode(),
 			frame{kind: kindHello, from: 2, to: 1, ping: i + 1, pong: i + 1}.encode())
 	}
 	p.Now = 10_000
 	p.runBob(3)
 	p.Run(0)
-	if p.alice.peers["bob"].boot != 3 {
+	if p.alice.peers["bob"].incarnation != 3 {
 		t.Fatal("new boot not met")
 	}
-	asked := p.alice.peers["bob"].asked
+	challenges := p.alice.peers["bob"].challenges
 	p.events = map[protocols.NodeID][]Event{}
-	for _, raw := range old[:2*asked] { // every answer bob's old boot can have given
+	for _, raw := range old[:2*challenges] { // every answer bob's old boot can have given
 		if e := p.alice.Step(p.Now, "bob", protocols.Echo, raw); len(e.Out) != 0 {
 			t.Fatalf("old frame had effect: %v", e.Out)
 		}
 	}
 	p.Run(0)
-	if b := p.alice.peers["bob"].boot; b != 3 {
+	if b := p.alice.peers["bob"].incarnation; b != 3 {
 		t.Fatalf("alice believes in boot %d", b)
 	}
 	p.send(p.bob, "alice", []byte("still here"))
@@ -320,18 +326,18 @@ func TestOldBootCannotReturn(t *testing.T) {
 
 // A peer that claims a new boot all the time gets one Resumed a second, not one for
 // each frame: Resumed is answered with far more than it cost to cause.
-func TestBootStorm(t *testing.T) {
+func TestRapidRestartsAreRateLimited(t *testing.T) {
 	m := mustNew(t, "alice", 1, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
-	greet(m, "mallory", 2)
+	handleHello(m, "mallory", 2)
 	resumed := 0
 	const seconds = 10
 	for now := protocols.Time(0); now < seconds*1000; now += 10 {
-		boot := uint64(3 + now)
-		m.Step(now, "mallory", protocols.Echo, frame{kind: kindHello, from: boot, ping: 1}.encode())
+		incarnation := uint64(3 + now)
+		m.Step(now, "mallory", protocols.Echo, frame{kind: kindHello, from: incarnation, ping: 1}.encode())
 		m.Tick(now)
-		resumed += count[Resumed](greet(m, "mallory", boot))
+		resumed += count[Resumed](handleHello(m, "mallory", incarnation))
 	}
 	if resumed != seconds-1 {
 		t.Fatalf("%d times in %d seconds", resumed, seconds)
@@ -341,7 +347,7 @@ func TestBootStorm(t *testing.T) {
 func TestFaults(t *testing.T) {
 	one := []segment{{false, []byte("x")}}
 	data := func(seq uint64, segs []segment) []byte {
-		return frame{kind: kindData, boots: bootsOf(7, 9), seq: seq, segments: segs}.encode()
+		return frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: seq, segments: segs}.encode()
 	}
 	half := []segment{{true, make([]byte, maxSegments-segmentHeader)}}
 	var oversized [][]byte
@@ -359,8 +365,14 @@ func TestFaults(t *testing.T) {
 		{"protocol", "mallory", "chat/1", [][]byte{data(0, one)}, FaultUnknownProtocol},
 		{"garbage", "mallory", protocols.Echo, [][]byte{{1, 2, 3}}, FaultMalformed},
 		{"too long", "mallory", protocols.Echo, [][]byte{make([]byte, MaxFrame+1)}, FaultMalformed},
-		{"acks the future", "mallory", protocols.Echo, [][]byte{frame{kind: kindAck, boots: bootsOf(7, 9), ack: 1}.encode()}, FaultBadAck},
-		{"holds the future", "mallory", protocols.Echo, [][]byte{frame{kind: kindAck, boots: bootsOf(7, 9), held: 1}.encode()}, FaultBadAck},
+		{
+			"acks the future", "mallory", protocols.Echo,
+			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 1}.encode()}, FaultBadAck,
+		},
+		{
+			"holds the future", "mallory", protocols.Echo,
+			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), held: 1}.encode()}, FaultBadAck,
+		},
 		{"beyond the window", "mallory", protocols.Echo, [][]byte{data(window, one)}, FaultWindow},
 		{"oversized", "mallory", protocols.Echo, oversized, FaultOversized},
 	}
@@ -368,7 +380,7 @@ func TestFaults(t *testing.T) {
 		m := mustNew(t, "alice", 9, "mallory")
 		m.PeerUp(0, "mallory")
 		m.Tick(0)
-		greet(m, "mallory", 7)
+		handleHello(m, "mallory", 7)
 		var faults []protocols.Fault
 		for _, f := range r.frames {
 			e := m.Step(0, r.from, r.protocol, f)
@@ -388,14 +400,16 @@ func TestOversizedMessageIsSkipped(t *testing.T) {
 	m := mustNew(t, "alice", 9, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
-	greet(m, "mallory", 7)
+	handleHello(m, "mallory", 7)
 	var got []Event
 	for i := range uint64(20) {
 		s := []segment{{i < 18, make([]byte, maxSegments-segmentHeader)}}
 		if i == 19 {
 			s = []segment{{false, []byte("next")}}
 		}
-		got = append(got, m.Step(0, "mallory", protocols.Echo, frame{kind: kindData, boots: bootsOf(7, 9), seq: i, segments: s}.encode()).Out...)
+		got = append(got,
+			m.Step(0, "mallory", protocols.Echo,
+				frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: i, segments: s}.encode()).Out...)
 	}
 	if b := bodies(got); len(b) != 1 || string(b[0]) != "next" {
 		t.Fatalf("%d messages", len(b))
@@ -408,14 +422,15 @@ func TestEarlyFramesAreBounded(t *testing.T) {
 	m := mustNew(t, "alice", 9, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
-	greet(m, "mallory", 7)
+	handleHello(m, "mallory", 7)
 	tiny := make([]segment, maxSegments/(segmentHeader+1))
 	for i := range tiny {
 		tiny[i].data = []byte{1}
 	}
 	for _, proto := range m.cfg.Protocols {
 		for i := range uint64(window - 1) {
-			m.Step(0, "mallory", proto, frame{kind: kindData, boots: bootsOf(7, 9), seq: i + 1, segments: tiny}.encode())
+			m.Step(0, "mallory", proto,
+				frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: i + 1, segments: tiny}.encode())
 		}
 	}
 	p := m.peers["mallory"]
@@ -423,7 +438,7 @@ func TestEarlyFramesAreBounded(t *testing.T) {
 		t.Fatalf("%d bytes held", p.early)
 	}
 	var bits uint64
-	for _, l := range p.lanes {
+	for _, l := range p.streams {
 		bits |= l.heldBits()
 	}
 	if bits != 1 {
@@ -436,7 +451,7 @@ func TestRoundTripTime(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	m.PeerUp(0, "bob")
 	m.Tick(0)
-	greet(m, "bob", 2)
+	handleHello(m, "bob", 2)
 	seq := uint64(0)
 	trip := func(after protocols.Time, resend bool) Stats {
 		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
@@ -445,7 +460,8 @@ func TestRoundTripTime(t *testing.T) {
 			m.Tick(m.Deadline())
 		}
 		seq++
-		m.Step(m.now+after, "bob", protocols.Sign, frame{kind: kindAck, boots: bootsOf(2, 1), ack: seq}.encode())
+		m.Step(m.now+after, "bob", protocols.Sign,
+			frame{kind: kindAck, incarnations: incarnationsOf(2, 1), ack: seq}.encode())
 		m.Tick(m.now)
 		s, _ := m.Stats("bob")
 		return s
@@ -478,14 +494,15 @@ func TestLongRoundTripIsMeasured(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	m.PeerUp(0, "bob")
 	m.Tick(0)
-	greet(m, "bob", 2)
+	handleHello(m, "bob", 2)
 	for seq := range uint64(8) {
 		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
 		answerAt := m.now + rtt
 		for m.Deadline() < answerAt {
 			m.Tick(m.Deadline())
 		}
-		m.Step(answerAt, "bob", protocols.Sign, frame{kind: kindAck, boots: bootsOf(2, 1), ack: seq + 1}.encode())
+		m.Step(answerAt, "bob", protocols.Sign,
+			frame{kind: kindAck, incarnations: incarnationsOf(2, 1), ack: seq + 1}.encode())
 	}
 	if s, _ := m.Stats("bob"); s.RTT != rtt || s.Owes {
 		t.Errorf("estimate after eight round trips of %d ms = %+v, want that time and nothing owed", rtt, s.Estimate)
@@ -499,7 +516,7 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 		m := mustNew(t, "alice", 1, "bob")
 		m.PeerUp(0, "bob")
 		m.Tick(0)
-		greet(m, "bob", 2)
+		handleHello(m, "bob", 2)
 		m.peers["bob"].measure(rtt)
 		for seq := range uint64(10) {
 			m.Send(m.now, "bob", protocols.Sign, []byte("x"))
@@ -512,7 +529,8 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 					t.Fatalf("round trip of %d ms: %T after %d time-outs, want %d", rtt, e.Out[0], s.Attempts, want)
 				}
 			}
-			m.Step(m.now, "bob", protocols.Sign, frame{kind: kindAck, boots: bootsOf(2, 1), ack: seq + 1}.encode())
+			m.Step(m.now, "bob", protocols.Sign,
+				frame{kind: kindAck, incarnations: incarnationsOf(2, 1), ack: seq + 1}.encode())
 		}
 	}
 }
@@ -521,7 +539,7 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 // a second, once as a new process, and there is always more to say to it. It returns the bytes sent.
 func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 	alice := mustNew(t, "alice", 1, "bob")
-	body, boot := make([]byte, 256<<10), uint64(1)
+	body, incarnation := make([]byte, 256<<10), uint64(1)
 	alice.PeerUp(0, "bob")
 	for now := protocols.Time(0); now < seconds*1_000; now += 100 {
 		if now%500 == 0 {
@@ -529,11 +547,12 @@ func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 			alice.PeerUp(now, "bob")
 		}
 		if now%1_000 == 0 {
-			boot++
+			incarnation++
 		}
-		alice.Step(now, "bob", protocols.Echo, frame{kind: kindHello, from: boot, to: 1, pong: alice.peers["bob"].ping}.encode())
-		for _, lane := range protocols.Acknowledged() {
-			alice.Send(now, "bob", lane, body)
+		alice.Step(now, "bob", protocols.Echo,
+			frame{kind: kindHello, from: incarnation, to: 1, pong: alice.peers["bob"].ping}.encode())
+		for _, stream := range protocols.Acknowledged() {
+			alice.Send(now, "bob", stream, body)
 		}
 		for _, env := range alice.Tick(now).Send {
 			bytes += len(env.Body)
@@ -568,8 +587,10 @@ func TestQuiet(t *testing.T) {
 	p := newPair(t)
 	p.alice.SendQuietly(p.Now, "bob", protocols.Echo, []byte("x"))
 	p.Run(0)
-	if got := bodies(p.events["bob"]); len(got) != 1 || p.frames != 1 || p.alice.Deadline() != protocols.Never || p.bob.Deadline() != protocols.Never {
-		t.Fatalf("%d messages, %d frames, deadlines %d and %d", len(got), p.frames, p.alice.Deadline(), p.bob.Deadline())
+	if got := bodies(p.events["bob"]); len(got) != 1 || p.frames != 1 || p.alice.Deadline() != protocols.Never ||
+		p.bob.Deadline() != protocols.Never {
+		t.Fatalf("%d messages, %d frames, deadlines %d and %d", len(got), p.frames, p.alice.Deadline(),
+			p.bob.Deadline())
 	}
 	p.Now += 2 * stallAfter
 	p.send(p.alice, "bob", []byte("y"))
@@ -642,7 +663,10 @@ func TestOverflowWithoutEnd(t *testing.T) {
 
 // TestMessages reads what a member sends in the way that listeners do.
 func TestMessages(t *testing.T) {
-	f := frame{kind: kindData, boots: 1, seq: 300, segments: []segment{{data: []byte("one")}, {more: true, data: []byte("begins")}}}
+	f := frame{
+		kind: kindData, incarnations: 1, seq: 300,
+		segments: []segment{{data: []byte("one")}, {more: true, data: []byte("begins")}},
+	}
 	if got := Messages(f.encode()); len(got) != 1 || string(got[0]) != "one" {
 		t.Errorf("messages of the frame = %q, want only the complete one", got)
 	}

@@ -41,7 +41,8 @@ func TestRemoveAndAdd(t *testing.T) {
 	if !panics(func() { p.alice.Send(p.Now, "bob", protocols.Echo, []byte("x")) }) {
 		t.Fatal("sent to a peer that is gone")
 	}
-	if e := p.alice.Step(p.Now, "bob", protocols.Echo, []byte{1}); len(e.Faults) != 1 || e.Faults[0].Kind != FaultNotPeer {
+	if e := p.alice.Step(p.Now, "bob", protocols.Echo, []byte{1}); len(e.Faults) != 1 ||
+		e.Faults[0].Kind != FaultNotPeer {
 		t.Fatalf("effects of a removed peer's frame = %+v, want one FaultNotPeer", e)
 	}
 	if len(p.alice.Tick(p.Now).Send) != 0 || p.alice.Deadline() != protocols.Never {

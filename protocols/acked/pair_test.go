@@ -9,9 +9,9 @@ import (
 
 const carolDown = 60_000 // longer than any back-off
 
-func mustNew(t testing.TB, self protocols.NodeID, boot uint64, peers ...protocols.NodeID) *Machine {
+func mustNew(t testing.TB, self protocols.NodeID, incarnation uint64, peers ...protocols.NodeID) *Machine {
 	t.Helper()
-	m, err := New(Config{Self: self, Peers: peers, Boot: boot})
+	m, err := New(Config{Self: self, Peers: peers, Incarnation: incarnation})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,9 +19,10 @@ func mustNew(t testing.TB, self protocols.NodeID, boot uint64, peers ...protocol
 }
 
 // greet makes m believe that peer runs boot, if m asked anything.
-func greet(m *Machine, peer protocols.NodeID, boot uint64) []Event {
+func handleHello(m *Machine, peer protocols.NodeID, incarnation uint64) []Event {
 	p := m.peers[peer]
-	e := m.Step(m.now, peer, protocols.Echo, frame{kind: kindHello, from: boot, to: m.cfg.Boot, pong: p.ping}.encode())
+	e := m.Step(m.now, peer, protocols.Echo,
+		frame{kind: kindHello, from: incarnation, to: m.cfg.Incarnation, pong: p.ping}.encode())
 	m.Tick(m.now)
 	return e.Out
 }
@@ -42,7 +43,9 @@ func newPair(t *testing.T) *pair {
 }
 
 func pairWith(t *testing.T, alice *Machine) *pair {
-	p := &pair{World: drivetest.New[*node, Event](t, 0, members...), alice: alice, events: map[protocols.NodeID][]Event{}}
+	p := &pair{
+		World: drivetest.New[*node, Event](t, 0, members...), alice: alice, events: map[protocols.NodeID][]Event{},
+	}
 	p.Delay = func(int, int) protocols.Time { return 0 }
 	sent := map[[3]any]bool{} // by boots, lane and number
 	p.Send = func(from, to int, e protocols.Envelope) {
@@ -51,7 +54,7 @@ func pairWith(t *testing.T, alice *Machine) *pair {
 			t.Fatalf("frame of %d bytes: %v", len(e.Body), err)
 		}
 		p.frames++
-		if name := [3]any{f.boots, e.Protocol, f.seq}; sent[name] && f.hasSegments() {
+		if name := [3]any{f.incarnations, e.Protocol, f.seq}; sent[name] && f.hasSegments() {
 			p.resent++
 		} else if f.hasSegments() {
 			sent[name] = true
@@ -71,8 +74,8 @@ func pairWith(t *testing.T, alice *Machine) *pair {
 }
 
 // runBob starts a process of bob.
-func (p *pair) runBob(boot uint64) {
-	p.bob = mustNew(p, "bob", boot, "alice")
+func (p *pair) runBob(incarnation uint64) {
+	p.bob = mustNew(p, "bob", incarnation, "alice")
 	p.Nodes[1].M = &node{Machine: p.bob}
 	p.bob.PeerUp(p.Now, "alice")
 }

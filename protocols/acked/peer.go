@@ -8,22 +8,22 @@ import (
 
 // peer is the state of the conversation with one peer: its incarnation, its outbox and its retransmission timer.
 type peer struct {
-	id    protocols.NodeID
-	self  uint64  // this node's incarnation in this conversation
-	lanes []*lane // in the order of Config.Protocols
+	id      protocols.NodeID
+	self    uint64    // this node's incarnation in this conversation
+	streams []*stream // in the order of Config.Protocols
 
 	up    bool
 	dirty bool // frames may be ready to send
 
 	// These fields hold the handshake. An incarnation is accepted only when it responds to a challenge, so a delayed
 	// frame of an earlier incarnation can never displace the current incarnation.
-	boot   uint64         // the peer's incarnation, or 0 if it is unknown
-	ping   uint64         // the outstanding challenge, or 0
-	asked  uint64         // number of challenges so far
-	hello  bool           // a hello is due
-	pong   uint64         // the response to put into that hello, or 0
-	pongTo uint64         // the incarnation that sent the challenge
-	met    protocols.Time // when incarnation was accepted
+	incarnation uint64         // the peer's incarnation, or 0 if it is unknown
+	ping        uint64         // the outstanding challenge, or 0
+	challenges  uint64         // number of challenges so far
+	hello       bool           // a hello is due
+	pong        uint64         // the response to put into that hello, or 0
+	pongTo      uint64         // the incarnation that sent the challenge
+	acceptedAt  protocols.Time // when incarnation was accepted
 
 	// These fields hold the outbox of all streams together.
 	messages, bytes int
@@ -50,11 +50,11 @@ type peer struct {
 	freeAt protocols.Time   // when budget allows the next frame; Never if no frame waits for it
 }
 
-func (p *peer) lane(proto protocols.Protocol) *lane {
-	return protocols.Find(p.lanes, func(l *lane) bool { return l.protocol == proto })
+func (p *peer) stream(proto protocols.Protocol) *stream {
+	return protocols.Find(p.streams, func(l *stream) bool { return l.protocol == proto })
 }
 
-func (p *peer) enqueue(now protocols.Time, l *lane, body []byte, quiet bool) {
+func (p *peer) enqueue(now protocols.Time, l *stream, body []byte, quiet bool) {
 	if p.lost || p.messages == MaxOutbox || p.bytes+len(body) > MaxOutboxBytes {
 		// All later messages are dropped too, even those that would fit. The peer then sees a prefix of the messages,
 		// without gaps, followed by a fresh start.
@@ -70,16 +70,16 @@ func (p *peer) enqueue(now protocols.Time, l *lane, body []byte, quiet bool) {
 	p.dirty = true
 }
 
-func (p *peer) step(now protocols.Time, l *lane, f frame, e *Effects) {
+func (p *peer) step(now protocols.Time, l *stream, f frame, e *Effects) {
 	p.dirty, p.now = true, now
 	if f.kind == kindHello {
-		p.greet(now, f, e)
+		p.handleHello(now, f, e)
 		return
 	}
-	if p.boot == 0 || f.boots != bootsOf(p.boot, p.self) {
+	if p.incarnation == 0 || f.incarnations != incarnationsOf(p.incarnation, p.self) {
 		// The frame is from or for an incarnation that has ended or is not yet known. Its sender resends it after the
 		// handshake.
-		p.ask()
+		p.challenge()
 		return
 	}
 	if !l.acknowledged(p, f.ack, f.held, e) {
@@ -93,49 +93,49 @@ func (p *peer) step(now protocols.Time, l *lane, f frame, e *Effects) {
 }
 
 // handleHello schedules the response to a hello's challenge, and checks the hello's response to this node's challenge.
-func (p *peer) greet(now protocols.Time, f frame, e *Effects) {
+func (p *peer) handleHello(now protocols.Time, f frame, e *Effects) {
 	if f.ping != 0 {
 		p.hello, p.pong, p.pongTo = true, f.ping, f.from
 	}
 	switch {
 	case p.ping != 0 && f.pong == p.ping && f.to == p.self:
-		if f.from != p.boot && p.boot != 0 && now < p.met+resendMin {
+		if f.from != p.incarnation && p.incarnation != 0 && now < p.acceptedAt+resendMin {
 			// Resumed makes the protocols above resend many messages, so a peer could amplify traffic by restarting
 			// rapidly. The challenge stays open, and the timer repeats it.
 			return
 		}
 		p.ping = 0
 		p.progress(now, e)
-		if f.from != p.boot {
-			p.meet(now, f.from, e)
+		if f.from != p.incarnation {
+			p.acceptIncarnation(now, f.from, e)
 		}
-	case f.from != p.boot:
-		p.ask()
+	case f.from != p.incarnation:
+		p.challenge()
 	case f.to != p.self && f.to != 0:
-		p.ask() // the peer still expects an earlier incarnation of this node
+		p.challenge() // the peer still expects an earlier incarnation of this node
 	}
 }
 
 // challenge schedules a new challenge unless one is outstanding. The timer repeats it.
-func (p *peer) ask() {
+func (p *peer) challenge() {
 	if p.ping != 0 {
 		return
 	}
-	p.asked++
-	p.ping, p.hello = p.asked, true
+	p.challenges++
+	p.ping, p.hello = p.challenges, true
 }
 
 // acceptIncarnation records the peer's incarnation. If it replaces an earlier incarnation, the peer has lost its
 // memory. Sequence numbers then start again on both sides, and the outbox is dropped, because its messages may depend
 // on earlier messages.
-func (p *peer) meet(now protocols.Time, boot uint64, e *Effects) {
-	first := p.boot == 0
-	p.boot, p.met = boot, now
+func (p *peer) acceptIncarnation(now protocols.Time, incarnation uint64, e *Effects) {
+	first := p.incarnation == 0
+	p.incarnation, p.acceptedAt = incarnation, now
 	if first {
 		return
 	}
-	for i, l := range p.lanes {
-		p.lanes[i] = &lane{protocol: l.protocol}
+	for i, l := range p.streams {
+		p.streams[i] = &stream{protocol: l.protocol}
 	}
 	p.messages, p.bytes, p.early, p.lost = 0, 0, 0, false
 	e.Out = append(e.Out, Resumed{p.id})
@@ -165,7 +165,7 @@ func (p *peer) progress(now protocols.Time, e *Effects) {
 // repeat marks the challenge and all unacknowledged frames for resending.
 func (p *peer) repeat() {
 	p.hello = p.hello || p.ping != 0
-	for _, l := range p.lanes {
+	for _, l := range p.streams {
 		for i := range l.flight {
 			l.flight[i].due = !l.flight[i].held
 		}
@@ -175,7 +175,7 @@ func (p *peer) repeat() {
 // waiting reports whether messages wait to be sent or acknowledged. Quiet messages that were sent count only after an
 // overflow, because the outbox must then become empty.
 func (p *peer) waiting() bool {
-	return p.messages > 0 && (p.lost || slices.ContainsFunc(p.lanes, (*lane).waiting))
+	return p.messages > 0 && (p.lost || slices.ContainsFunc(p.streams, (*stream).waiting))
 }
 
 // owes reports whether the peer has been sent anything that it must answer.
@@ -222,17 +222,17 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 		ready = true
 	}
 	p.resume(now, e)
-	if p.boot == 0 {
-		p.ask()
+	if p.incarnation == 0 {
+		p.challenge()
 	}
 	if p.hello {
-		p.sayHello(e)
+		p.sendHello(e)
 	}
 	if ready {
 		p.freeAt = protocols.Never
 	}
-	if ready && p.boot != 0 {
-		for _, l := range p.lanes {
+	if ready && p.incarnation != 0 {
+		for _, l := range p.streams {
 			l.transmit(p, e)
 		}
 	}
@@ -242,13 +242,13 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 	}
 }
 
-func (p *peer) sayHello(e *Effects) {
-	f := frame{kind: kindHello, from: p.self, to: p.boot, ping: p.ping, pong: p.pong}
+func (p *peer) sendHello(e *Effects) {
+	f := frame{kind: kindHello, from: p.self, to: p.incarnation, ping: p.ping, pong: p.pong}
 	if p.pong != 0 {
 		f.to = p.pongTo
 	}
 	p.hello, p.pong, p.pongTo = false, 0, 0
-	p.send(e, p.lanes[0].protocol, f)
+	p.send(e, p.streams[0].protocol, f)
 }
 
 func (p *peer) send(e *Effects, proto protocols.Protocol, f frame) {
@@ -258,7 +258,7 @@ func (p *peer) send(e *Effects, proto protocols.Protocol, f frame) {
 }
 
 // hasBudget reports whether the rate limit allows another data frame now.
-func (p *peer) mayAfford() bool {
+func (p *peer) hasBudget() bool {
 	if p.budget.Left(p.now) > 0 {
 		return true
 	}

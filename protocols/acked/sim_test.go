@@ -19,37 +19,37 @@ import (
 // their peers' connections breaking. One seed is one history.
 type world struct {
 	*drivetest.World[*node, Event]
-	boots uint64
-	trace hash.Hash
+	incarnations uint64
+	trace        hash.Hash
 }
 
 type node struct {
 	*Machine
-	sent map[stream]uint32 // messages so far, by destination
-	from map[stream]uint32 // first message the current boot of the destination may see
-	got  map[stream]uint32 // the next message expected, by source and its boot
+	sent map[streamKey]uint32 // messages so far, by destination
+	from map[streamKey]uint32 // first message the current boot of the destination may see
+	got  map[streamKey]uint32 // the next message expected, by source and its boot
 }
 
 // laned puts the number of its lane in front of a frame.
 func laned(e protocols.Envelope) []byte {
-	return append([]byte{byte(slices.Index(lanes, e.Protocol))}, e.Body...)
+	return append([]byte{byte(slices.Index(streams, e.Protocol))}, e.Body...)
 }
 
 // Step takes a frame as laned makes it.
 func (n *node) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
-	return n.Machine.Step(now, from, lanes[raw[0]], raw[1:])
+	return n.Machine.Step(now, from, streams[raw[0]], raw[1:])
 }
 
 // stream is what is ordered: one protocol between this process and a boot of the
 // peer; on the sending side boot is 0.
-type stream struct {
-	peer     protocols.NodeID
-	boot     uint64
-	protocol protocols.Protocol
+type streamKey struct {
+	peer        protocols.NodeID
+	incarnation uint64
+	protocol    protocols.Protocol
 }
 
 var (
-	lanes   = []protocols.Protocol{protocols.Echo, protocols.Sign}
+	streams = []protocols.Protocol{protocols.Echo, protocols.Sign}
 	members = []protocols.NodeID{"alice", "bob", "carol"}
 )
 
@@ -57,7 +57,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{World: drivetest.New[*node, Event](t, seed, members...), trace: sha256.New()}
 	w.Swap, w.Loss, w.Repeat = true, 1.0/8, 1.0/8
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(1<<w.Rand.IntN(13))) }
-	w.Restore = w.boot
+	w.Restore = w.incarnation
 	w.Out = w.event
 	w.Send = func(from, to int, e protocols.Envelope) {
 		w.trace.Write(e.Body)
@@ -69,17 +69,17 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-func (w *world) boot(i int, _ []protocols.Record) (*node, Effects) {
-	w.boots++
+func (w *world) incarnation(i int, _ []protocols.Record) (*node, Effects) {
+	w.incarnations++
 	peers := slices.Delete(slices.Clone(members), i, i+1)
-	m, err := New(Config{Self: members[i], Peers: peers, Protocols: lanes, Boot: w.boots})
+	m, err := New(Config{Self: members[i], Peers: peers, Protocols: streams, Incarnation: w.incarnations})
 	if err != nil {
 		w.Fatal(err)
 	}
 	for _, p := range peers {
 		m.PeerUp(w.Now, p)
 	}
-	return &node{m, map[stream]uint32{}, map[stream]uint32{}, map[stream]uint32{}}, Effects{}
+	return &node{m, map[streamKey]uint32{}, map[streamKey]uint32{}, map[streamKey]uint32{}}, Effects{}
 }
 
 // say queues the next message of a stream. It begins with the sender's boot, the
@@ -89,7 +89,7 @@ func (w *world) say(from, to int) {
 	if s := n.peers[members[to]]; s.messages > 200 || s.bytes > MaxOutboxBytes/2 {
 		return // overflow has its own test
 	}
-	k := stream{members[to], 0, lanes[w.Rand.IntN(len(lanes))]}
+	k := streamKey{members[to], 0, streams[w.Rand.IntN(len(streams))]}
 	size := 1 + w.Rand.IntN(50)
 	switch w.Rand.IntN(40) {
 	case 0:
@@ -97,7 +97,7 @@ func (w *world) say(from, to int) {
 	case 1:
 		size = 1 + w.Rand.IntN(2<<10)
 	}
-	b := binary.BigEndian.AppendUint64(nil, n.cfg.Boot)
+	b := binary.BigEndian.AppendUint64(nil, n.cfg.Incarnation)
 	b = binary.BigEndian.AppendUint32(b, n.sent[k])
 	b = append(b, k.protocol...)
 	b = append(b, bytes.Repeat([]byte{byte(size)}, size)...)
@@ -116,8 +116,8 @@ func (w *world) event(i int, ev Event) {
 	case Received:
 		w.check(n, ev)
 	case Resumed:
-		for _, l := range lanes {
-			k := stream{ev.Peer, 0, l}
+		for _, l := range streams {
+			k := streamKey{ev.Peer, 0, l}
 			n.from[k] = n.sent[k]
 		}
 	}
@@ -125,7 +125,7 @@ func (w *world) event(i int, ev Event) {
 
 // check is the guarantee: without gaps, without repetitions, per pair of boots.
 func (w *world) check(n *node, r Received) {
-	boot, number := binary.BigEndian.Uint64(r.Body), binary.BigEndian.Uint32(r.Body[8:])
+	incarnation, number := binary.BigEndian.Uint64(r.Body), binary.BigEndian.Uint32(r.Body[8:])
 	body := r.Body[12:]
 	if !bytes.HasPrefix(body, []byte(r.Protocol)) {
 		w.Fatalf("message of another protocol on %s", r.Protocol)
@@ -134,14 +134,14 @@ func (w *world) check(n *node, r Received) {
 	if !bytes.Equal(pad, bytes.Repeat(pad[:1], len(pad))) || byte(len(pad)) != pad[0] {
 		w.Fatal("message damaged")
 	}
-	k := stream{r.From, boot, r.Protocol}
+	k := streamKey{r.From, incarnation, r.Protocol}
 	want, known := n.got[k]
 	if !known {
 		sender := w.Nodes[w.Index(r.From)].M
-		if sender.cfg.Boot != boot {
+		if sender.cfg.Incarnation != incarnation {
 			want = number // its process is gone, and what it meant with it
 		} else {
-			want = sender.from[stream{n.cfg.Self, 0, r.Protocol}]
+			want = sender.from[streamKey{n.cfg.Self, 0, r.Protocol}]
 		}
 	}
 	if number != want {
@@ -189,7 +189,7 @@ func (w *world) settle() {
 		n := w.Nodes[i].M
 		for k, sent := range n.sent {
 			to := w.Nodes[w.Index(k.peer)].M
-			if got := to.got[stream{id, n.cfg.Boot, k.protocol}]; sent > n.from[k] && got != sent {
+			if got := to.got[streamKey{id, n.cfg.Incarnation, k.protocol}]; sent > n.from[k] && got != sent {
 				w.Fatalf("%s got %d of %d messages of %s on %s", k.peer, got, sent, id, k.protocol)
 			}
 		}

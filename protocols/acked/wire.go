@@ -54,14 +54,14 @@ const (
 // A segment holds at least one byte. more is 1 if the message continues in the next data frame, and the segment must
 // then be the last of its frame. more is 0 if the segment completes its message.
 type frame struct {
-	kind       byte
-	from, to   uint64 // only in a hello
-	ping, pong uint64
-	boots      uint64 // in all other kinds; see incarnationsOf
-	ack        uint64
-	held       uint64
-	seq        uint64
-	segments   []segment
+	kind         byte
+	from, to     uint64 // only in a hello
+	ping, pong   uint64
+	incarnations uint64 // in all other kinds; see incarnationsOf
+	ack          uint64
+	held         uint64
+	seq          uint64
+	segments     []segment
 }
 
 type segment struct {
@@ -76,7 +76,7 @@ const maxSeq = 1 << 63
 
 // incarnationsOf combines the sender's and the receiver's incarnation into 8 bytes. Two pairs of random incarnations
 // collide with probability 2^-64, as two single incarnations do.
-func bootsOf(from, to uint64) uint64 { return from ^ bits.RotateLeft64(to, 32) }
+func incarnationsOf(from, to uint64) uint64 { return from ^ bits.RotateLeft64(to, 32) }
 
 // decode parses a frame. Segments alias b.
 func decode(b []byte) (frame, error) {
@@ -96,7 +96,7 @@ func (f *frame) form(c *codec.Codec) {
 		c.Check(f.from != 0 && (f.pong == 0 || f.to != 0))
 		return
 	}
-	codec.Int(c, 8, &f.boots)
+	codec.Int(c, 8, &f.incarnations)
 	codec.Number(c, &f.ack)
 	codec.Number(c, &f.held)
 	c.Check((f.kind == kindAck || f.hasSegments()) && f.ack < maxSeq && f.held>>(window-1) == 0)

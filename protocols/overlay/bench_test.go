@@ -46,7 +46,8 @@ func BenchmarkForward(b *testing.B) {
 	m := w.nodes[1].Machine
 	frames := make([][]byte, 1024)
 	for i := range frames {
-		frames[i] = w.frame(0, frame{dst: 2, route: []uint16{0, 1, 2}, seq: uint64(1000 + i), body: make([]byte, 1<<10)})
+		frames[i] = w.frame(0,
+			frame{dst: 2, route: []uint16{0, 1, 2}, seq: uint64(1000 + i), body: make([]byte, 1<<10)})
 	}
 	for i := 0; b.Loop(); i++ {
 		if i%len(frames) == 0 {

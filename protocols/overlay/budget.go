@@ -94,7 +94,9 @@ func (m *Machine) drain(now protocols.Time, e *Effects) {
 				if m.neighbours[to].up {
 					m.stats.Sent++
 					m.stats.SentBytes += uint64(len(f.raw))
-					e.Send = append(e.Send, protocols.Envelope{To: m.members[to].ID, Protocol: protocols.Overlay, Body: f.raw})
+					e.Send = append(e.Send, protocols.Envelope{
+						To: m.members[to].ID, Protocol: protocols.Overlay, Body: f.raw,
+					})
 				}
 			}
 		}

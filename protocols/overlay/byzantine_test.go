@@ -62,7 +62,7 @@ func (w *world) lie(liars []int) {
 		body := encodeLinks([32]byte{}, links)
 		for j := range w.nodes {
 			if w.edges[edgeOf(i, j)] && j != i {
-				raw := w.frame(i, frame{kind: kindLinkState, dst: everybody, boot: 5, seq: 1, body: body})
+				raw := w.frame(i, frame{kind: kindLinkState, dst: everybody, incarnation: 5, seq: 1, body: body})
 				w.fly(i, j, raw)
 			}
 		}
@@ -143,7 +143,8 @@ func TestByzantineForwarders(t *testing.T) {
 					case try == 1 && r.Disjoint > b:
 						routed++
 						if got == 0 {
-							t.Fatalf("run %d, %s: %d disjoint routes for %d malicious members, and it did not arrive", run, habit, r.Disjoint, b)
+							t.Fatalf("run %d, %s: %d disjoint routes for %d malicious members, and it did not arrive",
+								run, habit, r.Disjoint, b)
 						}
 					case try == 2 && w.honestPath(from, to, bad):
 						flooded++

@@ -37,11 +37,11 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		// This is not a fault, because members do not all switch to a new roster at the same time.
 		m.stats.OtherContext++
 		return e
-	case m.nobody(f.src) || f.dst != everybody && m.nobody(f.dst) || slices.ContainsFunc(f.route, m.nobody):
+	case m.outOfRange(f.src) || f.dst != everybody && m.outOfRange(f.dst) || slices.ContainsFunc(f.route, m.outOfRange):
 		e.Blame(from, FaultMisrouted, "")
 		return e
 	case f.src == m.self:
-		m.ownEcho(now, at, f, raw, &e)
+		m.handleOwnFrame(now, at, f, raw, &e)
 		return e
 	}
 	next := -1 // the position on the route that follows this member
@@ -56,9 +56,9 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		next = i + 1
 	}
 	s := &m.sources[f.src]
-	if f.boot < s.boot || f.boot == s.boot && !s.window.Fresh(f.seq) {
+	if f.incarnation < s.incarnation || f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
 		m.stats.Repeated++
-		if f.boot < s.boot && f.src == at {
+		if f.incarnation < s.incarnation && f.src == at {
 			m.remind(now, at)
 			m.drain(now, &e)
 		}
@@ -71,8 +71,8 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		m.strike(now, at, &e)
 		return e
 	}
-	if f.boot > s.boot {
-		s.boot, s.window = f.boot, protocols.NewWindow(windowSize)
+	if f.incarnation > s.incarnation {
+		s.incarnation, s.window = f.incarnation, protocols.NewWindow(windowSize)
 	}
 	s.window.Mark(f.seq)
 	if f.kind != kindLinkState && !s.pay(now, f.seq, int64(len(raw))) {
@@ -81,11 +81,11 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	}
 	switch {
 	case f.kind == kindLinkState: // link states have their own budget
-		m.hear(now, news{f, raw, at}, &e)
+		m.handleLinkState(now, receivedLinkState{f, raw, at}, &e)
 	case f.dst == m.self:
 		if p := &m.paths[f.src]; f.kind == kindRouted {
-			p.heard, p.heardAt = slices.Clone(f.route), now
-			slices.Reverse(p.heard)
+			p.reverse, p.reverseAt = slices.Clone(f.route), now
+			slices.Reverse(p.reverse)
 		} else {
 			p.floodedAt = now
 		}
@@ -93,23 +93,23 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
 	case f.kind == kindFlood:
 		m.stats.Forwarded++
-		m.enqueue(f.src, raw, m.upBut(at)...)
+		m.enqueue(f.src, raw, m.upExcept(at)...)
 	default:
 		m.stats.Forwarded++
 		m.enqueue(f.src, raw, f.route[next])
 	}
 	m.drain(now, &e)
-	m.tellReach(&e)
+	m.reportReach(&e)
 	return e
 }
 
 // outOfRange reports whether a position lies beyond the roster.
-func (m *Machine) nobody(at uint16) bool { return int(at) >= len(m.members) }
+func (m *Machine) outOfRange(at uint16) bool { return int(at) >= len(m.members) }
 
 // worthChecking reports whether a frame would be used if its signature is valid. Verification is the most expensive
 // step, and a member can send an unlimited number of validly signed frames.
 func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *frame, size int) bool {
-	if f.kind == kindLinkState && f.boot == s.linkBoot && f.seq <= s.linkSeq {
+	if f.kind == kindLinkState && f.incarnation == s.linkIncarnation && f.seq <= s.linkSeq {
 		m.stats.Repeated++
 		return false
 	}
@@ -126,20 +126,11 @@ func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *
 	return true
 }
 
-// Roster returns the prefix of Config.Context that a frame carries, or nil if the frame is too short.
-func Roster(raw []byte) []byte {
-	const at = 1 + 1 + 4
-	if len(raw) < at+rosterSize {
-		return nil
-	}
-	return raw[at : at+rosterSize]
-}
-
 // handleOwnFrame handles a frame whose source is this member. Usually it is this member's own flood coming back. If the
 // frame is newer than any frame that this member remembers sending, the member was restored from old records, and it
 // moves to a later incarnation.
-func (m *Machine) ownEcho(now protocols.Time, at uint16, f frame, raw []byte, e *Effects) {
-	if f.boot < m.boot || f.boot == m.boot && f.seq <= m.seq || f.boot == maxSeq-1 {
+func (m *Machine) handleOwnFrame(now protocols.Time, at uint16, f frame, raw []byte, e *Effects) {
+	if f.incarnation < m.incarnation || f.incarnation == m.incarnation && f.seq <= m.seq || f.incarnation == maxSeq-1 {
 		m.stats.Repeated++
 		return
 	}
@@ -147,9 +138,9 @@ func (m *Machine) ownEcho(now protocols.Time, at uint16, f frame, raw []byte, e 
 		m.strike(now, at, e)
 		return
 	}
-	m.setBoot(f.boot+1, e)
+	m.setIncarnation(f.incarnation+1, e)
 	m.linkDue = now // peers keep the old link state until the new incarnation sends one
-	e.Out = append(e.Out, Rebooted{Boot: m.boot})
+	e.Out = append(e.Out, Rebooted{Incarnation: m.incarnation})
 }
 
 // strike records a bad signature. A neighbour that sends several is ignored for a while, because each verification

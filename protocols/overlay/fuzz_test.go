@@ -126,7 +126,8 @@ func TestDecodeErrors(t *testing.T) {
 			t.Errorf("decoding links (%s): error %v, want errLinks", r.name, err)
 		}
 	}
-	if key, got, err := decodeLinks(links, 0, 4); err != nil || key != [32]byte{5} || !slices.Equal(got, []link{{1, 1}, {3, 16}}) {
+	if key, got, err := decodeLinks(links, 0, 4); err != nil || key != [32]byte{5} ||
+		!slices.Equal(got, []link{{1, 1}, {3, 16}}) {
 		t.Error(got, err)
 	}
 }
@@ -162,7 +163,8 @@ func FuzzStep(f *testing.F) {
 			}
 		}
 		n.neighbours[2].muted = 0
-		e := n.Step(w.Now, id(2), w.frame(3, frame{dst: 0, route: []uint16{3, 2, 1, 0}, boot: maxSeq - 1, seq: maxSeq - 1}))
+		e := n.Step(w.Now, id(2),
+			w.frame(3, frame{dst: 0, route: []uint16{3, 2, 1, 0}, incarnation: maxSeq - 1, seq: maxSeq - 1}))
 		if len(e.Send) != 1 || len(e.Faults) != 0 {
 			t.Fatalf("a genuine frame does not pass: %+v", e)
 		}
@@ -171,7 +173,7 @@ func FuzzStep(f *testing.F) {
 
 // Records of any form are read or refused.
 func FuzzRestore(f *testing.F) {
-	f.Add(bootKey, bootRecord(1).Value)
+	f.Add(incarnationKey, incarnationRecord(1).Value)
 	f.Add("", []byte{})
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
 		w := newWorld(t, 1, 2)
@@ -182,8 +184,9 @@ func FuzzRestore(f *testing.F) {
 			}
 			return
 		}
-		if last, _ := restoreBoot([]protocols.Record{{Key: key, Value: value}}); m.Boot() != last+1 || len(e.Persist) != 1 {
-			t.Fatalf("boot %d after %d", m.Boot(), last)
+		if last, _ := restoreIncarnation([]protocols.Record{{Key: key, Value: value}}); m.Incarnation() != last+1 ||
+			len(e.Persist) != 1 {
+			t.Fatalf("boot %d after %d", m.Incarnation(), last)
 		}
 	})
 }

@@ -24,31 +24,31 @@ type neighbour struct {
 	bucket   protocols.Bucket
 	links    protocols.Bucket // limits the link states that it forwards
 	strikes  int
-	tell     bool           // all known link states must be sent to it
-	tellFrom protocols.Time // the earliest time for that
+	syncDue  bool           // all known link states must be sent to it
+	syncAt   protocols.Time // the earliest time for that
 	remindAt protocols.Time // earliest time of the next reminder
 	muted    protocols.Time // ignored until then
 }
 
 // source is the state for the frames that one member originates.
 type source struct {
-	boot   uint64 // the newest incarnation seen
-	window protocols.Window
-	bucket protocols.Bucket
-	queue  queue
+	incarnation uint64 // the newest incarnation seen
+	window      protocols.Window
+	bucket      protocols.Bucket
+	queue       queue
 
-	key               [32]byte
-	linkBoot, linkSeq uint64 // identify the newest link state received
-	linkNews          *news  // that link state, while it waits for linkTokens
-	links             []link
-	linkFrame         []byte
-	newest            []byte           // the last linkFrame; kept after that expires
-	linkAt            protocols.Time   // when linkFrame was applied
-	linkTokens        protocols.Bucket // a token for each millisecond
+	key                      [32]byte
+	linkIncarnation, linkSeq uint64             // identify the newest link state received
+	pendingLinks             *receivedLinkState // that link state, while it waits for linkTokens
+	links                    []link
+	linkFrame                []byte
+	newest                   []byte           // the last linkFrame; kept after that expires
+	linkAt                   protocols.Time   // when linkFrame was applied
+	linkTokens               protocols.Bucket // a token for each millisecond
 }
 
 // A receivedLinkState is a link state frame, with the neighbour that sent it.
-type news struct {
+type receivedLinkState struct {
 	frame
 	raw  []byte
 	from uint16
@@ -71,28 +71,28 @@ func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt pro
 	if n.up == up && (!up || near(n.cost, cost)) {
 		return e
 	}
-	n.tell = n.tell || !n.up
+	n.syncDue = n.syncDue || !n.up
 	n.up, n.cost = up, cost
-	m.introduce(now, at)
+	m.syncLinkStates(now, at)
 	m.now = now
 	m.version++
 	m.ownVersion++
 	m.linkWait = linkStateMin
 	m.linkDue = min(m.linkDue, max(now, m.linkSent+linkStateMin))
 	m.drain(now, &e)
-	m.tellReach(&e)
+	m.reportReach(&e)
 	return e
 }
 
 // syncLinkStates sends all known link states to a newly connected neighbour, which may have missed some. They include
 // the neighbour's own link state, from which it learns if its records are old. A neighbour that keeps reconnecting gets
 // them at most once per linkStateMin.
-func (m *Machine) introduce(now protocols.Time, to uint16) {
+func (m *Machine) syncLinkStates(now protocols.Time, to uint16) {
 	n := &m.neighbours[to]
-	if !n.up || !n.tell || now < n.tellFrom {
+	if !n.up || !n.syncDue || now < n.syncAt {
 		return
 	}
-	n.tell, n.tellFrom = false, now+linkStateMin
+	n.syncDue, n.syncAt = false, now+linkStateMin
 	for i := range m.sources {
 		if s := &m.sources[i]; s.linkFrame != nil {
 			m.enqueue(uint16(i), s.linkFrame, to)
@@ -126,17 +126,17 @@ func (m *Machine) links() []link {
 }
 
 // floodLinks floods this member's link state.
-func (m *Machine) tellLinks(now protocols.Time) {
+func (m *Machine) floodLinks(now protocols.Time) {
 	m.linkSent = now
 	m.linkDue = now + m.linkWait
 	m.linkWait = min(2*m.linkWait, linkStateRefresh)
 	raw := m.sign(frame{kind: kindLinkState, dst: everybody, body: encodeLinks(m.cfg.Key, m.links())})
 	m.sources[m.self].linkFrame = raw
-	m.enqueue(m.self, raw, m.upBut(m.self)...)
+	m.enqueue(m.self, raw, m.upExcept(m.self)...)
 }
 
 // upExcept returns the neighbours that are up, except the neighbour not.
-func (m *Machine) upBut(not uint16) []uint16 {
+func (m *Machine) upExcept(not uint16) []uint16 {
 	var out []uint16
 	for i, n := range m.neighbours {
 		if n.up && uint16(i) != not {
@@ -149,26 +149,26 @@ func (m *Machine) upBut(not uint16) []uint16 {
 // handleLinkState processes a link state whose signature has been verified. An outdated link state is not charged to
 // its source; otherwise an attacker could replay old link states after this member restarts and exhaust the source's
 // budget. Step has already dropped the frames of earlier incarnations.
-func (m *Machine) hear(now protocols.Time, n news, e *Effects) {
+func (m *Machine) handleLinkState(now protocols.Time, n receivedLinkState, e *Effects) {
 	s := &m.sources[n.src]
-	if n.boot == s.linkBoot && n.seq <= s.linkSeq {
+	if n.incarnation == s.linkIncarnation && n.seq <= s.linkSeq {
 		return
 	}
-	if s.linkNews != nil {
+	if s.pendingLinks != nil {
 		m.stats.OverBudget++
 	}
-	s.linkBoot, s.linkSeq, s.linkNews = n.boot, n.seq, &n
-	m.learn(now, n.src, e)
+	s.linkIncarnation, s.linkSeq, s.pendingLinks = n.incarnation, n.seq, &n
+	m.applyLinkState(now, n.src, e)
 }
 
 // applyLinkState applies and forwards the pending link state of src, if the source's budget allows that.
-func (m *Machine) learn(now protocols.Time, src uint16, e *Effects) {
+func (m *Machine) applyLinkState(now protocols.Time, src uint16, e *Effects) {
 	s := &m.sources[src]
-	n := s.linkNews
+	n := s.pendingLinks
 	if n == nil || !s.linkTokens.Take(now, linkStateEvery) {
 		return
 	}
-	s.linkNews = nil
+	s.pendingLinks = nil
 	key, links, err := decodeLinks(n.body, src, len(m.members))
 	if err != nil {
 		e.Blame(m.members[src].ID, FaultLinkState, err.Error())
@@ -184,8 +184,8 @@ func (m *Machine) learn(now protocols.Time, src uint16, e *Effects) {
 	}
 	// An honest source has sent its link state to its own neighbours. Sending it to them again would cost a full mesh
 	// n³ frames instead of n². A faulty source can give members different views of its links in any case.
-	isTold := func(at uint16) bool { return s.claims(at) && m.sources[at].claims(src) }
-	m.enqueue(src, n.raw, slices.DeleteFunc(m.upBut(n.from), isTold)...)
+	hasIt := func(at uint16) bool { return s.claims(at) && m.sources[at].claims(src) }
+	m.enqueue(src, n.raw, slices.DeleteFunc(m.upExcept(n.from), hasIt)...)
 }
 
 // claims reports whether the source's link state has a link to a member.
@@ -206,7 +206,7 @@ func (m *Machine) expire(now protocols.Time) {
 
 // reportReach emits a Reach event for each member whose reachability has changed. Every step that may change the graph
 // ends with it.
-func (m *Machine) tellReach(e *Effects) {
+func (m *Machine) reportReach(e *Effects) {
 	if m.knownVersion == m.version {
 		return
 	}

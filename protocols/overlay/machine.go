@@ -69,7 +69,7 @@ type Delivered struct {
 
 // Rebooted reports that this member was restored from old records: another member holds a frame that this member signed
 // and does not remember. The machine continues with Incarnation, which is later than that frame's incarnation.
-type Rebooted struct{ Boot uint64 }
+type Rebooted struct{ Incarnation uint64 }
 
 // Reach reports that a member has become reachable or unreachable over links that both of their ends claim. A member to
 // which a path of honest members exists is reported as up once their link states have arrived. Byzantine members can
@@ -102,12 +102,12 @@ type Machine struct {
 	self    uint16
 	roster  [rosterSize]byte
 
-	boot, seq  uint64
-	neighbours []neighbour
-	sources    []source
-	paths      []paths
-	version    uint64 // grows with each change of the graph
-	ownVersion uint64 // grows with each change of this member's own links
+	incarnation, seq uint64
+	neighbours       []neighbour
+	sources          []source
+	paths            []paths
+	version          uint64 // grows with each change of the graph
+	ownVersion       uint64 // grows with each change of this member's own links
 
 	known        graph
 	knownVersion uint64
@@ -123,31 +123,33 @@ type Machine struct {
 
 // The machine has one record, with the key "boot" and the value: version u8=1 | incarnation u64 of the last run.
 const (
-	bootKey       = "boot"
-	recordVersion = 1
+	incarnationKey = "boot"
+	recordVersion  = 1
 )
 
-func bootRecord(boot uint64) protocols.Record {
-	return protocols.Record{Key: bootKey, Value: binary.BigEndian.AppendUint64([]byte{recordVersion}, boot)}
+func incarnationRecord(incarnation uint64) protocols.Record {
+	return protocols.Record{
+		Key: incarnationKey, Value: binary.BigEndian.AppendUint64([]byte{recordVersion}, incarnation),
+	}
 }
 
 // restoreIncarnation returns the incarnation of the last run, or 0 if this is the first run.
-func restoreBoot(records []protocols.Record) (uint64, error) {
-	var boot uint64
+func restoreIncarnation(records []protocols.Record) (uint64, error) {
+	var incarnation uint64
 	for _, r := range records {
-		if r.Key != bootKey || len(r.Value) != 1+8 || r.Value[0] != recordVersion {
+		if r.Key != incarnationKey || len(r.Value) != 1+8 || r.Value[0] != recordVersion {
 			return 0, fmt.Errorf("%w: %q", ErrRecord, r.Key)
 		}
-		if boot = binary.BigEndian.Uint64(r.Value[1:]); boot == 0 || boot >= maxSeq-1 {
-			return 0, fmt.Errorf("%w: boot %d", ErrRecord, boot)
+		if incarnation = binary.BigEndian.Uint64(r.Value[1:]); incarnation == 0 || incarnation >= maxSeq-1 {
+			return 0, fmt.Errorf("%w: incarnation %d", ErrRecord, incarnation)
 		}
 	}
-	return boot, nil
+	return incarnation, nil
 }
 
 // CheckRecords returns the error that Restore would return for these records, which wraps ErrRecord.
 func CheckRecords(records []protocols.Record) error {
-	_, err := restoreBoot(records)
+	_, err := restoreIncarnation(records)
 	return err
 }
 
@@ -166,7 +168,8 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	cfg.Faulty = cmp.Or(cfg.Faulty, protocols.MaxFaulty(n))
 	m := &Machine{cfg: cfg, members: slices.Clone(cfg.Members), index: make(map[protocols.NodeID]uint16, n),
 		roster: [rosterSize]byte(cfg.Context[:]), neighbours: make([]neighbour, n), sources: make([]source, n),
-		paths: make([]paths, n), known: make(graph, n), knownVersion: 1, version: 1, ownVersion: 1, linkDue: protocols.Never, linkSent: -linkStateMin, linkWait: linkStateMin,
+		paths: make([]paths, n), known: make(graph, n), knownVersion: 1, version: 1, ownVersion: 1,
+		linkDue: protocols.Never, linkSent: -linkStateMin, linkWait: linkStateMin,
 		node: protocols.Bucket{Rate: nodeRate, Burst: nodeBurst}}
 	for i, member := range m.members {
 		if _, twice := m.index[member.ID]; twice {
@@ -174,7 +177,9 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 		}
 		m.index[member.ID] = uint16(i)
 		m.neighbours[i].bucket = protocols.Bucket{Rate: neighbourRate * int64(n), Burst: neighbourBurst * int64(n)}
-		m.neighbours[i].links = protocols.Bucket{Rate: neighbourLinksRate * int64(n), Burst: neighbourLinksBurst * int64(n)}
+		m.neighbours[i].links = protocols.Bucket{
+			Rate: neighbourLinksRate * int64(n), Burst: neighbourLinksBurst * int64(n),
+		}
 		m.sources[i].bucket = protocols.Bucket{Rate: sourceRate, Burst: sourceBurst}
 		m.sources[i].linkTokens = protocols.Bucket{Rate: 1000, Burst: linkStateBurst * linkStateEvery}
 		m.paths[i] = paths{last: -1, floodedAt: -answerFor, answeredAt: -answerEvery}
@@ -184,27 +189,27 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 		return nil, e, fmt.Errorf("overlay: %w: this member is not in the roster", ErrConfig)
 	}
 	m.self = self
-	last, err := restoreBoot(records)
+	last, err := restoreIncarnation(records)
 	if err != nil {
 		return nil, e, fmt.Errorf("overlay: %w", err)
 	}
-	m.setBoot(last+1, &e)
+	m.setIncarnation(last+1, &e)
 	return m, e, nil
 }
 
-func (m *Machine) setBoot(boot uint64, e *Effects) {
-	m.boot, m.seq = boot, 0
-	e.Persist = append(e.Persist, bootRecord(boot))
+func (m *Machine) setIncarnation(incarnation uint64, e *Effects) {
+	m.incarnation, m.seq = incarnation, 0
+	e.Persist = append(e.Persist, incarnationRecord(incarnation))
 }
 
 // Incarnation returns the number of this run, which grows with each start. Peers use it to order this member's messages
 // across restarts.
-func (m *Machine) Boot() uint64 { return m.boot }
+func (m *Machine) Incarnation() uint64 { return m.incarnation }
 
 // sign sets the header of one of this member's frames, with the next sequence number, and returns the signed encoding.
 func (m *Machine) sign(f frame) []byte {
 	m.seq++
-	f.epoch, f.roster, f.src, f.boot, f.seq = m.cfg.Epoch, m.roster, m.self, m.boot, m.seq
+	f.epoch, f.roster, f.src, f.incarnation, f.seq = m.cfg.Epoch, m.roster, m.self, m.incarnation, m.seq
 	raw := f.encode()
 	signature := m.cfg.Sign(preimage(raw))
 	return append(raw, signature[:]...)
@@ -230,16 +235,16 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 		p.tried = p.tried[:0]
 	}
 	switch {
-	case try >= 2 || len(p.routes) == 0 && (try > 0 || now >= p.heardAt+heardFor || p.heard == nil):
+	case try >= 2 || len(p.routes) == 0 && (try > 0 || now >= p.reverseAt+reverseFor || p.reverse == nil):
 		m.stats.Floods++
-		p.try(m.upBut(at))
-		m.enqueue(m.self, m.sign(frame{kind: kindFlood, dst: at, body: body}), m.upBut(m.self)...)
+		p.try(m.upExcept(at))
+		m.enqueue(m.self, m.sign(frame{kind: kindFlood, dst: at, body: body}), m.upExcept(m.self)...)
 	case try == 1:
 		for _, route := range p.routes {
 			m.along(at, route, body)
 		}
 	case len(p.routes) == 0:
-		m.along(at, p.heard, body)
+		m.along(at, p.reverse, body)
 	default:
 		if best := p.best(); best != p.last {
 			p.last, p.since = best, now
@@ -262,7 +267,7 @@ func (m *Machine) Unanswered(now protocols.Time, id protocols.NodeID) {
 
 // reverseFor is the time in milliseconds during which a reply may use the reversed route of a received frame, if the
 // link states give no route yet.
-const heardFor = 10_000
+const reverseFor = 10_000
 
 // After a flood from a member, replies to that member are flooded for answerFor milliseconds, but at most once per
 // answerEvery. Otherwise that member could exhaust this member's budget, which the traffic to all members shares.
@@ -283,14 +288,14 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 	var e Effects
 	m.expire(now)
 	for i := range m.neighbours {
-		m.introduce(now, uint16(i))
-		m.learn(now, uint16(i), &e)
+		m.syncLinkStates(now, uint16(i))
+		m.applyLinkState(now, uint16(i), &e)
 	}
 	if now >= m.linkDue {
-		m.tellLinks(now)
+		m.floodLinks(now)
 	}
 	m.drain(now, &e)
-	m.tellReach(&e)
+	m.reportReach(&e)
 	return e
 }
 
@@ -302,13 +307,13 @@ func (m *Machine) Deadline() protocols.Time {
 		if s.linkFrame != nil && uint16(i) != m.self {
 			d = min(d, s.linkAt+linkStateExpiry)
 		}
-		if s.linkNews != nil {
+		if s.pendingLinks != nil {
 			d = min(d, s.linkTokens.When(linkStateEvery))
 		}
 	}
 	for _, n := range m.neighbours {
-		if n.up && n.tell {
-			d = min(d, n.tellFrom)
+		if n.up && n.syncDue {
+			d = min(d, n.syncAt)
 		}
 	}
 	if m.waiting > 0 {

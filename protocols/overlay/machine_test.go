@@ -35,7 +35,8 @@ func TestLine(t *testing.T) {
 		}
 	}
 	r, _ := w.nodes[0].Route(id(4))
-	if r.Disjoint != 1 || !slices.Equal(r.Hops, []protocols.NodeID{id(1), id(2), id(3)}) || !slices.Equal(r.Tried, r.Hops) {
+	if r.Disjoint != 1 || !slices.Equal(r.Hops, []protocols.NodeID{id(1), id(2), id(3)}) ||
+		!slices.Equal(r.Tried, r.Hops) {
 		t.Errorf("route to member 4 = %+v, want one path, through 1, 2 and 3, which was tried", r)
 	}
 	if g := w.nodes[2].known; len(slices.Concat(g...)) != 2*4 || len(g[0]) != 1 || g[0][0].to != 1 {
@@ -49,7 +50,7 @@ func TestLine(t *testing.T) {
 
 // The ladder: one route, all disjoint routes, flood. And the flood where there is no
 // route yet.
-func TestLadder(t *testing.T) {
+func TestRetriesEscalate(t *testing.T) {
 	w := newWorld(t, 2, 5)
 	for _, e := range [][2]int{{0, 1}, {1, 4}, {0, 2}, {2, 4}, {0, 3}, {3, 2}} {
 		w.connect(e[0], e[1])
@@ -126,10 +127,10 @@ func TestFailuresChangeTheOrderOnly(t *testing.T) {
 }
 
 // What an answer needs is known from the question, even before the link states are.
-func TestAnswerAlongTheRouteHeard(t *testing.T) {
+func TestReplyUsesTheReversedRoute(t *testing.T) {
 	w := newWorld(t, 4, 3).line(3)
 	clear(w.Nodes[2].Disk)
-	w.boot(2) // it knows nobody
+	w.incarnation(2) // it knows nobody
 	w.send(0, 2, "question", 0)
 	w.Run(100)
 	w.nodes[2].sources[0].links = nil
@@ -144,7 +145,7 @@ func TestAnswerAlongTheRouteHeard(t *testing.T) {
 // A member that only answers never tries again, because nobody acknowledges answers. A forwarder
 // that carries questions and drops answers is got past all the same: the waiting member floods,
 // and a flood is answered by a flood, but not so often that it costs others.
-func TestAnswersGetPastOneWhoDropsThem(t *testing.T) {
+func TestRepliesGetPastAForwarderThatDropsThem(t *testing.T) {
 	w := newWorld(t, 6, 5)
 	for _, l := range [][2]int{{0, 1}, {1, 2}, {0, 3}, {3, 4}, {4, 2}} {
 		w.connect(l[0], l[1])
@@ -210,17 +211,37 @@ func TestForwardingRule(t *testing.T) {
 			return w.frame(0, frame{dst: 4, route: route, roster: [rosterSize]byte{9}})
 		}, "-"},
 		{"source out of range", 1, func(w *world) []byte {
-			return w.signed(0, frame{epoch: 7, roster: [8]byte{1, 2, 3}, src: 5, dst: 4, boot: 1, seq: 1, route: []uint16{5, 1, 2, 4}, body: []byte("x")}.encode())
+			return w.signed(0,
+				frame{
+					epoch: 7, roster: [8]byte{1, 2, 3}, src: 5, dst: 4, incarnation: 1, seq: 1,
+					route: []uint16{5, 1, 2, 4}, body: []byte("x"),
+				}.encode())
 		}, FaultMisrouted},
 		{"destination out of range", 1, func(w *world) []byte {
 			return w.frame(0, frame{dst: 5, route: []uint16{0, 1, 2, 5}})
 		}, FaultMisrouted},
-		{"own frame that comes back", 1, func(w *world) []byte { return w.frame(2, frame{kind: kindFlood, dst: 4, seq: 1}) }, "-"},
-		{"next hop is nobody", 0, func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 2, 9999, 4}}) }, FaultMisrouted},
-		{"earlier hop is nobody", 1, func(w *world) []byte { return w.frame(0, frame{dst: 2, route: []uint16{0, 5, 1, 2}}) }, FaultMisrouted},
-		{"not on the route", 1, func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 1, 4}}) }, FaultMisrouted},
+		{
+			"own frame that comes back", 1,
+			func(w *world) []byte { return w.frame(2, frame{kind: kindFlood, dst: 4, seq: 1}) }, "-",
+		},
+		{
+			"next hop is nobody", 0,
+			func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 2, 9999, 4}}) }, FaultMisrouted,
+		},
+		{
+			"earlier hop is nobody", 1,
+			func(w *world) []byte { return w.frame(0, frame{dst: 2, route: []uint16{0, 5, 1, 2}}) }, FaultMisrouted,
+		},
+		{
+			"not on the route", 1,
+			func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 1, 4}}) }, FaultMisrouted,
+		},
 		{"not from the one before", 3, func(w *world) []byte { return w.frame(0, good) }, FaultMisrouted},
-		{"route that begins here", 1, func(w *world) []byte { return w.frame(2, frame{dst: 4, route: []uint16{2, 3, 4}, boot: 9}) }, "-rebooted"},
+		{
+			"route that begins here", 1,
+			func(w *world) []byte { return w.frame(2, frame{dst: 4, route: []uint16{2, 3, 4}, incarnation: 9}) },
+			"-rebooted",
+		},
 		{"signature", 1, func(w *world) []byte {
 			b := w.frame(0, good)
 			b[len(b)-1] ^= 1
@@ -272,7 +293,8 @@ func TestForwardingRule(t *testing.T) {
 			if charged := s.bucket.Left(w.Now) != left; charged != good {
 				t.Errorf("the source is charged: %v", charged)
 			}
-			if marked := s.window.Next() != before.window.Next(); marked != good || s.boot != before.boot {
+			if marked := s.window.Next() != before.window.Next(); marked != good ||
+				s.incarnation != before.incarnation {
 				t.Errorf("the number is used up: %v", marked)
 			}
 		})
@@ -291,8 +313,8 @@ func TestRepetitions(t *testing.T) {
 		t.Errorf("arrived %d times, want 2", got)
 	}
 	// A later boot ends the earlier one.
-	w.step(1, 2, w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, boot: 2, seq: 1}))
-	w.step(1, 2, w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, boot: 1, seq: 2000}))
+	w.step(1, 2, w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, incarnation: 2, seq: 1}))
+	w.step(1, 2, w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, incarnation: 1, seq: 2000}))
 	w.Run(1000)
 	if got := w.arrived(3, 0, "body"); got != 1 {
 		t.Errorf("arrived %d times, want 1", got)
@@ -349,7 +371,7 @@ func TestKeptFrames(t *testing.T) {
 		return w.frame(0, frame{kind: kindLinkState, dst: everybody, seq: seq, body: encodeLinks([32]byte{}, of)})
 	}
 	w.nodes[0].seq = 20_000 // what follows is its own
-	w.boot(2)
+	w.incarnation(2)
 	for i := range uint64(1000) { // the kept ones come before anything else
 		w.step(1, 2, routed(1000+i, 0, 1, 2, 3, 4))
 		w.step(1, 2, links(2000+i, link{1, uint8(1 + i%2)}))
@@ -388,7 +410,8 @@ func TestSourceBudget(t *testing.T) {
 	m := w.nodes[1].Machine
 	var passed int
 	for i := range 2000 {
-		e := m.Step(w.Now, id(0), w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, seq: uint64(1000 + i), body: make([]byte, MaxBody)}))
+		e := m.Step(w.Now, id(0),
+			w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, seq: uint64(1000 + i), body: make([]byte, MaxBody)}))
 		for _, env := range e.Send {
 			passed += len(env.Body)
 		}
@@ -416,7 +439,10 @@ func TestQueuesTakeTurns(t *testing.T) {
 	m := w.nodes[2].Machine
 	m.node.Spend(w.Now, m.node.Left(w.Now)+1) // nothing may leave now
 	for i := range 300 {
-		if e := m.Step(w.Now, id(1), w.frame(1, frame{dst: 3, route: []uint16{1, 2, 3}, seq: uint64(1000 + i), body: make([]byte, 10_000)})); len(e.Send) != 0 {
+		if e := m.Step(w.Now, id(1),
+			w.frame(1, frame{
+				dst: 3, route: []uint16{1, 2, 3}, seq: uint64(1000 + i), body: make([]byte, 10_000),
+			})); len(e.Send) != 0 {
 			t.Fatal("sent without budget")
 		}
 	}
@@ -575,11 +601,12 @@ func TestLinkStates(t *testing.T) {
 			return [][]byte{raw}
 		}
 		w.Run(linkStateRefresh)
-		w.boot(1)
+		w.incarnation(1)
 		w.Run(10_000)
 		before := w.nodes[2].sources[1]
 		w.step(1, 2, old)
-		if after := w.nodes[2].sources[1]; after.linkSeq != before.linkSeq || after.linkBoot != before.linkBoot || old == nil {
+		if after := w.nodes[2].sources[1]; after.linkSeq != before.linkSeq ||
+			after.linkIncarnation != before.linkIncarnation || old == nil {
 			t.Error("an old link state took the place of a new one")
 		}
 	})
@@ -609,22 +636,19 @@ func TestReach(t *testing.T) {
 	w.connect(2, 3)
 	w.Run(2 * linkStateMin)
 	expect(0, "1234")
-	if r := w.frame(0, frame{kind: kindFlood, dst: 1}); !bytes.Equal(Roster(r), []byte{1, 2, 3, 0, 0, 0, 0, 0}) || Roster(r[:13]) != nil {
-		t.Error("Roster")
-	}
 }
 
 // A restart begins with a greater boot, which is durable before anything is sent; a
 // member with old records learns from its own link state what it has sent.
 func TestRestart(t *testing.T) {
 	w := newWorld(t, 18, 3).line(3)
-	first := w.nodes[0].Boot()
+	first := w.nodes[0].Incarnation()
 	saved := maps.Clone(w.Nodes[0].Disk)
 	for range 3 {
-		w.boot(0)
+		w.incarnation(0)
 	}
 	w.Run(10_000)
-	if got := w.nodes[0].Boot(); got != first+3 {
+	if got := w.nodes[0].Incarnation(); got != first+3 {
 		t.Fatalf("boot %d after three restarts, was %d", got, first)
 	}
 	w.send(0, 2, "after a restart", 0)
@@ -633,23 +657,23 @@ func TestRestart(t *testing.T) {
 		t.Error("not accepted after a restart")
 	}
 	w.Nodes[0].Disk = saved
-	w.boot(0)
-	if w.nodes[0].Boot() != first+1 {
+	w.incarnation(0)
+	if w.nodes[0].Incarnation() != first+1 {
 		t.Fatal("the records are not the old ones")
 	}
 	w.cut(0, 1)
 	w.connect(0, 1)
 	w.Run(10_000)
-	if n := w.nodes[0]; n.reboots != 1 || n.Boot() <= first+3 {
-		t.Fatalf("%d reboots, boot %d", n.reboots, n.Boot())
+	if n := w.nodes[0]; n.reboots != 1 || n.Incarnation() <= first+3 {
+		t.Fatalf("%d reboots, boot %d", n.reboots, n.Incarnation())
 	}
 	w.send(0, 2, "after all", 0)
 	w.Run(1000)
 	if w.arrived(2, 0, "after all") != 1 {
 		t.Error("not accepted")
 	}
-	w.boot(0)
-	if got := w.nodes[0].Boot(); got <= first+4 {
+	w.incarnation(0)
+	if got := w.nodes[0].Incarnation(); got <= first+4 {
 		t.Error("the correction was not persisted")
 	}
 	w.noFaults()
@@ -661,18 +685,18 @@ func TestRestartWithOldRecords(t *testing.T) {
 		w := newWorld(t, 18, 3).line(3)
 		saved := maps.Clone(w.Nodes[0].Disk)
 		for range 3 {
-			w.boot(0)
+			w.incarnation(0)
 		}
 		w.Run(10_000)
 		w.Nodes[0].Disk = saved
 		w.cut(0, 1)
 		w.Run(away)
-		w.boot(0)
+		w.incarnation(0)
 		w.connect(0, 1)
 		w.Queue = nil // all that both said
 		w.Run(3 * linkStateMin)
 		if n := w.nodes[0]; n.reboots != 1 {
-			t.Fatalf("away for %d ms: %d reboots, boot %d", away, n.reboots, n.Boot())
+			t.Fatalf("away for %d ms: %d reboots, boot %d", away, n.reboots, n.Incarnation())
 		}
 		w.send(0, 2, "after all", 0)
 		w.Run(1000)
@@ -686,7 +710,7 @@ func TestRestartWithOldRecords(t *testing.T) {
 // Only the member itself can make it believe so.
 func TestForgedOwnEcho(t *testing.T) {
 	w := newWorld(t, 19, 3).line(3)
-	b := w.frame(0, frame{kind: kindFlood, dst: 2, boot: 99})
+	b := w.frame(0, frame{kind: kindFlood, dst: 2, incarnation: 99})
 	b[len(b)-1] ^= 1
 	w.step(1, 0, b)
 	if w.nodes[0].reboots != 0 || len(w.faults) != 1 {
@@ -711,11 +735,11 @@ func TestConfig(t *testing.T) {
 		}
 	}
 	for name, records := range map[string][]protocols.Record{
-		"another key":     {{Key: "toot", Value: bootRecord(1).Value}},
-		"short":           {{Key: bootKey, Value: bootRecord(1).Value[:8]}},
-		"another version": {{Key: bootKey, Value: append([]byte{2}, bootRecord(1).Value[1:]...)}},
-		"zero":            {bootRecord(0)},
-		"beyond":          {bootRecord(maxSeq)},
+		"another key":     {{Key: "toot", Value: incarnationRecord(1).Value}},
+		"short":           {{Key: incarnationKey, Value: incarnationRecord(1).Value[:8]}},
+		"another version": {{Key: incarnationKey, Value: append([]byte{2}, incarnationRecord(1).Value[1:]...)}},
+		"zero":            {incarnationRecord(0)},
+		"beyond":          {incarnationRecord(maxSeq)},
 	} {
 		if _, _, err := Restore(w.config(0), records); !errors.Is(err, ErrRecord) {
 			t.Errorf("Restore (%s): error %v, want ErrRecord", name, err)

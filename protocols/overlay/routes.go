@@ -129,7 +129,9 @@ func (m *Machine) collect() graph {
 	for a, links := range claims {
 		for _, l := range links {
 			back := claims[l.to]
-			i, both := slices.BinarySearchFunc(back, uint16(a), func(l link, to uint16) int { return int(l.to) - int(to) })
+			i, both := slices.BinarySearchFunc(back, uint16(a), func(l link, to uint16) int {
+				return int(l.to) - int(to)
+			})
 			if both {
 				g[a] = append(g[a], link{l.to, max(l.cost, back[i].cost)})
 			}
@@ -162,8 +164,8 @@ type paths struct {
 	failedAt            protocols.Time // time of the last failure
 	last                int            // the route used for first attempts; -1 after a failure
 	since               protocols.Time // when that route was first used
-	heard               []uint16       // the reversed route of the last routed frame from the member
-	heardAt             protocols.Time // when that frame arrived
+	reverse             []uint16       // the reversed route of the last routed frame from the member
+	reverseAt           protocols.Time // when that frame arrived
 	floodedAt           protocols.Time // when the last flood from the member to this member arrived
 	answeredAt          protocols.Time // when this member last replied with a flood
 	tried               []uint16       // the forwarders of all attempts to send the last body

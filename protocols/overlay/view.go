@@ -63,7 +63,7 @@ func (m *Machine) Route(id protocols.NodeID) (Route, bool) {
 	}
 	tried := p.tried
 	if r.Disjoint == 0 {
-		tried = append(slices.Clone(tried), m.upBut(at)...) // none of these neighbours has a route
+		tried = append(slices.Clone(tried), m.upExcept(at)...) // none of these neighbours has a route
 	}
 	r.Tried = protocols.Map(tried, name)
 	slices.Sort(r.Tried)

@@ -53,14 +53,14 @@ const (
 var errFrame = errors.New("malformed frame")
 
 type frame struct {
-	kind      byte
-	epoch     uint32
-	roster    [rosterSize]byte
-	src, dst  uint16
-	boot, seq uint64
-	route     []uint16
-	body      []byte
-	signature []byte
+	kind             byte
+	epoch            uint32
+	roster           [rosterSize]byte
+	src, dst         uint16
+	incarnation, seq uint64
+	route            []uint16
+	body             []byte
+	signature        []byte
 }
 
 // decode parses a frame. Body and signature alias b.
@@ -87,10 +87,11 @@ func (f *frame) form(c *codec.Codec) {
 	codec.Int(c, 4, &f.epoch)
 	c.Fixed(f.roster[:])
 	codec.Int(c, 2, &f.src, &f.dst)
-	codec.Int(c, 8, &f.boot, &f.seq)
+	codec.Int(c, 8, &f.incarnation, &f.seq)
 	codec.List(c, 1, &f.route, func(at *uint16) { codec.Int(c, 2, at) })
 	c.Large(2, &f.body)
-	c.Check(f.src != f.dst && (f.dst == everybody) == (f.kind == kindLinkState) && f.boot > 0 && f.boot < maxSeq && f.seq > 0 && f.seq < maxSeq &&
+	c.Check(f.src != f.dst && (f.dst == everybody) == (f.kind == kindLinkState) && f.incarnation > 0 &&
+		f.incarnation < maxSeq && f.seq > 0 && f.seq < maxSeq &&
 		len(f.body) > 0 && len(f.body) <= MaxBody)
 	switch hops := len(f.route); f.kind {
 	case kindRouted:

@@ -71,7 +71,7 @@ func (w *world) config(i int) Config {
 }
 
 // boot starts a process whose neighbours notice nothing.
-func (w *world) boot(i int) {
+func (w *world) incarnation(i int) {
 	w.Start(i)
 	for j := range w.nodes {
 		if w.edges[edgeOf(i, j)] {
@@ -174,8 +174,8 @@ func (w *world) frame(src int, f frame) []byte {
 	if f.roster == ([rosterSize]byte{}) {
 		f.roster = [rosterSize]byte{1, 2, 3}
 	}
-	if f.boot == 0 {
-		f.boot = 1
+	if f.incarnation == 0 {
+		f.incarnation = 1
 	}
 	if f.seq == 0 {
 		f.seq = 1000

@@ -65,7 +65,7 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 	if err != nil {
 		panic(fmt.Sprintf("peers: %v", err)) // New has checked the records, and the roster is canonical
 	}
-	sealing.Boot = overlayMachine.Boot()
+	sealing.Incarnation = overlayMachine.Incarnation()
 	sealedMachine, sealedEffects, err := sealed.New(sealing)
 	if err != nil {
 		panic(fmt.Sprintf("peers: %v", err)) // a canonical roster names this node with its own key
@@ -173,7 +173,7 @@ func (m *Machine) handleOverlay(now protocols.Time, effects overlay.Effects, e *
 			p.routed = event.Up
 			m.update(now, p, e)
 		case overlay.Rebooted:
-			m.mesh.sealed.SetBoot(event.Boot)
+			m.mesh.sealed.SetIncarnation(event.Incarnation)
 		}
 	}
 }

@@ -37,7 +37,8 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		alloc.Limit(t, len(b), 4, 0, func() {
 			p, err := decodePacket(b)
-			if err == nil && p.kind == kindData && (len(p.header) != dataHeader || !bytes.Equal(append(bytes.Clone(p.header), p.sealed...), b)) {
+			if err == nil && p.kind == kindData &&
+				(len(p.header) != dataHeader || !bytes.Equal(append(bytes.Clone(p.header), p.sealed...), b)) {
 				t.Fatalf("%x is taken apart wrongly", b)
 			}
 			if err != nil && !errors.Is(err, errPacket) {
@@ -137,8 +138,8 @@ func FuzzStep(f *testing.F) {
 		forge := func(to, from int, raw []byte, at uint8) {
 			n := w.nodes[to]
 			p := n.peers[names[from]]
-			if at&8 != 0 && len(raw) > 0 && p.asking != nil {
-				raw = append(bytes.Clone(p.asking.packet[:int(at)%len(p.asking.packet)]), raw...)
+			if at&8 != 0 && len(raw) > 0 && p.initiation != nil {
+				raw = append(bytes.Clone(p.initiation.packet[:int(at)%len(p.initiation.packet)]), raw...)
 			}
 			e := n.Step(w.Now, names[from], bytes.Clone(raw))
 			for _, ev := range e.Out {

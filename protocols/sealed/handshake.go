@@ -39,7 +39,7 @@ func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noi
 
 // An initiation is a handshake that this member has started. It holds the inputs from which the Noise state can be
 // rebuilt, because one invalid answer would corrupt a stored state permanently.
-type asking struct {
+type initiation struct {
 	ephemeral [32]byte
 	payload   []byte
 	session   uint32 // the session number that this member has chosen
@@ -52,19 +52,19 @@ type asking struct {
 
 // initiate starts a handshake unless one is in progress. If the last handshake started less than handshakeSpacing ago,
 // the new handshake is postponed.
-func (p *peer) ask(now protocols.Time, e *Effects) {
-	if p.asking != nil {
+func (p *peer) initiate(now protocols.Time, e *Effects) {
+	if p.initiation != nil {
 		return
 	}
-	if now < p.askFrom {
-		p.askDue = true
+	if now < p.initiateAt {
+		p.initiateDue = true
 		return
 	}
-	p.askDue, p.askFrom = false, now+askSpacing
-	a := &asking{session: p.freeNumber(), wait: askMin, begun: now, sent: now, next: now + askMin}
+	p.initiateDue, p.initiateAt = false, now+handshakeSpacing
+	a := &initiation{session: p.freeNumber(), wait: retryMin, begun: now, sent: now, next: now + retryMin}
 	p.m.random(a.ephemeral[:])
 	p.m.count++
-	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.cfg.Boot)
+	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.cfg.Incarnation)
 	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.count)
 	a.payload = binary.BigEndian.AppendUint32(a.payload, a.session)
 	secret := p.m.cfg.Secret()
@@ -74,7 +74,7 @@ func (p *peer) ask(now protocols.Time, e *Effects) {
 		panic(fmt.Sprintf("sealed: %v", err)) // keys were checked by New, sizes are fixed
 	}
 	a.packet = packet
-	p.asking = a
+	p.initiation = a
 	p.emitFirst(e)
 }
 
@@ -82,13 +82,13 @@ func (p *peer) ask(now protocols.Time, e *Effects) {
 // a single route, because queued messages are waiting for the handshake.
 func (p *peer) emitFirst(e *Effects) {
 	p.tries++
-	p.emit(p.asking.packet, p.tries, e)
+	p.emit(p.initiation.packet, p.tries, e)
 }
 
 // drop ends a handshake that this member began.
-func (p *peer) drop(a *asking) {
+func (p *peer) drop(a *initiation) {
 	clear(a.ephemeral[:])
-	p.asking = nil
+	p.initiation = nil
 }
 
 // freeNumber returns a random session number that is not in use with this peer.
@@ -97,7 +97,7 @@ func (p *peer) freeNumber() uint32 {
 		var b [4]byte
 		p.m.random(b[:])
 		n := binary.BigEndian.Uint32(b[:])
-		if p.session(n) == nil && (p.asking == nil || p.asking.session != n) {
+		if p.session(n) == nil && (p.initiation == nil || p.initiation.session != n) {
 			return n
 		}
 	}
@@ -141,7 +141,7 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 		return
 	}
 	s := newSession(now, false, own, theirs, there, back)
-	s.crossed = p.asking != nil
+	s.crossed = p.initiation != nil
 	p.greatest = [16]byte(begun)
 	p.answered = answered{first: bytes.Clone(message), packet: packet, session: s}
 	p.add(s)
@@ -150,7 +150,7 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 
 // answer processes the second message of the handshake that this member has started.
 func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
-	a := p.asking
+	a := p.initiation
 	if a == nil {
 		return
 	}

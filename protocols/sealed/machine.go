@@ -26,15 +26,15 @@ const (
 	// abandonAfter is how long a handshake is retried after a session was last needed.
 	abandonAfter = 60_000
 	// handshakeSpacing is the minimum time between two handshakes that this member starts with one peer.
-	askSpacing = 2_000
+	handshakeSpacing = 2_000
 	// A first message is resent after retryMin, and the interval then doubles up to retryMax, which is WireGuard's
 	// interval. The cap is low because all messages wait for the handshake, and a forwarder that drops half of all
 	// packets lets only one handshake in four succeed.
-	askMin = 1_000
-	askMax = 5_000
+	retryMin = 1_000
+	retryMax = 5_000
 	// restartAfter is the time after which a new first message replaces an unanswered one. It is below RetireAfter, so
 	// the responder still has the unconfirmed session for any first message that is being resent.
-	askFresh = 60_000
+	restartAfter = 60_000
 	// crossing is the time within which two sessions count as initiated simultaneously by both ends.
 	crossing = 10_000
 )
@@ -93,8 +93,8 @@ type Config struct {
 	Secret func() [32]byte
 	// Incarnation must be greater than at every earlier start of this member, because peers refuse the handshakes of an
 	// earlier incarnation. If the member was restored from old records, SetIncarnation corrects the value.
-	Boot uint64
-	Rand io.Reader // cryptographically secure
+	Incarnation uint64
+	Rand        io.Reader // cryptographically secure
 }
 
 // Event is a Packet or an Opened.
@@ -152,7 +152,10 @@ func New(cfg Config) (*Machine, Effects, error) {
 		if member.ID == cfg.Self || m.peers[member.ID] != nil {
 			return nil, e, fmt.Errorf("sealed: %w: a member is listed twice", ErrConfig)
 		}
-		p := &peer{m: m, id: member.ID, index: uint16(i), static: member.Overlay, work: protocols.Bucket{Rate: handshakesPerSecond, Burst: handshakesPerSecond}}
+		p := &peer{
+			m: m, id: member.ID, index: uint16(i), static: member.Overlay,
+			work: protocols.Bucket{Rate: handshakesPerSecond, Burst: handshakesPerSecond},
+		}
 		m.peers[member.ID] = p
 		m.order = append(m.order, p)
 		p.check(&secret, &e)
@@ -168,7 +171,8 @@ func (p *peer) check(secret *[32]byte, e *Effects) {
 	if p.static == [32]byte{} {
 		return // the key is not known yet
 	}
-	if _, err := curve25519.X25519(secret[:], p.static[:]); err != nil || p.static == p.m.cfg.Members[p.m.index].Overlay {
+	if _, err := curve25519.X25519(secret[:], p.static[:]); err != nil ||
+		p.static == p.m.cfg.Members[p.m.index].Overlay {
 		e.Blame(p.id, FaultOverlayKey, "")
 		return
 	}
@@ -199,12 +203,12 @@ func PublicKey(secret *[32]byte) [32]byte {
 
 // SetIncarnation replaces Config.Incarnation after the member has learned that peers have seen a later incarnation. It
 // restarts the handshakes in progress, because peers would refuse them.
-func (m *Machine) SetBoot(boot uint64) {
-	m.cfg.Boot = boot
+func (m *Machine) SetIncarnation(incarnation uint64) {
+	m.cfg.Incarnation = incarnation
 	for _, p := range m.order {
-		if p.asking != nil {
-			p.drop(p.asking)
-			p.askDue = true
+		if p.initiation != nil {
+			p.drop(p.initiation)
+			p.initiateDue = true
 		}
 	}
 }

@@ -246,9 +246,11 @@ func TestBadAnswers(t *testing.T) {
 	w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 	genuine := w.nodes[bob].one(kindAnswer)
 	bad := [][]byte{
-		append([]byte{kindAnswer}, make([]byte, answerSize-1)...),                              // a key of low order
-		append(append([]byte{kindAnswer}, make([]byte, 32)...), genuine[33:]...),               // the same, with a genuine tag
-		append([]byte{kindAnswer, 1}, make([]byte, answerSize-2)...),                           // another key of low order
+		append([]byte{kindAnswer}, make([]byte, answerSize-1)...), // a key of low order
+		// the same, with a genuine tag
+		append(append([]byte{kindAnswer}, make([]byte, 32)...), genuine[33:]...),
+		// another key of low order
+		append([]byte{kindAnswer, 1}, make([]byte, answerSize-2)...),
 		append(bytes.Clone(genuine[:len(genuine)-1]), genuine[len(genuine)-1]^1),               // a tag
 		append([]byte{kindAnswer, genuine[1] ^ 1}, genuine[2:]...),                             // a key
 		append(bytes.Clone(genuine[:40]), append([]byte{genuine[40] ^ 1}, genuine[41:]...)...), // the payload
@@ -327,7 +329,8 @@ func TestHandshakeIsRepeated(t *testing.T) {
 	}
 	// After 1, 3, 7, 12, 17 s and so on the same; from 60 s on another one. The attempts
 	// say how hard to try.
-	if want := []int{2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}; !slices.Equal(tries, want) || len(firsts) != 1 {
+	if want := []int{2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}; !slices.Equal(tries, want) ||
+		len(firsts) != 1 {
 		t.Errorf("attempts %v, want %v; %d more first messages", tries, want, len(firsts))
 	}
 	// The answer is lost twice; the session is one all the same.
@@ -372,10 +375,11 @@ func TestAnswerEndsWithItsSession(t *testing.T) {
 func TestHandshakeIsAbandoned(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].send(bob, "one")
-	w.Run(abandonAfter + askMax)
+	w.Run(abandonAfter + retryMax)
 	w.nodes[alice].take()
-	w.Run(10 * askMax)
-	if len(w.nodes[alice].take()) != 0 || w.nodes[alice].stats(bob).Waiting != 0 || w.nodes[alice].Deadline() != protocols.Never {
+	w.Run(10 * retryMax)
+	if len(w.nodes[alice].take()) != 0 || w.nodes[alice].stats(bob).Waiting != 0 ||
+		w.nodes[alice].Deadline() != protocols.Never {
 		t.Error("goes on although nobody waits")
 	}
 	w.nodes[alice].send(bob, "two")
@@ -452,21 +456,21 @@ func TestRestart(t *testing.T) {
 }
 
 // A member whose database is older than it says boots that its peers have seen.
-func TestSetBoot(t *testing.T) {
+func TestSetIncarnation(t *testing.T) {
 	w := newWorld(t, 2)
-	w.nodes[alice].boot = 7
+	w.nodes[alice].incarnation = 7
 	w.restart(alice)
 	w.nodes[alice].send(bob, "one")
 	w.settle()
-	w.nodes[alice].boot = 3
+	w.nodes[alice].incarnation = 3
 	w.restart(alice)
 	w.nodes[alice].send(bob, "two")
 	w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 	if len(w.nodes[bob].take()) != 0 {
 		t.Fatal("an earlier boot was answered")
 	}
-	w.nodes[alice].SetBoot(9)
-	w.Run(askSpacing) // the refused handshake begins again
+	w.nodes[alice].SetIncarnation(9)
+	w.Run(handshakeSpacing) // the refused handshake begins again
 	w.nodes[alice].send(bob, "three")
 	w.settle()
 	w.nodes[bob].expect(alice, "one", "two", "three")
@@ -510,14 +514,14 @@ func TestRekeying(t *testing.T) {
 	}
 }
 
-func TestWornSessions(t *testing.T) {
+func TestExhaustedSessionsAreRekeyed(t *testing.T) {
 	for name, wear := range map[string]func(*session){
 		"packets": func(s *session) { s.counter = rekeyPackets },
 		"bytes":   func(s *session) { s.bytes = rekeyBytes },
 	} {
 		w := open(t)
 		s := w.nodes[alice].peers["bob"].current
-		w.Now += askSpacing
+		w.Now += handshakeSpacing
 		wear(s)
 		w.nodes[alice].send(bob, "x")
 		w.settle()
@@ -532,7 +536,7 @@ func TestWornSessions(t *testing.T) {
 func TestLastCounter(t *testing.T) {
 	w := open(t)
 	s := w.nodes[alice].peers["bob"].current
-	w.Now += askSpacing
+	w.Now += handshakeSpacing
 	s.counter = maxCounter - maxPieces
 	w.nodes[alice].send(bob, "last")
 	var data []byte
@@ -547,7 +551,7 @@ func TestLastCounter(t *testing.T) {
 	if out := w.nodes[alice].take(); len(out) != 0 {
 		t.Fatalf("sent beyond the last counter: %+v", out)
 	}
-	w.Run(askMin)
+	w.Run(retryMin)
 	w.settle()
 	w.nodes[bob].expect(alice, "waits")
 
@@ -679,7 +683,8 @@ func TestFaults(t *testing.T) {
 	if got := kinds(w.nodes[bob].Step(w.Now, "eve", nil)); !slices.Equal(got, []string{"eve not_peer"}) {
 		t.Error(got)
 	}
-	if got := kinds(w.nodes[bob].Step(w.Now, "alice", []byte{9})); !slices.Equal(got, []string{"alice malformed_packet"}) {
+	if got := kinds(w.nodes[bob].Step(w.Now, "alice", []byte{9})); !slices.Equal(got,
+		[]string{"alice malformed_packet"}) {
 		t.Error(got)
 	}
 	// A plaintext of no form, under genuine keys.
@@ -753,7 +758,8 @@ func TestSetKey(t *testing.T) {
 		t.Error("a key that was known was replaced")
 	}
 	m.peers["mallory"].static = [32]byte{}
-	if e := m.SetKey("mallory", w.members[alice].Overlay); len(e.Faults) != 1 || e.Faults[0].Kind != FaultOverlayKey || !m.peers["mallory"].unusable {
+	if e := m.SetKey("mallory", w.members[alice].Overlay); len(e.Faults) != 1 || e.Faults[0].Kind != FaultOverlayKey ||
+		!m.peers["mallory"].unusable {
 		t.Errorf("our own key: %+v", e.Faults)
 	}
 	m.SetKey("stranger", known)
@@ -764,7 +770,8 @@ func TestSetKey(t *testing.T) {
 func TestUnusableKeys(t *testing.T) {
 	w := newWorld(t, 3)
 	for name, key := range map[string][32]byte{
-		"zero": {}, "one": {1}, "order 8": {0xe0, 0xeb, 0x7a, 0x7c, 0x3b, 0x41, 0xb8, 0xae, 0x16, 0x56, 0xe3, 0xfa, 0xf1, 0x9f, 0xc4, 0x6a,
+		"zero": {}, "one": {1},
+		"order 8": {0xe0, 0xeb, 0x7a, 0x7c, 0x3b, 0x41, 0xb8, 0xae, 0x16, 0x56, 0xe3, 0xfa, 0xf1, 0x9f, 0xc4, 0x6a,
 			0xda, 0x09, 0x8d, 0xeb, 0x9c, 0x32, 0xb1, 0xfd, 0x86, 0x62, 0x05, 0x16, 0x5f, 0x49, 0xb8, 0x00},
 		"ours": w.members[alice].Overlay,
 	} {

@@ -24,11 +24,11 @@ type world struct {
 
 type node struct {
 	*Machine
-	w    *world
-	i    int
-	out  []Packet
-	got  []Opened
-	boot uint64
+	w           *world
+	i           int
+	out         []Packet
+	got         []Opened
+	incarnation uint64
 }
 
 const (
@@ -70,13 +70,13 @@ func public(t testing.TB, secret [32]byte) [32]byte {
 
 func (w *world) config(i int) Config {
 	return Config{Context: [32]byte{1}, Members: w.members, Self: names[i],
-		Secret: func() [32]byte { return w.secrets[i] }, Boot: w.nodes[i].boot, Rand: w.rng}
+		Secret: func() [32]byte { return w.secrets[i] }, Incarnation: w.nodes[i].incarnation, Rand: w.rng}
 }
 
 // restart gives a member a new process.
 func (w *world) restart(i int) {
 	n := w.nodes[i]
-	n.boot++
+	n.incarnation++
 	n.with(w.config(i))
 }
 
@@ -169,7 +169,10 @@ type stats struct {
 
 func (n *node) stats(peer int) stats {
 	p := n.peers[names[peer]]
-	s := stats{Established: n.Machine.Established(names[peer]), Waiting: len(p.waiting), Handshakes: p.handshakes, Repeated: p.repeated, Refused: p.refused}
+	s := stats{
+		Established: n.Machine.Established(names[peer]), Waiting: len(p.waiting), Handshakes: p.handshakes,
+		Repeated: p.repeated, Refused: p.refused,
+	}
 	for _, session := range p.sessions {
 		if session.established {
 			s.Sessions++

@@ -16,14 +16,14 @@ type peer struct {
 	unusable bool
 
 	// Handshakes.
-	asking   *asking
-	askDue   bool
-	tries    int            // first messages sent since there was last a session
-	askFrom  protocols.Time // the earliest time for a new handshake
-	wanted   protocols.Time // when a session was last needed
-	answered answered
-	greatest [16]byte         // incarnation and count of the peer's newest handshake
-	work     protocols.Bucket // limits the handshake messages that are processed
+	initiation  *initiation
+	initiateDue bool
+	tries       int            // first messages sent since there was last a session
+	initiateAt  protocols.Time // the earliest time for a new handshake
+	wanted      protocols.Time // when a session was last needed
+	answered    answered
+	greatest    [16]byte         // incarnation and count of the peer's newest handshake
+	work        protocols.Bucket // limits the handshake messages that are processed
 
 	sessions []*session // oldest first
 	current  *session   // the session used for sending, or nil
@@ -52,8 +52,8 @@ func (p *peer) session(own uint32) *session {
 func (p *peer) send(now protocols.Time, message []byte, try int, e *Effects) {
 	p.wanted = now
 	s := p.current
-	if s == nil || s.worn(now) {
-		p.ask(now, e)
+	if s == nil || s.needsRekey(now) {
+		p.initiate(now, e)
 	}
 	if s == nil || s.counter+maxPieces > maxCounter {
 		p.hold(message, try)
@@ -99,10 +99,10 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 		// One end has restarted, so this member starts a new handshake. The protocol has no "unknown session" message,
 		// because a forwarder could forge it.
 		p.wanted = now
-		p.ask(now, e)
-		if a := p.asking; a != nil {
+		p.initiate(now, e)
+		if a := p.initiation; a != nil {
 			// Packets from the peer arrive, so the back-off of the handshake is reset.
-			a.wait, a.next = askMin, min(a.next, max(now, a.sent+askSpacing))
+			a.wait, a.next = retryMin, min(a.next, max(now, a.sent+handshakeSpacing))
 		}
 		return
 	}
@@ -146,7 +146,7 @@ func (p *peer) add(s *session) {
 // establish marks a session as established, and makes it the session for sending. If both ends initiated simultaneously
 // and the current session has precedence, the new session is used only for receiving.
 func (p *peer) establish(now protocols.Time, s *session) {
-	s.established, s.born = true, now
+	s.established, s.establishedAt = true, now
 	p.tries = 0
 	p.handshakes++
 	old := p.current
@@ -163,7 +163,7 @@ func (p *peer) establish(now protocols.Time, s *session) {
 // and the peer's first message arrived while this member's own handshake was in progress. A first message that arrives
 // later may indicate a restart of the peer.
 func simultaneous(old, s *session) bool {
-	return (old.crossed || s.crossed) && s.born < old.born+crossing
+	return (old.crossed || s.crossed) && s.establishedAt < old.establishedAt+crossing
 }
 
 // byLower reports whether the member with the lower index began the session.
@@ -205,24 +205,24 @@ func (p *peer) ends(s *session) protocols.Time {
 
 func (p *peer) tick(now protocols.Time, e *Effects) {
 	p.remove(func(s *session) bool { return now >= p.ends(s) })
-	if a := p.asking; a != nil {
+	if a := p.initiation; a != nil {
 		switch {
 		case now >= p.wanted+abandonAfter:
 			p.drop(a)
 			p.tries, p.waiting, p.bytes = 0, nil, 0
-		case now >= a.begun+askFresh:
+		case now >= a.begun+restartAfter:
 			p.drop(a)
-			p.askFrom = now
-			p.ask(now, e)
-			p.asking.wait, p.asking.next = a.wait, now+a.wait
+			p.initiateAt = now
+			p.initiate(now, e)
+			p.initiation.wait, p.initiation.next = a.wait, now+a.wait
 		case now >= a.next:
-			a.wait = min(2*a.wait, askMax)
+			a.wait = min(2*a.wait, retryMax)
 			a.sent, a.next = now, now+a.wait
 			p.emitFirst(e)
 		}
 	}
-	if p.askDue && now >= p.askFrom {
-		p.ask(now, e)
+	if p.initiateDue && now >= p.initiateAt {
+		p.initiate(now, e)
 	}
 }
 
@@ -231,11 +231,11 @@ func (p *peer) deadline() protocols.Time {
 	for _, s := range p.sessions {
 		d = min(d, p.ends(s))
 	}
-	if p.asking != nil {
-		d = min(d, p.asking.next, p.asking.begun+askFresh, p.wanted+abandonAfter)
+	if p.initiation != nil {
+		d = min(d, p.initiation.next, p.initiation.begun+restartAfter, p.wanted+abandonAfter)
 	}
-	if p.askDue {
-		d = min(d, p.askFrom)
+	if p.initiateDue {
+		d = min(d, p.initiateAt)
 	}
 	return d
 }

@@ -20,9 +20,9 @@ type session struct {
 	window  protocols.Window
 	bytes   uint64 // plaintext bytes in both directions
 
-	born   protocols.Time // when it was established
-	opened protocols.Time // when a packet was last decrypted
-	used   protocols.Time // when a packet was last sent or decrypted
+	establishedAt protocols.Time // when it was established
+	opened        protocols.Time // when a packet was last decrypted
+	used          protocols.Time // when a packet was last sent or decrypted
 
 	partial      []partial // unfinished messages, oldest first
 	partialBytes int
@@ -40,12 +40,12 @@ func newSession(now protocols.Time, initiated bool, own, theirs uint32, there, b
 }
 
 // needsRekey reports whether the session should be replaced.
-func (s *session) worn(now protocols.Time) bool {
+func (s *session) needsRekey(now protocols.Time) bool {
 	after := protocols.Time(RekeyAfter)
 	if !s.initiated {
 		after += responderGrace
 	}
-	return now >= s.born+after || s.counter >= rekeyPackets || s.bytes >= rekeyBytes
+	return now >= s.establishedAt+after || s.counter >= rekeyPackets || s.bytes >= rekeyBytes
 }
 
 // partial is a message of which pieces are missing.

@@ -118,7 +118,8 @@ func decodePiece(b []byte) (piece, error) {
 	var p piece
 	var length uint16
 	s := cryptobyte.String(b)
-	if !s.ReadUint8(&p.position) || !s.ReadUint8(&p.count) || !s.ReadUint16(&length) || int(length) > min(len(s), maxPiece) {
+	if !s.ReadUint8(&p.position) || !s.ReadUint8(&p.count) || !s.ReadUint16(&length) ||
+		int(length) > min(len(s), maxPiece) {
 		return p, fmt.Errorf("%w: piece header", errPacket)
 	}
 	p.data = s[:length]

@@ -39,8 +39,8 @@ func Table() string {
 	}
 	row("one member", "memory for its connections, and for what it does not read", MemberConnection>>20, "MiB", "p2p: TestMemoryOfOneMember")
 	row("one member", "work, with frames for others", MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
-	row("all strangers", "memory", StrangersMemory>>20, "MiB", "p2p: TestMemoryOfStrangers")
-	row("all strangers", "work", StrangersWork, "checks/s", "p2p: BenchmarkWorkOfStrangers")
+	row("all strangers", "memory", StrangersMemory>>20, "MiB", "p2p: TestMemoryOfNonMembers")
+	row("all strangers", "work", StrangersWork, "checks/s", "p2p: BenchmarkWorkOfNonMembers")
 	return b.String()
 }
 

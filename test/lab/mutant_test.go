@@ -22,8 +22,8 @@ func TestMutants(t *testing.T) {
 		return e
 	}
 `
-	const marked = `	if f.boot > s.boot {
-		s.boot, s.window = f.boot, protocols.NewWindow(windowSize)
+	const marked = `	if f.incarnation > s.incarnation {
+		s.incarnation, s.window = f.incarnation, protocols.NewWindow(windowSize)
 	}
 	s.window.Mark(f.seq)
 `
@@ -64,8 +64,8 @@ func TestMutants(t *testing.T) {
 		{"sealed: packets are counted implicitly", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/sealed/peer.go", "s.open.Decrypt(nil, pk.counter,", "s.open.Decrypt(nil, s.window.Next(),"}}},
 		{"sealed: one live handshake state", "test/lab", "IntendedMember", []mutant.Patch{
-			{"protocols/sealed/handshake.go", "type asking struct {\n", "type asking struct {\n	live *noise.HandshakeState\n"},
-			{"protocols/sealed/handshake.go", "	state := p.state(true, &secret, &a.ephemeral)\n	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {\n		panic(fmt.Sprintf(\"sealed: %v\", err)) // it worked in ask\n	}\n",
+			{"protocols/sealed/handshake.go", "type initiation struct {\n", "type initiation struct {\n	live *noise.HandshakeState\n"},
+			{"protocols/sealed/handshake.go", "	state := p.state(true, &secret, &a.ephemeral)\n	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {\n		panic(fmt.Sprintf(\"sealed: %v\", err)) // the same call succeeded in initiate\n	}\n",
 				"	if a.live == nil {\n		a.live = p.state(true, &secret, &a.ephemeral)\n		a.live.WriteMessage(nil, a.payload)\n	}\n	state := a.live\n"}}},
 		{"sealed: the responder confirms by itself", "protocols/sealed", "RepeatedFirst|FirstMessages|Simultaneous|Bounds", []mutant.Patch{
 			{"protocols/sealed/handshake.go", "	p.add(s)\n	p.emit(packet, 1, e)", "	p.add(s)\n	p.establish(now, s)\n	p.emit(packet, 1, e)"}}},
@@ -81,7 +81,7 @@ func TestMutants(t *testing.T) {
 		{"sealed: the window forgets the greatest counter", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/window.go", "	case n >= w.next:\n", "	case n+1 >= w.next:\n"}}},
 		{"acked: what was sent again in another session counts again", "protocols/acked", "SelectiveResend|Simulation", []mutant.Patch{
-			{"protocols/acked/lane.go", "	case f.seq < l.expect: // again\n", "	case f.seq < l.expect:\n		l.expect--\n		l.accept(p, f.segments, e)\n"}}},
+			{"protocols/acked/stream.go", "	case f.seq < l.expect: // a duplicate\n", "	case f.seq < l.expect:\n		l.expect--\n		l.accept(p, f.segments, e)\n"}}},
 		{"overlay: a route that failed is left out", "protocols/overlay", "Failures", []mutant.Patch{
 			{"protocols/overlay/routes.go", "		p.failures[p.last]++\n", "		p.routes, p.failures = slices.Delete(p.routes, p.last, p.last+1), slices.Delete(p.failures, p.last, p.last+1)\n"}}},
 		{"overlay: signatures are not verified", "test/lab", "BroadcastOver/tamper", []mutant.Patch{

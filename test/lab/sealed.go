@@ -42,7 +42,7 @@ func newSealedNode(self person, directory map[string]card, boot uint64, rng *ran
 	// It refuses the name that an impostor took its keys from, which harms nobody.
 	machine, _, err := sealed.New(sealed.Config{
 		Context: contextOf(public), Members: members, Self: protocols.NodeID(self.name),
-		Secret: func() [32]byte { return self.static }, Boot: boot, Rand: rng,
+		Secret: func() [32]byte { return self.static }, Incarnation: boot, Rand: rng,
 	})
 	if err != nil {
 		panic(err) // names and keys are made up here

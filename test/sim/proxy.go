@@ -91,7 +91,7 @@ func (p *proxy) fromOuter(now Time, effects peers.Effects, out *core.Effects) {
 		switch event := event.(type) {
 		case peers.Up:
 			// To the Core a new machine looks like a restart of the peer, so it repeats what that peer needs.
-			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Boot: w.random.Uint64() | 1}
+			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Incarnation: w.random.Uint64() | 1}
 			p.inner[event.Peer] = must(acked.New(cfg))
 			p.inner[event.Peer].PeerUp(now, self)
 			p.fromCore(now, p.core.LinkUp(now, event.Peer), out)

@@ -49,11 +49,11 @@ type Config struct {
 	Go     func(func()) // starts a goroutine, which ends with the context of Start
 	Timing Timing
 
-	Public  bool                  // the node starts as publicly reachable
-	Learn   bool                  // AutoNAT's results override Public
-	Seen    func() []ma.Multiaddr // returns this node's public addresses, for hole punching
-	NoPunch bool                  // disables hole punching, which would reveal Seen to the peer
-	Witness peer.ID               // reports this node's address, so TCP is preferred for it; may be empty
+	Public   bool                  // the node starts as publicly reachable
+	Learn    bool                  // AutoNAT's results override Public
+	Seen     func() []ma.Multiaddr // returns this node's public addresses, for hole punching
+	NoPunch  bool                  // disables hole punching, which would reveal Seen to the peer
+	Observer peer.ID               // reports this node's address, so TCP is preferred for it; may be empty
 
 	Members  int                // the most members that there will be
 	IsMember func(peer.ID) bool // members get larger limits on this node's relay
@@ -65,7 +65,7 @@ type Config struct {
 	// which peers communicate.
 	PublicRelays bool
 
-	StrangerSlots int // reservations that the relay grants to all non-members together; 0 means 128
+	NonMemberSlots int // reservations that the relay grants to all non-members together; 0 means 128
 
 	Punches    *prometheus.CounterVec // by method and outcome
 	BadRelays  *prometheus.CounterVec // by reason
@@ -103,7 +103,7 @@ var DefaultTiming = Timing{
 }
 
 // A Manager establishes and maintains this node's connections. Its methods are safe for concurrent use.
-type Ways struct {
+type Manager struct {
 	cfg     Config
 	started time.Time
 	service service
@@ -121,19 +121,20 @@ type Ways struct {
 }
 
 // New returns a Manager, which does nothing until Start is called.
-func New(cfg Config) *Ways {
-	return &Ways{
+func New(cfg Config) *Manager {
+	return &Manager{
 		cfg: cfg, started: time.Now(), public: cfg.Public, news: make(chan struct{}, 1),
 		service: service{
-			host: cfg.Host, members: cfg.Members, isMember: cfg.IsMember, local: cfg.Local, slots: cfg.StrangerSlots,
+			host: cfg.Host, members: cfg.Members, isMember: cfg.IsMember, local: cfg.Local, slots: cfg.NonMemberSlots,
 		},
-		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults), circuits: make(map[peer.ID]*rate.Limiter),
+		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults),
+		circuits: make(map[peer.ID]*rate.Limiter),
 	}
 }
 
 // Start starts hole punching, relay reservations and the relay service. It must be called before the host listens. Its
 // goroutines end with ctx.
-func (w *Ways) Start(ctx context.Context) error {
+func (w *Manager) Start(ctx context.Context) error {
 	w.cfg.Host.Network().Notify(&network.NotifyBundle{
 		ConnectedF:    func(_ network.Network, c network.Conn) { w.connected(ctx, c) },
 		DisconnectedF: func(_ network.Network, c network.Conn) { w.lost(c) },
@@ -154,7 +155,7 @@ func (w *Ways) Start(ctx context.Context) error {
 }
 
 // Close stops the libp2p services that Start has started. It must be called before the host is closed.
-func (w *Ways) Close() error {
+func (w *Manager) Close() error {
 	err := w.service.close()
 	if w.holes != nil {
 		err = errors.Join(err, w.holes.Close())
@@ -168,12 +169,12 @@ func (w *Ways) Close() error {
 }
 
 // Connected reports whether there is any connection to a peer, relayed ones included.
-func (w *Ways) Connected(id peer.ID) bool {
+func (w *Manager) Connected(id peer.ID) bool {
 	return w.cfg.Host.Network().Connectedness(id) != network.NotConnected
 }
 
 // Direct returns a connection to a peer that is not relayed, or nil.
-func (w *Ways) Direct(id peer.ID) network.Conn {
+func (w *Manager) Direct(id peer.ID) network.Conn {
 	for _, c := range w.cfg.Host.Network().ConnsToPeer(id) {
 		if _, ok := relayed(c); !ok {
 			return c
@@ -184,7 +185,7 @@ func (w *Ways) Direct(id peer.ID) network.Conn {
 
 // Path returns the best connection to a peer, or nil. relay is the relay of that connection, or empty if it is direct.
 // punched reports whether the connection was established by hole punching.
-func (w *Ways) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
+func (w *Manager) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
 	if c = w.Direct(id); c != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -205,7 +206,7 @@ func relayed(c network.Conn) (peer.ID, bool) { return peers.RelayOf(c.RemoteMult
 // Delay returns how long to wait before the next dial after a number of consecutive failures. The delay doubles from
 // MinRedial to MaxRedial. It is then shortened at random by up to half, so that two members do not keep dialing each
 // other simultaneously.
-func (w *Ways) Delay(failures int) time.Duration {
+func (w *Manager) Delay(failures int) time.Duration {
 	d := w.cfg.Timing.MaxRedial
 	if failures < 16 {
 		d = min(d, w.cfg.Timing.MinRedial<<failures)
@@ -215,7 +216,7 @@ func (w *Ways) Delay(failures int) time.Duration {
 
 // Connect dials a member at addrs, and tries the relays one after another. It returns nil once the member is connected,
 // and otherwise the error of the first round of dials.
-func (w *Ways) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
+func (w *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
 	w.leaveBadSlots()
 	var first error
 	for i, addrs := range w.rounds(member, addrs) {
@@ -229,17 +230,17 @@ func (w *Ways) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr
 		if i == 0 {
 			first = err // this round has the direct addresses, so its error is the most useful
 		}
-		w.judge(member, addrs, err)
+		w.blameRelay(member, addrs, err)
 	}
 	return first
 }
 
 // Dial connects to a peer at the given addresses and at the addresses in libp2p's peerstore.
-func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
+func (w *Manager) Dial(ctx context.Context, to peer.AddrInfo) error {
 	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), w.cfg.Timing.Dial)
 	defer cancel()
 	w.forgetBackoff(to.ID)
-	if tcp := w.Witnessed(to); len(tcp.Addrs) < len(to.Addrs) {
+	if tcp := w.PreferTCP(to); len(tcp.Addrs) < len(to.Addrs) {
 		if w.cfg.Host.Connect(ctx, tcp) == nil {
 			return nil
 		}
@@ -259,7 +260,7 @@ func (w *Ways) Dial(ctx context.Context, to peer.AddrInfo) error {
 // DialApart dials the first of addrs alone, and then a random other address alone. It is for addresses from several
 // untrusted DHT servers, after Dial has failed with all of them together. libp2p dials eight addresses and one circuit
 // of a peer at a time, so one malicious server's unresponsive addresses can keep the true address from being tried.
-func (w *Ways) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
+func (w *Manager) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
 	if len(addrs) > 2 {
 		addrs = []ma.Multiaddr{addrs[0], addrs[1+rand.N(len(addrs)-1)]}
 	}
@@ -281,7 +282,7 @@ func (w *Ways) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) 
 
 // forgetBackoff clears libp2p's dial back-off, which lasts up to 5 minutes per address. This package has its own
 // back-off, and a dial must return the real error and not libp2p's back-off error.
-func (w *Ways) forgetBackoff(id peer.ID) {
+func (w *Manager) forgetBackoff(id peer.ID) {
 	if w.cfg.Backoff != nil {
 		w.cfg.Backoff.Clear(id)
 	}
@@ -290,8 +291,8 @@ func (w *Ways) forgetBackoff(id peer.ID) {
 // PreferTCP returns only the TCP addresses of to if it is Config.Observer and has any, and otherwise returns to
 // unchanged. A TCP hole can be punched only at an address that a peer has observed over TCP, and libp2p would use QUIC
 // with every peer that supports it.
-func (w *Ways) Witnessed(to peer.AddrInfo) peer.AddrInfo {
-	if to.ID != w.cfg.Witness {
+func (w *Manager) PreferTCP(to peer.AddrInfo) peer.AddrInfo {
+	if to.ID != w.cfg.Observer {
 		return to
 	}
 	tcp := slices.DeleteFunc(slices.Clone(to.Addrs), func(a ma.Multiaddr) bool {

@@ -23,19 +23,19 @@ var errNoNeighbour = errors.New("not among the neighbours of this node's configu
 
 // errClosedAtOnce means that a dial succeeded but the peer closed the connection immediately, perhaps because it is at
 // its limit. The peer is dialed again as if the dial had failed.
-var errLeft = errors.New("the peer closed the connection at once")
+var errClosedAtOnce = errors.New("the peer closed the connection at once")
 
 // supervise is the supervisor of one member. It dials the member while it is disconnected and pings it while it is
 // connected. The first dial happens after wait.
-func (h *Host) keep(ctx context.Context, l *link, wait time.Duration) {
+func (h *Host) supervise(ctx context.Context, l *link, wait time.Duration) {
 	away := absence{since: time.Now()}
 	dial := func(ctx context.Context, l *link) error { return h.dialMember(ctx, l, &away) }
 	for failures := 0; ; {
-		if !h.rest(ctx, l, wait, func() bool { return h.ways.Connected(l.id) || l.moved.Load() }) {
+		if !h.rest(ctx, l, wait, func() bool { return h.paths.Connected(l.id) || l.moved.Load() }) {
 			return
 		}
 		moved := l.moved.Swap(false)
-		if h.ways.Connected(l.id) {
+		if h.paths.Connected(l.id) {
 			if h.heartbeat(ctx, l) {
 				failures, away = 0, absence{since: time.Now()}
 			}
@@ -43,18 +43,18 @@ func (h *Host) keep(ctx context.Context, l *link, wait time.Duration) {
 		} else if !h.gate.admits(l.id) {
 			l.noteError(errNoNeighbour)
 		} else if !moved && !away.dialIsDue(time.Now(), h.timing, h.hasQuorum()) {
-			wait = h.ways.Delay(failures)
+			wait = h.paths.Delay(failures)
 			continue
-		} else if err := h.unlessDialed(ctx, l, dial); err == nil && h.ways.Connected(l.id) {
+		} else if err := h.unlessDialed(ctx, l, dial); err == nil && h.paths.Connected(l.id) {
 			wait = 0
 			continue
 		} else if ctx.Err() == nil {
-			l.noteError(cmp.Or(err, errLeft))
+			l.noteError(cmp.Or(err, errClosedAtOnce))
 			if failures+1 == warnAfter {
-				h.log.Warn("member is unreachable", "member", l.id, "err", peers.Reason(cmp.Or(err, errLeft)))
+				h.log.Warn("member is unreachable", "member", l.id, "err", peers.Reason(cmp.Or(err, errClosedAtOnce)))
 			}
 		}
-		wait = h.ways.Delay(failures)
+		wait = h.paths.Delay(failures)
 		failures++
 	}
 }
@@ -104,13 +104,13 @@ func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Cont
 	for {
 		select {
 		case err := <-done:
-			if h.ways.Connected(l.id) {
+			if h.paths.Connected(l.id) {
 				return nil
 			}
 			return err
 		case <-l.changed:
 			h.publish(ctx, l)
-			if h.ways.Direct(l.id) != nil { // with only a relayed connection, dial may still find a direct one
+			if h.paths.Direct(l.id) != nil { // with only a relayed connection, dial may still find a direct one
 				cancel()
 			}
 		}
@@ -125,7 +125,7 @@ const guessedRelays = 3
 // DHT returns.
 func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	defer func() { away.dialed = time.Now() }()
-	known, guesses := h.find.Addrs(l.id), h.ways.Circuits(l.id)
+	known, guesses := h.find.Addrs(l.id), h.paths.Circuits(l.id)
 	isSearcher := len(known) == 0 || h.isSearcher(l.id)
 	now, up := time.Now(), time.Duration(h.countUp())
 	mayLookUp := away.lookupIsDue(now, h.timing, h.hasQuorum(), isSearcher) &&
@@ -139,7 +139,7 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 		guesses = nil
 	}
 	known = append(known, guesses...) // libp2p tries circuits last
-	err := h.ways.Connect(ctx, l.id, known)
+	err := h.paths.Connect(ctx, l.id, known)
 	if err == nil || ctx.Err() != nil || !mayLookUp {
 		return err
 	}
@@ -147,7 +147,7 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	found, lookupErr := h.find.Lookup(ctx, l.id)
 	fresh := slices.DeleteFunc(found, func(a ma.Multiaddr) bool { return ma.Contains(known, a) })
 	switch {
-	case h.ways.Connected(l.id):
+	case h.paths.Connected(l.id):
 		return nil
 	case len(fresh) > 0:
 		return h.dialHints(ctx, l.id, fresh)
@@ -159,8 +159,8 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 
 // dialHints dials addresses from the DHT, which are sorted best first.
 func (h *Host) dialHints(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
-	err := h.ways.Dial(ctx, peer.AddrInfo{ID: id, Addrs: addrs})
-	if err != nil && ctx.Err() == nil && h.ways.DialApart(ctx, id, addrs) == nil {
+	err := h.paths.Dial(ctx, peer.AddrInfo{ID: id, Addrs: addrs})
+	if err != nil && ctx.Err() == nil && h.paths.DialApart(ctx, id, addrs) == nil {
 		return nil
 	}
 	return err

@@ -62,7 +62,7 @@ func TestEndlessAnswerOfAWebSocketServerIsNotKeptInMemory(t *testing.T) {
 	}
 }
 
-func TestProxyGetsNoNameOnAStrangersWord(t *testing.T) {
+func TestProxyGetsNoNameFromANonMember(t *testing.T) {
 	_, ids := roster(t, 2)
 	relay, nobody := numbered(t, 100), numbered(t, 101)
 	cfg := proxied(t, Proxy{Address: "127.0.0.1:1"}, "alice", ids)
@@ -89,7 +89,7 @@ func TestProxyGetsNoNameOnAStrangersWord(t *testing.T) {
 	}
 }
 
-func TestSilentAddressesOfALiarDoNotCrowdOutTheTrueAddress(t *testing.T) {
+func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		closeRouters(t)
 		bobs := atHome(t, 1, 2)
@@ -123,7 +123,7 @@ func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.
 	})
 }
 
-func TestQuickLiarDoesNotEndASearchInThePublicNetwork(t *testing.T) {
+func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		ipfs := ipfsNetwork(t, 2)
 		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))

@@ -10,7 +10,7 @@ import (
 func TestDialEndsWhenDialed(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
-		bob := stranger(t, "bob")
+		bob := nonMember(t, "bob")
 		l := newLink(bob.ID(), nil) // has no keeper but us
 		dialing, done := make(chan struct{}), make(chan error, 1)
 		go func() {
@@ -21,17 +21,17 @@ func TestDialEndsWhenDialed(t *testing.T) {
 			})
 		}()
 		<-dialing
-		l.wakeKeeper() // for nothing
+		l.wakeSupervisor() // for nothing
 		if err := bob.Connect(deadline(t), info(t, alice)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "bob is connected", func() bool { return alice.ways.Direct(bob.ID()) != nil })
+		eventually(t, "bob is connected", func() bool { return alice.paths.Direct(bob.ID()) != nil })
 		select {
 		case err := <-done:
 			t.Fatalf("it ended before it was told: %v", err)
 		default:
 		}
-		l.wakeKeeper()
+		l.wakeSupervisor()
 		select {
 		case err := <-done:
 			if err != nil {

@@ -48,8 +48,8 @@ const (
 )
 
 var (
-	strangersRate = rate.Limit{RPS: 16, Burst: 128}
-	strangerRate  = rate.Limit{RPS: 4, Burst: 64}
+	nonMembersRate = rate.Limit{RPS: 16, Burst: 128}
+	nonMemberRate  = rate.Limit{RPS: 4, Burst: 64}
 )
 
 // ErrAnswer means that an answer is empty or longer than MaxAnswer.
@@ -66,21 +66,21 @@ var ErrNoAnswer = errors.New("the node has no answer")
 type Answer func(ctx context.Context, from protocols.NodeID, question []byte) []byte
 
 // nonMembers limits the questions of non-member peers.
-type strangers struct {
+type nonMembers struct {
 	rate *rate.Limiter
 	mu   sync.Mutex
 	open map[netip.Prefix]int // questions that are open, by address
 }
 
 // HandleQuestions serves the questions on protocol p with answer. If answer is nil, the host stops serving p.
-func (h *Host) AnswerStrangers(p protocols.Protocol, answer Answer) {
+func (h *Host) HandleQuestions(p protocols.Protocol, answer Answer) {
 	if answer == nil {
 		h.host.RemoveStreamHandler(wireID(p))
 		return
 	}
 	handle := func(s network.Stream) { h.answer(h.running, s, answer) }
 	if h.lobby == nil { // a lobby limits each connection by itself
-		handle = h.strangers.rate.Limit(handle)
+		handle = h.nonMembers.rate.Limit(handle)
 	}
 	h.host.SetStreamHandler(wireID(p), handle)
 }
@@ -96,13 +96,13 @@ func (h *Host) Answerers(p protocols.Protocol) []protocols.NodeID {
 	return ids
 }
 
-func newStrangers() strangers {
-	return strangers{open: make(map[netip.Prefix]int),
-		rate: &rate.Limiter{GlobalLimit: strangersRate, SubnetRateLimiter: peers.Rate(strangerRate)}}
+func newNonMembers() nonMembers {
+	return nonMembers{open: make(map[netip.Prefix]int),
+		rate: &rate.Limiter{GlobalLimit: nonMembersRate, SubnetRateLimiter: peers.Rate(nonMemberRate)}}
 }
 
 // enter counts a new question, and returns false if its IP address already has questionsPerIP open questions.
-func (s *strangers) enter(c network.Conn) bool {
+func (s *nonMembers) enter(c network.Conn) bool {
 	from := peers.Customer(c.RemoteMultiaddr())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *strangers) enter(c network.Conn) bool {
 	return true
 }
 
-func (s *strangers) leave(c network.Conn) {
+func (s *nonMembers) leave(c network.Conn) {
 	from := peers.Customer(c.RemoteMultiaddr())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,11 +130,11 @@ func (h *Host) answer(ctx context.Context, s network.Stream, answer Answer) {
 	defer h.wg.Done()
 	from := s.Conn().RemotePeer()
 	if h.link(from) == nil && h.lobby == nil { // members may share an address
-		if !h.strangers.enter(s.Conn()) {
+		if !h.nonMembers.enter(s.Conn()) {
 			s.ResetWithError(network.StreamRateLimited)
 			return
 		}
-		defer h.strangers.leave(s.Conn())
+		defer h.nonMembers.leave(s.Conn())
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.timing.body)
 	defer cancel()
@@ -163,9 +163,11 @@ func (h *Host) answer(ctx context.Context, s network.Stream, answer Answer) {
 
 // Ask sends a question to any node and returns the answer. If the node is not connected, Ask dials addrs, or looks the
 // node up in the DHT if addrs is empty. The error wraps ErrAnswer, ErrBusy, ErrNoAnswer or a network error.
-func (h *Host) Ask(ctx context.Context, to protocols.NodeID, addrs []ma.Multiaddr, p protocols.Protocol, question []byte) ([]byte, error) {
+func (h *Host) Ask(
+	ctx context.Context, to protocols.NodeID, addrs []ma.Multiaddr, p protocols.Protocol, question []byte,
+) ([]byte, error) {
 	id := peer.ID(to)
-	if !h.ways.Connected(id) {
+	if !h.paths.Connected(id) {
 		info := peer.AddrInfo{ID: id, Addrs: addrs}
 		if len(addrs) == 0 {
 			found, err := h.find.Lookup(ctx, id)
@@ -174,7 +176,7 @@ func (h *Host) Ask(ctx context.Context, to protocols.NodeID, addrs []ma.Multiadd
 			}
 			info.Addrs = found
 		}
-		if err := h.ways.Dial(ctx, info); err != nil {
+		if err := h.paths.Dial(ctx, info); err != nil {
 			return nil, err
 		}
 	}
@@ -205,7 +207,8 @@ func (h *Host) Ask(ctx context.Context, to protocols.NodeID, addrs []ma.Multiadd
 
 func askError(err error) error {
 	var reset *network.StreamError
-	if errors.As(err, &reset) && reset.Remote && (reset.ErrorCode == network.StreamRateLimited || reset.ErrorCode == network.StreamResourceLimitExceeded) {
+	if errors.As(err, &reset) && reset.Remote &&
+		(reset.ErrorCode == network.StreamRateLimited || reset.ErrorCode == network.StreamResourceLimitExceeded) {
 		return ErrBusy
 	}
 	if reset != nil && reset.Remote && reset.ErrorCode == network.StreamNoError {
@@ -233,7 +236,7 @@ func readBody(r io.Reader, limit int) ([]byte, error) {
 // forgetNonMembers drops the addresses of non-member peers soon after they disconnect. libp2p keeps up to 30 KB of
 // addresses per peer for 15 minutes, and an attacker can connect with a thousand identities a minute. The addresses of
 // members, seed nodes, relays and DHT servers are kept, because this node or its DHT clients will dial them again.
-func (h *Host) forgetStrangers(ctx context.Context) {
+func (h *Host) forgetNonMembers(ctx context.Context) {
 	var mu sync.Mutex
 	left := make(map[peer.ID]struct{})
 	var before map[peer.ID]struct{} // disconnected a whole interval ago, so libp2p no longer updates them
@@ -256,7 +259,7 @@ func (h *Host) forgetStrangers(ctx context.Context) {
 			before, left = left, make(map[peer.ID]struct{})
 			mu.Unlock()
 			for id := range gone {
-				if h.host.Network().Connectedness(id) == network.NotConnected && !h.familiar(id) {
+				if h.host.Network().Connectedness(id) == network.NotConnected && !h.isRetained(id) {
 					h.host.Peerstore().ClearAddrs(id)
 				}
 			}
@@ -266,6 +269,6 @@ func (h *Host) forgetStrangers(ctx context.Context) {
 
 // isRetained reports whether this node expects to dial a peer again, because the peer is protected in the connection
 // manager or is in the DHT's routing table.
-func (h *Host) familiar(id peer.ID) bool {
+func (h *Host) isRetained(id peer.ID) bool {
 	return h.host.ConnManager().IsProtected(id, "") || h.find.Serves(id)
 }

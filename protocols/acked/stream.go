@@ -9,7 +9,7 @@ import (
 )
 
 // A stream is the part of a conversation that carries one protocol. It has a sliding window in each direction.
-type lane struct {
+type stream struct {
 	protocol protocols.Protocol
 
 	// Sending. flight[i] has sequence number base+i.
@@ -48,26 +48,26 @@ type flight struct {
 }
 
 // waiting reports whether the stream has messages to send, or ordinary frames that await an acknowledgement.
-func (l *lane) waiting() bool {
+func (l *stream) waiting() bool {
 	return len(l.queue) > 0 || slices.ContainsFunc(l.flight, func(fl flight) bool { return !fl.quiet })
 }
 
 // transmit sends the frames that are due. Every data frame carries the acknowledgement, so a separate ack frame is sent
 // only if no data frame is.
-func (l *lane) transmit(p *peer, e *Effects) {
+func (l *stream) transmit(p *peer, e *Effects) {
 	for len(l.queue) > 0 && len(l.flight) < window && l.inFlight < flightBytes {
 		l.pack()
 	}
-	if l.silent() {
+	if l.isIdle() {
 		return
 	}
-	f := frame{boots: bootsOf(p.self, p.boot), ack: l.expect, held: l.heldBits()}
+	f := frame{incarnations: incarnationsOf(p.self, p.incarnation), ack: l.expect, held: l.heldBits()}
 	for i := range l.flight {
 		fl := &l.flight[i]
 		if !fl.due {
 			continue
 		}
-		if !p.mayAfford() {
+		if !p.hasBudget() {
 			break
 		}
 		if fl.sent {
@@ -92,7 +92,7 @@ func (l *lane) transmit(p *peer, e *Effects) {
 
 // isIdle reports whether nothing is due. That is the common case, because every input makes the member check all
 // streams.
-func (l *lane) silent() bool {
+func (l *stream) isIdle() bool {
 	for i := range l.flight {
 		if l.flight[i].due {
 			return false
@@ -103,7 +103,7 @@ func (l *lane) silent() bool {
 
 // pack fills one frame from the queue with complete messages, followed by the start of the first message that does not
 // fit.
-func (l *lane) pack() {
+func (l *stream) pack() {
 	// Quiet frames may fill only half of the window, so that there is always room for a frame that elicits an
 	// acknowledgement.
 	fl := flight{due: true, quiet: len(l.flight) < window/2 && l.inFlight < flightBytes/2}
@@ -128,7 +128,7 @@ func (l *lane) pack() {
 
 // acknowledged processes a cumulative and a selective acknowledgement. It returns false if they cover a frame that was
 // never sent. It ignores an outdated acknowledgement.
-func (l *lane) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
+func (l *stream) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	if ack < l.base {
 		return true
 	}
@@ -160,7 +160,7 @@ func (l *lane) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	if news {
 		p.progress(p.now, e)
 	}
-	l.hasten()
+	l.fastRetransmit()
 	return true
 }
 
@@ -171,7 +171,7 @@ const lossAfter = 3
 // fastRetransmit marks lost frames for immediate resending. The timer would not resend them while traffic flows,
 // because every acknowledgement restarts it. A quiet frame has no timer, so it counts as lost as soon as one later
 // frame has arrived.
-func (l *lane) hasten() {
+func (l *stream) fastRetransmit() {
 	later := 0
 	for i := len(l.flight) - 1; i >= 0; i-- {
 		switch fl := &l.flight[i]; {
@@ -185,7 +185,7 @@ func (l *lane) hasten() {
 
 // receive processes a data frame. It delivers the messages that are complete, and buffers a frame that arrived out of
 // order.
-func (l *lane) receive(p *peer, f frame, e *Effects) {
+func (l *stream) receive(p *peer, f frame, e *Effects) {
 	l.ackDue = l.ackDue || f.kind == kindData || f.seq != l.expect
 	switch slot := f.seq % window; {
 	case f.seq < l.expect: // a duplicate
@@ -210,7 +210,7 @@ func (l *lane) receive(p *peer, f frame, e *Effects) {
 }
 
 // accept delivers the messages of the next expected frame.
-func (l *lane) accept(p *peer, segs []segment, e *Effects) {
+func (l *stream) accept(p *peer, segs []segment, e *Effects) {
 	l.expect++
 	for _, s := range segs {
 		switch {
@@ -231,7 +231,7 @@ func (l *lane) accept(p *peer, segs []segment, e *Effects) {
 	}
 }
 
-func (l *lane) heldBits() uint64 {
+func (l *stream) heldBits() uint64 {
 	var bits uint64
 	for i := range uint64(window - 1) {
 		if l.early[(l.expect+1+i)%window] != nil {

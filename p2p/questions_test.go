@@ -33,7 +33,7 @@ func outsider(t *testing.T, name string, seeds ...string) *node {
 	return start(t, config(t, name, nil, seeds...))
 }
 
-func TestStrangersAsk(t *testing.T) {
+func TestNonMembersAsk(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
@@ -41,7 +41,7 @@ func TestStrangersAsk(t *testing.T) {
 		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err == nil {
 			t.Error("answered before anybody can answer")
 		}
-		alice.AnswerStrangers(HistoryProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
+		alice.HandleQuestions(HistoryProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
 			switch {
 			case from != frank.ID():
 				t.Errorf("asked by %q", from)
@@ -54,7 +54,9 @@ func TestStrangersAsk(t *testing.T) {
 			}
 			return append([]byte("re: "), question...)
 		})
-		for question, want := range map[string]int{"hello": len("re: hello"), "much": MaxAnswer, strings.Repeat("x", MaxQuestion): MaxQuestion + 4} {
+		for question, want := range map[string]int{
+			"hello": len("re: hello"), "much": MaxAnswer, strings.Repeat("x", MaxQuestion): MaxQuestion + 4,
+		} {
 			got, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte(question))
 			if err != nil || len(got) != want {
 				t.Errorf("%.10q: %d bytes, %v; want %d", question, len(got), err, want)
@@ -68,16 +70,16 @@ func TestStrangersAsk(t *testing.T) {
 		if alice.frames() != 0 || len(alice.Peers()) != 1 {
 			t.Error("the stranger reached the members")
 		}
-		alice.AnswerStrangers(HistoryProtocol, nil)
+		alice.HandleQuestions(HistoryProtocol, nil)
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err == nil {
 			t.Error("answered although the handler was removed")
 		}
 	})
 }
 
-// TestStrangersAreLimited floods a member with questions. The rate holds, members do
+// TestNonMembersAreLimited floods a member with questions. The rate holds, members do
 // not notice.
-func TestStrangersAreLimited(t *testing.T) {
+func TestNonMembersAreLimited(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
@@ -86,11 +88,11 @@ func TestStrangersAreLimited(t *testing.T) {
 		bob.awaitUp(ids...)
 		frank := outsider(t, "frank")
 
-		alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
+		alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
 			return make([]byte, MaxAnswer)
 		})
 		var busy, answered int
-		for range strangerRate.Burst * 3 / 2 {
+		for range nonMemberRate.Burst * 3 / 2 {
 			switch _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); {
 			case err == nil:
 				answered++
@@ -111,12 +113,12 @@ func TestStrangersAreLimited(t *testing.T) {
 	})
 }
 
-// TestQuietStrangers has a dozen strangers at one address open all the questions that they
+// TestQuietNonMembers has a dozen strangers at one address open all the questions that they
 // may, and ask nothing. Others are answered.
-func TestQuietStrangers(t *testing.T) {
+func TestQuietNonMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
-		alice.AnswerStrangers(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
+		alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
 			return []byte("here")
 		})
 		frank := outsider(t, "frank")
@@ -125,7 +127,8 @@ func TestQuietStrangers(t *testing.T) {
 		}
 		var conns []*wild.Conn
 		for range 10 {
-			c, err := wild.Dial(deadline(t), info(t, alice), wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
+			c, err := wild.Dial(deadline(t), info(t, alice),
+				wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -140,9 +143,9 @@ func TestQuietStrangers(t *testing.T) {
 			}
 		}
 		eventually(t, "they have all that one address gets", func() bool {
-			alice.strangers.mu.Lock()
-			defer alice.strangers.mu.Unlock()
-			return alice.strangers.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
+			alice.nonMembers.mu.Lock()
+			defer alice.nonMembers.mu.Unlock()
+			return alice.nonMembers.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
 		})
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
 			t.Errorf("silent strangers at another address: %v", err)
@@ -150,10 +153,10 @@ func TestQuietStrangers(t *testing.T) {
 	})
 }
 
-// TestStrangersAnswerBadly gives answers that no correct node gives.
-func TestStrangersAnswerBadly(t *testing.T) {
+// TestNonMembersAnswerBadly gives answers that no correct node gives.
+func TestNonMembersAnswerBadly(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		mallory := stranger(t, "mallory")
+		mallory := nonMember(t, "mallory")
 		frank := outsider(t, "frank")
 		mallory.SetStreamHandler(wireID(HistoryProtocol), func(s network.Stream) {
 			question, err := readBody(s, MaxQuestion)
@@ -188,7 +191,7 @@ func TestStrangersAnswerBadly(t *testing.T) {
 // A node that stops does not wait for an answer that never comes.
 func TestAskerGivesUp(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		mallory := stranger(t, "mallory")
+		mallory := nonMember(t, "mallory")
 		frank := outsider(t, "frank")
 		ctx, giveUp := context.WithCancel(t.Context())
 		mallory.SetStreamHandler(wireID(HistoryProtocol), func(s network.Stream) {
@@ -220,7 +223,8 @@ func FuzzReadBody(f *testing.F) {
 			return
 		}
 		var again bytes.Buffer
-		if err := writeBody(&again, body); err != nil || !bytes.HasPrefix(data, again.Bytes()) || len(body) == 0 || len(body) > MaxQuestion {
+		if err := writeBody(&again, body); err != nil || !bytes.HasPrefix(data, again.Bytes()) || len(body) == 0 ||
+			len(body) > MaxQuestion {
 			t.Fatalf("read %d bytes of %d", len(body), len(data))
 		}
 	})
