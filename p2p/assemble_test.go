@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What listens to nobody can have no holes: transports that are off are not in the binary.
+// Unused transports must not be linked into the binary, because they would add to its attack surface.
 func TestUnusedTransportsDoNotShip(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", ".").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "go-libp2p/p2p/transport/tcp\n") {

@@ -19,8 +19,8 @@ import (
 
 var benchSizes = []int{66, 4 << 10, 64 << 10}
 
-// BenchmarkRoundTrip is a frame there and one back, through queue, rate limit,
-// inbox and event channel of both ends.
+// BenchmarkRoundTrip measures the round trip of a frame through the queue, rate limit, inbox and event channel of both
+// ends.
 func BenchmarkRoundTrip(b *testing.B) {
 	_, ids := roster(b, 2)
 	alice, err := New(b.Context(), config(b, "alice", ids))
@@ -72,7 +72,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 	}
 }
 
-// BenchmarkRawStream is the same over a bare libp2p stream: the floor.
+// BenchmarkRawStream measures a round trip over a bare libp2p stream, as a baseline for BenchmarkRoundTrip.
 func BenchmarkRawStream(b *testing.B) {
 	alice, bob := nonMember(b, "alice"), nonMember(b, "bob")
 	if err := bob.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
@@ -102,9 +102,8 @@ func BenchmarkRawStream(b *testing.B) {
 	}
 }
 
-// BenchmarkFind is a node that starts with two seeds and the ID of a federation,
-// until it has addresses of its five members, among -nodes servers of the DHT, a fifth
-// of which lie.
+// BenchmarkFind measures how long a node with two seed nodes and a federation's ID needs to find the five members. The
+// DHT has -nodes servers, and a fifth of them are malicious.
 func BenchmarkFind(b *testing.B) {
 	o := newOverlay(b, *overlayNodes*4/5, *overlayNodes/5, allAttacks)
 	_, ids := o.join()
@@ -118,14 +117,13 @@ func BenchmarkFind(b *testing.B) {
 	b.ReportMetric(float64(all[len(all)-1].Milliseconds()), "ms-worst")
 }
 
-// BenchmarkConnect is a stranger that connects, is identified and leaves: TCP, Noise,
-// yamux, and both ends of it.
+// BenchmarkConnect measures both ends of a non-member's connection: TCP, Noise, yamux, identify and the disconnection.
 func BenchmarkConnect(b *testing.B) {
 	alice := start(b, config(b, "alice", nil))
 	to := info(b, alice)
 	b.ReportAllocs()
 	before := processorTime(b)
-	for i := 0; b.Loop(); i++ { // each from an address of its own, as limits are per address
+	for i := 0; b.Loop(); i++ { // each dial uses a new address, because limits are per address
 		c, err := wild.Dial(b.Context(), to,
 			wild.Options{From: netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})})
 		if err != nil {
@@ -139,7 +137,7 @@ func BenchmarkConnect(b *testing.B) {
 	b.ReportMetric(float64((processorTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
-// processorTime is what the process has used of it.
+// processorTime returns the CPU time that the process has used.
 func processorTime(tb testing.TB) time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
@@ -148,8 +146,7 @@ func processorTime(tb testing.TB) time.Duration {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// BenchmarkMemory is the heap and the stacks of hosts, and of each end of the link
-// between two members that are up.
+// BenchmarkMemory measures the heap and stack memory of a host, and of each end of a link between two members.
 func BenchmarkMemory(b *testing.B) {
 	const n = 7
 	memory := func() float64 {

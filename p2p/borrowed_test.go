@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// on is the configuration of a member that runs on the application's host.
+// on returns the configuration of a member that runs on the application's host.
 func on(tb testing.TB, app host.Host, name string, members []peer.ID, seeds ...string) Config {
 	cfg := room(tb, name, members, seeds...)
 	cfg.Host, cfg.Listen = app, nil

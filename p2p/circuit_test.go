@@ -25,15 +25,14 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// What one relay can do and cannot. More than one, and anything else that is between
-// members, is for package protocols/overlay.
+// These tests cover circuits through a single relay. Package protocols/overlay covers routes with several hops.
 
-// through is the address of a peer over a relay that the dialer is connected with.
+// through returns the circuit address of a peer via a relay to which the dialer is connected.
 func through(relay, to peer.ID) ma.Multiaddr {
 	return ma.StringCast("/p2p/" + relay.String() + "/p2p-circuit/p2p/" + to.String())
 }
 
-// reserve connects h with a relay and takes a slot there.
+// reserve connects h to a relay and makes a reservation there.
 func reserve(t *testing.T, h host.Host, at *node) {
 	t.Helper()
 	if err := h.Connect(deadline(t), info(t, at)); err != nil {
@@ -70,8 +69,8 @@ func connectTo(id peer.ID) *pbv2.HopMessage {
 	return &pbv2.HopMessage{Type: pbv2.HopMessage_CONNECT.Enum(), Peer: util.PeerInfoToPeerV2(peer.AddrInfo{ID: id})}
 }
 
-// A circuit leads over one relay. Neither an address with two, nor a request over a
-// circuit, gets further; also not for members.
+// A circuit passes through exactly one relay. An address with two relays fails, and so does a hop request that is sent
+// over a circuit, even for members.
 func TestCircuitsAreNotNested(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
@@ -107,8 +106,7 @@ func TestCircuitsAreNotNested(t *testing.T) {
 	})
 }
 
-// A stranger's circuit is cut after what strangers may send, and so many are open at
-// once and no more.
+// The relay limits both the bytes of a non-member's circuit and the number of its open circuits.
 func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 1)
@@ -133,7 +131,7 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // she listens
+		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // wait until the listener has responded
 			t.Fatal(err)
 		}
 		for err == nil {
@@ -156,21 +154,20 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 	})
 }
 
-// evilRelay is libp2p's relay on a host that connects to whom it likes, and sees and
-// changes what passes.
+// evilRelay is libp2p's relay on a host that can redirect circuits, and can read and modify their traffic.
 type evilRelay struct {
 	host.Host
 	instead func(peer.ID) peer.ID
 
 	mu     sync.Mutex
-	tapped []byte // all that passed, both ways
-	spoils bool   // flips a bit of whatever passes
+	tapped []byte // all traffic in both directions
+	spoils bool   // flips a bit in all traffic
 }
 
-// mallory is a seed that relays so.
+// mallory starts a seed node that runs an evilRelay.
 func mallory(t *testing.T, instead func(peer.ID) peer.ID) (*node, *evilRelay) {
 	cfg := config(t, "mallory", nil)
-	cfg.NoRelay = true // not honestly
+	cfg.NoRelay = true // the evilRelay replaces the normal relay
 	seed := start(t, cfg)
 	evil := &evilRelay{Host: seed.host, instead: instead}
 	service, err := relay.New(evil, relay.WithInfiniteLimits(),
@@ -214,8 +211,7 @@ func (s tappedStream) Read(b []byte) (int, error) {
 
 func (s tappedStream) Write(b []byte) (int, error) { return s.Stream.Write(s.relay.pass(b)) }
 
-// A relay that connects a member to another than it asked for gets no further than the
-// handshake: the peer ID that answers is compared with the intended one.
+// If a relay connects a member to the wrong peer, the handshake fails, because the peer ID does not match.
 func TestSplicedCircuitIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -243,7 +239,7 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 			len(carol.host.Network().ConnsToPeer(alice.self)) != 0 {
 			t.Error("a connection is left")
 		}
-		// The same relay, asked for whom it does not swap.
+		// The same relay works for a peer that it does not redirect.
 		if err := alice.host.Connect(deadline(t), peer.AddrInfo{
 			ID: carol.self, Addrs: []ma.Multiaddr{through(seed.self, carol.self)},
 		}); err != nil {
@@ -252,8 +248,8 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 	})
 }
 
-// Members that meet over a relay have a channel from end to end: the relay sees nothing
-// of what they say, and what it changes ends the connection and reaches nobody.
+// A circuit is encrypted end to end. The relay sees no plaintext, and modified traffic ends the connection without
+// being delivered.
 func TestCircuitIsEndToEnd(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -278,7 +274,7 @@ func TestCircuitIsEndToEnd(t *testing.T) {
 			t.Error("the relay reads it")
 		}
 
-		// Until bob has lost alice: there may be two circuits, if both dialed, or one in the making.
+		// Corrupt the traffic until Bob has lost Alice. If both have dialed, there may be a second circuit.
 		evil.spoil(true)
 		alice.Send(bob.ID(), protocols.Sign, []byte("changed on its way"))
 		bob.awaitEvent(PeerDown{ID: alice.ID()})
@@ -299,7 +295,7 @@ func TestCircuitIsEndToEnd(t *testing.T) {
 	})
 }
 
-// spoil has the relay change all that passes from now on, or stop doing so.
+// spoil turns the relay's corruption of traffic on or off.
 func (r *evilRelay) spoil(on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,7 +26,7 @@ func TestProbeReportsTheClockOffset(t *testing.T) {
 			want     time.Duration
 		}{{alice, bob, -90 * time.Second}, {bob, alice, 90 * time.Second}} {
 			rtt, ahead, err := c.from.Probe(deadline(t), c.to.ID())
-			// Milliseconds are cut off.
+			// The protocol truncates the time to milliseconds.
 			if off := ahead - c.want; err != nil || rtt <= 0 || off > rtt || off < -rtt-time.Millisecond {
 				t.Errorf("ahead by %v, want %v; round trip %v, %v", ahead, c.want, rtt, err)
 			}
@@ -36,13 +36,12 @@ func TestProbeReportsTheClockOffset(t *testing.T) {
 		}
 		_, mallory := key(t, "mallory")
 		if _, _, err := alice.Probe(deadline(t), protocols.NodeID(mallory)); !errors.Is(err, ErrNotMember) {
-			t.Errorf("a stranger: %v", err)
+			t.Errorf("a non-member: %v", err)
 		}
 	})
 }
 
-// A stranger is told nothing; a member that answers nonsense is believed to be far
-// away in time, and one that answers too little not at all.
+// A non-member gets no response. An absurd time is reported as a large offset, and a truncated response is an error.
 func TestProbeHostile(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -56,7 +55,7 @@ func TestProbeHostile(t *testing.T) {
 			_, err = s.Read(make([]byte, 1))
 		}
 		if err == nil {
-			t.Error("a stranger was answered")
+			t.Error("a non-member was answered")
 		}
 
 		bob := nonMember(t, "bob")
@@ -80,7 +79,7 @@ func TestProbeHostile(t *testing.T) {
 	})
 }
 
-// Any token that can read may ask for probes, so they must not use up the streams to a member.
+// Any API token with read access can request probes, so probes must not use up the streams to a member.
 func TestConcurrentProbesTakeOneStream(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

@@ -22,8 +22,8 @@ import (
 	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
-// BenchmarkWorkOfNonMembers measures the processor time of what strangers may do, that of their own end
-// included, and adds up as much of it as the limits allow.
+// BenchmarkWorkOfNonMembers measures the CPU time of each action that non-members can perform, including their own end.
+// It then adds up the time of as many actions as the limits allow.
 func BenchmarkWorkOfNonMembers(t *testing.B) {
 	const n = 5
 	alice := start(t, config(t, "alice", nil))
@@ -41,7 +41,7 @@ func BenchmarkWorkOfNonMembers(t *testing.B) {
 	check := checkTime(t)
 	total := 0.0
 	measure := func(what string, inSecond, count int, do func()) {
-		least := time.Duration(math.MaxInt64) // of three, since other things run too
+		least := time.Duration(math.MaxInt64) // the minimum of three runs filters out other load
 		for range 3 {
 			began := processorTime(t)
 			do()
@@ -69,7 +69,7 @@ func BenchmarkWorkOfNonMembers(t *testing.B) {
 			for range 100 {
 				if s, err := c.Open(t.Context(), wireID(HistoryProtocol)); err == nil {
 					s.Reset()
-				} // else it was refused already, which is work, too
+				} // otherwise the stream was refused, which also costs work
 			}
 			select {
 			case <-c.Gone():
@@ -116,12 +116,12 @@ func BenchmarkWorkOfNonMembers(t *testing.B) {
 	})
 	t.Logf("together %.0f checks, of %v each", total, check)
 	if total > bounds.StrangersWork {
-		t.Errorf("strangers can cost as much as %.0f signature checks a second, want at most %d", total,
+		t.Errorf("non-members can cost as much as %.0f signature checks a second, want at most %d", total,
 			bounds.StrangersWork)
 	}
 }
 
-// checkTime is how long this machine takes to check a signature of a member.
+// checkTime returns how long this machine needs to verify a member's signature.
 func checkTime(t testing.TB) time.Duration {
 	t.Helper()
 	const count = 500
@@ -143,8 +143,8 @@ func checkTime(t testing.TB) time.Duration {
 	return (processorTime(t) - began) / count
 }
 
-// TestMemoryOfNonMembers: strangers come from everywhere, and open all the connections and streams that
-// they get. What they send and nobody reads is accounted for by libp2p, so its limit is added.
+// In TestMemoryOfNonMembers, peers from many addresses open all the connections and streams that they can. libp2p
+// accounts for their unread bytes, so its limit is added to the measured memory.
 func TestMemoryOfNonMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 5)
@@ -165,16 +165,16 @@ func TestMemoryOfNonMembers(t *testing.T) {
 		held, conns := heap()-before, len(alice.host.Network().Conns())
 		t.Logf("%d connections hold %d MiB, and %d MiB unread", conns, held>>20, nonMembersMemory(len(ids))>>20)
 		if conns < 30 {
-			t.Errorf("strangers have only %d connections", conns)
+			t.Errorf("non-members have only %d connections", conns)
 		}
 		if held += nonMembersMemory(len(ids)); held > bounds.StrangersMemory {
-			t.Errorf("strangers can have a member hold %d MiB, want at most %d", held>>20, bounds.StrangersMemory>>20)
+			t.Errorf("non-members can have a member hold %d MiB, want at most %d", held>>20, bounds.StrangersMemory>>20)
 		}
 	})
 }
 
-// TestMemoryOfOneMember: a member answers heartbeats, and reads nothing else. What it sends and is
-// not read is accounted for by libp2p; the limits of that, and of the inbox, are added.
+// In TestMemoryOfOneMember, a member answers heartbeats and reads nothing else. The limits of its unread bytes in
+// libp2p and of its inbox are added to the measured memory.
 func TestMemoryOfOneMember(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -203,10 +203,10 @@ func TestMemoryOfOneMember(t *testing.T) {
 	})
 }
 
-// heap is what is in use, with stacks.
+// heap returns the bytes of heap and stack memory that are in use.
 func heap() int {
 	runtime.GC()
-	runtime.GC() // of what had finalizers
+	runtime.GC() // the second run frees objects that had finalizers
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc + m.StackInuse)

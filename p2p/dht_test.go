@@ -29,7 +29,7 @@ func numbered(tb testing.TB, n int) peer.ID {
 	return id
 }
 
-// federationConfig is that of a member that announces itself at the meeting point.
+// federationConfig returns the configuration of a member that announces itself at the meeting point.
 func federationConfig(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
 	cfg := config(tb, name, members, seeds...)
 	cfg.Federation = [32]byte{1, 2, 3}
@@ -63,7 +63,7 @@ func TestFindFederation(t *testing.T) {
 	})
 }
 
-// liar is a DHT server that answers every question alike.
+// attacker starts a DHT server that responds to every request with the result of answer.
 func attacker(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message) (host.Host, string) {
 	t.Helper()
 	h := nonMember(t, name)
@@ -97,7 +97,7 @@ func attacker(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Mess
 	return h, full[0].String()
 }
 
-// Members whose seeds lie find each other through the one that does not.
+// Members find each other if at least one of their seed nodes is honest.
 func TestMaliciousSeedNodes(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -128,7 +128,7 @@ func TestMaliciousSeedNodes(t *testing.T) {
 	})
 }
 
-// A name stands for nodes that may change.
+// A /dnsaddr name can resolve to different seed nodes over time.
 func TestSeedByName(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -171,7 +171,7 @@ func TestSeedByNameFails(t *testing.T) {
 	})
 }
 
-// A node that was here before needs no seed: it enters through servers it met.
+// A node that has joined the DHT before needs no seed node, because it remembers the servers that it has used.
 func TestServersAreRemembered(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -192,8 +192,7 @@ func TestServersAreRemembered(t *testing.T) {
 	})
 }
 
-// A server that could not answer when it was first tried is tried again soon, not
-// after the 2 minutes that the DHT takes by itself.
+// A server that failed at the first attempt is retried soon, and not only after the DHT's own interval of 2 minutes.
 func TestTableFillsAgain(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		var well atomic.Bool
@@ -214,8 +213,8 @@ func TestTableFillsAgain(t *testing.T) {
 	})
 }
 
-// A request to the DHT that announces more than any request needs ends the stream
-// before the DHT has taken memory for it; what comes before is served.
+// An excessive length prefix ends the stream before the DHT allocates memory for it. Earlier requests on the stream are
+// served.
 func TestHugeRequestToDHT(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))

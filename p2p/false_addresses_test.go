@@ -107,7 +107,7 @@ func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
 	})
 }
 
-// answerProviders makes a server of the public DHT name a provider for every key, after a delay.
+// answerProviders makes a server of the public DHT return a provider for every key, after a delay.
 func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.Multiaddr) {
 	server.SetStreamHandler(find.PublicProtocol, func(s network.Stream) {
 		defer s.Close()

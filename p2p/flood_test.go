@@ -16,9 +16,8 @@ import (
 	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
-// braggart is a stranger that claims as many addresses as libp2p reads, nine
-// messages of 8 KiB of them, and the protocols named. It says it from a local address
-// of its own.
+// braggart connects a non-member from its own IP address. The peer claims the given protocols and as many addresses as
+// libp2p reads, which is nine messages of 8 KiB.
 func braggart(tb testing.TB, to *node, i int, protocols ...string) *wild.Conn {
 	tb.Helper()
 	say := []byte("\x13/multistream/1.0.0\n\x0f" + identify.ID + "\n")
@@ -45,7 +44,7 @@ func braggart(tb testing.TB, to *node, i int, protocols ...string) *wild.Conn {
 	return c
 }
 
-// bragged are the peers that have told their addresses.
+// bragged returns the peers whose claimed addresses n has stored.
 func bragged(n *node) (out []peer.ID) {
 	for _, id := range n.host.Network().Peers() {
 		if agent, _ := n.host.Peerstore().Get(id, "AgentVersion"); agent == "braggart" {
@@ -69,7 +68,7 @@ func TestNonMembersAreForgotten(t *testing.T) {
 		eventually(t, "all have told their addresses", func() bool { return len(bragged(alice)) == nonMembers })
 		for _, id := range bragged(alice) {
 			if known := alice.host.Peerstore().Addrs(id); len(known) < 100 || len(known) > 500 {
-				t.Errorf("%d addresses of a stranger are known", len(known))
+				t.Errorf("%d addresses of a non-member are known", len(known))
 			}
 		}
 		for _, c := range conns {
@@ -77,7 +76,7 @@ func TestNonMembersAreForgotten(t *testing.T) {
 		}
 		bob.stop()
 		alice.awaitEvent(PeerDown{ID: bob.ID()})
-		eventually(t, "strangers are forgotten", func() bool {
+		eventually(t, "non-members are forgotten", func() bool {
 			return len(alice.host.Peerstore().PeersWithAddrs()) == 2
 		})
 		if len(alice.host.Peerstore().Addrs(bob.self)) == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// fakeStream is the little of a stream that readFrame uses.
+// fakeStream implements the few methods of a stream that readFrame uses.
 type fakeStream struct {
 	network.Stream
 	in []byte
@@ -30,7 +30,7 @@ func (s *fakeStream) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Whatever is read encodes to the bytes it was read from.
+// Every frame that is read encodes back to the same bytes.
 func FuzzReadFrame(f *testing.F) {
 	f.Add(appendFrame(nil, []byte("x")))
 	f.Add(appendFrame(appendFrame(nil, []byte("one")), []byte("two")))

@@ -53,11 +53,10 @@ func carded(tb testing.TB, name string, members []peer.ID, seeds ...string) Conf
 	return cfg
 }
 
-// told is an item by which members tell a card.
+// told returns the gossip item for a card.
 func told(card string) []byte { return append([]byte{2}, card...) }
 
-// cardOf returns when the newest card of a member was issued that n would tell others, and
-// its addresses.
+// cardOf returns the timestamp and the addresses of the newest card of a member that n would gossip.
 func (n *node) cardOf(id peer.ID) (issued uint64, addrs []string) {
 	for _, item := range n.find.Items() {
 		if of, at, list, err := (testCards{}).Read(string(item[1:])); err == nil && peer.ID(of) == id && at >= issued {
@@ -67,8 +66,8 @@ func (n *node) cardOf(id peer.ID) (issued uint64, addrs []string) {
 	return issued, addrs
 }
 
-// Members without a DHT: bob moves while carol is away, and alice, the only one that
-// carol can still reach, tells her where he is now.
+// Gossip works without a DHT. Bob changes his address while Carol is offline. Carol can then reach only Alice, who
+// sends her Bob's new card.
 func TestMemberIntroducesMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -102,8 +101,8 @@ func TestMemberIntroducesMembers(t *testing.T) {
 	})
 }
 
-// What is new of one member has everybody tell everybody all cards. One who signs new
-// ones all the time must not keep them at it.
+// Every member forwards a new card to all members. A member that keeps signing new cards must not be able to cause
+// unlimited gossip.
 func TestManyCardsOfOneMember(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
@@ -128,7 +127,7 @@ func TestManyCardsOfOneMember(t *testing.T) {
 	})
 }
 
-// leavingBook has a member expelled while its card is written.
+// leavingBook removes a member while its card is being saved.
 type leavingBook struct {
 	find.Store
 	leave func()
@@ -156,7 +155,7 @@ func TestMemberLeavesWhileItsCardIsSaved(t *testing.T) {
 	}
 }
 
-// A clock that went back does not make our cards old for ever.
+// After its clock was set back, a member must still be able to issue a card that peers accept as the newest.
 func TestOwnOlderCard(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -190,7 +189,7 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 			return ma.Contains(eve.Peerstore().Addrs(alice.self), ma.StringCast("/ip4/51.15.1.2/tcp/9470"))
 		})
 		if ma.Contains(eve.Peerstore().Addrs(alice.self), lan) {
-			t.Error("a stranger is told the private address")
+			t.Error("a non-member is told the private address")
 		}
 		var addrs []string
 		eventually(t, "she has a card", func() bool { _, addrs = alice.cardOf(alice.self); return len(addrs) > 0 })
@@ -209,7 +208,7 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 	})
 }
 
-// Nobody makes us connect to machines around us by naming their addresses.
+// An untrusted peer cannot make this node dial machines in its private network.
 func TestPrivateAddressesAreNotDialed(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		cfg := config(t, "alice", nil)

@@ -27,10 +27,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait of a test; nothing waits that long unless broken.
+// patience bounds every wait in a test. Only a failing test waits that long.
 const patience = 20 * time.Second
 
-// fast is defaultTiming for impatient machines on loopback.
+// fast is a shortened defaultTiming for tests on loopback.
 var fast = timing{
 	heartbeat: 200 * time.Millisecond,
 	answer:    2 * time.Second,
@@ -64,7 +64,7 @@ var fast = timing{
 	},
 }
 
-// key derives a fixed identity, so that failures repeat.
+// key derives a fixed identity from a name, so that failures are reproducible.
 func key(tb testing.TB, name string) (crypto.PrivKey, peer.ID) {
 	tb.Helper()
 	seed := sha256.Sum256([]byte(name))
@@ -89,7 +89,7 @@ func roster(tb testing.TB, n int) (names []string, ids []peer.ID) {
 	return names, ids
 }
 
-// A node is a Host with everything it reported so far.
+// A node is a Host together with the events that it has reported so far.
 type node struct {
 	*Host
 	tb      testing.TB
@@ -99,7 +99,7 @@ type node struct {
 	done    chan struct{} // the event channel is closed
 }
 
-// config is that of a member on loopback, silent and in a hurry.
+// config returns the configuration of a member on loopback, without logs and with short time-outs.
 func config(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
 	k, _ := key(tb, name)
 	cfg := Config{
@@ -235,7 +235,7 @@ func within(tb testing.TB, d time.Duration, what string, ok func() bool) {
 	}
 }
 
-// stranger is a bare libp2p host, under the identity of name.
+// nonMember starts a bare libp2p host with the identity that belongs to name.
 func nonMember(tb testing.TB, name string, opts ...libp2p.Option) host.Host {
 	tb.Helper()
 	k, _ := key(tb, name)

@@ -107,8 +107,8 @@ func TestNewRefuses(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		change func(*Config)
-		want   error  // or
-		text   string // what the message must name
+		want   error  // either the expected error,
+		text   string // or text that the error must contain
 	}{
 		"no identity":     {change: func(c *Config) { c.Identity = nil }, want: ErrIdentity},
 		"rsa identity":    {change: func(c *Config) { c.Identity = rsa }, want: ErrIdentity},

@@ -93,10 +93,10 @@ func TestNonMemberIsRefusedAndCounted(t *testing.T) {
 			}
 		}
 		if alice.frames() != 0 {
-			t.Error("a stranger's frame came through")
+			t.Error("a non-member's frame came through")
 		}
 		if alice.Send(protocols.NodeID(mallory.ID()), protocols.Echo, []byte("x")) {
-			t.Error("sends to strangers")
+			t.Error("sends to non-members")
 		}
 	})
 }
@@ -128,7 +128,7 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				alice := start(t, config(t, "alice", ids))
-				bob := nonMember(t, "bob") // a member that speaks its own dialect
+				bob := nonMember(t, "bob") // has a member's identity, but violates the protocol
 				s := open(t, bob, alice, wireID(protocols.Sign), binary.BigEndian.AppendUint32(nil, header))
 				if code := resetCode(t, s); code != network.StreamProtocolViolation {
 					t.Errorf("reset with %#x", code)
@@ -165,8 +165,8 @@ func TestTruncatedFrameTimesOut(t *testing.T) {
 	})
 }
 
-// A flood of sockets that say nothing, or half a hello, must not keep members
-// out: one address holds at most its share of the limits.
+// A flood of silent or half-open sockets must not lock members out, because one address can hold only its share of the
+// limits.
 func TestHalfOpenFloodDoesNotBlockMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -198,9 +198,9 @@ func TestHalfOpenFloodDoesNotBlockMembers(t *testing.T) {
 	})
 }
 
-// Strangers at a few addresses hold all connections whose peer is not known yet. A member behind a NAT, which nobody
-// can dial, restarts meanwhile. Another member lets it in where it was before, and so does a seed that relays for it,
-// also if these restarted themselves.
+// Attackers at a few addresses use up the quota for pending handshakes. Meanwhile a member behind a NAT, which cannot
+// be dialed, restarts. Another member and a relaying seed node accept it because they remember its IP address, even if
+// they have restarted too.
 func TestHalfOpenFloodAndNAT(t *testing.T) {
 	for _, other := range []string{"member", "seed"} {
 		t.Run(other, func(t *testing.T) {
@@ -290,8 +290,7 @@ func TestRSAPeerIsRefused(t *testing.T) {
 	})
 }
 
-// puppet is a libp2p host with a member's identity that alice can dial and that
-// answers heartbeats, or not.
+// puppet starts a bare libp2p host with a member's identity. It responds to heartbeats only if answer is true.
 func puppet(t *testing.T, name string, answer bool) (host.Host, []string) {
 	t.Helper()
 	h := nonMember(t, name)
@@ -354,8 +353,8 @@ func TestSilentMemberIsDisconnected(t *testing.T) {
 	})
 }
 
-// A heartbeat that is cut off, as when a better connection replaces the one it was
-// on, is not waited out: the member would stay down for as long.
+// A heartbeat whose stream is reset, for example because a better connection has replaced its connection, is retried
+// soon. Otherwise the member would stay down for a whole interval.
 func TestLostHeartbeatIsTriedAgainSoon(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -428,8 +427,8 @@ func TestFullQueueDrops(t *testing.T) {
 	})
 }
 
-// Backpressure: a daemon that takes no events makes the sender's queue fill, and
-// nothing in between grows; a flood of one member leaves room for another.
+// If the daemon reads no events, backpressure fills the sender's queue, and no buffer in between grows. One member's
+// flood does not block another member.
 func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -481,7 +480,7 @@ func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 }
 
 func TestReadRateIsLimited(t *testing.T) {
-	// In a bubble, so that a busy machine does not use up the deadline.
+	// The test runs in virtual time, so that a busy machine cannot use up the deadline.
 	synctest.Test(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		h := &Host{timing: fast}
@@ -489,7 +488,7 @@ func TestReadRateIsLimited(t *testing.T) {
 		frame := appendFrame(nil, make([]byte, MaxFrame))
 		n := 0
 		for ; ; n++ {
-			// A deadline before the bucket has what a frame costs fails at once.
+			// The read fails at once if its deadline comes before the bucket has enough tokens for the frame.
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			_, err := h.readFrame(ctx, l, &fakeStream{in: frame})
 			cancel()

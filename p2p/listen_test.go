@@ -7,8 +7,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// What a node dials leaves from the port on which it listens. That is the port
-// which others see and tell it, and at which a hole can be punched.
+// A node dials from its listen port. Peers then observe that port, and hole punching can use it.
 func TestDialsFromListenPort(t *testing.T) {
 	seed := start(t, config(t, "seed", nil))
 	_, alice := key(t, "alice")

@@ -68,7 +68,7 @@ func enter(t *testing.T, founder, meeting *node) error {
 	return err
 }
 
-// A crowd is strangers that repeat an attack until the test ends.
+// A crowd is a group of attackers that repeat an attack until the test ends.
 type crowd struct {
 	t   *testing.T
 	ctx context.Context
@@ -81,7 +81,8 @@ func newCrowd(t *testing.T) *crowd {
 	return c
 }
 
-// add starts count strangers, spread over so many networks. Each repeats its attack 100 ms after it has ended.
+// add starts count attackers, spread over the given number of networks. Each repeats its attack 100 ms after the attack
+// has ended.
 func (c *crowd) add(count, networks int, attack func(virtualDialer)) {
 	for i := range count {
 		dialer := from(c.t, netip.AddrFrom4([4]byte{127, 9, byte(i % networks), 1}))
@@ -139,8 +140,8 @@ func (c *crowd) holdStreams(conn *wild.Conn) {
 	}
 }
 
-// Strangers take every place, and come back as soon as they are thrown out. Every founder gets in at its first attempt
-// and keeps its connection.
+// Attackers occupy every place in the lobby, and reconnect as soon as they are evicted. Every founder is still admitted
+// at its first attempt and keeps its connection.
 func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from one address": func(c *crowd, to peer.AddrInfo) {
@@ -180,8 +181,8 @@ func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 	}
 }
 
-// Founders in one office hold more places than any network of the strangers, so they are evicted first. Those that
-// stay are admitted and free their places, and the next attempts succeed.
+// Founders behind one IP address hold more places than any network of the attackers, so they are evicted first. The
+// remaining founders are admitted and free their places, and the next attempts succeed.
 func TestFoundersAtOneAddressGetInByTryingAgain(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
@@ -208,7 +209,7 @@ func TestFoundersAtOneAddressGetInByTryingAgain(t *testing.T) {
 	})
 }
 
-// The strangers share the founder's address, so that only its admission protects the founder.
+// The attackers share the founder's IP address, so that only its admission protects the founder.
 func TestAdmittedFounderIsNotEvicted(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
@@ -223,12 +224,12 @@ func TestAdmittedFounderIsNotEvicted(t *testing.T) {
 		c.add(2*lobbyPlaces, 1, c.halfOpen(info(t, meeting)))
 		time.Sleep(2 * time.Second) // virtual time
 		if !founder.paths.Connected(meeting.self) {
-			t.Error("strangers overfilled the lobby, and the admitted founder lost its connection; want it kept")
+			t.Error("non-members overfilled the lobby, and the admitted founder lost its connection; want it kept")
 		}
 		meeting.lobby.mu.Lock()
 		defer meeting.lobby.mu.Unlock()
 		if got := len(meeting.lobby.visitors); got != lobbyPlaces+1 {
-			t.Errorf("the meeting has %d inbound connections, want %d strangers and the founder", got, lobbyPlaces)
+			t.Errorf("the meeting has %d inbound connections, want %d non-members and the founder", got, lobbyPlaces)
 		}
 	})
 }
@@ -250,7 +251,7 @@ func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
 		select {
 		case <-conn.Gone():
 		case <-time.After(time.Second):
-			t.Errorf("a stranger sent %d bytes and is still connected, want the connection closed", lobbyBytes)
+			t.Errorf("a non-member sent %d bytes and is still connected, want the connection closed", lobbyBytes)
 		}
 	})
 }
@@ -271,8 +272,8 @@ func fingerprintKey(id protocols.NodeID) []byte {
 	return append([]byte("\x00\x1efrostfed/fingerprint/1"), fp[:]...)
 }
 
-// Strangers know the key of the meeting. They announce themselves under it from more networks than a server keeps
-// records for, and run most servers of the DHT, which name the host at addresses where nothing answers.
+// Attackers know the DHT key of the meeting. They announce themselves under it from more networks than a server keeps
+// records for. They also run most DHT servers, which return unresponsive addresses for the host.
 func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		internetOf(t).hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
@@ -321,7 +322,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 			if err := attacker.Connect(t.Context(), info(t, founder)); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the liar is a server for the founder", func() bool {
+			eventually(t, "the attacker is a server for the founder", func() bool {
 				return founder.find.Serves(attacker.ID())
 			})
 		}
@@ -333,7 +334,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 	})
 }
 
-// Founders that enter the DHT at different seeds find the meeting too.
+// Founders that join the DHT through different seed nodes also find the meeting.
 func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		one := start(t, config(t, "one", nil))
@@ -351,7 +352,7 @@ func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
 	})
 }
 
-// The host of the meeting can be reached only through a relay, and strangers try to hold all circuits to it.
+// The host of the meeting can be reached only through a relay, and attackers try to occupy all circuits to it.
 func TestNonMembersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		seedConfig := config(t, "seed", nil)
@@ -365,7 +366,7 @@ func TestNonMembersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
 		for i := range reach.NonMemberCircuits + 4 {
 			cfg := founderConfig(t, 100+i)
 			cfg.Reachability = ReachPrivate
-			// Whether the relay refuses this stranger does not matter.
+			// It does not matter whether the relay refuses this attacker.
 			_ = start(t, cfg).paths.Dial(t.Context(), peer.AddrInfo{ID: meeting.self, Addrs: circuit})
 		}
 		for i := 1; i <= 4; i++ {

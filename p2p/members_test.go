@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// room is config with room for members to come.
+// room is like config, but leaves capacity for more members.
 func room(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
 	cfg := config(tb, name, members, seeds...)
 	cfg.Capacity = 8
@@ -58,7 +58,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			return carol.Peers()[0].LastError == errRefused.Error()
 		})
 
-		// Carol becomes one: a peer that was already connected is taken as it is.
+		// Carol becomes a member, and her existing connection is reused.
 		alice.setMembers(alice, bob, carol)
 		bob.setMembers(alice, bob, carol)
 		for _, n := range []*node{alice, bob, carol} {
@@ -74,7 +74,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			}
 		}
 
-		// Bob is expelled. He notices; the others hear nothing more of him.
+		// Bob is removed. He notices that, and the other members get no more events from him.
 		alice.setMembers(alice, carol)
 		carol.setMembers(alice, carol)
 		bob.awaitEvent(PeerDown{ID: alice.ID()})
@@ -93,7 +93,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Error("PeerDown of one who is no member")
 		}
 
-		// And taken back.
+		// Bob is added again.
 		alice.setMembers(bob, carol)
 		alice.awaitCount(PeerUp{ID: bob.ID()}, 2)
 		bob.awaitCount(PeerUp{ID: alice.ID()}, 2)
@@ -110,7 +110,7 @@ func TestSetMembersRefuses(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		var many []Member
 		for i := range 4 {
-			_, id := key(t, fmt.Sprint("stranger ", i))
+			_, id := key(t, fmt.Sprint("non-member ", i))
 			many = append(many, Member{ID: protocols.NodeID(id)})
 		}
 		if err := alice.SetMembers(many); !errors.Is(err, ErrCapacity) {
@@ -122,7 +122,7 @@ func TestSetMembersRefuses(t *testing.T) {
 		if len(alice.Peers()) != 2 {
 			t.Error("a refused roster took effect")
 		}
-		// A card with nonsense for an address is no reason to refuse its owner.
+		// A malformed address in a card does not cause its member to be refused.
 		if err := alice.SetMembers([]Member{
 			{ID: many[0].ID, Addrs: []string{"nonsense"}}, many[0], {ID: alice.ID()},
 		}); err != nil {
@@ -138,8 +138,8 @@ func TestSetMembersRefuses(t *testing.T) {
 	})
 }
 
-// TestMembersChangeUnderLoad changes rosters while everything else goes on, also in the
-// goroutine that reads events, for the race detector.
+// TestMembersChangeUnderLoad changes the members during traffic, also from the goroutine that reads events. It is meant
+// for the race detector.
 func TestMembersChangeUnderLoad(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)

@@ -7,8 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// Connections are made and taken with neighbours only, whichever side dials, and each
-// end says why there is none.
+// With Config.Neighbours, only neighbours connect, whichever side dials. Both ends report why they are not connected.
 func TestNeighbours(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -37,14 +36,14 @@ func TestNeighbours(t *testing.T) {
 				return false
 			})
 		}
-		// One without a list is refused by the one that has one.
+		// A node without a list of neighbours is refused by a node that has a list.
 		ctx := deadline(t)
 		if err := dave.host.Connect(ctx, info(t, alice)); err == nil {
 			// The handshake ends before the listener decides; the connection does not last.
 			eventually(t, "alice drops dave", func() bool { return !dave.paths.Connected(peer.ID(alice.ID())) })
 		}
 		if alice.paths.Connected(peer.ID(dave.ID())) {
-			t.Error("a stranger to the list is connected")
+			t.Error("a non-member to the list is connected")
 		}
 		eventually(t, "dave reaches bob", func() bool { return bob.paths.Connected(peer.ID(dave.ID())) })
 	})

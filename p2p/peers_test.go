@@ -9,8 +9,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// What a peer says of itself goes into answers of the API, which cannot be encoded
-// unless it is text.
+// Text from a peer appears in API responses, which cannot be encoded unless the text is valid UTF-8.
 func TestPeerSuppliedTextIsSanitized(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

@@ -29,7 +29,7 @@ func TestProbe(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		p := prober(t)
-		// The first address is nobody's.
+		// Nothing listens at the first address.
 		got, err := p.Dial(deadline(t), alice.ID(), []string{"/ip4/127.0.0.1/tcp/1", alice.Addrs()[0]})
 		if err != nil {
 			t.Fatal(err)
@@ -61,7 +61,7 @@ func TestProbeFindsAnotherPeer(t *testing.T) {
 
 func TestProbeFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		// Something listens that is no libp2p node: it hangs up.
+		// The listener is not a libp2p node, and closes the connection.
 		l, err := internetOf(t).listen(netip.MustParseAddrPort("127.0.0.1:7000"))
 		if err != nil {
 			t.Fatal(err)

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// hiddenName stands for this machine, but only the proxy of startProxy knows that.
+	// hiddenName resolves to this machine, but only at the proxy of startProxy.
 	hiddenName = "vww6ybal4bd7szmgncyruucpgfkqahzddi37ktceo3ah7ngmcopnpyyd.onion"
 	// proxyPassword is the password of the user alice.
 	proxyPassword = "only the proxy may see this"
@@ -97,7 +97,7 @@ func TestMemberWithAProxyShowsNoAddress(t *testing.T) {
 			bobs.Listen[0] += suffix
 			bob := start(t, bobs)
 			alices := proxied(t, proxy.Proxy, "alice", ids, byHiddenName(bob))
-			// A faulty member may name addresses in the hope that alice looks them up or dials them by UDP.
+			// A faulty member may supply addresses that would make Alice send a DNS query or a UDP packet.
 			bait := []string{"/dnsaddr/bait.example.org", "/ip4/127.0.0.1/udp/9/quic-v1"}
 			alices.MemberAddrs = map[peer.ID][]string{ids[1]: bait}
 			alice := start(t, alices)

@@ -33,8 +33,8 @@ import (
 // The tests in this file run in a virtual internet. IPFS nodes are at 51.N.0.1, and members are at 52.N.0.1, where
 // nobody can dial them.
 
-// An ipfsNode behaves like kubo: it serves the public DHT, relays within libp2p's default limits, and lists more
-// addresses without a transport here than a record of the DHT has room for.
+// An ipfsNode behaves like Kubo. It serves the public DHT and relays within libp2p's default limits. It lists more
+// addresses of unsupported transports than a DHT record has room for.
 type ipfsNode struct {
 	host.Host
 	dht   *dht.IpfsDHT
@@ -167,7 +167,7 @@ func (n *node) linksLost() int {
 func TestMembersAtHomeMeetThroughThePublicNetwork(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		ipfs := ipfsNetwork(t, 5)
-		ipfs[0].relay.Close() // the members must find relays that nobody has named
+		ipfs[0].relay.Close() // the members must find relays that are not configured
 		configs := []Config{atHome(t, 0, 3, ipfs[0].seed), atHome(t, 1, 3, ipfs[0].seed), atHome(t, 2, 3, ipfs[0].seed)}
 		members := startAll(t, configs)
 		for _, m := range members {
@@ -201,7 +201,7 @@ func TestMeetingIsFoundAmongNonMembersRecords(t *testing.T) {
 		eventually(t, "the meeting is announced", func() bool { return len(ipfs[1].announced()) == 1 })
 		for key := range ipfs[1].announced() {
 			if strings.Contains(key, "frostfed") {
-				t.Errorf("the key %q shows strangers what the record is for", key)
+				t.Errorf("the key %q shows non-members what the record is for", key)
 			}
 			bury(t, ipfs, cid.NewCidV1(cid.Raw, []byte(key)), cfg.Listen[0])
 		}

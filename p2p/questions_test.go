@@ -27,7 +27,7 @@ func where(t *testing.T, n *node) []ma.Multiaddr {
 	return []ma.Multiaddr{a}
 }
 
-// outsider is a node that is no member of anything.
+// outsider starts a node that belongs to no federation.
 func outsider(t *testing.T, name string, seeds ...string) *node {
 	t.Helper()
 	return start(t, config(t, name, nil, seeds...))
@@ -68,7 +68,7 @@ func TestNonMembersAsk(t *testing.T) {
 			}
 		}
 		if alice.frames() != 0 || len(alice.Peers()) != 1 {
-			t.Error("the stranger reached the members")
+			t.Error("the non-member reached the members")
 		}
 		alice.HandleQuestions(HistoryProtocol, nil)
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err == nil {
@@ -77,8 +77,7 @@ func TestNonMembersAsk(t *testing.T) {
 	})
 }
 
-// TestNonMembersAreLimited floods a member with questions. The rate holds, members do
-// not notice.
+// TestNonMembersAreLimited floods a member with questions. The rate limit holds, and members are not affected.
 func TestNonMembersAreLimited(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -113,8 +112,8 @@ func TestNonMembersAreLimited(t *testing.T) {
 	})
 }
 
-// TestQuietNonMembers has a dozen strangers at one address open all the questions that they
-// may, and ask nothing. Others are answered.
+// In TestQuietNonMembers, a dozen peers at one address open all the question streams that they can, and send nothing.
+// Peers at other addresses still get answers.
 func TestQuietNonMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
@@ -148,12 +147,12 @@ func TestQuietNonMembers(t *testing.T) {
 			return alice.nonMembers.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
 		})
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
-			t.Errorf("silent strangers at another address: %v", err)
+			t.Errorf("silent non-members at another address: %v", err)
 		}
 	})
 }
 
-// TestNonMembersAnswerBadly gives answers that no correct node gives.
+// TestNonMembersAnswerBadly checks how Ask handles malformed answers.
 func TestNonMembersAnswerBadly(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		mallory := nonMember(t, "mallory")

@@ -16,8 +16,7 @@ import (
 	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
-// Whatever strangers hold, the largest federation gets the connections and streams that
-// it needs.
+// The largest federation gets the connections and streams that it needs, however many resources non-members hold.
 func TestMembersHaveAQuota(t *testing.T) { synctest.Test(t, testMembersHaveAQuota) }
 
 func testMembersHaveAQuota(t *testing.T) {
@@ -62,7 +61,7 @@ func testMembersHaveAQuota(t *testing.T) {
 	turn := time.Tick(time.Second / nonMembersHandshakes) // as fast as they may
 	for i := 0; ; i++ {
 		<-turn
-		id := peer.ID(fmt.Sprint("stranger ", i))
+		id := peer.ID(fmt.Sprint("non-member ", i))
 		c, err := connect(network.DirInbound, id, address(i))
 		if err != nil {
 			break
@@ -79,7 +78,7 @@ func testMembersHaveAQuota(t *testing.T) {
 		}
 		handshakes++
 	}
-	t.Logf("strangers hold %d connections, %d streams and %d handshakes", conns, streams, handshakes)
+	t.Logf("non-members hold %d connections, %d streams and %d handshakes", conns, streams, handshakes)
 
 	for i := range n {
 		for _, dir := range []network.Direction{network.DirInbound, network.DirOutbound} {
@@ -96,7 +95,7 @@ func testMembersHaveAQuota(t *testing.T) {
 	}
 }
 
-// Strangers from all over the world together get so many handshakes, streams and bytes a second.
+// The rates of handshakes, streams and bytes of non-members are limited, from however many addresses they connect.
 func TestNonMembersHaveARate(t *testing.T) {
 	const seconds = 10
 	address := func(i int) ma.Multiaddr {
@@ -162,7 +161,7 @@ type endless struct{ net.Conn }
 
 func (endless) Read(b []byte) (int, error) { return len(b), nil }
 
-// A stranger that opens streams without end loses its connection; a member does not.
+// A non-member that keeps opening streams loses its connection, but a member does not.
 func TestStreamsWithoutEnd(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -193,14 +192,14 @@ func TestStreamsWithoutEnd(t *testing.T) {
 			select {
 			case <-c.Gone():
 			case <-deadline(t).Done():
-				t.Error("a stranger keeps its connection")
+				t.Error("a non-member keeps its connection")
 			}
 		}
 	})
 }
 
-// A member that restarts meets the others at once, although strangers open as many
-// streams as they get, name no protocol on any, and begin again every two seconds.
+// A restarted member reconnects at once, although attackers open as many streams as they can, negotiate no protocol on
+// them, and start again every two seconds.
 func TestSilentStreamsKeepNobodyOut(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -229,8 +228,7 @@ func TestSilentStreamsKeepNobodyOut(t *testing.T) {
 	})
 }
 
-// flood keeps one connection full of streams that say nothing, until the test ends. The
-// channel is closed when it did so for the second time.
+// flood keeps one connection full of silent streams until the test ends. The channel is closed after the second round.
 func flood(t *testing.T, n *node, at netip.Addr) <-chan struct{} {
 	t.Helper()
 	target := info(t, n)

@@ -44,8 +44,8 @@ func (b *memBook) len(id peer.ID) int {
 	return len(b.saved[protocols.NodeID(id)])
 }
 
-// A restarted member, on another port and without any seed, finds the others by
-// the addresses it saved, and they notice.
+// A member restarts on another port and without a seed node. It finds the other members by its saved addresses, and
+// they report it as up.
 func TestRestartReconnects(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
@@ -83,8 +83,8 @@ func TestRestartReconnects(t *testing.T) {
 	})
 }
 
-// A member loses power, and nothing tells the other one that their connection is dead. When it is back, frames go over
-// the new connection at once, and that is not given up with the old one.
+// A member loses power, so its peer does not learn that their connection is dead. After the restart, frames use the new
+// connection at once, and closing the old connection does not affect the new one.
 func TestPowerFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -154,7 +154,7 @@ func TestOwnAddressAsSeed(t *testing.T) {
 	})
 }
 
-// One node finds another through a third that both know.
+// A node looks up a second node through a third node that both know.
 func TestLookup(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -241,7 +241,7 @@ func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	return out
 }
 
-// A frame is on its way when the host is told to stop; it arrives.
+// A frame that is queued when the host is closed still arrives.
 func TestCloseDrains(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -269,7 +269,7 @@ func TestCloseDrains(t *testing.T) {
 	})
 }
 
-// A peer that shuts the door at once is dialed again no faster than one that is away.
+// A peer that closes each connection at once is redialed no faster than a peer that is offline.
 func TestPeerThatClosesAtOnceIsDialedWithBackOff(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

@@ -22,19 +22,19 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// manner is how a relay treats what it is asked to carry.
+// manner is the behaviour of a hostileRelay.
 type manner int32
 
 const (
-	carries manner = iota // as it should
-	ignores               // requests for circuits, and drops what is on those there are
-	drops                 // everything, on circuits that it says are there
-	delays                // everything, by more than half a second, each way
+	carries manner = iota // relays correctly
+	ignores               // ignores requests for circuits, and drops the traffic of existing circuits
+	drops                 // accepts circuits, and drops all their traffic
+	delays                // delays all traffic by more than half a second in each direction
 	garbles               // changes bytes
 	babbles               // answers requests with garbage
 )
 
-// hostileRelay is a relay that gives slots to everybody and can change its manner.
+// hostileRelay is a relay that grants reservations to every peer and can change its behaviour.
 type hostileRelay struct {
 	host.Host
 	addr   string
@@ -79,7 +79,7 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 
 func (m *hostileRelay) is(x manner) bool { return manner(m.manner.Load()) == x }
 
-// connect makes a circuit from the peer that asked on s, in its manner.
+// connect opens the circuit that was requested on s, and treats it according to the relay's manner.
 func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 	m.busy.Add(1)
 	defer m.busy.Done()
@@ -148,8 +148,8 @@ func (m *hostileRelay) carry(to io.Writer, from io.Reader) {
 	}
 }
 
-// A relay by which two members are connected turns bad. They meet through another one,
-// know why, and do not come back to it soon.
+// The relay between two members becomes faulty. They reconnect through another relay, record the reason, and avoid the
+// faulty relay for a while.
 func TestBadRelayIsLeft(t *testing.T) {
 	for name, test := range map[string]struct {
 		manner manner
@@ -179,13 +179,13 @@ func TestBadRelayIsLeft(t *testing.T) {
 
 				bad.manner.Store(int32(test.manner))
 				blamed := func() bool {
-					if test.manner == babbles { // which it does only when it is asked
+					if test.manner == babbles { // this relay misbehaves only on a new request
 						alice.host.Network().ClosePeer(bob.self)
 					}
 					return counter(t, alice.metrics.relays.WithLabelValues(test.reason))+counter(t,
 						bob.metrics.relays.WithLabelValues(test.reason)) > 0
 				}
-				if test.manner != delays { // which is put up with while there is no other
+				if test.manner != delays { // a slow relay is tolerated while no other relay exists
 					within(t, 2*time.Minute, "they say that the relay is "+test.reason, blamed)
 				}
 				begin := time.Now()
@@ -206,7 +206,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 	}
 }
 
-// Two private members keep their slots on two relays that turn bad. They take others.
+// Two private members have reservations on two relays that become faulty. They move to other relays.
 func TestSlotsOnBadRelaysAreGivenUp(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -237,8 +237,7 @@ func TestSlotsOnBadRelaysAreGivenUp(t *testing.T) {
 	})
 }
 
-// A relay that brings connections without end is held to its share, and the member
-// behind it does not notice.
+// A relay that floods a member with circuits is rate-limited, and the member keeps working.
 func TestRelayFloods(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -260,7 +259,7 @@ func TestRelayFloods(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
-			util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer) // taken or not
+			util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer) // the result does not matter
 			s.Reset()
 			cancel()
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// What a relay passes in one circuit, each way, in bytes.
+// These are a relay's limits for one circuit, in bytes per direction.
 const (
 	nonMemberBytes     = 128 << 10
 	memberBytesRelayed = 1 << 30
@@ -47,8 +47,8 @@ func (n *node) awaitPath(id peer.ID, kind Path, by peer.ID) {
 	})
 }
 
-// Two members that nobody can dial meet through a seed that is no member, and what
-// they say to each other is sealed by Noise from end to end.
+// Two members that cannot be dialed connect through a seed node that is not a member. Noise encrypts their traffic end
+// to end.
 func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -68,7 +68,7 @@ func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 			to peer.ID
 		}{{alice, ids[1]}, {bob, ids[0]}} {
 			for _, c := range end.n.host.Network().ConnsToPeer(end.to) {
-				if c.Stat().Direction == network.DirInbound { // libp2p tells the state of this end only
+				if c.Stat().Direction == network.DirInbound { // libp2p reports the security protocol only at this end
 					noise = c.ConnState().Security == "/noise"
 				}
 				if key := c.RemotePublicKey(); key == nil || !end.to.MatchesPublicKey(key) {
@@ -80,7 +80,7 @@ func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 			t.Error("no noise between the ends of a relayed connection")
 		}
 
-		// More than a stranger's circuit carries.
+		// Send more bytes than the circuit of a non-member may carry.
 		body := bytes.Repeat([]byte{7}, MaxFrame)
 		sent := 0
 		for sent <= 2*nonMemberBytes {
@@ -104,8 +104,7 @@ func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 	})
 }
 
-// A member relays for the others; when it goes, those that it connected meet
-// through the next.
+// A member relays for the other members. When it stops, they reconnect through the next relay.
 func TestRelayDies(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
@@ -134,7 +133,7 @@ func TestRelayDies(t *testing.T) {
 	})
 }
 
-// Streams follow when a direct connection appears, and the relayed one is closed.
+// Streams move to a direct connection when one appears, and the relayed connection is closed.
 func TestRelayedBecomesDirect(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -145,7 +144,7 @@ func TestRelayedBecomesDirect(t *testing.T) {
 		bob := start(t, private(t, "bob", ids, seed.Addrs()[0]))
 		alice.awaitPath(bob.self, PathRelayed, seed.self)
 		bob.awaitPath(alice.self, PathRelayed, seed.self)
-		// the router was mended
+		// Bob becomes reachable.
 		if err := bob.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +158,7 @@ func TestRelayedBecomesDirect(t *testing.T) {
 	})
 }
 
-// relayClient is a bare host that speaks the relay protocol as a client.
+// relayClient starts a bare host that is a client of the relay protocol.
 func relayClient(t *testing.T, name string) host.Host {
 	return nonMember(t, name, libp2p.Security(noise.ID, noise.New), libp2p.EnableRelay())
 }
@@ -184,7 +183,7 @@ func TestRelayLimits(t *testing.T) {
 				t.Errorf("%s may relay %d bytes, want %d", test.name, slot.LimitData, test.bytes)
 			}
 		}
-		// A stranger reaches the member, under the limits of strangers.
+		// A non-member reaches the member, under the limits for non-members.
 		bob, eve := ids[1], relayClient(t, "eve")
 		if err := eve.Connect(deadline(t), info(t, alice)); err != nil {
 			t.Fatal(err)
@@ -196,7 +195,7 @@ func TestRelayLimits(t *testing.T) {
 		}
 		conn := eve.Network().ConnsToPeer(bob)[0]
 		if !conn.Stat().Limited {
-			t.Error("a stranger's circuit to a member is not limited")
+			t.Error("a non-member's circuit to a member is not limited")
 		}
 	})
 }
@@ -235,8 +234,7 @@ func TestGarbageToRelay(t *testing.T) {
 	})
 }
 
-// What AutoNAT version 2 proves decides whether we serve others, in both
-// directions; what it does not prove changes nothing.
+// The results of AutoNAT v2 turn the relay and DHT services on and off. Inconclusive results change nothing.
 func TestReachabilityFollowsProof(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -289,7 +287,7 @@ func TestUnknownReachability(t *testing.T) {
 	}
 }
 
-// QUIC is used where it is asked for, by members that share nothing else.
+// Members that have only QUIC in common connect over QUIC if it is enabled.
 func TestQUIC(t *testing.T) {
 	_, ids := roster(t, 2)
 	quic := func(name string, seeds ...string) Config {
@@ -306,8 +304,8 @@ func TestQUIC(t *testing.T) {
 	}
 }
 
-// Where QUIC is allowed the first seed is dialed by TCP all the same: it is the one that sees the
-// address at which a hole for TCP can be punched.
+// The first seed node is dialed over TCP even if QUIC is enabled, because it must observe the TCP address that hole
+// punching needs.
 func TestFirstSeedIsDialedByTCP(t *testing.T) {
 	both := func(name string, seeds ...string) Config {
 		cfg := config(t, name, nil, seeds...)

@@ -15,8 +15,8 @@ import (
 	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
-// A peer that leaves before its connection is accepted gives back its share of the
-// limits, although libp2p drops such a connection without a word.
+// If a peer disconnects before its connection is accepted, its resources are released, although libp2p drops such a
+// connection silently.
 func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		nobody, nowhere := func(peer.ID) bool { return false }, func(ma.Multiaddr) bool { return false }

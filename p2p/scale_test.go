@@ -27,18 +27,18 @@ import (
 )
 
 var overlayNodes = flag.Int("nodes", 20,
-	"nodes of TestHostileDHT and of the benchmarks of finding; a fifth of them lie. 30 or more: "+
+	"nodes of TestHostileDHT and of the benchmarks of finding; a fifth of them are malicious. 30 or more: "+
 		"TestEclipsedFederation too")
 
-// What hostile servers of the DHT answer.
-type lie int
+// An attack is a way in which malicious DHT servers answer.
+type attack int
 
 const (
-	eclipse lie = iota // each other, and nobody else
-	poison             // strangers that would be members of the federation, at addresses where nobody is
-	garbage            // peers that are none and addresses that are none, too many of them
-	silence            // nothing
-	badAnswers
+	eclipse attack = iota // return only other malicious servers
+	poison                // return false members of the federation, at dead addresses
+	garbage               // return too many peers and addresses, some of them malformed
+	silence               // never answer
+	numAttacks
 )
 
 // overlay is a DHT in one process. Nodes have addresses of their own, as limits are
@@ -49,7 +49,7 @@ type overlay struct {
 	hostile []peer.AddrInfo
 	seeds   []string // two honest nodes
 	mu      sync.Mutex
-	asked   [badAnswers]int // questions that hostile servers got
+	asked   [numAttacks]int // questions that hostile servers got
 }
 
 // meetingPoint is the key in the DHT under which members of a federation announce themselves.
@@ -58,19 +58,19 @@ func meetingPoint(id [32]byte) []byte {
 	return append([]byte{multihash.SHA2_256, sha256.Size}, h[:]...)
 }
 
-// allAttacks are told by as many servers each.
-var allAttacks = []lie{eclipse, poison, garbage, silence}
+// allAttacks lists the attacks. Each is run by the same number of servers.
+var allAttacks = []attack{eclipse, poison, garbage, silence}
 
-// newOverlay starts honest and hostile nodes, which take turns with lies. Those that
-// eclipse are nearest to the meeting point, of many thousands that they might have been.
-// They make themselves known to the seeds and some others, from where they spread.
-func newOverlay(tb testing.TB, honest, hostile int, told []lie) *overlay {
+// newOverlay starts honest and malicious nodes, and assigns the attacks in turn. The eclipse attackers have the
+// identities closest to the meeting point, out of thousands of candidates. The malicious nodes connect to the seed
+// nodes and to some other nodes, from which they spread through the routing tables.
+func newOverlay(tb testing.TB, honest, hostile int, attacks []attack) *overlay {
 	tb.Helper()
 	o := &overlay{TB: tb}
 	for i := range honest {
 		cfg := o.config(fmt.Sprint("node-", i), i, nil)
 		if i < 2 {
-			cfg.Capacity = protocols.MaxMembers // seeds are for many
+			cfg.Capacity = protocols.MaxMembers // the seed nodes serve many peers
 		}
 		n := start(tb, cfg)
 		o.honest = append(o.honest, n)
@@ -78,13 +78,13 @@ func newOverlay(tb testing.TB, honest, hostile int, told []lie) *overlay {
 			o.seeds = append(o.seeds, n.Addrs()[0])
 		}
 	}
-	near := nearest(tb, meetingPoint(federation), 5000, hostile/len(told)+1)
+	near := nearest(tb, meetingPoint(federation), 5000, hostile/len(attacks)+1)
 	var hosts []host.Host
 	for i := range hostile {
 		k, _ := key(tb, fmt.Sprint("hostile-", i))
-		l := told[i%len(told)]
+		l := attacks[i%len(attacks)]
 		if l == eclipse {
-			k = near[i/len(told)]
+			k = near[i/len(attacks)]
 		}
 		h := nonMemberAs(tb, k)
 		if err := h.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/127.2.0.%d/tcp/0", 1+i))); err != nil {
@@ -112,7 +112,7 @@ func newOverlay(tb testing.TB, honest, hostile int, told []lie) *overlay {
 	return o
 }
 
-// config is that of a node with an address of its own, 127.1.0.i+1.
+// config returns the configuration of a node with its own address, 127.1.0.i+1.
 func (o *overlay) config(name string, i int, members []peer.ID) Config {
 	cfg := config(o.TB, name, members, o.seeds...)
 	cfg.timing = defaultTiming
@@ -120,7 +120,7 @@ func (o *overlay) config(name string, i int, members []peer.ID) Config {
 	return cfg
 }
 
-// nearest returns the identities nearest to a key, of as many as are tried.
+// nearest generates tried identities, and returns the wanted identities that are closest to a key.
 func nearest(tb testing.TB, target []byte, tried, wanted int) []crypto.PrivKey {
 	tb.Helper()
 	type candidate struct {
@@ -151,8 +151,8 @@ func nearest(tb testing.TB, target []byte, tried, wanted int) []crypto.PrivKey {
 	return out
 }
 
-// answer serves one stream of questions with lies.
-func (o *overlay) answer(s network.Stream, l lie) {
+// answer serves one stream of DHT requests with an attack.
+func (o *overlay) answer(s network.Stream, l attack) {
 	defer s.Reset()
 	r, w := pbio.NewDelimitedReader(s, 1<<20), pbio.NewDelimitedWriter(s)
 	for {
@@ -207,7 +207,7 @@ func wire(infos []peer.AddrInfo) (out []*kadpb.Message_Peer) {
 // federation is an ID under which members are to be found.
 var federation = [32]byte{5}
 
-// join starts the five members of a federation, who know their IDs and the seeds.
+// join starts the five members of a federation, which know each other's IDs and the seed nodes.
 func (o *overlay) join() (members []*node, ids []peer.ID) {
 	o.Helper()
 	names, ids := roster(o, 5)
@@ -224,8 +224,8 @@ func (o *overlay) join() (members []*node, ids []peer.ID) {
 	return members, ids
 }
 
-// search lets somebody new look for the federation until it has addresses of all
-// members, and returns how long it took and how many others were named.
+// search starts a new node that looks for the federation until it has addresses of all members. It returns how long
+// that took, and how many non-members the DHT returned.
 func (o *overlay) search(name string, i int, ids []peer.ID) (took time.Duration, others int) {
 	o.Helper()
 	begin := time.Now()
@@ -249,8 +249,8 @@ func (o *overlay) search(name string, i int, ids []peer.ID) (took time.Duration,
 	return time.Since(begin), others
 }
 
-// A fifth of the servers of the DHT lie. Members find each other, and somebody who
-// knows two seeds and the federation's ID finds them in seconds.
+// A fifth of the DHT servers are malicious. The members still find each other, and a node that knows two seed nodes and
+// the federation's ID finds them in seconds.
 func TestHostileDHT(t *testing.T) {
 	if *overlayNodes < 30 {
 		t.Skip("starts dozens of nodes; -nodes=30 or more runs it")
@@ -259,18 +259,17 @@ func TestHostileDHT(t *testing.T) {
 	virtually(t, func(t *testing.T) { testLookup(t, *overlayNodes-hostile, hostile, allAttacks) })
 }
 
-// All the servers nearest to the meeting point, where members announce themselves and others look
-// for them, belong to somebody who hides the federation.
+// An attacker that hides the federation controls all the servers closest to the meeting point.
 func TestEclipsedFederation(t *testing.T) {
 	if *overlayNodes < 30 {
 		t.Skip("starts 33 nodes; -nodes=30 or more runs it")
 	}
-	virtually(t, func(t *testing.T) { testLookup(t, 12, 21, []lie{eclipse}) })
+	virtually(t, func(t *testing.T) { testLookup(t, 12, 21, []attack{eclipse}) })
 }
 
-func testLookup(t *testing.T, honest, hostile int, told []lie) {
+func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 	begin := time.Now()
-	o := newOverlay(t, honest, hostile, told)
+	o := newOverlay(t, honest, hostile, attacks)
 	t.Logf("%d nodes up after %v", honest+hostile, time.Since(begin))
 	begin = time.Now()
 	_, ids := o.join()
@@ -286,21 +285,20 @@ func testLookup(t *testing.T, honest, hostile int, told []lie) {
 	defer o.mu.Unlock()
 	t.Logf("questions that hostile servers got: %d by nodes that eclipse, %d poison, %d garbage, %d silence",
 		o.asked[eclipse], o.asked[poison], o.asked[garbage], o.asked[silence])
-	for _, l := range told {
+	for _, l := range attacks {
 		if o.asked[l] == 0 {
-			t.Errorf("nobody asked a server that does lie %d", l)
+			t.Errorf("nobody asked a server that does attack %d", l)
 		}
 	}
 }
 
-// The roster comes up although every server of the DHT lies about it and the seed is
-// dead: from what was saved, from the charter's cards, or from one member who hands
-// out the signed cards of the others.
+// The members connect although every DHT server returns false addresses and the seed node is down. They use saved
+// addresses, the charter's cards, or the signed cards that one member gossips.
 func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { virtually(t, testPoisoned) }
 
 func testPoisoned(t *testing.T) {
 	names, ids := roster(t, 5)
-	// Whatever is asked, these know the answer: the peer, or all members, where nobody is.
+	// These servers answer every request with dead addresses for the requested peer or for all members.
 	var attackers []string
 	for i := range 4 {
 		_, addr := attacker(t, fmt.Sprint("liar-", i), func(q *kadpb.Message) *kadpb.Message {
@@ -320,7 +318,7 @@ func testPoisoned(t *testing.T) {
 		cfg.Federation, cfg.timing = federation, defaultTiming
 		return cfg
 	}
-	// Once they all ran, with an honest seed, and saved what they learned.
+	// First all members run with an honest seed node, and save the addresses that they learn.
 	seed := start(t, config(t, "seed", nil))
 	books, listen := make([]*memBook, len(names)), make([][]string, len(names))
 	var nodes []*node

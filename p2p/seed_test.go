@@ -19,14 +19,14 @@ import (
 	wild "github.com/frostfed/frostfed/test/stranger"
 )
 
-// configOfSeed is the configuration of a seed, with the limits and the timing of production.
+// configOfSeed returns the configuration of a seed node, with the limits and the timing of production.
 func configOfSeed(t *testing.T) Config {
 	cfg := config(t, "seed", nil)
 	cfg.Seed, cfg.Capacity, cfg.timing = true, protocols.MaxMembers, defaultTiming
 	return cfg
 }
 
-// holdDHTStreams opens as many streams as a stranger may, and asks nothing.
+// holdDHTStreams opens as many DHT streams as a non-member may, and sends no request.
 func (c *crowd) holdDHTStreams(conn *wild.Conn) {
 	for range nonMemberStreams - 1 { // the seed opens a stream too
 		_, _ = conn.Open(c.ctx, find.Protocol)
@@ -40,13 +40,13 @@ func (c *crowd) reserveSlot(conn *wild.Conn) {
 	}
 }
 
-// Each attack would use up a quota that all strangers share. The meeting announces itself and gets a slot on the
-// relay, and a founder finds it at its first attempt.
+// Each attack would exhaust a quota that all non-members share. The meeting still announces itself and gets a relay
+// reservation, and a founder finds it at its first attempt.
 func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from 3 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(600, 3, c.halfOpen(to))
-			time.Sleep(11 * time.Second) // virtual time, which they need at the rate for all strangers
+			time.Sleep(11 * time.Second) // virtual time; the attackers need it because of the rate limit
 		},
 		"streams from 6 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(6*nonMembersPerIP, 6, c.connected(to, c.holdDHTStreams))
@@ -74,7 +74,7 @@ func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 	}
 }
 
-// The streams are counted in the seed's libp2p host, so that the test does not rely on the books of the lobby.
+// The streams are counted in the seed node's libp2p host, so that the test does not rely on the lobby's own accounting.
 func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		identity, member := key(t, "member")
@@ -102,10 +102,10 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 			}
 		}
 		if streams > seedPlaces || streams < seedPlaces/2 {
-			t.Errorf("strangers hold %d streams, want %d to %d", streams, seedPlaces/2, seedPlaces)
+			t.Errorf("non-members hold %d streams, want %d to %d", streams, seedPlaces/2, seedPlaces)
 		}
 		if !seed.paths.Connected(member) {
-			t.Error("strangers filled the seed, and a member lost its connection; want it kept")
+			t.Error("non-members filled the seed, and a member lost its connection; want it kept")
 		}
 	})
 }
@@ -129,7 +129,7 @@ func TestVisitorOfASeedHasBytesOfItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Done()
-		for range 10 { // other strangers have sent the bytes of the next seconds
+		for range 10 { // other non-members have used up the bytes of the next seconds
 			q.bytes.ReserveN(time.Now(), nonMembersBytes)
 		}
 		s := socket{endless{}, c.PeerScope().(peerOfConn)}

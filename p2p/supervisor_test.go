@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-// A dial that hangs, at a dead address or in the DHT, ends when the member dials
-// us: a keeper that waited for it would not say that the member is up.
+// A dial that hangs, at a dead address or in the DHT, is canceled when the member dials this node. A supervisor that
+// waited for the dial would not report the member as up.
 func TestDialEndsWhenDialed(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		bob := nonMember(t, "bob")
-		l := newLink(bob.ID(), nil) // has no keeper but us
+		l := newLink(bob.ID(), nil) // the test acts as this link's supervisor
 		dialing, done := make(chan struct{}), make(chan error, 1)
 		go func() {
 			done <- alice.unlessDialed(deadline(t), l, func(ctx context.Context, _ *link) error {
@@ -21,7 +21,7 @@ func TestDialEndsWhenDialed(t *testing.T) {
 			})
 		}()
 		<-dialing
-		l.wakeSupervisor() // for nothing
+		l.wakeSupervisor() // a spurious wake-up
 		if err := bob.Connect(deadline(t), info(t, alice)); err != nil {
 			t.Fatal(err)
 		}

@@ -24,10 +24,9 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// An internet stands in for TCP between hosts of one test that runs in virtual time:
-// whole libp2p hosts with Noise and yamux run over it unchanged, and how long
-// something takes does not depend on how busy the machine is. Where nobody listens,
-// a dial is refused; what is sent to a black hole is lost.
+// An internet replaces TCP between the hosts of a test that runs in virtual time. Complete libp2p hosts with Noise and
+// yamux run over it unchanged, and timing does not depend on the machine's load. A dial to an address without a
+// listener is refused, and packets to a black hole are lost.
 type internet struct {
 	delay time.Duration // of each packet, one way
 	hole  func(netip.AddrPort) bool
@@ -35,7 +34,7 @@ type internet struct {
 
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*virtualListener
-	port      uint16 // last one given away
+	port      uint16 // the last port that was assigned
 	pipes     []*pipe
 }
 
@@ -162,7 +161,8 @@ func (n *internet) freePort() uint16 {
 	return n.port
 }
 
-// forget has the connections that there are lose all that is sent, also their end, as routers do that forgot them.
+// forget makes all existing connections lose every packet, including the packets that close them, as when a NAT has
+// dropped its mappings.
 func (n *internet) forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -354,7 +354,7 @@ func (p *pipe) write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// end closes the pipe, for a reader at once or after what is on its way.
+// end closes the pipe. The reader sees the end at once if now is true, and otherwise after the packets in flight.
 func (p *pipe) end(err error, now bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -395,7 +395,7 @@ func (p *pipe) read(b []byte) (int, error) {
 	}
 }
 
-// Two hosts meet in virtual time: with Noise, and after as long as the way takes.
+// Two hosts connect with Noise in virtual time, and the time that they need matches the network's delay.
 func TestVirtualInternet(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

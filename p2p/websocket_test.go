@@ -91,7 +91,7 @@ func TestRenewedCertificateIsUsed(t *testing.T) {
 	}
 }
 
-// Otherwise strangers could open any number of sockets by never asking for the upgrade.
+// Otherwise an attacker could open any number of sockets by never requesting the upgrade.
 func TestSilentWebSocketClientTakesAPlaceInTheLobby(t *testing.T) {
 	cfg := config(t, "alice", nil)
 	cfg.Listen[0], cfg.Lobby = cfg.Listen[0]+"/ws", true

@@ -26,7 +26,7 @@ func TestWireForm(t *testing.T) {
 	})
 }
 
-// Each protocol that a member speaks has a stored form.
+// Every protocol that a member supports has a stored example of its wire format.
 func TestWireFormsAreComplete(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

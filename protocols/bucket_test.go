@@ -8,7 +8,7 @@ import (
 	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
-// A bucket never gives more than its rate allows, nor does it lose what is due.
+// A bucket never grants more than its rate allows, and loses no tokens to rounding.
 func TestBucket(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const burst, rate = 5000, 700

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A layer says what the packages in a folder and below it may do, apart from their tests.
+// A layer specifies what the packages in a folder and below it may do, apart from their tests.
 type layer struct {
 	pure    bool   // no clock, disk, network, goroutine or hidden randomness; see TestCoreIsPure
 	imports string // packages of this module; "x/..." stands for x and all packages below it
@@ -41,7 +41,7 @@ var layers = map[string]layer{
 	"rescue":          {imports: "crypto/... bitcoin bitcoin/bond internal/durable recovery"},
 	"internal/backup": {imports: shell + "crypto/... protocols/membership recovery"},
 
-	// The basic protocols meet only as bytes. The protocols that compose them name their parts.
+	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
 	"protocols":            {pure: true, imports: machine},
 	"protocols/peers":      {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
 	"protocols/evidence":   {pure: true, imports: application + "protocols/agree protocols/echo protocols/frost/..."},

@@ -15,8 +15,8 @@ import (
 
 const module = "github.com/frostfed/frostfed/"
 
-// The core is pure: the simulator tests what the daemon runs only if no machine has a clock, a goroutine or a disk of
-// its own. The table of layers says which folders are pure.
+// The core must be pure, because the simulator tests the daemon's behaviour only if no machine has its own clock,
+// goroutine or disk. The table of layers lists the pure folders.
 var (
 	impureImports = []string{
 		"time", "os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "unsafe", "runtime",
@@ -24,15 +24,14 @@ var (
 	}
 )
 
-// A lock around a library that shares state between calls decides nothing.
+// A lock around a library that shares state between calls does not affect any result.
 var impureButNeeded = map[string]string{"crypto/rfc9591": "sync"}
 
 func isBelow(path string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
 }
 
-// sources calls f for each Go file of the module but tests, with its folder
-// relative to the root.
+// sources calls f for each Go file of the module except tests, with its folder relative to the root.
 func sources(t *testing.T, f func(dir string, set *token.FileSet, file *ast.File)) {
 	t.Helper()
 	set := token.NewFileSet()
@@ -100,7 +99,8 @@ func TestCoreIsPure(t *testing.T) {
 	}
 }
 
-// Members of a demonstration, of the simulator and of tests lie. What a signer runs holds no code for that.
+// Only demonstrations, the simulator and tests may contain Byzantine behaviour. The code that a real signer runs must
+// not.
 func TestOnlyDemonstrationsLie(t *testing.T) {
 	liars := []string{"internal/demo/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
 	found := 0
@@ -126,7 +126,7 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 	}
 }
 
-// Demonstrations are commands of frostfed, but not in a binary that signs for real coins.
+// The demonstrations are commands of frostfed, but must not be part of a release binary.
 func TestReleasesHaveNoAttacks(t *testing.T) {
 	packages := func(tags string) []string {
 		out, err := exec.Command("go", "list", "-deps", "-tags="+tags, "../cmd/node").Output()

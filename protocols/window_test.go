@@ -10,7 +10,7 @@ import (
 
 const windowSize = 256
 
-// The window says what a set of all counters would say, but for those too old.
+// The window agrees with a set of all counters seen, except that it rejects counters that are too old.
 func TestWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := protocols.NewWindow(windowSize)

@@ -11,7 +11,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// What an answer of the DHT says is cut to what can be true.
+// A DHT answer is filtered or rejected if it exceeds the limits.
 func TestAnswersAreChecked(t *testing.T) {
 	badAnswers := 0
 	a := requestSender{badAnswers: func() { badAnswers++ }}
@@ -27,8 +27,8 @@ func TestAnswersAreChecked(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		answer *kadpb.Message
-		peers  int // left of CloserPeers; -1: all of it is refused
-		addrs  int // of the first
+		peers  int // remaining CloserPeers; -1 if the answer is rejected
+		addrs  int // remaining addresses of the first peer
 	}{
 		"honest": {
 			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(good)}}, peers: 1,
@@ -84,7 +84,7 @@ func TestAnswersAreChecked(t *testing.T) {
 	}
 }
 
-// What the DHT says of addresses is good for public ones only.
+// Only public IP addresses are accepted from the DHT.
 func TestHints(t *testing.T) {
 	var all, public []ma.Multiaddr
 	for s, keep := range map[string]bool{
@@ -92,9 +92,9 @@ func TestHints(t *testing.T) {
 		"/ip6/::1/tcp/1":              false,
 		"/ip6/fe80::1/tcp/1":          false,
 		"/ip4/192.168.1.2/tcp/1":      false,
-		"/ip4/169.254.169.254/tcp/80": false, // of clouds: asks for credentials there
+		"/ip4/169.254.169.254/tcp/80": false, // the metadata service of cloud providers
 		"/ip4/100.64.0.1/tcp/1":       false,
-		"/dns4/alice.example/tcp/1":   false, // may resolve to any of those
+		"/dns4/alice.example/tcp/1":   false, // may resolve to a private address
 		"/ip4/51.15.1.2/tcp/1":        true,
 		"/ip6/2a01:4f8::1/tcp/1":      true,
 		"/ip4/51.15.1.2/tcp/1/p2p/12D3KooWGzxzKZYveHXtpG6AsrUJBcWxHBFS2HsEoGTxrMLvKXtf/p2p-circuit": true,
@@ -113,7 +113,7 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// A stranger's address is kept for hours, so it must not be of any length.
+// An untrusted address is kept for hours, so its length must be limited.
 func TestLongAddresses(t *testing.T) {
 	const relay = "/ip4/51.15.1.2/udp/1/quic-v1/p2p/12D3KooWMbqTJHNZ8X9ma5taE9RPwWoyJg3yrMHRAvnNAWgmHeFP/p2p-circuit"
 	for _, h := range []hints{{local: true}, {}} {

@@ -34,7 +34,7 @@ func someone(tb testing.TB) peer.ID {
 	return id
 }
 
-// finder returns a Finder of the first of these members that asks nobody.
+// finder returns a Finder for the first of these members. It does not use the network.
 func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	t.Helper()
 	f, err := New(Config{
@@ -50,7 +50,7 @@ func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	return f
 }
 
-// unsigned are cards that anybody can make.
+// unsigned implements Cards without signatures.
 type unsigned struct {
 	Of     peer.ID
 	Issued uint64
@@ -91,7 +91,7 @@ func TestGossipIsChecked(t *testing.T) {
 		{"an older card", item(carol, 9, addr(2)), true, 1, 1},
 		{"the same age", item(carol, 10, addr(3)), true, 1, 1},
 		{"a newer card", item(carol, 11, addr(4)), true, 4, 1},
-		{"a stranger's card", item(nonMember, 99, addr(5)), true, 4, 1},
+		{"a non-member's card", item(nonMember, 99, addr(5)), true, 4, 1},
 		{"our own card, by another", item(alice, 99, addr(6)), true, 4, 1},
 		{"no card", encodeCard("hello"), true, 4, 1},
 		{"too long", encodeCard(strings.Repeat("x", maxCardText+1)), false, 4, 1},
@@ -144,7 +144,7 @@ func FuzzGossipAddrs(f *testing.F) {
 	})
 }
 
-// crowd is a store in which a hundred strangers serve the DHT.
+// crowd is a Store that holds a hundred non-member DHT servers.
 type crowd struct{ testing.TB }
 
 func (c crowd) Load() (map[protocols.NodeID][]string, error) {

@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// One node can fill 16 keys, one network 32 places of a key, everybody together
-// what is set aside; the first to come cannot keep others out of it.
+// One node can have records under 16 keys, one network can have 32 records under a key, and the total is bounded. Early
+// records cannot lock out later providers.
 func TestProvidersAreBounded(t *testing.T) {
 	h, err := libp2p.New(libp2p.NoTransports, libp2p.NoListenAddrs)
 	if err != nil {
@@ -35,13 +35,13 @@ func TestProvidersAreBounded(t *testing.T) {
 
 	p = newRecords(h, hints{})
 	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
-	for i := range 1000 { // of one network
+	for i := range 1000 { // providers from one network
 		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now.Add(time.Duration(i))})
 	}
 	if n := len(p.keys["federation"]); n != providersPerNet+1 {
 		t.Errorf("%d providers after a flood from one network", n)
 	}
-	for i := range 2000 { // of a thousand
+	for i := range 2000 { // providers from a thousand networks
 		p.add("federation", provider{
 			info: peer.AddrInfo{ID: id(20_000 + i)}, net: from(10 + i%1000), at: now.Add(time.Duration(i)),
 		})
@@ -49,7 +49,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	if n := len(p.keys["federation"]); n != providersPerKey || len(p.each) != n || p.total != n {
 		t.Errorf("%d providers, %d of them counted, %d in all", n, len(p.each), p.total)
 	}
-	// An answer has some of every network.
+	// An answer includes providers from every network.
 	p = newRecords(h, hints{})
 	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
 	for i := range 6 * providersPerNet {
@@ -60,14 +60,14 @@ func TestProvidersAreBounded(t *testing.T) {
 		!slices.ContainsFunc(got, func(i peer.AddrInfo) bool { return i.ID == "honest" }) {
 		t.Errorf("%d providers in an answer, or the one of another network is not among them", len(got))
 	}
-	// What is not refreshed goes.
+	// A record expires unless it is refreshed.
 	p.add("federation", provider{
 		info: peer.AddrInfo{ID: "late"}, net: from(8), at: now.Add(providerValidity + time.Minute),
 	})
 	if p.total != 1 || len(p.keys["federation"]) != 1 {
 		t.Errorf("%d providers are left after their time", p.total)
 	}
-	// All of it is bounded.
+	// The total number of records is bounded.
 	p = newRecords(h, hints{})
 	for i := range maxProviders + 100 {
 		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(i), at: now})
@@ -75,7 +75,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	if p.total != maxProviders {
 		t.Errorf("%d providers in all", p.total)
 	}
-	// One network that fills it all makes room for the others.
+	// If one network fills the store, its records are evicted for those of other networks.
 	p = newRecords(h, hints{})
 	for i := range maxProviders + 100 {
 		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now})

@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 )
 
-// input is the little of a stream that boundedStream uses.
+// input implements the few methods of a stream that boundedStream uses.
 type input struct {
 	network.Stream
 	io.Reader
@@ -19,8 +19,8 @@ type input struct {
 func (i input) Read(b []byte) (int, error)                   { return i.Reader.Read(b) }
 func (i input) ResetWithError(network.StreamErrorCode) error { return nil }
 
-// Whatever the pieces are in which it arrives, a stream passes unchanged up to the
-// first message that is too large, and not beyond its length.
+// However the bytes are split into reads, they pass unchanged up to the first oversized message, and nothing passes
+// after its length prefix.
 func FuzzBoundedStream(f *testing.F) {
 	message := func(size int) []byte {
 		return append(binary.AppendUvarint(nil, uint64(size)), make([]byte, size)...)
@@ -28,7 +28,7 @@ func FuzzBoundedStream(f *testing.F) {
 	f.Add(append(message(3), message(maxRequest)...), uint8(7))
 	f.Add(append(message(0), message(maxRequest+1)...), uint8(1))
 	f.Add([]byte{0x80, 0x80, 0x80, 0x80, 0x01}, uint8(2))
-	f.Add([]byte{0x81, 0x80, 0x00, 0x00}, uint8(200)) // 1, longer than it need be
+	f.Add([]byte{0x81, 0x80, 0x00, 0x00}, uint8(200)) // a non-minimal encoding of 1
 	f.Fuzz(func(t *testing.T, in []byte, piece uint8) {
 		s := &boundedStream{Stream: input{Reader: bytes.NewReader(in)}}
 		var passed []byte
@@ -50,8 +50,7 @@ func FuzzBoundedStream(f *testing.F) {
 	})
 }
 
-// wellFormed returns how many bytes precede the first length out of bounds, and
-// whether there is one.
+// wellFormed returns how many bytes precede the first excessive length prefix, and whether such a prefix exists.
 func wellFormed(in []byte) (small int, bad bool) {
 	for rest := in; ; {
 		r := bytes.NewReader(rest)

@@ -8,7 +8,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// An operator wants to know why a member cannot be reached, and not which address both machines have.
+// The error must explain why the member cannot be reached. An address that libp2p skipped because this node has it too
+// explains nothing.
 func TestDialErrorDescribesADialedAddress(t *testing.T) {
 	bridge := swarm.TransportError{Address: ma.StringCast("/ip4/172.17.0.1/tcp/9470"), Cause: swarm.ErrDialToSelf}
 	other := swarm.TransportError{

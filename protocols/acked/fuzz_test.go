@@ -31,7 +31,7 @@ func seeds() [][]byte {
 	}
 }
 
-// Whatever parses re-encodes to the same bytes: a frame has one form.
+// The encoding is canonical: every frame that parses encodes back to the same bytes.
 func FuzzDecode(f *testing.F) {
 	for _, s := range seeds() {
 		f.Add(s)
@@ -61,7 +61,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"empty", nil},
 		{"kind 0", with(hello, 0, 0)},
 		{"kind 5", with(hello, 0, 5)},
-		{"no sender boot", with(hello, 1, zero...)},
+		{"no sender incarnation", with(hello, 1, zero...)},
 		{"answer to nobody", with(hello, 9, zero...)},
 		{"hello short", hello[:len(hello)-1]},
 		{"hello long", append(bytes.Clone(hello), 0)},
@@ -128,7 +128,7 @@ func FuzzStep(f *testing.F) {
 		m := mustNew(t, "alice", 9, "mallory")
 		m.PeerUp(0, "mallory")
 		m.Tick(0)
-		handleHello(m, "mallory", 7)
+		greet(m, "mallory", 7)
 		m.Send(0, "mallory", protocols.Echo, []byte("x"))
 		m.Tick(0)
 		for i, raw := range [][]byte{a, b, a} {
@@ -147,8 +147,8 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// Frames of this package carry the messages of all channels, so all get new numbers with them. Quiet ones carry votes
-// only.
+// This package's frames carry all channels, so a change of their format needs a new version of every channel. Quiet
+// frames carry only votes.
 func TestWireForm(t *testing.T) {
 	wireform.Hold(t, seeds()[:4], protocols.Acknowledged()...)
 	t.Run("quiet", func(t *testing.T) { wireform.Hold(t, seeds()[4:5], protocols.Log) })

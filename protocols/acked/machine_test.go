@@ -15,7 +15,7 @@ func TestConfig(t *testing.T) {
 		name string
 		bend func(*Config)
 	}{
-		{"no boot", func(c *Config) { c.Incarnation = 0 }},
+		{"no incarnation", func(c *Config) { c.Incarnation = 0 }},
 		{"self among peers", func(c *Config) { c.Peers = append(c.Peers, "alice") }},
 		{"peer twice", func(c *Config) { c.Peers = []protocols.NodeID{"bob", "bob"} }},
 		{"no protocols", func(c *Config) { c.Protocols = []protocols.Protocol{} }},
@@ -34,7 +34,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// panics reports whether f does.
+// panics reports whether f panics.
 func panics(f func()) (did bool) {
 	defer func() { did = recover() != nil }()
 	f()
@@ -129,8 +129,8 @@ func TestSelectiveResend(t *testing.T) {
 	}
 }
 
-// The first frame of a lane is lost, and traffic goes on: acknowledgements restart the timer again
-// and again, and yet the frame is soon repeated.
+// The first frame of a stream is lost while traffic continues. Acknowledgements keep restarting the timer, but the
+// frame is still resent soon.
 func TestLossUnderTraffic(t *testing.T) {
 	p := newPair(t)
 	p.drop = func(from protocols.NodeID, f frame) bool {
@@ -158,7 +158,7 @@ func TestBackOff(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	m.PeerUp(0, "bob")
 	m.Tick(0)
-	handleHello(m, "bob", 2)
+	greet(m, "bob", 2)
 	m.Send(0, "bob", protocols.Sign, []byte("x"))
 	var at []protocols.Time
 	for now := m.now; now < 130_000; now = m.Deadline() {
@@ -180,13 +180,13 @@ func TestBackOff(t *testing.T) {
 	}
 }
 
-// Without timer and resend one stalled member freezes all others. Here carol stays mute: bob is served at once, carol
-// is reported, and everything reaches her when she is back.
+// One stalled member must not block the other members. Carol stays silent. Bob is served at once, Carol is reported as
+// stalled, and all her messages arrive when she returns.
 func TestStalledPeerDelaysNobody(t *testing.T) {
 	p := pairWith(t, mustNew(t, "alice", 3, "bob", "carol"))
 	p.alice.PeerUp(0, "carol")
 	p.alice.Tick(0)
-	handleHello(p.alice, "carol", 9)
+	greet(p.alice, "carol", 9)
 	for i := range 10 {
 		for _, to := range []protocols.NodeID{"carol", "bob"} {
 			p.alice.Send(0, to, protocols.Echo, []byte{byte(i)})
@@ -221,8 +221,8 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 	}
 }
 
-// What does not fit the outbox of an absent peer is dropped; once it has caught up
-// Resumed says so, and messages flow again.
+// Messages that do not fit the outbox of an absent peer are dropped. Once the peer has caught up, Resumed is emitted
+// and messages flow again.
 func TestOverflow(t *testing.T) {
 	rows := []struct {
 		name        string
@@ -260,8 +260,8 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
-// A restart is noticed by the first frame, even if the connection never broke:
-// alice hears Resumed, her queue is dropped, both speak again from zero.
+// The first frame reveals a restart, even if the connection never broke. Alice gets Resumed, her outbox is dropped, and
+// both ends start again at sequence number zero.
 func TestRestart(t *testing.T) {
 	p := newPair(t)
 	p.send(p.alice, "bob", []byte("old"))
@@ -288,8 +288,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// Frames of a dead boot, replayed later, change nothing: neither who we think bob
-// is nor what is handed up.
+// Replayed frames of an old incarnation change neither Bob's accepted incarnation nor the delivered messages.
 func TestOldIncarnationCannotReturn(t *testing.T) {
 	p := newPair(t)
 	var old [][]byte
@@ -304,18 +303,18 @@ func TestOldIncarnationCannotReturn(t *testing.T) {
 	p.runBob(3)
 	p.Run(0)
 	if p.alice.peers["bob"].incarnation != 3 {
-		t.Fatal("new boot not met")
+		t.Fatal("new incarnation not met")
 	}
 	challenges := p.alice.peers["bob"].challenges
 	p.events = map[protocols.NodeID][]Event{}
-	for _, raw := range old[:2*challenges] { // every answer bob's old boot can have given
+	for _, raw := range old[:2*challenges] { // every response that Bob's old incarnation can have sent
 		if e := p.alice.Step(p.Now, "bob", protocols.Echo, raw); len(e.Out) != 0 {
 			t.Fatalf("old frame had effect: %v", e.Out)
 		}
 	}
 	p.Run(0)
 	if b := p.alice.peers["bob"].incarnation; b != 3 {
-		t.Fatalf("alice believes in boot %d", b)
+		t.Fatalf("alice believes in incarnation %d", b)
 	}
 	p.send(p.bob, "alice", []byte("still here"))
 	p.Run(0)
@@ -324,20 +323,20 @@ func TestOldIncarnationCannotReturn(t *testing.T) {
 	}
 }
 
-// A peer that claims a new boot all the time gets one Resumed a second, not one for
-// each frame: Resumed is answered with far more than it cost to cause.
+// A peer that keeps claiming new incarnations causes at most one Resumed per second. Resumed triggers far more traffic
+// than the peer needs to cause it.
 func TestRapidRestartsAreRateLimited(t *testing.T) {
 	m := mustNew(t, "alice", 1, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
-	handleHello(m, "mallory", 2)
+	greet(m, "mallory", 2)
 	resumed := 0
 	const seconds = 10
 	for now := protocols.Time(0); now < seconds*1000; now += 10 {
 		incarnation := uint64(3 + now)
 		m.Step(now, "mallory", protocols.Echo, frame{kind: kindHello, from: incarnation, ping: 1}.encode())
 		m.Tick(now)
-		resumed += count[Resumed](handleHello(m, "mallory", incarnation))
+		resumed += count[Resumed](greet(m, "mallory", incarnation))
 	}
 	if resumed != seconds-1 {
 		t.Fatalf("%d times in %d seconds", resumed, seconds)
@@ -380,13 +379,13 @@ func TestFaults(t *testing.T) {
 		m := mustNew(t, "alice", 9, "mallory")
 		m.PeerUp(0, "mallory")
 		m.Tick(0)
-		handleHello(m, "mallory", 7)
+		greet(m, "mallory", 7)
 		var faults []protocols.Fault
 		for _, f := range r.frames {
 			e := m.Step(0, r.from, r.protocol, f)
 			faults = append(faults, e.Faults...)
 			if len(e.Out) != 0 {
-				t.Errorf("%s: handed up %v", r.name, e.Out)
+				t.Errorf("%s: delivered %v", r.name, e.Out)
 			}
 		}
 		if len(faults) != 1 || faults[0].Kind != r.want || faults[0].Culprit != r.from {
@@ -395,12 +394,12 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// An oversized message is skipped to its end; the lane goes on behind it.
+// An oversized message is skipped, and the stream continues with the next message.
 func TestOversizedMessageIsSkipped(t *testing.T) {
 	m := mustNew(t, "alice", 9, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
-	handleHello(m, "mallory", 7)
+	greet(m, "mallory", 7)
 	var got []Event
 	for i := range uint64(20) {
 		s := []segment{{i < 18, make([]byte, maxSegments-segmentHeader)}}
@@ -416,13 +415,13 @@ func TestOversizedMessageIsSkipped(t *testing.T) {
 	}
 }
 
-// Frames out of order are held up to a bound that counts their true cost; the rest
-// is not acknowledged, so it comes again.
+// Out-of-order frames are buffered up to a bound that counts their real memory. Further frames are not acknowledged, so
+// they are resent.
 func TestEarlyFramesAreBounded(t *testing.T) {
 	m := mustNew(t, "alice", 9, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
-	handleHello(m, "mallory", 7)
+	greet(m, "mallory", 7)
 	tiny := make([]segment, maxSegments/(segmentHeader+1))
 	for i := range tiny {
 		tiny[i].data = []byte{1}
@@ -451,7 +450,7 @@ func TestRoundTripTime(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	m.PeerUp(0, "bob")
 	m.Tick(0)
-	handleHello(m, "bob", 2)
+	greet(m, "bob", 2)
 	seq := uint64(0)
 	trip := func(after protocols.Time, resend bool) Stats {
 		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
@@ -494,7 +493,7 @@ func TestLongRoundTripIsMeasured(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	m.PeerUp(0, "bob")
 	m.Tick(0)
-	handleHello(m, "bob", 2)
+	greet(m, "bob", 2)
 	for seq := range uint64(8) {
 		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
 		answerAt := m.now + rtt
@@ -516,7 +515,7 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 		m := mustNew(t, "alice", 1, "bob")
 		m.PeerUp(0, "bob")
 		m.Tick(0)
-		handleHello(m, "bob", 2)
+		greet(m, "bob", 2)
 		m.peers["bob"].measure(rtt)
 		for seq := range uint64(10) {
 			m.Send(m.now, "bob", protocols.Sign, []byte("x"))
@@ -535,8 +534,8 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 	}
 }
 
-// greedy does all it can to be sent much, for some time: it acknowledges nothing, comes back twice
-// a second, once as a new process, and there is always more to say to it. It returns the bytes sent.
+// greedy simulates a peer that provokes as much traffic as it can. It acknowledges nothing and reconnects twice a
+// second, once as a new process, while its outbox is always full. greedy returns the bytes sent to the peer.
 func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 	alice := mustNew(t, "alice", 1, "bob")
 	body, incarnation := make([]byte, 256<<10), uint64(1)
@@ -561,7 +560,7 @@ func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 	return bytes
 }
 
-// The uplink of an honest member is no other member's to fill.
+// No member can saturate the uplink of an honest member.
 func TestUploadIsBounded(t *testing.T) {
 	const seconds = 600
 	got, want := greedy(t, seconds), sendBurst+seconds*sendRate
@@ -574,7 +573,7 @@ func TestUploadIsBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkUpload states what one member can make another one send it in the long run.
+// BenchmarkUpload reports the sustained traffic that one member can make another member send.
 func BenchmarkUpload(b *testing.B) {
 	const seconds = 600
 	for range b.N {
@@ -582,7 +581,8 @@ func BenchmarkUpload(b *testing.B) {
 	}
 }
 
-// A quiet message causes no frame but its own, and nobody waits for anything. The next frame in return acknowledges it.
+// A quiet message causes no acknowledgement frame and starts no timer. The next frame in the other direction
+// acknowledges it.
 func TestQuiet(t *testing.T) {
 	p := newPair(t)
 	p.alice.SendQuietly(p.Now, "bob", protocols.Echo, []byte("x"))
@@ -612,7 +612,7 @@ func TestQuietLost(t *testing.T) {
 	}
 }
 
-// However many messages are quiet, the outbox does not fill up, and what follows is not held up.
+// Any number of quiet messages neither fills the outbox nor delays later messages.
 func TestQuietBounds(t *testing.T) {
 	p := newPair(t)
 	for _, size := range []int{1, maxSegments - segmentHeader} {
@@ -629,7 +629,7 @@ func TestQuietBounds(t *testing.T) {
 	}
 }
 
-// Quiet messages that overflow the outbox are reported as others are.
+// An overflow of quiet messages is reported like any other overflow.
 func TestQuietOverflow(t *testing.T) {
 	p := newPair(t)
 	p.alice.PeerDown(p.Now, "bob")
@@ -643,7 +643,7 @@ func TestQuietOverflow(t *testing.T) {
 	}
 }
 
-// If what is repeated after an overflow overflows again, it is not repeated at once.
+// If the messages that are resent after an overflow overflow the outbox again, the next Resumed is delayed.
 func TestOverflowWithoutEnd(t *testing.T) {
 	p := newPair(t)
 	for range 5 {
@@ -661,7 +661,7 @@ func TestOverflowWithoutEnd(t *testing.T) {
 	}
 }
 
-// TestMessages reads what a member sends in the way that listeners do.
+// TestMessages extracts messages from frames, as a tool that inspects traffic does.
 func TestMessages(t *testing.T) {
 	f := frame{
 		kind: kindData, incarnations: 1, seq: 300,

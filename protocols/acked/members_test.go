@@ -11,7 +11,7 @@ import (
 func TestAddErrors(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
 	for name, err := range map[string]error{
-		"boot 0": m.Add("carol", 0), "self": m.Add("alice", 3), "known": m.Add("bob", 3),
+		"incarnation 0": m.Add("carol", 0), "self": m.Add("alice", 3), "known": m.Add("bob", 3),
 	} {
 		if !errors.Is(err, ErrConfig) {
 			t.Errorf("Add (%s): error %v, want ErrConfig", name, err)
@@ -30,8 +30,8 @@ func TestAddErrors(t *testing.T) {
 	}
 }
 
-// A peer that is removed while messages wait, and comes back, is spoken to as after a
-// restart, though the other end remembers the conversation before.
+// A peer that is removed while messages wait, and is then added again, sees a restart, although it remembers the
+// earlier conversation.
 func TestRemoveAndAdd(t *testing.T) {
 	p := newPair(t)
 	p.send(p.alice, "bob", []byte("one"))
@@ -48,7 +48,7 @@ func TestRemoveAndAdd(t *testing.T) {
 	if len(p.alice.Tick(p.Now).Send) != 0 || p.alice.Deadline() != protocols.Never {
 		t.Fatal("still speaking to a peer that is gone")
 	}
-	p.Now += resendMin + 1 // sooner than this nobody is believed to have restarted
+	p.Now += resendMin + 1 // an earlier restart would not be accepted
 	if err := p.alice.Add("bob", 99); err != nil {
 		t.Fatal(err)
 	}

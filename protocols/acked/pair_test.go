@@ -18,8 +18,8 @@ func mustNew(t testing.TB, self protocols.NodeID, incarnation uint64, peers ...p
 	return m
 }
 
-// greet makes m believe that peer runs boot, if m asked anything.
-func handleHello(m *Machine, peer protocols.NodeID, incarnation uint64) []Event {
+// greet responds to m's challenge, if there is one, so that m accepts the peer's incarnation.
+func greet(m *Machine, peer protocols.NodeID, incarnation uint64) []Event {
 	p := m.peers[peer]
 	e := m.Step(m.now, peer, protocols.Echo,
 		frame{kind: kindHello, from: incarnation, to: m.cfg.Incarnation, pong: p.ping}.encode())
@@ -27,7 +27,7 @@ func handleHello(m *Machine, peer protocols.NodeID, incarnation uint64) []Event 
 	return e.Out
 }
 
-// pair is alice and bob in contact, with frames that arrive at once.
+// pair connects Alice and Bob by a network without delay.
 type pair struct {
 	*drivetest.World[*node, Event]
 	alice, bob *Machine
@@ -47,7 +47,7 @@ func pairWith(t *testing.T, alice *Machine) *pair {
 		World: drivetest.New[*node, Event](t, 0, members...), alice: alice, events: map[protocols.NodeID][]Event{},
 	}
 	p.Delay = func(int, int) protocols.Time { return 0 }
-	sent := map[[3]any]bool{} // by boots, lane and number
+	sent := map[[3]any]bool{} // by incarnations, stream and sequence number
 	p.Send = func(from, to int, e protocols.Envelope) {
 		f, err := decode(e.Body)
 		if err != nil || len(e.Body) > MaxFrame {
@@ -60,7 +60,7 @@ func pairWith(t *testing.T, alice *Machine) *pair {
 			sent[name] = true
 		}
 		if p.drop == nil || !p.drop(members[from], f) {
-			p.Carry(from, to, laned(e))
+			p.Carry(from, to, withStreamIndex(e))
 		}
 	}
 	p.Out = func(i int, ev Event) { p.events[members[i]] = append(p.events[members[i]], ev) }

@@ -14,9 +14,9 @@ import (
 	"github.com/frostfed/frostfed/test/drivetest"
 )
 
-// The world: three nodes, a network that loses, repeats, delays and reorders
-// frames, keeps those of dead processes, and nodes that restart with or without
-// their peers' connections breaking. One seed is one history.
+// A world has three nodes and a network that loses, duplicates, delays and reorders frames, including the frames of
+// stopped processes. Nodes restart, with or without their connections breaking. The random seed determines the whole
+// run.
 type world struct {
 	*drivetest.World[*node, Event]
 	incarnations uint64
@@ -26,22 +26,22 @@ type world struct {
 type node struct {
 	*Machine
 	sent map[streamKey]uint32 // messages so far, by destination
-	from map[streamKey]uint32 // first message the current boot of the destination may see
-	got  map[streamKey]uint32 // the next message expected, by source and its boot
+	from map[streamKey]uint32 // first message that the destination's current incarnation may see
+	got  map[streamKey]uint32 // the next expected message, by source and its incarnation
 }
 
-// laned puts the number of its lane in front of a frame.
-func laned(e protocols.Envelope) []byte {
+// withStreamIndex prefixes a frame with the index of its stream.
+func withStreamIndex(e protocols.Envelope) []byte {
 	return append([]byte{byte(slices.Index(streams, e.Protocol))}, e.Body...)
 }
 
-// Step takes a frame as laned makes it.
+// Step processes a frame that withStreamIndex has prefixed.
 func (n *node) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	return n.Machine.Step(now, from, streams[raw[0]], raw[1:])
 }
 
-// stream is what is ordered: one protocol between this process and a boot of the
-// peer; on the sending side boot is 0.
+// A streamKey identifies an ordered sequence of messages: one protocol between this process and one incarnation of the
+// peer. On the sending side, incarnation is 0.
 type streamKey struct {
 	peer        protocols.NodeID
 	incarnation uint64
@@ -61,7 +61,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w.Out = w.event
 	w.Send = func(from, to int, e protocols.Envelope) {
 		w.trace.Write(e.Body)
-		w.Carry(from, to, laned(e))
+		w.Carry(from, to, withStreamIndex(e))
 	}
 	for i := range members {
 		w.Start(i)
@@ -82,8 +82,8 @@ func (w *world) incarnation(i int, _ []protocols.Record) (*node, Effects) {
 	return &node{m, map[streamKey]uint32{}, map[streamKey]uint32{}, map[streamKey]uint32{}}, Effects{}
 }
 
-// say queues the next message of a stream. It begins with the sender's boot, the
-// protocol and its number, so that the receiver knows what it should be.
+// say queues the next message of a stream. The message begins with the sender's incarnation, the protocol and its
+// number, so that the receiver can check it.
 func (w *world) say(from, to int) {
 	n := w.Nodes[from].M
 	if s := n.peers[members[to]]; s.messages > 200 || s.bytes > MaxOutboxBytes/2 {
@@ -123,7 +123,7 @@ func (w *world) event(i int, ev Event) {
 	}
 }
 
-// check is the guarantee: without gaps, without repetitions, per pair of boots.
+// check verifies the guarantee that messages arrive without gaps or duplicates, for each pair of incarnations.
 func (w *world) check(n *node, r Received) {
 	incarnation, number := binary.BigEndian.Uint64(r.Body), binary.BigEndian.Uint32(r.Body[8:])
 	body := r.Body[12:]
@@ -139,7 +139,7 @@ func (w *world) check(n *node, r Received) {
 	if !known {
 		sender := w.Nodes[w.Index(r.From)].M
 		if sender.cfg.Incarnation != incarnation {
-			want = number // its process is gone, and what it meant with it
+			want = number // the sender's process has stopped, and its state with it
 		} else {
 			want = sender.from[streamKey{n.cfg.Self, 0, r.Protocol}]
 		}
@@ -171,8 +171,8 @@ func (w *world) step() {
 	}
 }
 
-// settle ends the storm: all peers in contact, no more losses. Then everything
-// said since the last Resumed must have arrived, and silence follow.
+// settle reconnects all peers and stops the losses. All messages sent since the last Resumed must then arrive, and the
+// traffic must stop.
 func (w *world) settle() {
 	w.Loss, w.Repeat = 0, 0
 	for range 2 { // the second time for quiet messages that left after the first

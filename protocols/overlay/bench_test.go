@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Four disjoint routes to one member, where each is connected with half of the others.
+// BenchmarkRoutes computes four disjoint routes in a graph in which each member is connected to half of the members.
 func BenchmarkRoutes(b *testing.B) {
 	for _, n := range []int{16, 128} {
 		b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) {
@@ -28,7 +28,7 @@ func BenchmarkRoutes(b *testing.B) {
 	}
 }
 
-// A frame of 1 KiB that a member signs and hands to a neighbour.
+// BenchmarkOriginate signs a frame of 1 KiB and sends it to a neighbour.
 func BenchmarkOriginate(b *testing.B) {
 	w := newWorld(b, 1, 3).line(3)
 	m, body := w.nodes[0].Machine, make([]byte, 1<<10)
@@ -40,7 +40,7 @@ func BenchmarkOriginate(b *testing.B) {
 	}
 }
 
-// A frame of 1 KiB that passes: it is verified, remembered, charged and handed on.
+// BenchmarkForward verifies, records, charges and forwards a frame of 1 KiB.
 func BenchmarkForward(b *testing.B) {
 	w := newWorld(b, 1, 3).line(3)
 	m := w.nodes[1].Machine
@@ -51,7 +51,7 @@ func BenchmarkForward(b *testing.B) {
 	}
 	for i := 0; b.Loop(); i++ {
 		if i%len(frames) == 0 {
-			m.sources[0].window = protocols.NewWindow(windowSize) // it sees them for the first time again
+			m.sources[0].window = protocols.NewWindow(windowSize) // forget the frames, so that they are not replays
 		}
 		w.Now += 1000
 		if e := m.Step(w.Now, id(0), frames[i%len(frames)]); len(e.Send) != 1 {

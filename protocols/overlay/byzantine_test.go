@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// What malicious members do with the frames of others.
+// habits lists the ways in which Byzantine members treat the frames that they should forward.
 var habits = []string{"drop", "tamper", "replay", "delay", "drop half", "mix"}
 
 // corrupt makes a member malicious. It stays silent itself.
@@ -50,7 +50,7 @@ func (w *world) corrupt(i int, habit string) {
 	}
 }
 
-// lie makes a malicious member claim links to all, as its friends do.
+// lie makes the Byzantine members claim links to all members.
 func (w *world) lie(liars []int) {
 	for _, i := range liars {
 		var links []link
@@ -69,7 +69,7 @@ func (w *world) lie(liars []int) {
 	}
 }
 
-// randomGraph connects n members so that each has about the degree.
+// randomGraph connects the members so that each has about degree neighbours.
 func (w *world) randomGraph(degree int) {
 	n := len(w.nodes)
 	for i := range n {
@@ -83,8 +83,7 @@ func (w *world) randomGraph(degree int) {
 	}
 }
 
-// honestPath reports whether two members are connected by honest ones, and how many
-// routes without a common member there really are.
+// honestPath reports whether a path of honest members connects two members.
 func (w *world) honestPath(from, to int, bad map[int]bool) (connected bool) {
 	g := make(graph, len(w.nodes))
 	for e := range w.edges {
@@ -98,10 +97,11 @@ func (w *world) honestPath(from, to int, bad map[int]bool) (connected bool) {
 
 var full = flag.Bool("full", false, "the long forms of tests")
 
-// Whatever b malicious members do with frames and claim about links:
-//   - a flood reaches every member that honest ones connect;
-//   - of b+1 disjoint routes in the sender's view one delivers;
-//   - no honest member is blamed, and nobody hands up what was not sent.
+// Whatever b Byzantine members do with frames and claim about links:
+//
+//   - a flood reaches every member to which a path of honest members exists;
+//   - one of b+1 disjoint routes in the sender's view delivers the frame;
+//   - no honest member is blamed, and no member delivers a body that was not sent.
 func TestByzantineForwarders(t *testing.T) {
 	runs := 4
 	if *full {

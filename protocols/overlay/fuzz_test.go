@@ -27,7 +27,7 @@ func seeds(w *world) [][]byte {
 	}
 }
 
-// What parses re-encodes to the same bytes: a frame has one form.
+// The encoding is canonical: every frame that parses encodes back to the same bytes.
 func FuzzDecode(f *testing.F) {
 	for _, s := range seeds(newWorld(f, 1, 4)) {
 		f.Add(s)
@@ -76,8 +76,8 @@ func TestDecodeErrors(t *testing.T) {
 		{"version", with(good, 0, 2)},
 		{"kind", with(good, 1, 3)},
 		{"short header", good[:headSize-1]},
-		{"no boot", with(good, 18, zero...)},
-		{"boot too high", with(good, 18, 0x40)},
+		{"no incarnation", with(good, 18, zero...)},
+		{"incarnation too high", with(good, 18, 0x40)},
 		{"no number", with(good, 26, zero...)},
 		{"number too high", with(good, 26, 0x40)},
 		{"to itself", with(flood, 16, 0, 0)},
@@ -132,8 +132,8 @@ func TestDecodeErrors(t *testing.T) {
 	}
 }
 
-// Step survives any frame, also a genuinely signed one; it never sends to a member that is not a
-// neighbour, nor more than once to one; the bounds hold and a genuine frame passes.
+// Step survives any frame, even with a valid signature. It sends only to neighbours, and at most once to each.
+// Afterwards the bounds still hold, and a valid frame still passes.
 func FuzzStep(f *testing.F) {
 	for _, s := range seeds(newWorld(f, 1, 4)) {
 		f.Add(s, s, false)
@@ -144,7 +144,7 @@ func FuzzStep(f *testing.F) {
 		n := w.nodes[1]
 		for i, raw := range [][]byte{a, b, a} {
 			if at := len(raw) - 64; sign && at > 16 {
-				if src := int(raw[15]) % 4; src != 1 { // its own it knows
+				if src := int(raw[15]) % 4; src != 1 { // the member would recognize its own frames
 					raw = w.signed(src, bytes.Clone(raw[:at]))
 				}
 			}
@@ -171,7 +171,7 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// Records of any form are read or refused.
+// Restore accepts or rejects any record without a panic.
 func FuzzRestore(f *testing.F) {
 	f.Add(incarnationKey, incarnationRecord(1).Value)
 	f.Add("", []byte{})
@@ -186,7 +186,7 @@ func FuzzRestore(f *testing.F) {
 		}
 		if last, _ := restoreIncarnation([]protocols.Record{{Key: key, Value: value}}); m.Incarnation() != last+1 ||
 			len(e.Persist) != 1 {
-			t.Fatalf("boot %d after %d", m.Incarnation(), last)
+			t.Fatalf("incarnation %d after %d", m.Incarnation(), last)
 		}
 	})
 }

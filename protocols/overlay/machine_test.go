@@ -48,8 +48,7 @@ func TestLine(t *testing.T) {
 	w.noFaults()
 }
 
-// The ladder: one route, all disjoint routes, flood. And the flood where there is no
-// route yet.
+// Attempts use one route, then all disjoint routes, and then a flood. A flood is also used while no route is known.
 func TestRetriesEscalate(t *testing.T) {
 	w := newWorld(t, 2, 5)
 	for _, e := range [][2]int{{0, 1}, {1, 4}, {0, 2}, {2, 4}, {0, 3}, {3, 2}} {
@@ -126,11 +125,11 @@ func TestFailuresChangeTheOrderOnly(t *testing.T) {
 	}
 }
 
-// What an answer needs is known from the question, even before the link states are.
+// A reply can reverse the route of a received frame, even before the link states have arrived.
 func TestReplyUsesTheReversedRoute(t *testing.T) {
 	w := newWorld(t, 4, 3).line(3)
 	clear(w.Nodes[2].Disk)
-	w.incarnation(2) // it knows nobody
+	w.startProcess(2) // after the restart it has no link states
 	w.send(0, 2, "question", 0)
 	w.Run(100)
 	w.nodes[2].sources[0].links = nil
@@ -139,12 +138,11 @@ func TestReplyUsesTheReversedRoute(t *testing.T) {
 	if s := w.nodes[2].Stats(); s.Floods != 0 || s.Routed != 1 {
 		t.Errorf("counters after the answer = %+v, want 1 routed and no flood", s)
 	}
-	// As the first boot again, so that nobody takes it; that is another test.
+	// The member reuses its first incarnation, so its frame is dropped. Another test covers that case.
 }
 
-// A member that only answers never tries again, because nobody acknowledges answers. A forwarder
-// that carries questions and drops answers is got past all the same: the waiting member floods,
-// and a flood is answered by a flood, but not so often that it costs others.
+// A member that only replies never retries, because replies are not acknowledged. A forwarder that drops only replies
+// is still bypassed: the waiting member floods, and the reply to a flood is flooded too, at a limited rate.
 func TestRepliesGetPastAForwarderThatDropsThem(t *testing.T) {
 	w := newWorld(t, 6, 5)
 	for _, l := range [][2]int{{0, 1}, {1, 2}, {0, 3}, {3, 4}, {4, 2}} {
@@ -185,9 +183,8 @@ func TestRepliesGetPastAForwarderThatDropsThem(t *testing.T) {
 	}
 }
 
-// What an honest member never hands over is the neighbour's fault; what others may
-// have caused is nobody's. Nothing but the genuine is remembered, charged, passed on
-// or delivered.
+// A frame that an honest member never forwards is blamed on the neighbour. A frame that another member may have caused
+// is blamed on nobody. Only valid frames are remembered, charged, forwarded or delivered.
 func TestForwardingRule(t *testing.T) {
 	route := []uint16{0, 1, 2, 3, 4}
 	good := frame{dst: 4, route: route}
@@ -200,7 +197,7 @@ func TestForwardingRule(t *testing.T) {
 		{"genuine", 1, func(w *world) []byte { return w.frame(0, good) }, ""},
 		{"not a frame", 1, func(*world) []byte { return []byte{version, 9} }, FaultMalformed},
 		{"too long", 1, func(*world) []byte { return make([]byte, MaxFrame+1) }, FaultMalformed},
-		{"from a stranger", -1, func(w *world) []byte { return w.frame(0, good) }, FaultNotMember},
+		{"from a non-member", -1, func(w *world) []byte { return w.frame(0, good) }, FaultNotMember},
 		{"from itself", 2, func(w *world) []byte { return w.frame(0, good) }, FaultNotMember},
 		{"another epoch", 1, func(w *world) []byte {
 			b := w.frame(0, good)
@@ -312,7 +309,7 @@ func TestRepetitions(t *testing.T) {
 	if got := w.arrived(3, 0, "body"); got != 2 {
 		t.Errorf("arrived %d times, want 2", got)
 	}
-	// A later boot ends the earlier one.
+	// A later incarnation supersedes the earlier incarnation.
 	w.step(1, 2, w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, incarnation: 2, seq: 1}))
 	w.step(1, 2, w.frame(0, frame{dst: 3, route: []uint16{0, 1, 2, 3}, incarnation: 1, seq: 2000}))
 	w.Run(1000)
@@ -322,8 +319,8 @@ func TestRepetitions(t *testing.T) {
 	w.noFaults()
 }
 
-// A thousand forged frames a second in a victim's name take nothing of what it may
-// have forwarded, and the neighbour that hands them over is soon not listened to.
+// A thousand forged frames a second in a victim's name use none of the victim's budget, and the neighbour that sends
+// them is soon ignored.
 func TestForgersSpendNothing(t *testing.T) {
 	w := newWorld(t, 7, 5).line(5)
 	w.connect(2, 0) // another way for the victim's frames
@@ -358,8 +355,8 @@ func TestForgersSpendNothing(t *testing.T) {
 	}
 }
 
-// A member that restarts does not know which frames it had seen. One who kept them cannot
-// use up with them what their sources may have forwarded, nor have it believe old links.
+// A restarted member does not know which frames it has seen. An attacker that replays old frames can neither exhaust
+// their sources' budgets nor make the member accept old link states.
 func TestKeptFrames(t *testing.T) {
 	w := newWorld(t, 25, 5).line(5)
 	w.connect(2, 0) // another way for the source's frames
@@ -371,8 +368,8 @@ func TestKeptFrames(t *testing.T) {
 		return w.frame(0, frame{kind: kindLinkState, dst: everybody, seq: seq, body: encodeLinks([32]byte{}, of)})
 	}
 	w.nodes[0].seq = 20_000 // what follows is its own
-	w.incarnation(2)
-	for i := range uint64(1000) { // the kept ones come before anything else
+	w.startProcess(2)
+	for i := range uint64(1000) { // the replayed frames arrive first
 		w.step(1, 2, routed(1000+i, 0, 1, 2, 3, 4))
 		w.step(1, 2, links(2000+i, link{1, uint8(1 + i%2)}))
 	}
@@ -382,7 +379,7 @@ func TestKeptFrames(t *testing.T) {
 	w.step(0, 2, links(9000, link{1, 1}, link{2, 1}))
 	sent, passed := 0, 0
 	for i := range uint64(2000) {
-		w.step(1, 2, routed(3000+i, 0, 1, 2, 3, 4)) // forty times what the source may have
+		w.step(1, 2, routed(3000+i, 0, 1, 2, 3, 4)) // forty times the source's budget
 		if i%100 == 0 {
 			sent++
 			w.step(0, 2, routed(10_000+i, 0, 2, 3, 4))
@@ -404,7 +401,7 @@ func TestKeptFrames(t *testing.T) {
 	w.noFaults()
 }
 
-// A source has its budget and no more, and does not delay the others.
+// A source cannot exceed its budget, and does not delay other sources.
 func TestSourceBudget(t *testing.T) {
 	w := newWorld(t, 8, 4).line(4)
 	m := w.nodes[1].Machine
@@ -430,8 +427,8 @@ func TestSourceBudget(t *testing.T) {
 	w.noFaults()
 }
 
-// Frames that have to wait leave in turns: a source with few does not wait for one
-// with many. What is queued is bounded, and all of it leaves in the end.
+// Queued frames are sent round-robin, so a source with few frames does not wait for a source with many. The queues are
+// bounded, and drain completely in the end.
 func TestQueuesTakeTurns(t *testing.T) {
 	w := newWorld(t, 9, 5).line(5)
 	w.connect(2, 0)
@@ -493,8 +490,7 @@ func TestLinkStates(t *testing.T) {
 		w.Run(3 * linkStateRefresh)
 		before := w.frames
 		w.Run(2 * linkStateRefresh)
-		// Each says its links twice; each passes two links, the one in the middle
-		// says it to both sides: 2 * (2+2+2).
+		// Each member floods its link state twice, and each flood crosses two links: 2 * (2+2+2) frames.
 		if got := w.frames - before; got != 12 {
 			t.Errorf("%d frames in ten minutes", got)
 		}
@@ -512,7 +508,7 @@ func TestLinkStates(t *testing.T) {
 			t.Errorf("route after the cut = %+v, want one path, through member 1", r)
 		}
 		before := w.frames
-		for range 50 { // a link that comes and goes is not told each time
+		for range 50 { // a flapping link is not announced at each change
 			w.connect(2, 3)
 			w.cut(2, 3)
 			w.Run(10)
@@ -559,7 +555,7 @@ func TestLinkStates(t *testing.T) {
 			w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, seq: seq, body: body}))
 		}
 		say(5000, 2)
-		for i := range uint64(50) { // kept by a neighbour for somebody who restarts
+		for i := range uint64(50) { // old link states that a neighbour replays after a restart
 			say(2000+i, 1)
 		}
 		say(5001, 3)
@@ -601,7 +597,7 @@ func TestLinkStates(t *testing.T) {
 			return [][]byte{raw}
 		}
 		w.Run(linkStateRefresh)
-		w.incarnation(1)
+		w.startProcess(1)
 		w.Run(10_000)
 		before := w.nodes[2].sources[1]
 		w.step(1, 2, old)
@@ -612,7 +608,7 @@ func TestLinkStates(t *testing.T) {
 	})
 }
 
-// The members that can be reached follow from the links, and each change is told once.
+// Reachability follows from the links, and each change is reported once.
 func TestReach(t *testing.T) {
 	w := newWorld(t, 22, 5).line(5)
 	expect := func(at int, want string) {
@@ -638,18 +634,18 @@ func TestReach(t *testing.T) {
 	expect(0, "1234")
 }
 
-// A restart begins with a greater boot, which is durable before anything is sent; a
-// member with old records learns from its own link state what it has sent.
+// A restart uses a greater incarnation, which is durable before any frame is sent. A member with old records learns its
+// last incarnation from its own link state.
 func TestRestart(t *testing.T) {
 	w := newWorld(t, 18, 3).line(3)
 	first := w.nodes[0].Incarnation()
 	saved := maps.Clone(w.Nodes[0].Disk)
 	for range 3 {
-		w.incarnation(0)
+		w.startProcess(0)
 	}
 	w.Run(10_000)
 	if got := w.nodes[0].Incarnation(); got != first+3 {
-		t.Fatalf("boot %d after three restarts, was %d", got, first)
+		t.Fatalf("incarnation %d after three restarts, was %d", got, first)
 	}
 	w.send(0, 2, "after a restart", 0)
 	w.Run(1000)
@@ -657,7 +653,7 @@ func TestRestart(t *testing.T) {
 		t.Error("not accepted after a restart")
 	}
 	w.Nodes[0].Disk = saved
-	w.incarnation(0)
+	w.startProcess(0)
 	if w.nodes[0].Incarnation() != first+1 {
 		t.Fatal("the records are not the old ones")
 	}
@@ -665,38 +661,39 @@ func TestRestart(t *testing.T) {
 	w.connect(0, 1)
 	w.Run(10_000)
 	if n := w.nodes[0]; n.reboots != 1 || n.Incarnation() <= first+3 {
-		t.Fatalf("%d reboots, boot %d", n.reboots, n.Incarnation())
+		t.Fatalf("%d reboots, incarnation %d", n.reboots, n.Incarnation())
 	}
 	w.send(0, 2, "after all", 0)
 	w.Run(1000)
 	if w.arrived(2, 0, "after all") != 1 {
 		t.Error("not accepted")
 	}
-	w.incarnation(0)
+	w.startProcess(0)
 	if got := w.nodes[0].Incarnation(); got <= first+4 {
 		t.Error("the correction was not persisted")
 	}
 	w.noFaults()
 }
 
-// It also learns that if the first reminder is lost, or if it was offline until its links were forgotten.
+// A member with old records also learns its last incarnation if the first reminder is lost, or if it was offline until
+// its link state expired.
 func TestRestartWithOldRecords(t *testing.T) {
 	for _, away := range []protocols.Time{0, linkStateExpiry + linkStateRefresh} {
 		w := newWorld(t, 18, 3).line(3)
 		saved := maps.Clone(w.Nodes[0].Disk)
 		for range 3 {
-			w.incarnation(0)
+			w.startProcess(0)
 		}
 		w.Run(10_000)
 		w.Nodes[0].Disk = saved
 		w.cut(0, 1)
 		w.Run(away)
-		w.incarnation(0)
+		w.startProcess(0)
 		w.connect(0, 1)
-		w.Queue = nil // all that both said
+		w.Queue = nil // drop all frames that both have sent
 		w.Run(3 * linkStateMin)
 		if n := w.nodes[0]; n.reboots != 1 {
-			t.Fatalf("away for %d ms: %d reboots, boot %d", away, n.reboots, n.Incarnation())
+			t.Fatalf("away for %d ms: %d reboots, incarnation %d", away, n.reboots, n.Incarnation())
 		}
 		w.send(0, 2, "after all", 0)
 		w.Run(1000)
@@ -707,7 +704,7 @@ func TestRestartWithOldRecords(t *testing.T) {
 	}
 }
 
-// Only the member itself can make it believe so.
+// Only a frame with the member's own valid signature can make it change its incarnation.
 func TestForgedOwnEcho(t *testing.T) {
 	w := newWorld(t, 19, 3).line(3)
 	b := w.frame(0, frame{kind: kindFlood, dst: 2, incarnation: 99})
@@ -759,11 +756,11 @@ func TestConfig(t *testing.T) {
 		}()
 	}
 	if _, ok := w.nodes[0].Route("stranger"); ok {
-		t.Error("a route to a stranger")
+		t.Error("a route to a non-member")
 	}
 	w.Do(0, w.nodes[0].Link(w.Now, "stranger", true, 0))
 	if len(w.nodes[0].links()) != 0 {
-		t.Error("a link to a stranger")
+		t.Error("a link to a non-member")
 	}
 }
 
@@ -778,8 +775,8 @@ func TestCost(t *testing.T) {
 	}
 }
 
-// What a neighbour hands over costs work before anything is known of it; so it has a
-// budget of its own, in which every source has room for its full share.
+// Every frame from a neighbour costs work before it can be verified. The neighbour therefore has its own budget, which
+// covers the full budgets of all sources.
 func TestNeighbourBudget(t *testing.T) {
 	w := newWorld(t, 21, 4).line(4)
 	m := w.nodes[1].Machine
@@ -802,8 +799,8 @@ func TestNeighbourBudget(t *testing.T) {
 	}
 }
 
-// TestWorkOfOneMember: a member that sends as many frames as the connection takes, all of them
-// genuine, has others check no more signatures than its budgets allow.
+// In TestWorkOfOneMember, a member sends validly signed frames as fast as the connection allows. The other members
+// verify no more signatures than its budgets allow.
 func TestWorkOfOneMember(t *testing.T) {
 	const seconds = 2
 	for name, f := range map[string]frame{
@@ -812,7 +809,7 @@ func TestWorkOfOneMember(t *testing.T) {
 	} {
 		w := newWorld(t, 22, 4).line(4)
 		m := w.nodes[1].Machine
-		m.sources[0].bucket.Spend(w.Now, sourceBurst) // what may come at once has come
+		m.sources[0].bucket.Spend(w.Now, sourceBurst) // use up the burst
 		m.neighbours[0].links.Spend(w.Now, m.neighbours[0].links.Left(w.Now))
 		most := seconds * sourceRate / len(w.frame(0, f))
 		if f.kind == kindLinkState {

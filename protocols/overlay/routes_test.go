@@ -54,7 +54,7 @@ func (g graph) connected(from, to int, gone uint) bool {
 	return false
 }
 
-// cutSize is the least number of members that separate two which are not neighbours.
+// cutSize returns the size of the smallest set of members that separates two members that are not neighbours.
 func (g graph) cutSize(from, to int) int {
 	least := len(g)
 	for gone := uint(0); gone < 1<<len(g); gone++ {
@@ -65,9 +65,8 @@ func (g graph) cutSize(from, to int) int {
 	return least
 }
 
-// The routes are routes, share nobody, and there are as many as Menger's theorem
-// allows (1927): the least number of members that separate the ends, and one more if
-// the ends are neighbours.
+// The routes are valid and node-disjoint. There are as many as Menger's theorem allows: the size of the smallest
+// separating set, plus one if the ends are neighbours.
 func TestDisjointRoutes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(2, 8).Draw(t, "n")
@@ -152,8 +151,8 @@ func TestLongRoutes(t *testing.T) {
 	}
 }
 
-// Graphs that catch the usual mistakes: one member through which all routes lead, a
-// shortest route that stands in the way of two, and a route that is cheap alone.
+// These graphs catch the usual mistakes: a member through which all routes lead, a shortest route that blocks two
+// disjoint routes, and a route that is cheapest only when used alone.
 func TestDisjointOnKnownGraphs(t *testing.T) {
 	for _, r := range []struct {
 		name  string

@@ -10,8 +10,7 @@ import (
 	"github.com/frostfed/frostfed/test/drivetest"
 )
 
-// The world of these tests: members on a graph, frames that take a while, and
-// malicious members that do with them what they like.
+// A world simulates members on a graph. Frames are delayed, and Byzantine members can manipulate them.
 type world struct {
 	*drivetest.World[*Machine, Event]
 	members []Member
@@ -70,8 +69,8 @@ func (w *world) config(i int) Config {
 		Sign: func(b []byte) [64]byte { return [64]byte(ed25519.Sign(w.keys[i], b)) }}
 }
 
-// boot starts a process whose neighbours notice nothing.
-func (w *world) incarnation(i int) {
+// startProcess starts a new process of a member, without any change in its neighbours' links.
+func (w *world) startProcess(i int) {
 	w.Start(i)
 	for j := range w.nodes {
 		if w.edges[edgeOf(i, j)] {
@@ -120,7 +119,7 @@ func (w *world) event(i int, ev Event) {
 	}
 }
 
-// hand gives a neighbour what a member sends, or makes of it.
+// hand passes a member's outgoing frame to a neighbour, after any manipulation.
 func (w *world) hand(i, to int, e protocols.Envelope) {
 	if e.Protocol != protocols.Overlay || !w.edges[edgeOf(i, to)] {
 		w.Fatalf("%d sends to %d, which is no neighbour, or on %s", i, to, e.Protocol)
@@ -150,7 +149,7 @@ func (w *world) send(from, to int, body string, try int) {
 	w.Do(from, w.nodes[from].Originate(w.Now, id(to), []byte(body), try))
 }
 
-// arrived returns how often a body from a member has come, and forgets all.
+// arrived returns how often a body from a member was delivered, and clears the recorded deliveries.
 func (w *world) arrived(at, from int, body string) (count int) {
 	for _, d := range w.nodes[at].got {
 		if d.From == id(from) && string(d.Body) == body {
@@ -168,7 +167,7 @@ func (w *world) noFaults() {
 	}
 }
 
-// frame makes one that src signed.
+// frame returns f, encoded and signed by src.
 func (w *world) frame(src int, f frame) []byte {
 	f.epoch, f.src = 7, uint16(src)
 	if f.roster == ([rosterSize]byte{}) {

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A whole handshake, both ends, with the packet that confirms it.
+// BenchmarkHandshake measures both ends of a handshake, including the packet that confirms it.
 func BenchmarkHandshake(b *testing.B) {
 	w := newWorld(b, 2)
 	for b.Loop() {

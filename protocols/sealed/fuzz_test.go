@@ -28,8 +28,8 @@ func seeds() [][]byte {
 	}
 }
 
-// Nothing is allocated for a packet but its decoded form, and a plaintext has one
-// form: what parses re-encodes to the same bytes.
+// Decoding allocates only the decoded packet. The encoding of a plaintext is canonical: every plaintext that parses
+// encodes back to the same bytes.
 func FuzzDecode(f *testing.F) {
 	for _, s := range seeds() {
 		f.Add(s)
@@ -94,7 +94,7 @@ func TestDecodeErrors(t *testing.T) {
 	}
 }
 
-// Pieces, in whatever order they come, give the message back.
+// Pieces reassemble into their message in any order.
 func TestPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.OneOf(rapid.IntRange(1, 600), rapid.IntRange(1, MaxMessage),
@@ -126,8 +126,8 @@ func indices(n int) []int {
 	return out
 }
 
-// Whatever a peer sends, before and during a session, its genuine messages still
-// arrive, nothing of the forged is handed up, and bounds hold.
+// Whatever a peer sends before and during a session, its valid messages still arrive, no forged message is delivered,
+// and the bounds hold.
 func FuzzStep(f *testing.F) {
 	for _, s := range seeds() {
 		f.Add(s, s, uint8(0))
@@ -172,7 +172,7 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// Packets of this package are what frames of the overlay carry.
+// This package's packets are the bodies of the frames of package overlay.
 func TestWireForm(t *testing.T) {
 	all := seeds()
 	wireform.Hold(t, [][]byte{all[0], all[1], all[2], all[6], all[7]}, protocols.Overlay)

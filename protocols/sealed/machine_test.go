@@ -27,7 +27,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// A packet looks like one of four, whatever is in it.
+// A data packet has one of four sizes, whatever it contains.
 func TestPadding(t *testing.T) {
 	w := open(t)
 	for _, r := range []struct{ message, plain int }{
@@ -71,8 +71,8 @@ func TestLossRepetitionReordering(t *testing.T) {
 	}
 }
 
-// The session is with the intended member. Mallory, a member, gets what was meant for
-// bob, answers as best it can, and learns nothing.
+// A session is established only with the intended member. Mallory, who is a member, intercepts the packets for Bob and
+// responds to them, but learns nothing.
 func TestIntendedMember(t *testing.T) {
 	t.Run("first message to another member", func(t *testing.T) {
 		w := newWorld(t, 3)
@@ -100,7 +100,7 @@ func TestIntendedMember(t *testing.T) {
 		}
 	})
 	t.Run("keys of the one between", func(t *testing.T) {
-		// Mallory plays bob towards alice with its own overlay key.
+		// Mallory impersonates Bob towards Alice, with her own overlay key.
 		w := newWorld(t, 3)
 		cfg := w.config(bob)
 		cfg.Members = slices.Clone(cfg.Members)
@@ -121,8 +121,8 @@ func TestIntendedMember(t *testing.T) {
 		}
 	})
 	t.Run("a copied key", func(t *testing.T) {
-		// Cards do not prove that their overlay key is one's own. Mallory copies
-		// bob's and has what alice tells mallory end at bob: it must not open there.
+		// A card does not prove possession of its overlay key. Mallory copies Bob's key, and forwards Alice's packets
+		// for Mallory to Bob. Bob must not accept them.
 		w := newWorld(t, 3)
 		w.members[mallory].Overlay = w.members[bob].Overlay
 		for _, i := range []int{alice, bob} {
@@ -147,13 +147,13 @@ func TestIntendedMember(t *testing.T) {
 		data := w.nodes[alice].one(kindData)
 		w.nodes[mallory].hand(alice, data)
 		w.nodes[bob].hand(mallory, data)
-		w.settle() // both take it for a restart; nothing else happens
+		w.settle() // both ends assume a restart, and nothing else happens
 		w.nodes[mallory].expect(alice)
 		w.nodes[bob].expect(mallory)
 	})
 }
 
-// What alice said comes back to her.
+// Alice's own packets are reflected to her.
 func TestReflection(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].send(bob, "hello")
@@ -166,7 +166,7 @@ func TestReflection(t *testing.T) {
 	w.settle()
 	w.nodes[alice].send(bob, "more")
 	data := w.nodes[alice].one(kindData)
-	// In the session's own number, so that it is not refused for that.
+	// The packet gets the receiver's session number, so that it is not refused for its number.
 	copy(data[1:], dataHead(w.nodes[alice].peers["bob"].current.own, 0)[1:5])
 	w.nodes[alice].hand(bob, data)
 	if s := w.nodes[alice].stats(bob); s.Refused != 2 {
@@ -175,7 +175,7 @@ func TestReflection(t *testing.T) {
 	w.nodes[alice].expect(bob)
 }
 
-// Different rosters, federations or epochs do not meet.
+// A handshake fails between different rosters, federations or epochs.
 func TestContext(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"context": func(c *Config) { c.Context[31] ^= 1 },
@@ -195,8 +195,8 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// A repeated first message gets the same answer and makes no second session; one
-// from before is refused; neither makes the responder say anything.
+// A repeated first message gets the same answer and creates no second session. An older first message is refused.
+// Neither makes the responder send data.
 func TestRepeatedFirstMessage(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].send(bob, "one")
@@ -226,7 +226,7 @@ func TestRepeatedFirstMessage(t *testing.T) {
 		t.Error("a first message from before a restart was answered")
 	}
 
-	// A responder that forgot everything answers, and that is all.
+	// A restarted responder answers the replay, but sends nothing else.
 	w.restart(bob)
 	w.nodes[bob].hand(alice, old)
 	w.nodes[bob].one(kindAnswer)
@@ -239,7 +239,7 @@ func TestRepeatedFirstMessage(t *testing.T) {
 	}
 }
 
-// The candidate rule: bad answers of all kinds leave the handshake as it was.
+// Invalid answers of all kinds leave the handshake unchanged.
 func TestBadAnswers(t *testing.T) {
 	w := newWorld(t, 3)
 	w.nodes[alice].send(bob, "one")
@@ -266,7 +266,7 @@ func TestBadAnswers(t *testing.T) {
 	w.nodes[bob].expect(alice, "one")
 }
 
-// The same for first messages.
+// Invalid first messages change no state either.
 func TestBadFirstMessages(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].send(bob, "one")
@@ -327,13 +327,13 @@ func TestHandshakeIsRepeated(t *testing.T) {
 			tries = append(tries, p.Try)
 		}
 	}
-	// After 1, 3, 7, 12, 17 s and so on the same; from 60 s on another one. The attempts
-	// say how hard to try.
+	// The same first message is resent after 1, 3, 7, 12 and 17 s and so on, and is replaced after 60 s. Try grows with
+	// each attempt.
 	if want := []int{2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}; !slices.Equal(tries, want) ||
 		len(firsts) != 1 {
 		t.Errorf("attempts %v, want %v; %d more first messages", tries, want, len(firsts))
 	}
-	// The answer is lost twice; the session is one all the same.
+	// The answer is lost twice, and still only one session results.
 	var answers []int
 	for range 2 {
 		w.nodes[bob].hand(alice, first)
@@ -353,8 +353,7 @@ func TestHandshakeIsRepeated(t *testing.T) {
 	}
 }
 
-// The answer is not repeated when its session is gone: the initiator would send
-// into nothing.
+// The answer is not resent once its session has been deleted, because the initiator would then send on a dead session.
 func TestAnswerEndsWithItsSession(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].send(bob, "one")
@@ -434,7 +433,7 @@ func TestRestart(t *testing.T) {
 	w.settle()
 	w.nodes[bob].expect(alice, "arrives")
 
-	// Not more often than every two seconds, whoever repeats old packets.
+	// Replayed packets cause at most one handshake every two seconds.
 	w.nodes[bob].take()
 	old := append(dataHead(1, 1), make([]byte, paddedSizes[0]+tagSize)...)
 	var asked int
@@ -455,7 +454,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// A member whose database is older than it says boots that its peers have seen.
+// A member that was restored from an old database uses an incarnation that its peers have already seen.
 func TestSetIncarnation(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].incarnation = 7
@@ -467,7 +466,7 @@ func TestSetIncarnation(t *testing.T) {
 	w.nodes[alice].send(bob, "two")
 	w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 	if len(w.nodes[bob].take()) != 0 {
-		t.Fatal("an earlier boot was answered")
+		t.Fatal("an earlier incarnation was answered")
 	}
 	w.nodes[alice].SetIncarnation(9)
 	w.Run(handshakeSpacing) // the refused handshake begins again
@@ -532,7 +531,7 @@ func TestExhaustedSessionsAreRekeyed(t *testing.T) {
 	}
 }
 
-// At the last counter a session ends, at both ends; the library would go on.
+// Both ends stop using a session at maxCounter, which the library would not enforce.
 func TestLastCounter(t *testing.T) {
 	w := open(t)
 	s := w.nodes[alice].peers["bob"].current
@@ -555,7 +554,7 @@ func TestLastCounter(t *testing.T) {
 	w.settle()
 	w.nodes[bob].expect(alice, "waits")
 
-	// The receiver's side: sealed properly, counter out of range.
+	// The receiver refuses a correctly encrypted packet whose counter is out of range.
 	p := w.nodes[alice].peers["bob"]
 	p.current.counter = maxCounter
 	var e Effects
@@ -578,8 +577,8 @@ func TestIdleSessionsEnd(t *testing.T) {
 	}
 }
 
-// While something waits to be acknowledged the last session stays, however long no
-// packet gets through: package acked repeats every half minute.
+// The last session is kept while a message is unacknowledged, however long packets are lost, because package acked
+// resends every 30 seconds.
 func TestSessionSurvivesSilence(t *testing.T) {
 	w := open(t)
 	for range 4 * IdleAfter / 30_000 {
@@ -687,7 +686,7 @@ func TestFaults(t *testing.T) {
 		[]string{"alice malformed_packet"}) {
 		t.Error(got)
 	}
-	// A plaintext of no form, under genuine keys.
+	// Send a malformed plaintext under the correct keys.
 	s := w.nodes[alice].peers["bob"].current
 	head := dataHead(s.theirs, s.counter)
 	plain := piece{count: 1, data: []byte("x")}.encode()
@@ -731,7 +730,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// A key that comes later makes a peer one to speak with; one that is known stays.
+// SetKey makes a peer without a key usable, and never replaces a known key.
 func TestSetKey(t *testing.T) {
 	w := newWorld(t, 3)
 	known := w.members[bob].Overlay
@@ -743,7 +742,7 @@ func TestSetKey(t *testing.T) {
 	w.nodes[alice].Machine = m
 	w.members[bob].Overlay = known
 	w.restart(bob)
-	// They differ in what they know, not in the roster.
+	// The two members know different keys, but have the same roster.
 	w.nodes[bob].Machine.cfg.Context = m.cfg.Context
 	w.nodes[alice].send(bob, "too early")
 	w.settle()
@@ -765,8 +764,8 @@ func TestSetKey(t *testing.T) {
 	m.SetKey("stranger", known)
 }
 
-// A card may hold any 32 bytes as overlay key. A member with one that cannot be used,
-// or is not known, is not spoken to; the others are not concerned.
+// A card may hold any 32 bytes as its overlay key. No packets are exchanged with a member whose key is unusable or
+// unknown, and the other members are not affected.
 func TestUnusableKeys(t *testing.T) {
 	w := newWorld(t, 3)
 	for name, key := range map[string][32]byte{

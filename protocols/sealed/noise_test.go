@@ -9,9 +9,8 @@ import (
 	"github.com/flynn/noise"
 )
 
-// What github.com/flynn/noise does that its name does not say, and why this package
-// is written as it is. If one of these fails after an update, the code that works
-// around it can be looked at again; until then it is needed.
+// These tests document the surprising behaviours of github.com/flynn/noise that this package works around. If a test
+// fails after an update of the library, its workaround may no longer be needed.
 
 // pair is a handshake of a pattern with fixed keys.
 func pair(t *testing.T, pattern noise.HandshakePattern, prologues ...string) (i, r *noise.HandshakeState) {
@@ -58,7 +57,7 @@ func read(t *testing.T, s *noise.HandshakeState, m []byte) (*noise.CipherState, 
 	return a, b
 }
 
-// done is KK after both messages.
+// done returns the cipher states of both ends after a complete KK handshake.
 func done(t *testing.T) (i1, i2, r1, r2 *noise.CipherState) {
 	t.Helper()
 	i, r := pair(t, noise.HandshakeKK)
@@ -69,8 +68,8 @@ func done(t *testing.T) (i1, i2, r1, r2 *noise.CipherState) {
 	return
 }
 
-// 1: an ephemeral key of low order spoils the state for the genuine message. Here:
-// TestBadAnswers, a new state for each candidate.
+// An ephemeral key of low order corrupts the state, so the valid message then fails too. This package builds a new
+// state for each answer; see TestBadAnswers.
 func TestNoiseZeroEphemeralPoisons(t *testing.T) {
 	i, r := pair(t, noise.HandshakeKK)
 	m, _, _ := write(t, i, "")
@@ -84,7 +83,7 @@ func TestNoiseZeroEphemeralPoisons(t *testing.T) {
 	}
 }
 
-// 2: so does, in XX, a genuine static key with a bad payload.
+// In XX, a valid static key with a bad payload also corrupts the state.
 func TestNoiseRollbackIsPartial(t *testing.T) {
 	i, r := pair(t, noise.HandshakeXX)
 	m, _, _ := write(t, i, "")
@@ -102,7 +101,7 @@ func TestNoiseRollbackIsPartial(t *testing.T) {
 	}
 }
 
-// 3: the library's own counters end a stream with the first frame lost. Here:
+// The library's implicit counters break a session at the first lost packet. This package uses explicit counters; see
 // TestLossRepetitionReordering.
 func TestNoiseImplicitNonces(t *testing.T) {
 	i1, _, r1, _ := done(t)
@@ -118,8 +117,8 @@ func TestNoiseImplicitNonces(t *testing.T) {
 	}
 }
 
-// 4: with explicit counters it accepts everything twice and any counter. Here:
-// TestLossRepetitionReordering, TestLastCounter.
+// With explicit counters, the library accepts replays and any counter. This package checks both; see
+// TestLossRepetitionReordering and TestLastCounter.
 func TestNoiseExplicitNoncesAreUnchecked(t *testing.T) {
 	i1, _, r1, _ := done(t)
 	seal, open := i1.Cipher(), r1.Cipher()
@@ -133,8 +132,8 @@ func TestNoiseExplicitNoncesAreUnchecked(t *testing.T) {
 	}
 }
 
-// 5: Rekey leaves a Cipher taken before with the old key, and the counter where it
-// was. Here: never called; a session is replaced by a handshake.
+// Rekey changes neither the counter nor a Cipher that was obtained earlier. This package never calls Rekey, and
+// replaces a session by a new handshake.
 func TestNoiseRekeyKeepsOldCipher(t *testing.T) {
 	i1, _, r1, _ := done(t)
 	if _, err := i1.Encrypt(nil, nil, []byte("x")); err != nil {
@@ -155,7 +154,7 @@ func TestNoiseRekeyKeepsOldCipher(t *testing.T) {
 	}
 }
 
-// 6: after Cipher the state itself refuses. Here: only Cipher is used (keys).
+// After a call of Cipher, the CipherState refuses to work. This package uses only the Cipher.
 func TestNoiseCipherInvalidatesState(t *testing.T) {
 	i1, _, _, _ := done(t)
 	i1.Cipher()
@@ -164,7 +163,8 @@ func TestNoiseCipherInvalidatesState(t *testing.T) {
 	}
 }
 
-// 7: no limit of 65,535 bytes. Here: decodePacket knows four sizes, Send MaxMessage.
+// The library does not enforce Noise's limit of 65,535 bytes. In this package, decodePacket accepts four sizes and Send
+// enforces MaxMessage.
 func TestNoiseHasNoSizeLimit(t *testing.T) {
 	i1, _, _, _ := done(t)
 	if ct, err := i1.Encrypt(nil, nil, make([]byte, 100_000)); err != nil || len(ct) != 100_000+tagSize {
@@ -172,7 +172,7 @@ func TestNoiseHasNoSizeLimit(t *testing.T) {
 	}
 }
 
-// 8: KK without keys is found only when it writes. Here: New checks all keys.
+// The library detects missing keys only when it writes a message. In this package, New checks all keys.
 func TestNoiseMissingKeysAreFoundLate(t *testing.T) {
 	s, err := noise.NewHandshakeState(noise.Config{CipherSuite: suite, Pattern: noise.HandshakeKK, Initiator: true,
 		Random: bytes.NewReader(make([]byte, 64))})
@@ -184,7 +184,8 @@ func TestNoiseMissingKeysAreFoundLate(t *testing.T) {
 	}
 }
 
-// 9: the pair is always (to the responder, to the initiator). Here: session.keys.
+// Both ends get the cipher states in the same order, with the direction to the responder first. newSession swaps them
+// for the responder.
 func TestNoiseCipherOrder(t *testing.T) {
 	i1, i2, r1, r2 := done(t)
 	if i1.UnsafeKey() != r1.UnsafeKey() || i2.UnsafeKey() != r2.UnsafeKey() || i1.UnsafeKey() == i2.UnsafeKey() {
@@ -202,8 +203,8 @@ func TestNoiseCipherOrder(t *testing.T) {
 	}
 }
 
-// 10: results are slices of the inside. Here: none of them is used, and the peer's
-// key is cloned before it goes in.
+// The library returns slices of its internal state. This package uses none of them, and clones the peer's key before
+// passing it in.
 func TestNoiseReturnsInternalSlices(t *testing.T) {
 	i, r := pair(t, noise.HandshakeKK)
 	m, _, _ := write(t, i, "")
@@ -220,8 +221,8 @@ func TestNoiseReturnsInternalSlices(t *testing.T) {
 	}
 }
 
-// 11: the prologue is hashed and that is all; an empty one is fine with it. Here: it
-// begins with a constant, and TestContext shows that it counts.
+// The library only hashes the prologue, and accepts an empty prologue. This package's prologue begins with a constant,
+// and TestContext shows that it is bound.
 func TestNoisePrologue(t *testing.T) {
 	for _, c := range []struct {
 		i, r string
@@ -235,8 +236,8 @@ func TestNoisePrologue(t *testing.T) {
 	}
 }
 
-// 12: without Random it takes its own randomness, and then no handshake can be built
-// again. Here: state always passes one, of exactly the 32 bytes that are read.
+// Without Config.Random, the library draws its own ephemeral key, and the handshake cannot be rebuilt. This package
+// always passes exactly the 32 bytes that the library reads.
 func TestNoiseRandomIsTheEphemeral(t *testing.T) {
 	k, err := suite.GenerateKeypair(io.LimitReader(bytes.NewReader(bytes.Repeat([]byte{9}, 99)), 32))
 	if err != nil || !bytes.Equal(k.Private, bytes.Repeat([]byte{9}, 32)) {
@@ -251,9 +252,8 @@ func TestNoiseRandomIsTheEphemeral(t *testing.T) {
 	}
 }
 
-// 2.1 of the payloads (Noise, section 7.5): the first message of KK can be taken
-// twice, can be read with the responder's key alone, and can be forged by a thief of
-// that key. Hence nothing but numbers is in it, and the responder waits.
+// The first message of KK can be replayed, and an attacker with only the responder's key can decrypt and forge it
+// (Noise, section 7.5). So it carries only numbers, and the responder waits for a confirmation.
 func TestNoiseFirstMessageIsWeak(t *testing.T) {
 	i, r := pair(t, noise.HandshakeKK)
 	_, again := pair(t, noise.HandshakeKK)

@@ -12,8 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/drivetest"
 )
 
-// The world of these tests: members by name, and whatever they hand out lies on a
-// table until the test carries it, changed or not.
+// A world holds named members. Their outgoing packets wait until the test delivers them, possibly modified.
 type world struct {
 	*drivetest.World[*node, Event]
 	rng     *rand.ChaCha8
@@ -115,14 +114,14 @@ func (n *node) send(to int, message string) {
 	n.absorb(n.Send(n.w.Now, names[to], []byte(message), 0))
 }
 
-// take removes what lies before a member.
+// take removes and returns a member's outgoing packets.
 func (n *node) take() []Packet {
 	out := n.out
 	n.out = nil
 	return out
 }
 
-// hand gives a member a packet as if it came from another.
+// hand delivers a packet to a member, with from as the claimed sender.
 func (n *node) hand(from int, body []byte) {
 	n.w.Helper()
 	n.absorb(n.Step(n.w.Now, names[from], bytes.Clone(body)))
@@ -146,7 +145,7 @@ func (w *world) settle() {
 	w.Fatal("they never stop talking")
 }
 
-// expect says what a member must have got since the last call, in order.
+// expect checks the messages that a member has received since the last call, in order.
 func (n *node) expect(from int, messages ...string) {
 	n.w.Helper()
 	if len(n.got) != len(messages) {
@@ -160,7 +159,7 @@ func (n *node) expect(from int, messages ...string) {
 	n.got = nil
 }
 
-// stats is what tests look at of a peer.
+// stats holds the state of a peer that tests inspect.
 type stats struct {
 	Established                    bool
 	Sessions, Unconfirmed, Waiting int
@@ -183,7 +182,7 @@ func (n *node) stats(peer int) stats {
 	return s
 }
 
-// open has two members make a session that alice began.
+// open returns two members with a session that Alice has initiated.
 func open(t testing.TB) *world {
 	t.Helper()
 	w := newWorld(t, 3)
@@ -193,7 +192,7 @@ func open(t testing.TB) *world {
 	return w
 }
 
-// one returns the only packet before a member.
+// one returns a member's only outgoing packet.
 func (n *node) one(kind byte) []byte {
 	n.w.Helper()
 	out := n.take()

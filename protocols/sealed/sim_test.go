@@ -14,10 +14,9 @@ import (
 
 var full = flag.Bool("full", false, "the long forms of tests")
 
-// One seed is one history of two members, with a forwarder between them that loses,
-// repeats, delays, reorders, changes and sends to the wrong member, and with
-// restarts. What is handed up was sent, by the member it is said to be from, once
-// for each session; after calm begins, what is sent arrives; no member is blamed.
+// Each random seed gives one run of two members that restart. A forwarder between them loses, duplicates, delays,
+// reorders, modifies and misdirects packets. Every delivered message must have been sent by its claimed sender, and is
+// delivered at most once per session. Once the faults stop, all messages arrive. No member is blamed.
 func TestHistories(t *testing.T) {
 	seeds := uint64(3)
 	if *full {
@@ -37,7 +36,7 @@ func history(t *testing.T, seed uint64) [32]byte {
 	r := rand.New(rand.NewPCG(seed, 1))
 	w.Rand, w.Swap, w.Loss, w.Repeat = r, true, float64(r.IntN(4))/12, 1.0/12
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + r.IntN(1<<r.IntN(13))) }
-	w.Fault = func(int, protocols.Fault) {} // of packets that were changed: here nobody signs them
+	w.Fault = func(int, protocols.Fault) {} // modified packets cause faults, because no overlay signs them here
 	sent, received, last := map[string]bool{}, map[string]int{}, map[string]bool{}
 	trace := sha256.New()
 	const rounds, calm = 600, 400
@@ -81,7 +80,7 @@ func history(t *testing.T, seed uint64) [32]byte {
 				size = 1 + r.IntN(30_000)
 			}
 			message := fmt.Sprintf("%d>%d #%d %s", from, to, round, make([]byte, size))
-			sent[message], last[message] = true, round > calm+40 // handshakes have come to rest
+			sent[message], last[message] = true, round > calm+40 // by then the handshakes have finished
 			w.Do(from, w.nodes[from].Send(w.Now, names[to], []byte(message), 0))
 		}
 		if round < calm && r.IntN(40) == 0 {
