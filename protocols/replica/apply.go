@@ -45,7 +45,8 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 	}
 }
 
-// applyEntry applies the next entry, whose findings are all there, and lets the rest of the replica see its commands.
+// applyEntry applies the next entry, and passes its commands to the other parts of the replica. This node must hold the
+// blobs of all findings that the entry decides.
 func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) error {
 	slot, committee := r.state.slot, r.state.committee
 	x, err := r.state.apply(entry, r.history.blobs.content)
@@ -71,11 +72,11 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 	return nil
 }
 
-// checkpoint stores a snapshot if one is due, and prunes the history (R9). The first unapplied entry has certified the
-// state, so a member never restarts from a state that has diverged.
+// checkpoint stores a snapshot if one is due, and prunes the history (R9). It stores a state only after the next
+// committed entry has confirmed the state's hash, so a member never restarts from a state that has diverged.
 //
-// All members take their snapshots at the same slots. One more follows each upgrade, because a later release may be
-// unable to replay the entries before it.
+// All members take their snapshots at the same slots. An additional snapshot follows each upgrade, because a later
+// release may be unable to replay the entries before the upgrade.
 func (r *Replica) checkpoint(out *Effects) {
 	slot := r.state.slot
 	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) {
@@ -143,7 +144,8 @@ func (r *Replica) changeCommittee() {
 	r.seat = nil
 	r.mempool = newMempool(r.state.seqs)
 	r.relay.sent = nil
-	r.server.announced = 0 // The old agreement is gone, and can no longer tell its members of the closing entry.
+	// The old agreement has ended, so the server must announce the closing entry to the old members.
+	r.server.announced = 0
 }
 
 // stop ends the application of entries for the life of this process (R10).
@@ -158,7 +160,8 @@ func (r *Replica) stop(reason error, out *Effects) {
 	r.operator.abandon(ErrResultUnknown, out)
 }
 
-// release emits Released when a departed member may switch off (M7). A node that has applied again must stay.
+// release emits Released when this node has left the committee and may be switched off (M7). A node that has been
+// admitted again must keep running.
 func (r *Replica) release(out *Effects) {
 	isHost := func(m module.Module) bool { return isGuest(m, r.cfg.Self) }
 	isReleased := r.lineage.hasReleased(r.cfg.Self, r.state.slot) && !slices.ContainsFunc(r.state.modules(), isHost)

@@ -40,8 +40,9 @@ type blobStore struct {
 	content blobSet
 	pins    map[module.Hash]int // number of pinSets that hold each blob; it has the same keys as content
 
-	// listed pins each finding that this member has put into a command, until the log shows that the vote is gone: a
-	// vote is a promise to serve the blob (R5). After a start it pins all blobs, because any of them may be listed.
+	// listed pins each finding that this member has put into a command, until the log shows that the vote is gone,
+	// because a member that votes for a finding must serve its blob (R5). After a start it pins all blobs, because an
+	// earlier process may have voted for any of them.
 	listed pinSet
 }
 

@@ -51,16 +51,17 @@ type Config struct {
 	// Estimate sets the time-outs of the agreement and of downloads. By default nothing is known of any peer.
 	Estimate protocols.Estimator
 
-	// FindingDelay is how long a leader waits while all it has are findings that decide nothing (R8). The default is
-	// 5 seconds. All members should use the same delay, or they will suspect a leader that is merely waiting.
+	// FindingDelay is how long a leader waits before it proposes an entry that contains only findings and decides none
+	// of them (R8). The default is 5 seconds. All members should use the same delay, or they will time out a leader
+	// that is merely waiting.
 	FindingDelay protocols.Time
 
 	// Heartbeat is the longest time between two commands of this member (R6). The default is 6 hours, and
 	// protocols.Never turns it off.
 	Heartbeat protocols.Time
 
-	// RequestLifetime is how long after it first saw a request this member votes no (R4). The default is a week, and
-	// protocols.Never turns it off.
+	// RequestLifetime is the time after which this member votes no on a request that is still open, counted from when
+	// it first saw the request (R4). The default is a week, and protocols.Never turns it off.
 	RequestLifetime protocols.Time
 
 	// KeepEntries and KeepTime say how much of the log this node keeps for its peers (R9). It deletes an entry

@@ -15,14 +15,15 @@ const (
 	// snapshotPatience is how long a node tries to get its next entry after a peer has offered a later snapshot.
 	snapshotPatience = 3
 
-	// downloadPatience is how long a download may go without a new blob before its peer loses its turn.
+	// downloadPatience is how long a download may go without a new blob before this node tries another peer.
 	downloadPatience = 8
 )
 
-// A downloader fetches a snapshot when the entries that this node lacks have been pruned (R9).
+// A downloader fetches a snapshot when peers have pruned the entries that this node lacks (R9).
 //
-// Every entry certifies some snapshot, so a faulty peer can offer a genuine snapshot that nobody keeps. Each offer is
-// therefore downloaded from the peer that made it, f+1 at a time, and the first complete snapshot wins.
+// Every entry certifies some snapshot, so a faulty peer can offer a genuine snapshot that no node keeps. Each snapshot
+// is therefore downloaded from the peer that offered it. Up to f+1 downloads run at a time, and the first complete
+// snapshot is used.
 type downloader struct {
 	history *history
 	lineage *lineage
@@ -80,9 +81,9 @@ func (d *downloader) sources(slot uint64) []module.MemberID {
 
 // request sends the requests that are due for a node whose next slot is slot, and returns when it must be called again.
 //
-// A snapshot leaves a gap in the events, so faulty peers must not be able to force one. Unless f+1 members have pruned
-// the slot, a download waits for snapshotPatience and ends if the slot is applied. That wait begins with the offer,
-// which is the first proof that the slot has an entry at all.
+// A node that installs a snapshot misses the events of the skipped entries, so faulty peers must not be able to force
+// that. Unless f+1 members have pruned the slot, a download therefore waits for snapshotPatience, and is cancelled if
+// the entry arrives meanwhile. The wait begins with the offer, which is the first proof that the slot has been decided.
 func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) protocols.Time {
 	sources, committee := d.sources(slot), d.lineage.newest()
 	isPruned := protocols.Count(sources, committee.Has) > committee.MaxFaulty()
@@ -91,8 +92,8 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 		return isUseless || now >= dl.giveUpAt || !slices.Contains(sources, id)
 	})
 
-	// A peer keeps its turn while its download lasts, and for a time-out after it. So a node does not fetch a snapshot
-	// that it cannot use over and over.
+	// A peer occupies one of the request places while its download lasts, and for one time-out afterwards. This keeps a
+	// node from repeatedly fetching a snapshot that it cannot use.
 	for id := range d.downloads {
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
@@ -161,7 +162,8 @@ func (d *downloader) receive(now protocols.Time, from module.MemberID, blobs blo
 			dl.add(d.history.blobs.content)
 			dl.giveUpAt = now + downloadPatience*d.timeout()
 		}
-		// An answer counts even if another peer was faster. That peer could otherwise make each part cost a time-out.
+		// The answer counts as progress even if another peer has delivered the same blobs first. Otherwise that faster
+		// peer could make each request of this download wait for a time-out.
 		if id == from && (isNew || blobs.has(dl.asked)) {
 			dl.askAt = now
 		}

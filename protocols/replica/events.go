@@ -56,22 +56,24 @@ type Applied struct {
 	Events int         // number of events directly before this one that belong to the entry
 }
 
-// Confirmed is the event for the end of an operator's act. There is exactly one for each ticket, unless the process
-// ends first (R6). It follows the events of the entry that shows the act.
+// Confirmed reports the result of an operator's call of Open, Vote, Withdraw or Submit. There is exactly one such event
+// for each ticket, unless the process ends first (R6). It follows the events of the entry that contains the call's
+// operation.
 type Confirmed struct {
 	Ticket Ticket
 
-	// Request is the request that the act has opened or names. With ErrAlreadyOpen and ErrKeyInUse it is the request
-	// that was open before. It is 0 for a statement.
+	// Request is the request that the call has opened or refers to. With ErrAlreadyOpen and ErrKeyInUse it is the
+	// request that was open before. It is 0 for a statement.
 	Request module.RequestID
 
-	// Err is nil if the act took effect, and otherwise tells why the log skipped it. It is ErrNotMember if this node
-	// departed before the log took the act. Only ErrResultUnknown leaves open whether the act took effect.
+	// Err is nil if the call took effect, and otherwise explains why the log skipped it. It is ErrNotMember if this
+	// node left the committee before the operation entered the log. Only with ErrResultUnknown is it unknown whether
+	// the call took effect.
 	Err error
 }
 
-// Objected is the event for a request that this member votes against without its operator. Err is the error of the
-// module's Check or the reactor's Review, or ErrExpired.
+// Objected reports that this member votes against a request automatically, without its operator. Err is the error of
+// the module's Check or the reactor's Review, or ErrExpired.
 type Objected struct {
 	Request module.RequestID
 	Err     error
@@ -82,16 +84,17 @@ type Objected struct {
 // the problem in its [Status] until it is gone.
 type Failed struct{ Err error }
 
-// Gap is the event for a snapshot from a peer that has replaced the state. This node never emits the events of the
-// slots from From to To-1 (R9).
+// Gap reports that a snapshot from a peer has replaced the state. This node never emits the events of the slots from
+// From to To-1 (R9).
 type Gap struct{ From, To uint64 }
 
-// Released is the event that allows a departed member to switch off: it holds a certificate of the next committee, so
-// honest members of that committee hold the closing entry (M7). Each process emits it at most once for a departure.
+// Released reports that a member that has left the committee may be switched off. The node holds a certificate of the
+// next committee, which proves that honest members of that committee hold the old committee's last entry (M7). Each
+// process emits the event at most once for a departure.
 type Released struct{}
 
-// Diverged is the event for a committed entry that follows a different state than this member's. The likely cause is a
-// module that is not deterministic. The replica applies no further entries and signs nothing more (R10).
+// Diverged reports that the state hash in a committed entry differs from the hash of this member's state. The likely
+// cause is a module that is not deterministic. The replica applies no further entries and signs nothing more (R10).
 type Diverged struct{ Slot uint64 }
 
 // Halted is the event for an entry that this member cannot apply. Err wraps ErrPanic if a module has panicked, and is a

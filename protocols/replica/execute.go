@@ -84,7 +84,8 @@ func (x *execution) applyCommand(cmd *Command) []receipt {
 			r.request, r.err = x.applyOp(skipped.Author, op)
 			isForged = errors.Is(r.err, module.ErrForged)
 		}
-		// A vote after the end is not worth an event: the votes of the slowest honest members are always late.
+		// A vote on a request that has ended causes no event, because the votes of the slowest honest members are
+		// always late.
 		if r.err == nil || errors.Is(r.err, ErrNotOpen) {
 			continue
 		}

@@ -42,8 +42,9 @@ func (t tally) without(decisions []decision) tally {
 	return after
 }
 
-// decisions returns the findings that have reached the threshold. One finding can void another, so their order matters.
-// They are ordered by their median position in the voters' lists, because most voters of a decision are honest.
+// decisions returns the findings that have reached the threshold. One finding can invalidate another, so their order
+// matters. They are ordered by their median position in the voters' lists. Most voters of a decision are honest, so
+// faulty members cannot control the median.
 func (t tally) decisions(committee module.Committee) []decision {
 	voters := make(map[module.Hash][]module.MemberID)
 	positions := make(map[module.Hash][]int)

@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// minFetchTimeout is the floor of fetchTimeout. An answer can have a megabyte, and round trips say nothing of
-// bandwidth.
+// minFetchTimeout is the lower bound of fetchTimeout. An answer can have a megabyte, and a short round-trip time does
+// not imply a high bandwidth.
 const minFetchTimeout = 4 * second
 
 // fetchTimeout returns how long this node waits for an answer before it asks another peer.
@@ -19,9 +19,9 @@ func (r *Replica) fetchTimeout() protocols.Time {
 	return max(8*r.cfg.Estimate.Pace(r.cfg.Self, r.lineage.newest().Members).Bound, minFetchTimeout)
 }
 
-// A fetch spreads requests over the peers that may have something (R9). It keeps requests open at f+1 members, so one
-// of them is honest, and a peer that answers slowly delays only its own request. Any number of the other peers may be
-// faulty, so they take their turns separately. The zero value is ready to use.
+// A fetch distributes requests over the peers that may have the data that this node needs (R9). It keeps requests open
+// at f+1 members, so at least one of them is honest, and a slow peer delays only its own request. Any number of the
+// non-member peers may be faulty, so they are asked in a separate rotation. The zero value is ready to use.
 type fetch struct {
 	// memberTurn and otherTurn count the sources passed, so that successive requests go to successive peers.
 	memberTurn, otherTurn int
@@ -29,8 +29,8 @@ type fetch struct {
 	expires map[module.MemberID]protocols.Time // the peers that owe an answer, and until when
 }
 
-// due returns the sources to ask now, so that f+1 members of a committee and as many other sources owe an answer. It
-// also returns when the next of their time-outs ends.
+// due returns the peers to ask now, so that requests are outstanding at f+1 members of the committee and at as many
+// other peers. It also returns when the next of these requests times out.
 func (f *fetch) due(
 	now protocols.Time, sources []module.MemberID, committee module.Committee, timeout func() protocols.Time,
 ) ([]module.MemberID, protocols.Time) {
@@ -60,7 +60,7 @@ func (f *fetch) due(
 	return ask, deadline
 }
 
-// choose returns the next sources of a group, so that count of the group owe an answer.
+// choose returns the next peers of group to ask, so that requests are outstanding at count peers of the group.
 func (f *fetch) choose(group []module.MemberID, turn *int, count int) []module.MemberID {
 	var ask []module.MemberID
 	for owing := protocols.Count(group, f.owes); owing+len(ask) < min(count, len(group)); *turn++ {
@@ -76,7 +76,7 @@ func (f *fetch) owes(id module.MemberID) bool {
 	return ok
 }
 
-// done records that a peer no longer owes an answer.
+// done records that no request is outstanding at a peer any more.
 func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
 
 // A follower fetches the entries and the decided findings that this node lacks (R9).

@@ -9,8 +9,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxKeptSize is the size in bytes of the entries after a checkpoint at which all before that checkpoint is deleted,
-// however recent. Entries are held in memory, and faulty leaders can fill each of theirs.
+// maxKeptSize limits the size in bytes of the kept entries. Once the entries after a checkpoint reach this size,
+// everything before that checkpoint is deleted, however recent it is. The limit is needed because entries are held in
+// memory, and faulty leaders can propose entries of the maximum size.
 const maxKeptSize = 64 << 20
 
 // A history is the recent part of the log that this node keeps, in memory and on disk (R9).
@@ -93,7 +94,7 @@ func (h *history) length() uint64 { return h.first + uint64(len(h.proofs)) }
 // proof returns a slot's entry with its certificate. The slot must be kept.
 func (h *history) proof(slot uint64) []byte { return h.proofs[slot-h.first] }
 
-// append adds the next entry. Its record can wait, because peers send a lost entry again.
+// append adds the next entry. Its record is deferred, because peers resend an entry that a crash has lost.
 func (h *history) append(proof []byte, out *Effects) {
 	saveLater(out, numberedKey(recordEntry, h.length()), proof)
 	h.proofs = append(h.proofs, proof)
@@ -118,7 +119,8 @@ func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *
 	saveLater(out, numberedKey(recordCheckpoint, slot), codec.Write(cp.form))
 }
 
-// prune deletes all that precedes the newest checkpoint that is old enough: in bytes, or both in entries and in time.
+// prune deletes everything before the newest checkpoint that is old enough. A checkpoint is old enough if maxKeptSize
+// bytes of entries follow it, or if it exceeds both the limit in entries and the limit in time.
 func (h *history) prune(date int64, keepEntries uint64, keepTime protocols.Time, out *Effects) {
 	size, slot := 0, h.length()
 	for _, cp := range slices.Backward(h.checkpoints) {
@@ -147,7 +149,7 @@ func (h *history) deleteBefore(slot uint64, out *Effects) {
 	h.first = slot
 }
 
-// restart replaces all before a slot by a peer's snapshot. proof is the entry of that slot.
+// restart replaces the history before slot by a peer's snapshot. proof is the certified entry of that slot.
 func (h *history) restart(slot uint64, proof []byte, date int64, snapshot blobSet, out *Effects) {
 	h.deleteBefore(slot, out)
 	if h.length() == slot {

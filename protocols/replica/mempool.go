@@ -56,8 +56,9 @@ func (q *authorQueue) advance(seq uint64) {
 	}
 }
 
-// add stores a correctly signed command, unless it is outdated. Among commands with one sequence number, only the
-// author can tell which is the newest, so a command that another member has passed on replaces none of them.
+// add stores a correctly signed command, unless it is outdated. Only the author knows which of its commands with the
+// same sequence number is the newest. So a command that another member has forwarded never replaces a stored command
+// with the same number.
 func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
 	q := &p[cmd.Author]
 	switch {

@@ -7,26 +7,27 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Limits for the acts that wait for the log.
+// Limits for the operator's calls whose operations are not in the log yet.
 const (
 	maxQueuedOps   = 4096
 	maxQueuedBytes = 4 * MaxOpenBytes
 )
 
-// A Ticket identifies an act within this process. An act is one call of Open, Vote, Withdraw or Submit. Tickets start
-// at 1. An act that has a ticket ends with a [Confirmed] event.
+// A Ticket identifies one call of Open, Vote, Withdraw or Submit within this process. Such a call is called an act.
+// Tickets start at 1. Each act that has a ticket ends with a [Confirmed] event.
 //
-// Acts enter the log in the order of the calls. They are held in memory only, so that an old disk cannot repeat them
-// (R6). If the process ends before the event, the result is unknown.
+// Acts enter the log in the order of the calls. They are held in memory only, so that restoring an old disk cannot
+// repeat them (R6). If the process ends before the event, the result is unknown.
 type Ticket uint64
 
 // OpenOptions are the optional parts of a request.
 type OpenOptions struct {
-	// Deadline is a date in Unix milliseconds, or 0. From then on by its own clock each member votes no, even if it had
-	// voted yes. The request can still be approved until the log shows these votes.
+	// Deadline is a time in Unix milliseconds, or 0. Once a member's own clock has passed the deadline, that member
+	// votes no, even if it had voted yes. The request can still be approved until these votes are in the log.
 	Deadline int64
 
-	// Approve adds the operator's yes. Without it, this member's policy reviews the request like any other.
+	// Approve adds the operator's yes vote. Without it, this member's policy reviews the request like any other
+	// request.
 	Approve bool
 
 	// Key is an idempotency key of at most MaxKeySize arbitrary bytes, or empty. The request carries it, so a caller
@@ -129,7 +130,7 @@ func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {
 	return r.operator.add(ops)
 }
 
-// An operator holds what the operator has done and the log does not yet show. It is never persisted (R6).
+// An operator queues the operator's calls whose operations are not in the log yet. It is never persisted (R6).
 type operator struct {
 	// queue is in the order of the calls. Each command of this process begins with a prefix of it.
 	queue []step
@@ -160,8 +161,9 @@ func (o *operator) add(ops []Op) (Ticket, error) {
 
 func (o *operator) ops() []Op { return protocols.Map(o.queue, func(s step) Op { return s.op }) }
 
-// confirm takes an applied command of this process. That command begins with a prefix of the queue, which confirm
-// removes. An act ends with its last step or with the first step that the log has skipped.
+// confirm processes an applied command of this process. That command begins with a prefix of the queue, which confirm
+// removes. An operator's call is finished with its last operation, or with the first operation that the log has
+// skipped.
 func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 	done := 0
 	var ended Ticket

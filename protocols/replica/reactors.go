@@ -16,8 +16,8 @@ const (
 	lastRetry  = 10 * minute
 )
 
-// A reactorSet consults this node's reactors. A reactor that panics costs this member only what that call would have
-// returned: its state is private, so the replicated state is unharmed (R10).
+// A reactorSet calls this node's reactors. If a reactor panics, this member loses only the result of that call. The
+// reactor's state is private, so the replicated state is unharmed (R10).
 type reactorSet struct {
 	self   module.MemberID
 	date   func() int64
@@ -31,14 +31,14 @@ type reactorSet struct {
 	refused map[Op]refusal
 }
 
-// A refusal is why and until when a statement is held back.
+// A refusal records why the log has refused a statement, and when this member may submit it again.
 type refusal struct {
 	err     error
 	delay   protocols.Time
 	retryAt protocols.Time
 }
 
-// A desire is what the reactors want at one moment.
+// A desire holds the combined results of the reactors' Desired methods at one moment.
 type desire struct {
 	statements []Op          // without those that are held back
 	findings   []module.Hash // at most MaxFindings; all have passed Check
@@ -46,7 +46,7 @@ type desire struct {
 	deadline   protocols.Time
 }
 
-// consult asks the reactors of the modules in force what they want, lower modules first.
+// consult calls Desired on the reactors of the modules in force, lower modules first.
 func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 	d := desire{blobs: make(blobSet), deadline: protocols.Never}
 	var desired []Op
@@ -83,7 +83,8 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 	return d
 }
 
-// addFinding lists a finding if it passes Check. It returns an error only if the operator should hear of the reason.
+// addFinding adds a finding to d if it passes Check. It returns an error only if the failure should be reported to the
+// operator.
 func (rs *reactorSet) addFinding(d *desire, name string, finding []byte) error {
 	if len(finding) > module.MaxBlobSize {
 		return ErrTooLarge

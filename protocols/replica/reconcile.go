@@ -12,8 +12,8 @@ import (
 // The largest statement fits in a command beside the most findings and votes.
 const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxStatementSize)
 
-// reconcile consults the reactors and sends a command if the state lacks something that this node wants (R6).
-// It returns when it must be called again even if nothing changes.
+// reconcile consults the reactors, and sends a command if the state does not yet reflect this node's statements,
+// findings and votes (R6). It returns when it must be called again even if nothing changes.
 func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 	var problems problemSet
 	d := r.reactors.consult(now, &problems)
@@ -43,8 +43,9 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 	ops = append(ops, r.reviewer.votes(now, acts, problems, out)...)
 	needed := ops
 
-	// Relays come last, because a guest can make the log skip what follows its statement (R3). Once half of this
-	// member's budget is spent, relays cause no command and only fill one up to minCommandCost (R8).
+	// Guests' statements come last, because a forged statement makes the log skip the rest of the command (R3). Once
+	// half of this member's rate limit is used up, they no longer trigger a command. They are only added to a command
+	// that is sent anyway, up to the size minCommandCost, which that command is charged in any case (R8).
 	relays := r.relay.ops(r.state)
 	if surplusAt := r.mempool[r.seat.self].budget.When(authorBurst / 2); now >= surplusAt {
 		ops = fill(ops, relays, maxOpsSize)
@@ -80,7 +81,7 @@ func fill(ops, more []Op, size int) []Op {
 // needsCommand reports whether this member must sign a command to bring about findings and ops. It signs none merely to
 // take back a finding that its module would refuse anyway (R6).
 func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
-	// sent is what the state will show of this member if it signs nothing more.
+	// sent is this member's last command, which the state will reflect if the member signs no further command.
 	sent := r.seat.pending
 	if sent == nil {
 		if !r.seat.hasFreshCommand {
@@ -107,8 +108,9 @@ func isSubsequence(part, whole []Op) bool {
 	return len(part) == 0
 }
 
-// sendCommand signs a command with the next sequence number and sends it to all members. That number comes from the
-// state alone, so a command can be valid only if its author knew all of its own earlier ones.
+// sendCommand signs a command with the next sequence number and sends it to all members. The sequence number is taken
+// from the state alone, so a command can be valid only if its author has seen all of its own earlier commands in the
+// log.
 func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effects) error {
 	s := r.seat
 	cmd := &Command{Author: s.self, Seq: r.state.seqs[s.self] + 1, Nonce: r.cfg.Nonce, Findings: d.findings, Ops: ops}
@@ -153,7 +155,8 @@ func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
 // observe takes note of what an applied command has carried into the log for this node.
 func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Command, receipts []receipt, out *Effects) {
 	for i, op := range cmd.Ops {
-		// A faulty member could put a guest's statement behind a forgery, to make the others drop it.
+		// A faulty member could place a guest's statement after a forged operation, so that the log skips it. The other
+		// members must then keep the statement and relay it themselves.
 		if op.Kind != OpRelay || errors.Is(receipts[i].err, ErrAfterForgery) {
 			continue
 		}

@@ -24,7 +24,8 @@ type relayed struct {
 	statement Op // what the guest would put into a command if it were a member
 	op        Op // the OpRelay that stands for it
 
-	// slot is the number of entries that the guest had applied. It may have made the same statement in one of them.
+	// slot is the number of entries that the guest had applied when it sent the statement. An equal statement in one of
+	// those entries is an earlier submission.
 	slot uint64
 }
 
@@ -53,7 +54,8 @@ func (rl *relay) forget(id module.MemberID) {
 	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.guest == id })
 }
 
-// ops returns the waiting statements that are valid in a state. The others stay, because a guest may be ahead.
+// ops returns the waiting statements that are valid in s. The other statements stay queued, because their guests may be
+// ahead of this member in the log.
 func (rl *relay) ops(s *state) []Op {
 	var ops []Op
 	for _, w := range rl.waiting {
@@ -67,7 +69,8 @@ func (rl *relay) ops(s *state) []Op {
 	return ops
 }
 
-// observe takes an OpRelay that a slot has executed. If it carried this node's own statement, observe returns that.
+// observe processes an OpRelay that the entry at slot has executed. If the operation carried this node's own statement,
+// observe returns that statement.
 func (rl *relay) observe(op Op, slot uint64) (statement Op, isOwn bool) {
 	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.op == op && w.slot <= slot })
 	if rl.sent == nil || rl.sent.op != op {

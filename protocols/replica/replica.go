@@ -15,7 +15,7 @@ type Replica struct {
 	cfg   Config
 	state *state
 
-	// What this node has of the log.
+	// This node's copy of the log.
 	history *history
 	lineage *lineage
 
@@ -24,21 +24,21 @@ type Replica struct {
 	// signs no command.
 	unapplied []*Entry
 
-	// How it exchanges the log with its peers.
+	// The exchange of the log with peers.
 	peers      peerTable
 	server     server
 	follower   follower
 	downloader downloader
 
-	// What it wants to put into the log.
+	// The sources of this node's commands.
 	operator operator
 	reactors *reactorSet
 	reviewer reviewer
 	relay    relay
 	problems problemSet // those of the last reconcile
 
-	// Its part in the agreement. seat is nil if this node is not in state.committee, has stopped, or has not been up to
-	// date since its start or the last switch.
+	// This node's part in the agreement. seat is nil if this node is not in state.committee, has stopped, or has not
+	// been up to date since its start or the last change of committee.
 	seat        *seat
 	mempool     mempool // belongs to state.committee
 	voteRecords voteRecords
@@ -146,7 +146,8 @@ func (r *Replica) resume(records []protocols.Record) error {
 	return nil
 }
 
-// begin seals the state of the empty log. A release that has outgrown the charter waits for a snapshot instead (U3).
+// begin initializes the state of the empty log. A release that no longer supports the charter's versions waits for a
+// snapshot instead (U3).
 func (r *Replica) begin() error {
 	for _, v := range r.state.versions.inForce {
 		if err := supports(r.state.installed, v); isOutdated(err) {
@@ -300,8 +301,8 @@ func (r *Replica) UpToDate() bool {
 // Committee returns the current committee. The caller must not modify it.
 func (r *Replica) Committee() module.Committee { return r.state.committee }
 
-// Local returns what a module's reactor may know. It is valid until the next call of Tick. Its Version is 0 while the
-// module is not in force; the caller must then not call the reactor.
+// Local returns the [module.Local] for the reactor of the module name. It is valid until the next call of Tick. Its
+// Version is 0 while the module is not in force, and the caller must then not call the reactor.
 func (r *Replica) Local(now protocols.Time, name string) module.Local {
 	return r.reactors.local(now, name)
 }

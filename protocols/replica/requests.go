@@ -162,7 +162,8 @@ func (t *requestTable) fits(author module.MemberID, size int) bool {
 	return len(t.byAuthor[author]) < MaxOpenRequests && size <= MaxOpenBytes
 }
 
-// admits returns ErrOverQuota if a member may not open r, or ErrAlreadyOpen or ErrKeyInUse with the request in its way.
+// admits returns ErrOverQuota if r exceeds its author's quota. If r conflicts with an open request, admits returns the
+// ID of that request with ErrAlreadyOpen or ErrKeyInUse.
 func (t *requestTable) admits(r *request) (module.RequestID, error) {
 	for _, other := range t.byAuthor[r.author] {
 		switch {
@@ -188,7 +189,8 @@ func (t *requestTable) add(r *request) {
 	t.byAuthor[r.author] = append(t.byAuthor[r.author], r)
 }
 
-// takeParts removes what an author has sent ahead, and returns it if it has count parts. A count of 0 begins anew.
+// takeParts removes the parts of a large request that author has sent so far, and returns them if there are exactly
+// count parts. A count of 0 starts a new request.
 func (t *requestTable) takeParts(author module.MemberID, count int) (chunked, error) {
 	sent := t.parts[author]
 	delete(t.parts, author)

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// maxReviews is the number of policy votes in one command. They cost less than the minimum charge for a command,
-	// so the requests of others cannot use up this member's budget (R8).
+	// maxReviews is the largest number of automatic votes in one command. Together they cost less than the minimum
+	// charge for a command, so other members' requests cannot use up this member's rate limit (R8).
 	maxReviews = 256
 
 	// reviewsSize is the room in bytes that each command reserves for them.
 	reviewsSize = maxReviews * (opOverhead + 8)
 )
 
-// A reviewer casts this member's votes on the requests that its operator leaves alone (R4).
+// A reviewer casts this member's votes on the requests on which its operator has not voted (R4).
 type reviewer struct {
 	reactors *reactorSet
 	lifetime protocols.Time

@@ -10,12 +10,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A seat is what a replica has only as a member of the current committee. Each committee has its own (M6).
+// A seat holds the state that a replica has only while it is a member of the current committee. Each committee gets a
+// new seat (M6).
 type seat struct {
 	committee module.Committee
 	self      int // index in the committee
 
-	// agreement has the slot after the last committed entry open.
+	// agreement is the consensus instance. Its open slot is the slot after the last committed entry.
 	agreement *agree.Machine
 
 	// pending is the newest command that this process has signed, or nil if its sequence number has been used.
@@ -122,8 +123,9 @@ func (r *Replica) greet(now protocols.Time, id module.MemberID, out *Effects) {
 	}
 }
 
-// handleCommitteeMessage handles a message for the current committee and drops one for any other. The sender of an
-// early message repeats it when this member has joined; the sender of a late one learns of the switch from an extent.
+// handleCommitteeMessage handles a message for the current committee, and drops a message for any other committee. The
+// sender of a message for a later committee repeats it when this member has joined that committee. The sender of a
+// message for an earlier committee learns from a msgExtent that it is behind.
 func (r *Replica) handleCommitteeMessage(now protocols.Time, from module.MemberID, m message, out *Effects) {
 	s := r.seat
 	if s == nil || m.number != uint64(s.committee.Number) {
@@ -178,7 +180,8 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 		case agree.Decided:
 			entry := decodeProof(event.Proof)
 			if entry == nil {
-				// More than f members are faulty. No state precedes the zero entry, so this member stops at it.
+				// More than f members are faulty. The zero entry matches no state, so this member stops when it reaches
+				// that entry.
 				r.unapplied = append(r.unapplied, new(Entry))
 				continue
 			}
@@ -192,9 +195,9 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 	}
 }
 
-// voteDelay is the least time that a leader waits while all it has are votes that end no request (R8). The wait covers
-// the message delay in which the votes that policies cast together reach the leader. It is short because an operator's
-// call waits for its vote.
+// voteDelay is the least time in milliseconds that a leader waits if its commands contain only votes that end no
+// request (R8). The members' policies vote at about the same time, and the delay lets these votes reach the leader and
+// share one entry. The delay is short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
 // host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.

@@ -48,8 +48,8 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 	return true
 }
 
-// extent returns the message that tells which entries this node keeps. It is also the answer to a request that the node
-// cannot serve: what the peer lacks may have been pruned.
+// extent returns the message that announces which entries this node keeps. It is also the answer to a request that the
+// node cannot serve, because the requested data may have been pruned.
 func (s *server) extent() message {
 	e := extent{first: s.history.first, length: s.history.length()}
 	return message{kind: msgExtent, body: codec.Write(e.form)}

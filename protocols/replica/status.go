@@ -38,7 +38,7 @@ type Status struct {
 	Round  uint32
 	Leader module.MemberID
 
-	// NotVoting tells why this node casts no votes in the agreement, and is nil if it votes. It is ErrNotMember,
+	// NotVoting is the reason why this node casts no votes in the agreement, or nil if it votes. It is ErrNotMember,
 	// ErrBehind, the same error as Stopped, or a reason of package agree.
 	NotVoting error
 

@@ -7,9 +7,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A node that has missed several switches may have no peer left: the members no longer talk to it if it was removed,
-// and it does not know the members that came later. The methods in this file let its driver fetch the closing entries
-// from any node, outside the links of members.
+// A node that has missed several changes of committee may have no peer left: the members no longer connect to it if it
+// was removed, and it does not know the members that joined later. The methods in this file let its driver fetch the
+// closing entries from any node, without a link between members.
 
 // Committees returns the founders and all committees that a verified closing entry names, indexed by number. The last
 // one can be ahead of [Replica.Committee]. The caller must not modify the result.

@@ -78,7 +78,8 @@ func supports(installed map[string]module.Module, v ModuleVersion) error {
 	return nil
 }
 
-// An announcement is the only statement of the built-in module: all that a member's release can run.
+// An announcement is the only statement of the built-in module. It lists all modules and versions that a member's
+// release can run.
 type announcement []versionRange
 
 func (a *announcement) form(c *codec.Codec) {
@@ -90,8 +91,9 @@ func (a *announcement) form(c *codec.Codec) {
 	c.Check(len(*a) <= maxModules)
 }
 
-// A versionTable is the built-in module (U1, U2). Its only proposal is a ModuleVersion. As a finding it needs the
-// announcements of all members, and as a request those of t members.
+// A versionTable is the built-in module (U1, U2). Its only proposal is to put a ModuleVersion in force. As a finding,
+// the proposal passes Check once all members have announced support for that version. As a request, it passes once t
+// members have.
 type versionTable struct {
 	// inForce lists the modules with a positive version: the built-in module, those of the charter, and then those that
 	// were added. It is part of the image rather than of Snapshot, because it says which modules the image has.
@@ -258,7 +260,8 @@ func (r *versionReactor) Desired(local module.Local) (statements, findings [][]b
 	return statements, findings
 }
 
-// Review leaves an early upgrade to the operator, because it stops the members that lack the version.
+// Review leaves a request for an upgrade to the operator, because the upgrade stops the members whose release lacks the
+// new version.
 func (r *versionReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
 
 // Waits reports each next version that this release runs or that any member has announced. A member on the older
