@@ -41,8 +41,8 @@ const (
 )
 
 // book is the address book. It exists because libp2p forgets a peer's addresses 15 minutes after the peer disconnects.
-// Besides the configured addresses, it holds the addresses at which each member was last reached, those in its newest
-// card, and the private addresses that it has gossiped. Addresses from DHT answers never enter the book.
+// Apart from the configured addresses, it holds the addresses at which each member was last reached, those in its
+// newest card, and the private addresses that it has gossiped. Addresses from DHT answers never enter the book.
 type book struct {
 	mu       sync.Mutex
 	roster   map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
