@@ -76,7 +76,7 @@ func (f *fetch) owes(id module.MemberID) bool {
 	return ok
 }
 
-// done records that no request is outstanding at a peer any more.
+// done records that a request is no longer outstanding at a peer.
 func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
 
 // A follower fetches the entries and the decided findings that this node lacks (R9).
