@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 )
 
-// What can be wrong with a payee or an amount.
+// Errors for an invalid address or amount.
 var (
 	ErrAddress = errors.New("bad address")
 	ErrNetwork = errors.New("address of another network")
@@ -21,11 +21,11 @@ var (
 // maxAddress is the length of the longest bech32 string (BIP 173).
 const maxAddress = 90
 
-// ParseAddress returns the scriptPubKey of an address of the network: P2PKH, P2SH, or a witness program of any version
-// (BIP 173, BIP 350). The script is one that DustLimit accepts.
+// ParseAddress returns the scriptPubKey of an address of the given network: P2PKH, P2SH, or a witness program of any
+// version (BIP 173, BIP 350). [DustLimit] accepts every script that it returns.
 //
-// Errors are ErrAddress and ErrNetwork. They quote the text unless it looks like a secret, and say what it is if it is
-// something else that people take for an address, such as a URI or a Lightning invoice.
+// Errors wrap [ErrAddress] or [ErrNetwork]. The error message quotes s unless s looks like a secret. If s is something
+// that people mistake for an address, such as a URI or a Lightning invoice, the message identifies it.
 func ParseAddress(network Network, s string) ([]byte, error) {
 	script, networks, err := decodeAddress(s)
 	if err != nil {
@@ -41,8 +41,8 @@ func ParseAddress(network Network, s string) ([]byte, error) {
 	return script, nil
 }
 
-// ParseDefinedAddress is ParseAddress without future witness versions: the script is one that TypeOf accepts. It is
-// for addresses that the federation stores and pays on its own later, such as the refund address of a bond.
+// ParseDefinedAddress is like [ParseAddress], but rejects future witness versions, so [TypeOf] accepts every script
+// that it returns. Use it for addresses that the federation stores now and pays automatically later.
 func ParseDefinedAddress(network Network, s string) ([]byte, error) {
 	script, err := ParseAddress(network, s)
 	if err != nil {
@@ -55,8 +55,8 @@ func ParseDefinedAddress(network Network, s string) ([]byte, error) {
 	return script, nil
 }
 
-// DefinedScript is ParseDefinedAddress without the explanation, which takes far longer than the parsing. It is for long
-// lists of texts that strangers choose, such as the names of miners.
+// DefinedScript is like [ParseDefinedAddress], but returns false instead of an error, because building the error
+// message takes far longer than parsing. Use it for long lists of untrusted strings, such as the user names of miners.
 func DefinedScript(network Network, s string) (script []byte, ok bool) {
 	script, networks, err := decodeAddress(s)
 	if err != nil || !slices.Contains(networks, network) {
@@ -68,9 +68,9 @@ func DefinedScript(network Network, s string) (script []byte, ok bool) {
 	return script, true
 }
 
-// decodeAddress returns the script of an address and the networks on which it is valid; test networks share prefixes.
-// btcd's DecodeAddress is not used, because it refuses future witness versions, reads a version 1 program of 20 bytes
-// as version 0, and accepts public keys.
+// decodeAddress returns the script of an address and the networks on which the address is valid. There may be several,
+// because test networks share prefixes. It does not use btcd's DecodeAddress, which rejects future witness versions,
+// reads a version 1 program of 20 bytes as version 0, and accepts public keys.
 func decodeAddress(s string) (script []byte, networks []Network, err error) {
 	if len(s) > maxAddress {
 		return nil, nil, errors.New("is longer than any address")
@@ -100,7 +100,7 @@ func decodeAddress(s string) (script []byte, networks []Network, err error) {
 	return nil, nil, errors.New("is not a Bitcoin address; it may be one of another currency")
 }
 
-// witnessScript returns the script that the 5-bit words of a bech32 or bech32m address stand for.
+// witnessScript converts the 5-bit words of a bech32 or bech32m address to a scriptPubKey.
 func witnessScript(words []byte, checksum bech32.Version) ([]byte, error) {
 	if len(words) == 0 || words[0] > 16 {
 		return nil, errors.New("has no witness version from 0 to 16")
@@ -137,7 +137,8 @@ func joinNetworks(networks []Network) string {
 	return text
 }
 
-// EncodeAddress is the address of a scriptPubKey of one of the five types, or of a future witness version.
+// EncodeAddress returns the address of a scriptPubKey. The script must have a [ScriptType] or a future witness version;
+// otherwise the error wraps [ErrAddress].
 func EncodeAddress(network Network, script []byte) (string, error) {
 	if isFutureWitness(script) {
 		words, err := bech32.ConvertBits(script[2:], 8, 5, true)

@@ -8,12 +8,12 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// What this package needs of the curve. All of it is public data, so the time it
-// takes reveals nothing. With the build tag exponents, which is for simulations
-// (see crypto/internal/secp), another file takes the place of this one.
+// This file holds the elliptic curve operations of this package. They handle only public data, so they need not run in
+// constant time. Simulations use the build tag exponents (see crypto/internal/secp), which replaces this file with
+// curve_exponents.go.
 
-// point is a public key in both forms, since to decompress one costs as much as a
-// third of a child.
+// A point is a public key. It is stored both compressed and in affine coordinates, because decompression costs a third
+// as much as deriving a child key.
 type point struct {
 	compressed [33]byte
 	affine     btcec.JacobianPoint // Z is 1
@@ -45,7 +45,7 @@ func (p point) bytes() [33]byte { return p.compressed }
 
 func (p point) x() [32]byte { return [32]byte(p.compressed[1:]) }
 
-// even is the one of p and -p whose y is even.
+// even returns p or -p, whichever has an even y coordinate.
 func (p point) even() point {
 	if p.affine.Y.IsOdd() {
 		p.affine.Y.Negate(1).Normalize()

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 )
 
-// point is a public key of the group of exponents.
+// A point is a public key in the insecure, fast group that replaces secp256k1 in simulations.
 type point struct{ bip445.TweakCtx }
 
 func parsePoint(compressed [33]byte) (point, error) {
@@ -46,7 +46,8 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 	return point{c}, nil
 }
 
-// execute verifies a spend by key, of which the script engine knows the curve only.
+// execute verifies input i. It checks key-path signatures itself, because the script engine supports only the real
+// curve.
 func execute(tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher, valid *txscript.SigCache) error {
 	if !txscript.IsPayToTaproot(prevout.PkScript) || len(tx.TxIn[i].Witness) != 1 {
 		return runScripts(tx, i, prevout, shared, f, valid)

@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// Descriptor is the output descriptor of receive and change addresses with its
-// checksum, tr(xpub/<0;1>/*)#checksum (BIP 380, 386, 389): any descriptor wallet
-// can import it to watch the federation's coins.
+// Descriptor returns the output descriptor of the receive and change addresses, in the form tr(xpub/<0;1>/*)#checksum
+// (BIP 380, 386, 389). A descriptor wallet can import it to watch the federation's UTXOs.
 func (k Key) Descriptor() string {
 	return k.descriptor(fmt.Sprintf("<%d;%d>", Receive, Change))
 }
 
-// BranchDescriptor is the output descriptor of one branch with its checksum,
-// tr(xpub/0/*)#checksum, for software that does not know multipath descriptors (BIP 389).
+// BranchDescriptor returns the output descriptor of one branch, such as tr(xpub/0/*)#checksum. It is for software that
+// does not support multipath descriptors (BIP 389).
 func (k Key) BranchDescriptor(b Branch) string { return k.descriptor(fmt.Sprint(uint32(b))) }
 
 func (k Key) descriptor(branch string) string {
@@ -27,8 +26,8 @@ const (
 	checksumCharset = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 )
 
-// descriptorChecksum computes the 8-character checksum, or returns false if s has
-// a character that descriptors do not. Source: BIP 380, Checksum.
+// descriptorChecksum computes the 8-character checksum of BIP 380. It returns false if s contains a character that is
+// not allowed in a descriptor.
 func descriptorChecksum(s string) (string, bool) {
 	generator := [5]uint64{0xf5dee51989, 0xa9fdca3312, 0x1bab10e32d, 0x3706b1677a, 0x644d626ffd}
 	c := uint64(1)
@@ -41,7 +40,8 @@ func descriptorChecksum(s string) (string, bool) {
 			}
 		}
 	}
-	// Each character gives 5 bits at once and 2 more with its two neighbours.
+	// The low 5 bits of each character's position form one symbol. The high bits of every three characters form another
+	// symbol.
 	group, size := 0, 0
 	for _, r := range s {
 		pos := strings.IndexRune(inputCharset, r)

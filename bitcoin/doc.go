@@ -1,37 +1,34 @@
-// Package bitcoin is everything about Bitcoin that needs no network, disk or
-// clock: units, addresses derived from a threshold key, payout lists, payout
-// transactions, sighashes and PSBTs. It handles public data only and is
-// deterministic: two members with the same inputs build the same bytes.
+// Package bitcoin provides the Bitcoin building blocks that need no network, disk or clock: units, addresses derived
+// from a threshold key, payout lists, PSBTs, and the verification of signed transactions. It handles only public data
+// and is deterministic, so two members with the same inputs compute the same bytes.
 //
-// # From a threshold key to an address
+// # Addresses
 //
-// A Key is the 33-byte threshold public key with a chain code, that is, a
-// synthetic extended public key in the shape of BIP 328 (depth 0, no parent).
-// Addresses are its unhardened grandchildren /branch/index, each the internal
-// key of a key-path-only Taproot output (BIP 86). Derive also returns the tweaks
-// that signers of BIP 445 apply: (I_L of the branch, plain), (I_L of the index,
-// plain), (TapTweak, x-only).
+// A [Key] is a 33-byte threshold public key with a chain code. It is a synthetic extended public key as in BIP 328,
+// with depth 0 and no parent. Each address is a key-path-only Taproot output (BIP 86), whose internal key has the
+// unhardened path /branch/index. [Key.Derive] also returns the tweaks that BIP 445 signers apply: a plain tweak for the
+// branch, a plain tweak for the index, and the x-only Taproot tweak.
 //
-// # From a payout list to a transaction
+// # Payout lists
 //
-// A PayoutList names who is paid what. Its ID does not depend on the file format
-// or the order of rows. BuildPayout turns (list, coins, fee rate, change index,
-// lock time) into one transaction and nothing else does: whoever is asked to sign
-// builds it again from its own data and compares (package policy).
+// A [PayoutList] holds the payees and amounts of one payout. [ParseList] reads a list from CSV or JSON. The list's ID
+// does not depend on the file format or on the order of the rows.
 //
-// Sizes are exact, not estimated, because every input is a Taproot key-path spend
-// with a 64-byte signature (SIGHASH_DEFAULT):
+// # Transaction sizes
 //
-//	virtual bytes = 10.5 + 57.5*inputs + 43*outputs   (all outputs P2TR, counts < 253)
+// [SignedWeight] is exact, because the federation spends every input by the Taproot key path with a 64-byte signature
+// (SIGHASH_DEFAULT). For P2TR outputs, and fewer than 253 inputs and outputs each:
+//
+//	virtual bytes = 10.5 + 57.5*inputs + 43*outputs
 //
 // # Signing for other software
 //
-// A Root is a threshold key without a network or a fixed layout of paths. PSBT.Slots finds the key paths and leaves
-// that a Root can sign in any PSBT, and PSBT.WithSignatures adds the signatures. BIP322Sighash, EncodeBIP322 and
-// VerifyBIP322 sign and verify messages for an address.
+// A [Root] is a threshold key without a network or a fixed layout of paths. [PSBT.Slots] finds the key paths and script
+// leaves that a Root can sign in a PSBT, and [PSBT.WithSignatures] adds the signatures. [BIP322Sighash], [EncodeBIP322]
+// and [VerifyBIP322] sign and verify messages for an address.
 //
-// # What is not guaranteed
+// # Limits
 //
-// Nothing here knows the chain: whether a coin exists, is unspent or deep enough
-// is for package policy, which asks the member's own node.
+// This package has no access to the blockchain. It cannot check that an output exists, is unspent or is confirmed.
+// Package bitcoin/chain reads the blockchain, and package modules/wallet selects UTXOs and builds payments.
 package bitcoin

@@ -13,21 +13,21 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 )
 
-// Branch is the first step of a Path: what the address is for.
+// A Branch is the first step of a [Path]. It identifies the purpose of an address.
 type Branch uint32
 
-// The branches of a federation key. Bond and deposit outputs carry a
-// script path as well, so only their internal keys come from Derive.
+// The branches of a federation's key. Bond and deposit outputs also have a script path, so [Key.Derive] provides only
+// their internal keys.
 const (
 	Receive Branch = iota // /0/i, addresses given to payers
 	Change                // /1/i, change of our own transactions
 	Bond                  // /2/0
 	Deposit               // /3/i
 	Reserve               // /4/i, the fee reserve of the bonds
-	Pool                  // /5/0, rewards of a mining pool, and what paydays leave of them
+	Pool                  // /5/0, a mining pool's rewards and change
 )
 
-// Application is the first of the eight branches, /8 to /15, for the modules of applications.
+// Application is the first of the eight branches, /8 to /15, that are reserved for modules that applications define.
 const Application Branch = 8
 
 // Branches is the number of branches of a key.
@@ -44,11 +44,11 @@ type Path struct {
 	Index  uint32 // < 2^31
 }
 
-// ErrPath means a path that is not /branch/index of this federation.
+// ErrPath means that a derivation path is not allowed: it is hardened, is too long, or has an unknown branch.
 var ErrPath = errors.New("bad derivation path")
 
-// ErrIndex means an index without a key. It happens with probability 2^-127;
-// use the next index.
+// ErrIndex means that BIP 32 defines no key for an index, which happens with a probability of about 2^-127. Use the
+// next index instead.
 var ErrIndex = errors.New("derivation index has no key")
 
 func (p Path) String() string { return fmt.Sprintf("/%d/%d", p.Branch, p.Index) }
@@ -60,15 +60,16 @@ func (p Path) check() error {
 	return nil
 }
 
-// Key is a threshold public key as the root of unhardened derivation.
+// A Key is a threshold public key from which the addresses of one network are derived (BIP 32, unhardened). It is
+// immutable and safe for concurrent use.
 type Key struct {
 	network  Network
 	root     node
-	branches [named]step  // computed once: it halves the cost of Derive
+	branches [named]step  // precomputed, which halves the cost of Derive
 	cache    *derivations // nil: none
 }
 
-// step is a child with the tweak that led to it.
+// A step is a child key, together with the tweak that derives it from its parent.
 type step struct {
 	node
 	tweak [32]byte
@@ -80,15 +81,15 @@ type node struct {
 	chain [32]byte
 }
 
-// ChainCode is the chain code of a federation's key: the tagged hash of federation
-// id and key. A commitment in this place costs nothing on chain, and it keeps
-// apart the addresses of two federations that were ever to hold the same key.
+// ChainCode returns the BIP 32 chain code of a federation's key, which is the tagged hash of the federation's ID and
+// the key. Two federations therefore have different addresses even if they hold the same key. This commitment takes no
+// space on the chain.
 func ChainCode(federation [32]byte, key [33]byte) [32]byte {
 	return *chainhash.TaggedHash([]byte("frostfed/v1/chain code"), federation[:], key[:])
 }
 
-// NewKey makes the root from the plain (33-byte, parity kept) threshold key. It
-// returns an error if pub is not a point of the curve.
+// NewKey returns the Key for the compressed threshold public key pub. It returns an error if the network is unknown or
+// pub is not a point on the curve.
 func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
 	if !network.Valid() {
 		return Key{}, fmt.Errorf("threshold key: %v is unknown", network)
@@ -106,14 +107,13 @@ func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
 	return k, nil
 }
 
-// Network is the network of the key's addresses.
+// Network returns the network of the key's addresses.
 func (k Key) Network() Network { return k.network }
 
-// PublicKey is the plain threshold key.
+// PublicKey returns the compressed threshold public key, without any tweak.
 func (k Key) PublicKey() [33]byte { return k.root.point.bytes() }
 
-// Xpub is the BIP 32 serialization with depth 0, parent fingerprint 0 and child
-// number 0 (BIP 328).
+// Xpub returns the BIP 32 serialization of the key. Its depth, parent fingerprint and child number are 0 (BIP 328).
 func (k Key) Xpub() string {
 	// version 4 + depth 1 + fingerprint 4 + child 4 + chain code 32 + key 33 = 78
 	b := make([]byte, 0, 78+4)
@@ -125,13 +125,13 @@ func (k Key) Xpub() string {
 	return base58.Encode(append(b, chainhash.DoubleHashB(b)[:4]...))
 }
 
-// Fingerprint identifies the key to wallets: the first 4 bytes of its hash (BIP 32).
+// Fingerprint returns the first 4 bytes of the key's HASH160, by which wallets identify the key (BIP 32).
 func (k Key) Fingerprint() [4]byte {
 	pub := k.PublicKey()
 	return [4]byte(address.Hash160(pub[:]))
 }
 
-// Derived is one output of a Key.
+// Derived describes one Taproot output that is derived from a [Key].
 type Derived struct {
 	Path        Path
 	InternalKey [32]byte // x-only
@@ -163,8 +163,8 @@ func (k Key) Derive(p Path) (Derived, error) {
 		return Derived{}, err
 	}
 	d := Derived{Path: p, InternalKey: leaf.point.x()}
-	// Without a script tree the key is tweaked all the same: an internal key
-	// used bare could hide a script path (BIP 341, constructing outputs).
+	// The internal key is tweaked even though there is no script tree. BIP 341 recommends this, because an untweaked
+	// key could hide a script path.
 	tapTweak := *chainhash.TaggedHash(chainhash.TagTapTweak, d.InternalKey[:])
 	out, err := leaf.point.even().addBase(tapTweak)
 	if err != nil {
@@ -188,7 +188,7 @@ func (k Key) branch(b Branch) (step, error) {
 	return k.root.child(uint32(b))
 }
 
-// child is CKDpub of BIP 32: (I_L*G + K, I_R), and the tweak I_L.
+// child implements CKDpub of BIP 32. It returns the child (I_L*G + K, I_R) and the tweak I_L.
 func (n node) child(index uint32) (step, error) {
 	mac := hmac.New(sha512.New, n.chain[:])
 	parent := n.point.bytes()
@@ -200,9 +200,9 @@ func (n node) child(index uint32) (step, error) {
 	return step{node{child, [32]byte(i[32:])}, tweak}, err
 }
 
-// taproot returns the output key Q = even(P) + t*G, compressed so that its first
-// byte tells the parity a control block needs, and t = TapTweak(P || root).
-// root is empty for outputs without scripts. Source: BIP 341, taproot_tweak_pubkey.
+// taproot implements taproot_tweak_pubkey of BIP 341. It returns the tweak t = TapTweak(P || root) and the output key Q
+// = even(P) + t*G. Q is compressed, so its first byte holds the parity that a control block needs. root is empty for an
+// output without scripts.
 func taproot(internal [32]byte, root []byte) (out [33]byte, tweak [32]byte, err error) {
 	tweak = *chainhash.TaggedHash(chainhash.TagTapTweak, internal[:], root)
 	even, err := parsePoint([33]byte(append([]byte{2}, internal[:]...)))

@@ -6,10 +6,9 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 )
 
-// WithLeaf is the output with the internal key of d that one script can spend
-// apart from the key: a tree of a single leaf of version 0xc0. The last tweak commits
-// to the script. control is what a spend by script puts behind it in the witness, 33
-// bytes. It returns ErrIndex where Derive would.
+// WithLeaf returns an output with the same internal key as d, and a script tree that consists of the single leaf script
+// (leaf version 0xc0). The last tweak of the result commits to that script. control is the 33-byte control block, which
+// follows the script in the witness of a script-path spend. The error is [ErrIndex] if the tweak is invalid.
 func (d Derived) WithLeaf(network Network, script []byte) (out Derived, control []byte, err error) {
 	root := txscript.NewBaseTapLeaf(script).TapHash()
 	key, tweak, err := taproot(d.InternalKey, root[:])

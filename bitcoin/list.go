@@ -13,16 +13,15 @@ import (
 	"github.com/frostfed/frostfed/internal/codec"
 )
 
-// Limits of a payout list. A transaction of 400,000 weight units holds at most
-// 3,225 outputs of P2WPKH, the smallest type in use (31 bytes, 124 units), so a
-// longer list cannot be paid; the other limits bound what a decoder allocates.
+// The limits of a payout list. A standard transaction of 400,000 weight units has room for at most 3,225 P2WPKH
+// outputs, the smallest common type (31 bytes). The other limits bound the memory that a decoder allocates.
 const (
 	MaxPayees    = 3225
 	MaxReference = 64      // bytes
 	MaxListFile  = 1 << 20 // bytes of a CSV or JSON file
 )
 
-// What can be wrong with a list apart from its payees.
+// Errors for an invalid payout list.
 var (
 	ErrDuplicatePayee = errors.New("duplicate payee")
 	ErrTooManyPayees  = errors.New("too many payees")
@@ -31,24 +30,24 @@ var (
 	ErrRest           = errors.New(`bad use of the amount "rest"`)
 )
 
-// Payee is one output to be made.
+// A Payee is one output that a payout creates.
 type Payee struct {
 	Script []byte // a scriptPubKey that DustLimit accepts
 	Amount Sat    // at least the dust limit of the script
-	Label  string // for people; not part of the list's identity
+	Label  string // a note for people, which does not affect the list's ID
 }
 
-// PayoutList says who is paid what. Make it with ParseList, NewPayoutList or
-// DecodePayoutList; Payees are then valid, distinct and sorted by script.
+// A PayoutList holds the payees and amounts of one payout. Create it with [ParseList], [NewPayoutList] or
+// [DecodePayoutList], which guarantee that Payees are valid, distinct and sorted by script.
 type PayoutList struct {
 	Network Network
-	// Reference makes two lists of the same amounts different, e.g. "week 47":
-	// a list is paid once, so a repeated payment needs a reference of its own.
+	// Reference is a name for the list, such as "week 47". A list is paid only once, so paying the same amounts again
+	// requires a new reference.
 	Reference string
 	Payees    []Payee
 
-	// Rest is the scriptPubKey that gets all that is left after Payees and fees, or nil. It is not among Payees, which
-	// may then be empty.
+	// Rest is the scriptPubKey that receives all funds that remain after Payees and fees are paid, or nil. It must not
+	// also be in Payees. If Rest is set, Payees may be empty.
 	Rest []byte
 }
 
@@ -63,14 +62,14 @@ func NewPayoutList(network Network, reference string, payees []Payee) (PayoutLis
 	return NewPayoutListWithRest(network, reference, payees, nil)
 }
 
-// NewPayoutListWithRest is NewPayoutList for a list that pays all that is left to the scriptPubKey rest.
+// NewPayoutListWithRest is like [NewPayoutList], but the list also pays all remaining funds to the scriptPubKey rest.
 func NewPayoutListWithRest(network Network, reference string, payees []Payee, rest []byte) (PayoutList, error) {
 	l := PayoutList{Network: network, Reference: reference, Payees: slices.Clone(payees), Rest: slices.Clone(rest)}
 	slices.SortFunc(l.Payees, func(a, b Payee) int { return bytes.Compare(a.Script, b.Script) })
 	return l, l.check()
 }
 
-// check holds for every list that this package returns.
+// check verifies the invariants of a list. Every list that this package returns without an error satisfies them.
 func (l PayoutList) check() error {
 	switch {
 	case !l.Network.Valid():
@@ -127,7 +126,7 @@ func checkPayee(script []byte, amount Sat) error {
 	return nil
 }
 
-// Total is the sum of all amounts. It does not include the rest.
+// Total returns the sum of the amounts of Payees. It does not include the amount that Rest receives.
 func (l PayoutList) Total() Sat {
 	var total Sat
 	for _, p := range l.Payees {
@@ -136,13 +135,18 @@ func (l PayoutList) Total() Sat {
 	return total
 }
 
-// Encode is the canonical form: version 1, network, reference (1-byte length),
-// 2-byte count, then per payee in order of script its amount (8 bytes) and script
-// (1-byte length), then the script of the rest (1-byte length) if there is a rest.
-// Labels are left out: members may annotate their own files.
+// Encode returns the canonical encoding of the list, which consists of:
+//
+//   - the version (1) and the network, 1 byte each;
+//   - the reference, with a 1-byte length;
+//   - the number of payees, in 2 bytes;
+//   - for each payee in the order of scripts, the amount in 8 bytes and the script with a 1-byte length;
+//   - the script Rest with a 1-byte length, if it is set.
+//
+// Labels are omitted, so that each member can use its own labels.
 func (l PayoutList) Encode() []byte { return codec.Write(l.form) } // lengths were checked when the list was made
 
-// DecodePayoutList reads what Encode writes and accepts nothing else.
+// DecodePayoutList decodes the output of [PayoutList.Encode]. It rejects invalid lists and non-canonical encodings.
 func DecodePayoutList(data []byte) (PayoutList, error) {
 	var l PayoutList
 	if err := codec.Parse(data, l.form); err != nil {
@@ -165,7 +169,7 @@ func (l *PayoutList) form(c *codec.Codec) {
 	}
 }
 
-// ID is the tagged hash of the canonical form.
+// ID returns the tagged hash of the list's canonical encoding.
 func (l PayoutList) ID() PayoutID {
 	return PayoutID(*chainhash.TaggedHash([]byte("frostfed/v1/payout list"), l.Encode()))
 }

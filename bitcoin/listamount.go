@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// A unit is what the amounts of a payout file count.
+// A unit is a denomination in which a payout file states its amounts.
 type unit struct {
 	name     string
 	decimals int // one unit is 10^decimals satoshi
@@ -19,12 +19,14 @@ var (
 	unitSat = unit{"satoshi", 0}
 )
 
-// columnUnits are the names that the amount column of a CSV file may have: the units that Electrum offers.
+// columnUnits maps each allowed heading of a CSV file's amount column to its unit. They are the units that Electrum
+// offers.
 var columnUnits = map[string]unit{
 	"btc": unitBTC, "mbtc": {"mBTC", 5}, "bits": {"bits", 2}, "sats": unitSat, "sat": unitSat,
 }
 
-// parse reads digits with at most the decimals of the unit, without floating point. The error is ErrAmount.
+// parse converts a decimal number in the unit u to satoshi, without floating-point arithmetic. The number may have at
+// most u.decimals decimal places. Errors wrap ErrAmount.
 func (u unit) parse(s string) (Sat, error) {
 	if strings.HasSuffix(s, "!") {
 		err := fmt.Errorf("%w: %s is Electrum's sign for all that is left", ErrAmount, quote(s))

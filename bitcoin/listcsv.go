@@ -16,7 +16,7 @@ type csvList struct {
 	*listParser
 	sawReference bool
 	columns      int  // 0 before the header or the first payee
-	cells        int  // of the header or the first payee, with empty cells at the end
+	cells        int  // cells in the header or first payee row, including empty trailing cells
 	unit         unit // zero if the file has no header
 }
 
@@ -49,7 +49,7 @@ func (c *csvList) row(line int, row []string) {
 	for i := range row {
 		row[i] = strings.TrimSpace(row[i])
 	}
-	// Spreadsheets write empty cells, and rows of them, beside what was ever typed in.
+	// Spreadsheets often export empty trailing cells and empty rows.
 	for len(row) > 0 && row[len(row)-1] == "" {
 		row = row[:len(row)-1]
 	}
@@ -62,8 +62,8 @@ func (c *csvList) row(line int, row []string) {
 			return
 		}
 	}
-	// Empty cells count against the header too. Otherwise the amount 600,000 before an empty label would be read as 600
-	// with the label 000.
+	// A row must not have more cells than the header, even if the extra cells are empty. Otherwise the amount "600,000"
+	// followed by an empty label would be read as the amount 600 with the label "000".
 	if cells < c.columns || cells > c.cells || len(row) > c.columns {
 		err := fmt.Errorf("%w: %s has %d columns instead of %d",
 			ErrFormat, quote(strings.Join(row, ",")), cells, c.columns)
@@ -101,9 +101,9 @@ func (c *csvList) preamble(line int, row []string) bool {
 	return true
 }
 
-// rowAmount reads an amount in the unit of the header. Electrum's lists have no header, and count in whichever unit
-// the wallet shows, by default mBTC. Electrum accepts any number of decimals in any unit, and printf's %f writes 6, so
-// only the 8 decimals with which Bitcoin programs print BTC are taken as a sign of the unit.
+// rowAmount parses an amount in the unit that the header specifies. Without a header, the amount must have exactly 8
+// decimal places, which is how Bitcoin software prints BTC. Any other number is ambiguous: Electrum's lists have no
+// header and use the unit that the wallet displays, which is mBTC by default.
 func (c *csvList) rowAmount(line int, text string) Sat {
 	if c.unit != (unit{}) {
 		return c.amount(line, c.unit, text)

@@ -11,7 +11,7 @@ import (
 // MaxListProblems is the number of problems after which ParseList stops reading.
 const MaxListProblems = 50
 
-// ListError says what is wrong with a payout file. It unwraps to the errors of all its problems.
+// A ListError reports the problems in a payout file. It unwraps to the errors of all these problems.
 type ListError struct {
 	File     string
 	Problems []ListProblem // 1 to MaxListProblems, in the order of the file
@@ -20,10 +20,10 @@ type ListError struct {
 // A ListProblem is one thing that is wrong with a payout file.
 type ListProblem struct {
 	Line int // from 1; 0 if it concerns the whole file
-	// Err is of class ErrAddress, ErrNetwork, ErrAmount, ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees,
-	// ErrRest or ErrFormat.
+	// Err wraps ErrAddress, ErrNetwork, ErrAmount, ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees, ErrRest
+	// or ErrFormat.
 	Err error
-	Fix string // what the author of the file can do; never empty
+	Fix string // advice on how to correct the file; never empty
 }
 
 // Error returns one line "FILE:LINE: cause: fix" for each problem, and a summary if there are several. The text
@@ -46,7 +46,7 @@ func (e *ListError) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Hint says what to do next.
+// Hint returns advice on how to correct the file.
 func (e *ListError) Hint() string {
 	if len(e.Problems) == 1 {
 		return e.Problems[0].Fix
@@ -63,7 +63,7 @@ func (e *ListError) Unwrap() []error {
 	return errs
 }
 
-// fixes are for errors that have no hint of their own.
+// fixes holds the default advice for each kind of error. It is used if the error carries no hint.
 var fixes = []struct {
 	err error
 	fix string

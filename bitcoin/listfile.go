@@ -44,14 +44,14 @@ type listParser struct {
 	payees    []Payee
 	rest      []byte
 	rows      int            // read so far, valid or not
-	lines     map[string]int // script to the line that names it first
+	lines     map[string]int // maps each script to the line on which it first appears
 	total     Sat
 	problems  []ListProblem
 	stopped   bool // the rest of the file is not read
 	unitless  bool // an amount whose unit is unclear was reported
 }
 
-// fail notes a problem, if err is not nil.
+// fail records a problem if err is not nil.
 func (p *listParser) fail(line int, err error) {
 	if err == nil || p.stopped {
 		return
@@ -60,13 +60,14 @@ func (p *listParser) fail(line int, err error) {
 	p.stopped = len(p.problems) == MaxListProblems
 }
 
-// stop notes a problem after which the file cannot be read further.
+// stop records a problem that makes the remainder of the file unreadable.
 func (p *listParser) stop(line int, err error) {
 	p.fail(line, err)
 	p.stopped = true
 }
 
-// failUnit notes that the unit of an amount is unclear. It does so once, since one fix serves the whole file.
+// failUnit records that the unit of an amount is ambiguous. Only the first such problem is recorded, because one
+// correction fixes the whole file.
 func (p *listParser) failUnit(line int, err error) {
 	if !p.unitless {
 		p.fail(line, err)
@@ -98,12 +99,12 @@ func (p *listParser) setReference(line int, text string) {
 	p.reference = text
 }
 
-// restAmount stands for the word rest on the way from listParser.amount to listParser.add.
+// restAmount is the value that listParser.amount returns for the word "rest", and that listParser.add recognizes.
 const restAmount Sat = -1
 
 func isRest(text string) bool { return strings.EqualFold(text, "rest") }
 
-// amount reads an amount. It returns 0 after it has noted a problem.
+// amount parses an amount. If the amount is invalid, it records the problem and returns 0.
 func (p *listParser) amount(line int, u unit, text string) Sat {
 	if isRest(text) {
 		return restAmount
@@ -113,7 +114,8 @@ func (p *listParser) amount(line int, u unit, text string) Sat {
 	return amount
 }
 
-// add checks one row and takes it in. An amount of 0 is one whose problem was noted; the address is still checked.
+// add validates one row and adds it to the list. An amount of 0 means that the amount was invalid and has already been
+// reported. The address is checked in that case too.
 func (p *listParser) add(line int, addr string, amount Sat, label string) {
 	if p.rows++; p.rows > MaxPayees {
 		p.stop(line, fmt.Errorf("%w: at most %d fit into a transaction", ErrTooManyPayees, MaxPayees))
@@ -156,7 +158,7 @@ func invalidUTF8(data []byte) int {
 	return -1
 }
 
-// lineAt is the line of the byte at offset, from 1.
+// lineAt returns the number of the line that contains the byte at offset, counting from 1.
 func lineAt(data []byte, offset int) int {
 	return 1 + bytes.Count(data[:min(offset, len(data))], []byte("\n"))
 }

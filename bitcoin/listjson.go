@@ -10,13 +10,14 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// jsonList reads tokens one by one: the standard decoder keeps only the last of repeated keys, accepts keys in
-// another case, and knows no line numbers. After a syntax error the parser is stopped, and all methods return at once.
+// A jsonList parses a JSON payout file token by token. json.Unmarshal is unsuitable: it keeps only the last of several
+// equal keys, ignores the case of keys, and reports no line numbers. After a syntax error the parser is stopped, and
+// all methods return immediately.
 type jsonList struct {
 	*listParser
 	data []byte
 	dec  *json.Decoder
-	seen int // bytes whose line ends are counted in past
+	seen int // past is the number of newlines in data[:seen]
 	past int
 }
 
@@ -34,7 +35,8 @@ func (p *listParser) parseJSON(data []byte) {
 	}
 }
 
-// document reads the rest of the outer object: our own form, or that of sendmany, whose keys are addresses.
+// document reads the outer object after its opening brace. The object has either frostfed's own format or the format of
+// Bitcoin Core's sendmany, whose keys are addresses.
 func (j *jsonList) document() {
 	known := make(map[string]bool)
 	sendmany := false
@@ -108,9 +110,10 @@ func (j *jsonList) pair() {
 	j.bad("expected an address and an amount in brackets")
 }
 
-// btc reads an amount of Bitcoin Core or Electrum. It returns 0 after it has noted a problem.
+// btc parses an amount in BTC as Bitcoin Core and Electrum write it. If the amount is invalid, it records the problem
+// and returns 0.
 func (j *jsonList) btc(text string) Sat {
-	if isDigits(text) { // lnd's sendmany, for one, takes satoshi in the same form
+	if isDigits(text) { // lnd's sendmany, for example, uses the same format with satoshi
 		err := fmt.Errorf("%w: %s has no decimal point, so it could be BTC or satoshi", ErrAmount, quote(text))
 		j.failUnit(j.line(), hint.Add(err, `if the list is in BTC, write whole amounts as in 2.0; `+
 			`if it is in satoshi, use CSV with the header "address,sats"`))
@@ -196,8 +199,8 @@ func (j *jsonList) token() json.Token {
 	return token
 }
 
-// line is where the last token ended. It counts on from the last call, so that a
-// long file is scanned once and not once per row.
+// line returns the number of the line on which the last token ended. It resumes counting where the previous call
+// stopped, so that the file is scanned only once.
 func (j *jsonList) line() int {
 	end := int(j.dec.InputOffset())
 	j.past += bytes.Count(j.data[j.seen:end], []byte("\n"))

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// Network is a Bitcoin network. The zero value is none of them. The numbers are
-// part of canonical encodings and never change.
+// A Network identifies a Bitcoin network. The zero value is invalid. The numeric values are part of canonical encodings
+// and must never change.
 type Network uint8
 
 // The networks. Testnet is testnet4.
@@ -33,7 +33,7 @@ var networks = [...]struct {
 	Simnet:  {"simnet", &chaincfg.SimNetParams},
 }
 
-// ParseNetwork returns the network of that name.
+// ParseNetwork returns the network with the given name: mainnet, testnet4, signet, regtest or simnet.
 func ParseNetwork(name string) (Network, error) {
 	var known []string
 	for n := Mainnet; n.Valid(); n++ {
@@ -55,6 +55,6 @@ func (n Network) String() string {
 	return networks[n].name
 }
 
-// Params returns btcd's parameters of n, shared and not to be modified. It panics
-// if n is not Valid: a Network is checked where it enters the program.
+// Params returns btcd's parameters for the network, which the caller must not modify. The network must be valid, so
+// check [Network.Valid] wherever a Network is read from input.
 func (n Network) Params() *chaincfg.Params { return networks[n].params }

@@ -15,7 +15,7 @@ const askForAddress = "ask the payee for an ordinary on-chain address"
 var secretText = regexp.MustCompile(
 	`\b[5KL9c][[:alnum:]]{49,52}\b|[[:alpha:]]prv[[:alnum:]]{20}|\b[[:xdigit:]]{64}\b|([a-z]{3,8} +){11}`)
 
-// nonAddresses are texts that people paste in place of an address. The first match counts.
+// nonAddresses lists the kinds of text that people paste by mistake in place of an address. The first match is used.
 var nonAddresses = []struct {
 	pattern   *regexp.Regexp
 	what, fix string
@@ -38,8 +38,8 @@ var nonAddresses = []struct {
 		"remove the character, which may be invisible"},
 }
 
-// explainNonAddress returns the ErrAddress for a text that does not decode. cause completes the sentence "TEXT ...",
-// and is used if the text is nothing that we know by sight.
+// explainNonAddress returns an error that wraps ErrAddress for a string that could not be decoded. If s matches no
+// known pattern, the message is the quoted string followed by cause.
 func explainNonAddress(s string, cause error) error {
 	if secretText.MatchString(head(s)) {
 		return hint.Add(fmt.Errorf("%w: it looks like a private key or a seed phrase, and is not shown", ErrAddress),
@@ -53,10 +53,12 @@ func explainNonAddress(s string, cause error) error {
 	return fmt.Errorf("%w: %s %w", ErrAddress, quote(s), cause)
 }
 
-// head bounds the part of a text that is searched. It is longer than what quote shows, by more than any secret.
+// head returns the prefix of s that is searched for patterns. The prefix exceeds what quote shows by more than the
+// length of any secret, so a secret that quote would show in part is still detected.
 func head(s string) string { return s[:min(len(s), maxAddress+120)] }
 
-// quote returns input for an error message: quoted, cut to the length of an address, and never a secret.
+// quote formats untrusted input for an error message. It quotes s and truncates it to the length of an address. If s
+// looks like a secret, it returns a placeholder instead.
 func quote(s string) string {
 	if secretText.MatchString(head(s)) {
 		return "(a text that looks like a secret)"

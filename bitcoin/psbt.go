@@ -12,19 +12,18 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// MaxPSBT bounds a binary PSBT. A standard transaction has at most 1,738 key-path
-// inputs; wallets add about 200 bytes to each, or the whole previous transaction.
+// MaxPSBT is the maximum size of a binary PSBT in bytes. A standard transaction has at most 1,738 key-path inputs, and
+// wallets add about 200 bytes to each input, or the whole previous transaction.
 const MaxPSBT = 4 << 20
 
-// What can be wrong with a PSBT apart from its transaction.
+// Errors for an invalid or unsupported PSBT.
 var (
 	ErrPSBT        = errors.New("bad PSBT")
 	ErrSighashType = errors.New("sighash type is neither SIGHASH_DEFAULT nor SIGHASH_ALL")
 )
 
-// PSBT is a decoded partially signed transaction from elsewhere (BIP 174 version 0 or BIP
-// 370 version 2, with the Taproot fields of BIP 371). Nothing in it is believed: Spend and
-// Extract check what it claims.
+// A PSBT is a decoded partially signed Bitcoin transaction of version 0 (BIP 174) or version 2 (BIP 370), with the
+// Taproot fields of BIP 371. Its content is untrusted: decoding checks only that it is well-formed.
 type PSBT struct{ packet *psbt.Packet }
 
 // DecodePSBT reads a PSBT, binary or base64 (surrounding white space allowed).
@@ -34,7 +33,7 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 	if err != nil {
 		return nil, err
 	}
-	if crowdedPSBT(data) {
+	if hasTooManyFields(data) {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, errPSBTFields)
 	}
 	if data, err = psbtVersion0(data); err == nil {
@@ -80,17 +79,17 @@ func binaryPSBT(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// Bytes is the PSBT in binary, of version 0.
+// Bytes returns the PSBT in the binary format of version 0.
 func (p *PSBT) Bytes() ([]byte, error) {
 	var b bytes.Buffer
 	err := p.packet.Serialize(&b)
 	return b.Bytes(), err
 }
 
-// Tx is the unsigned transaction. Do not modify it.
+// Tx returns the unsigned transaction, which the caller must not modify.
 func (p *PSBT) Tx() *wire.MsgTx { return p.packet.UnsignedTx }
 
-// Spent returns the output that an input spends, as the PSBT has it; nil if it does not say.
+// Spent returns the output that an input spends according to the PSBT, or nil if the PSBT does not contain that output.
 func (p *PSBT) Spent(input int) *wire.TxOut {
 	in, op := p.packet.Inputs[input], p.Tx().TxIn[input].PreviousOutPoint
 	if tx := in.NonWitnessUtxo; in.WitnessUtxo == nil && tx != nil && int(op.Index) < len(tx.TxOut) && tx.TxHash() == op.Hash {
@@ -128,10 +127,9 @@ func equalOutputs(a, b *wire.TxOut) bool {
 	return a.Value == b.Value && bytes.Equal(a.PkScript, b.PkScript)
 }
 
-// Extract returns the signed transaction of a finished PSBT, after the script
-// engine has accepted every input. The spent outputs are the PSBT's own claim,
-// which is safe: each signature commits to all of them. Inputs must be Taproot
-// key-path spends. Errors are ErrPSBT, ErrTx and *SignatureError.
+// Extract returns the signed transaction of a fully signed PSBT, after the script engine has verified every input. All
+// inputs must be Taproot key-path spends with SIGHASH_DEFAULT. The spent outputs are taken from the PSBT itself, which
+// is safe because each signature commits to all of them. Errors wrap [ErrPSBT] or [ErrTx], or are a *[SignatureError].
 func (p *PSBT) Extract() (*wire.MsgTx, error) {
 	var signatures [][64]byte
 	var prevouts []*wire.TxOut

@@ -15,16 +15,16 @@ import (
 // psbtMagic begins every PSBT.
 var psbtMagic = []byte("psbt\xff")
 
-// Types of fields. What a transaction of version 0 says, version 2 says in fields of its own
-// (BIP 370).
+// The key types of PSBT fields. Version 2 (BIP 370) replaces the unsigned transaction of version 0 with separate
+// fields.
 const (
 	globalUnsignedTx = 0x00 // version 0 only
 	globalTxVersion  = 0x02
-	globalLockTime   = 0x03 // if no input needs one
+	globalLockTime   = 0x03 // used if no input requires a lock time
 	globalInputs     = 0x04
 	globalOutputs    = 0x05
 	globalModifiable = 0x06
-	globalVersion    = 0xfb // of the format
+	globalVersion    = 0xfb // the version of the PSBT format
 
 	inSighash    = 0x03
 	inTxID       = 0x0e
@@ -38,13 +38,13 @@ const (
 	outScript = 0x04
 )
 
-// anySize is for values without a fixed size.
+// anySize tells take and need to accept a value of any size.
 const anySize = -1
 
 var errPSBTEnd = errors.New("it ends too early")
 
-// psbtMap is one of the lists of fields that a PSBT consists of. Keys and values are parts of
-// the bytes read.
+// A psbtMap is one key-value map of a PSBT: the global map, or the map of an input or output. Its keys and values are
+// slices of the data that was parsed.
 type psbtMap [][2][]byte
 
 func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
@@ -73,13 +73,15 @@ func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 	}
 }
 
-// maxPSBTFields bounds the fields of one map. The library compares each with all before it: for 100,000 it takes half a minute.
+// maxPSBTFields is the maximum number of fields in one map. btcd's PSBT decoder compares each field with all earlier
+// fields, which takes half a minute for 100,000 fields.
 const maxPSBTFields = 256
 
 var errPSBTFields = fmt.Errorf("more than %d fields for one input or output, or for the whole", maxPSBTFields)
 
-// crowdedPSBT reports whether a map has too many fields. What else is wrong the library finds.
-func crowdedPSBT(data []byte) bool {
+// hasTooManyFields reports whether any map has more than maxPSBTFields fields. It ignores all other defects, which
+// btcd's decoder reports later.
+func hasTooManyFields(data []byte) bool {
 	r := bytes.NewReader(bytes.TrimPrefix(data, psbtMagic))
 	for {
 		if _, err := readPSBTMap(r, data); err != nil {
@@ -88,7 +90,8 @@ func crowdedPSBT(data []byte) bool {
 	}
 }
 
-// take removes a field whose key is its type alone. Its value is nil if there is none.
+// take removes the field whose key is the single byte kind, and returns its value. It returns nil if there is no such
+// field.
 func (m *psbtMap) take(kind byte, size int) (value []byte, err error) {
 	rest := (*m)[:0]
 	for _, field := range *m {
@@ -98,14 +101,14 @@ func (m *psbtMap) take(kind byte, size int) (value []byte, err error) {
 		case value != nil || size != anySize && len(field[1]) != size:
 			return nil, fmt.Errorf("field %#x is there twice or has a wrong size", kind)
 		default:
-			value = field[1] // an empty one is not nil
+			value = field[1] // an empty value is not nil
 		}
 	}
 	*m = rest
 	return value, nil
 }
 
-// need is take of a field that must be there.
+// need is like take, but returns an error if the field is missing.
 func (m *psbtMap) need(kind byte, size int) ([]byte, error) {
 	value, err := m.take(kind, size)
 	if err == nil && value == nil {
@@ -123,8 +126,8 @@ func (m psbtMap) write(b *bytes.Buffer) {
 	b.WriteByte(0)
 }
 
-// psbtVersion0 returns what a PSBT of version 2 says as one of version 0: the library reads no
-// other. What begins with a transaction, as version 0 does, is returned as it is.
+// psbtVersion0 converts a PSBT of version 2 to version 0, which is the only version that btcd decodes. If the first
+// field is an unsigned transaction, the PSBT already has version 0 and is returned unchanged.
 func psbtVersion0(data []byte) ([]byte, error) {
 	if !bytes.HasPrefix(data, psbtMagic) || bytes.HasPrefix(data[len(psbtMagic):], []byte{1, globalUnsignedTx}) {
 		return data, nil
@@ -145,7 +148,7 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	fallback, err2 := global.take(globalLockTime, 4)
 	inputs, err3 := global.needCount(globalInputs)
 	outputs, err4 := global.needCount(globalOutputs)
-	_, err5 := global.take(globalModifiable, 1) // once signed it is final, whatever its author allows
+	_, err5 := global.take(globalModifiable, 1) // irrelevant, because signing makes the transaction final
 	old, err6 := global.take(globalUnsignedTx, anySize)
 	if old != nil {
 		err6 = errors.New("it is of version 2 and has a transaction as version 0 does")
@@ -188,13 +191,13 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	out.Write(psbtMagic)
 	append(psbtMap{{{globalUnsignedTx}, encodeTx(tx)}}, global...).write(&out)
 	out.Write(rest.Bytes())
-	_, _ = r.WriteTo(&out) // what comes after the end is for the reader of version 0 to refuse
+	_, _ = r.WriteTo(&out) // keep any trailing bytes, so that the decoder of version 0 rejects them
 	return out.Bytes(), nil
 }
 
-// SignPSBT adds the signatures of all inputs to a PSBT, binary or base64, and returns it in binary.
-// Its version and its other fields stay as they are. The signatures are not verified. Errors are
-// ErrPSBT and ErrTx.
+// SignPSBT adds one key-path signature for each input to a binary or base64 PSBT, and returns the result in binary. It
+// removes the sighash types and the flags that allow modification, and keeps the version and all other fields. It does
+// not verify the signatures. Errors wrap [ErrPSBT] or [ErrTx].
 func SignPSBT(data []byte, signatures [][64]byte) ([]byte, error) {
 	p, err := DecodePSBT(data)
 	if err != nil {
@@ -220,7 +223,7 @@ func SignPSBT(data []byte, signatures [][64]byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
 		}
-		_, err1 := in.take(inSighash, anySize) // SIGHASH_ALL asks for 65 bytes; the default signs the same
+		_, err1 := in.take(inSighash, anySize) // SIGHASH_ALL would need 65 bytes; SIGHASH_DEFAULT covers the same data
 		_, err2 := in.take(inSignature, anySize)
 		if err := errors.Join(err1, err2); err != nil {
 			return nil, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
@@ -260,7 +263,8 @@ func notVersion0(p *psbt.Packet) error {
 	return nil
 }
 
-// needCount reads how many maps follow. Nothing is allocated by it: each takes bytes.
+// needCount removes the required field that holds the number of inputs or outputs, and returns that number. The number
+// is untrusted, so callers must not allocate memory in proportion to it.
 func (m *psbtMap) needCount(kind byte) (uint64, error) {
 	value, err := m.need(kind, anySize)
 	if err != nil {
@@ -274,7 +278,8 @@ func (m *psbtMap) needCount(kind byte) (uint64, error) {
 	return n, nil
 }
 
-// input takes what names an input, and what lock time it needs.
+// input removes the fields that describe a transaction input, and returns that input. It adds the input's lock time
+// requirements to locks.
 func (m *psbtMap) input(locks *lockTimes) (*wire.TxIn, error) {
 	txid, err1 := m.need(inTxID, 32)
 	index, err2 := m.need(inIndex, 4)
@@ -291,9 +296,12 @@ func (m *psbtMap) input(locks *lockTimes) (*wire.TxIn, error) {
 	return in, locks.add(time, height)
 }
 
-// lockTimes are what inputs need: a time, a height, either, or nothing.
+// lockTimes accumulates the lock time requirements of all inputs. An input may require a time, a height, either of the
+// two, or nothing.
 type lockTimes struct {
-	some, noTime, noHeight bool // some input needs one; one of these does not take a time, or a height
+	// some is true if any input requires a lock time. noTime is true if such an input accepts only a height, and
+	// noHeight is true if such an input accepts only a time.
+	some, noTime, noHeight bool
 	time, height           uint32
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// The library allocates the inputs, outputs and witness of a transaction by the counts that it reads, before it reads
-// the elements. So a PSBT of 60 bytes could make it allocate 140 MiB.
+// btcd allocates the inputs, outputs and witnesses of a transaction according to the counts that it reads, before it
+// reads the elements. A PSBT of 60 bytes could make it allocate 140 MiB, so the counts are checked first.
 
 var errPSBTCount = errors.New("a transaction in it ends too early")
 

@@ -12,21 +12,21 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// MaxPSBTSignatures bounds the signatures that one root gives to one PSBT, and also the derivations that may name the
-// root. A standard transaction has at most 1,738 key-path inputs.
+// MaxPSBTSignatures is the maximum number of signatures that one root adds to one PSBT. It also limits the BIP 32
+// derivations in the PSBT that refer to the root. A standard transaction has at most 1,738 key-path inputs.
 const MaxPSBTSignatures = 2048
 
-// maxSignedLeafBytes bounds the leaves of one PSBT, each counted once for each of its signatures. A leaf is hashed and
-// copied that often.
+// maxSignedLeafBytes limits the total size of the script leaves that are signed in one PSBT. A leaf counts once for
+// each of its signatures, because it is hashed and copied for each signature.
 const maxSignedLeafBytes = 1 << 20
 
-// ErrNothingToSign is returned by [PSBT.Slots] if no input names the key.
+// ErrNothingToSign is returned by [PSBT.Slots] if no input refers to the key.
 var ErrNothingToSign = errors.New("no input of the PSBT names this key")
 
-// A Slot is a place in a PSBT where a signature of ours belongs.
+// A Slot describes one signature that a [Root] can add to a PSBT.
 type Slot struct {
-	// Input is the index of the input, and Spent is the output that it spends. The signature commits to Spent, so it
-	// is useless if the PSBT lies about that output.
+	// Input is the index of the input, and Spent is the output that it spends according to the PSBT. The signature
+	// commits to Spent, so it is invalid if the PSBT misstates that output.
 	Input int
 	Spent wire.TxOut
 
@@ -36,7 +36,7 @@ type Slot struct {
 	// Leaf is the script of a script-path spend, with leaf version 0xc0. It is nil for the key path.
 	Leaf []byte
 
-	// SighashType tells which parts of the transaction the signature covers (BIP 341).
+	// SighashType determines which parts of the transaction the signature covers (BIP 341).
 	SighashType txscript.SigHashType
 
 	// Key signs Sighash. It is the output key for the key path.
@@ -104,7 +104,7 @@ func (p *PSBT) WithSignatures(slots []Slot, signatures [][]byte) ([]byte, error)
 type slotFinder struct {
 	psbt     *PSBT
 	root     Root
-	prevouts *txscript.MultiPrevOutFetcher // an empty output stands in where the PSBT has none
+	prevouts *txscript.MultiPrevOutFetcher // holds an empty output for each spent output that the PSBT lacks
 	complete bool                          // the PSBT has the spent output of every input
 	shared   *txscript.TxSigHashes
 
@@ -123,7 +123,8 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 	f := &slotFinder{psbt: p, root: root, prevouts: txscript.NewMultiPrevOutFetcher(nil), complete: true}
 	for i, in := range p.Tx().TxIn {
 		spent, outpoint := p.Spent(i), in.PreviousOutPoint
-		// A reader who believes the previous transaction must see the same output that we sign.
+		// If the PSBT includes the previous transaction, that transaction must contain the output that we sign for.
+		// Otherwise a validator that reads it would approve a different amount or script.
 		if parent := p.packet.Inputs[i].NonWitnessUtxo; parent != nil {
 			exists := parent.TxHash() == outpoint.Hash && uint64(outpoint.Index) < uint64(len(parent.TxOut))
 			if !exists || !equalOutputs(parent.TxOut[outpoint.Index], spent) {
@@ -184,7 +185,7 @@ func (f *slotFinder) addInput(i int) error {
 	return nil
 }
 
-// spent returns the output that input i spends, or an empty output if the PSBT does not say.
+// spent returns the output that input i spends, or an empty output if the PSBT does not contain it.
 func (f *slotFinder) spent(i int) *wire.TxOut {
 	return f.prevouts.FetchPrevOutput(f.psbt.Tx().TxIn[i].PreviousOutPoint)
 }

@@ -32,17 +32,17 @@ func (t ScriptType) String() string {
 	return [...]string{"unknown", "P2PKH", "P2SH", "P2WPKH", "P2WSH", "P2TR"}[t]
 }
 
-// Dust is the smallest amount that nodes relay in an output of type t: three
-// times what spending it costs at 1 sat/vB (3 sat per byte of output and input).
+// Dust returns the smallest amount that nodes relay in an output of type t. It is 3 sat for each virtual byte of the
+// output and of an input that spends it.
 func (t ScriptType) Dust() Sat {
-	// (8 amount + 1 length + script + input) * 3; input is 148 or, with a
-	// witness, 67.
+	// An output has 8 bytes of amount, 1 byte of length, and the script. An input counts as 148 bytes, or as 67 bytes
+	// if it has a witness.
 	return [...]Sat{0, 3 * (34 + 148), 3 * (32 + 148), 3 * (31 + 67), 3 * (43 + 67), 3 * (43 + 67)}[t]
 }
 
-// maxProgram is the longest witness program that is paid, in bytes. BIP 350 allows 40, but Bitcoin Knots refuses an
-// output with more than 32. A signed payout cannot be taken back and later payouts spend its change, so one payee
-// whose output the members' nodes refuse would hold up all payments.
+// maxProgram is the size in bytes of the longest witness program that the federation pays. BIP 350 allows 40 bytes, but
+// Bitcoin Knots does not relay outputs with more than 32. A signed payout cannot be withdrawn, and later payouts spend
+// its change, so a single output that the members' nodes reject would block all payments.
 const maxProgram = 32
 
 // DustLimit returns the smallest amount that nodes relay to a scriptPubKey. It accepts the scripts that TypeOf
@@ -73,10 +73,9 @@ func isFutureWitness(script []byte) bool {
 	return !defined
 }
 
-// TypeOf classifies a scriptPubKey. It returns ErrAddress for anything that does not
-// keep coins safe: non-standard scripts, OP_RETURN, anyone-can-spend anchors, future
-// witness versions, and Taproot keys that are no point of the curve, which nobody can
-// ever spend. The scripts that it accepts have 22 to 34 bytes.
+// TypeOf returns the type of a scriptPubKey. It returns an error that wraps [ErrAddress] for every script at which
+// funds could be lost: non-standard scripts, OP_RETURN, pay-to-anchor, future witness versions, and Taproot keys that
+// are not on the curve. The scripts that it accepts have 22 to 34 bytes.
 func TypeOf(script []byte) (ScriptType, error) {
 	t, ok := FormOf(script)
 	switch {
@@ -93,14 +92,14 @@ func TypeOf(script []byte) (ScriptType, error) {
 	return 0, fmt.Errorf("%w: not a standard payment script", ErrAddress)
 }
 
-// FormOf classifies a scriptPubKey by its form, and reports whether it has one of the five types. That is much
-// faster than TypeOf, which also looks for Taproot keys on the curve.
+// FormOf returns the type of a scriptPubKey, and reports whether the script has one of the five types. It is much
+// faster than [TypeOf], because it does not check that a Taproot key is on the curve.
 func FormOf(script []byte) (ScriptType, bool) {
 	t, ok := scriptTypes[txscript.GetScriptClass(script)]
 	return t, ok
 }
 
-// p2tr is the scriptPubKey of a Taproot output key: OP_1, push of 32 bytes.
+// p2tr returns the scriptPubKey for a Taproot output key: OP_1 followed by a push of the key.
 func p2tr(outputKey [32]byte) []byte {
 	return append([]byte{txscript.OP_1, txscript.OP_DATA_32}, outputKey[:]...)
 }

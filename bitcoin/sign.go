@@ -11,14 +11,13 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
-// ErrSignature means a signature that the script engine refuses.
+// ErrSignature means that a signature is invalid.
 var ErrSignature = errors.New("invalid signature")
 
-// SignatureError names the input whose signature is invalid. It matches
-// ErrSignature.
+// A SignatureError identifies the input whose signature is invalid. It matches [ErrSignature].
 type SignatureError struct {
 	Input int
-	Err   error // of the script engine
+	Err   error // the script engine's error
 }
 
 func (e *SignatureError) Error() string {
@@ -69,9 +68,10 @@ func finish(unsigned *wire.MsgTx, prevouts []*wire.TxOut, signatures [][64]byte)
 	return tx, nil
 }
 
-// known returns a cache with the signatures by a key alone that our own arithmetic finds valid. The script engine then does all but
-// the multiplications, for which it takes ten times as long, and says what is wrong with the first other one.
-func known(tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher) *txscript.SigCache {
+// preverify checks the key-path signatures of tx with package memberkey, which is ten times as fast as the script
+// engine, and returns a cache of the valid signatures. It stops at the first invalid signature. The script engine skips
+// the curve arithmetic for cached signatures, and still performs all other checks.
+func preverify(tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher) *txscript.SigCache {
 	var list []memberkey.Signed
 	for i, prevout := range prevouts {
 		witness := tx.TxIn[i].Witness
@@ -92,15 +92,14 @@ func known(tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHashes,
 	return cache
 }
 
-// Verify runs every input of tx through the script engine with the flags that
-// nodes use for relay, against the outputs it spends (one per input). It returns
-// ErrTx if tx makes money out of nothing or spends a coin twice, else
-// *SignatureError for the first input that fails.
+// Verify runs every input of tx through the script engine, with the flags that nodes use for relay. prevouts holds the
+// output that each input spends. The error wraps [ErrTx] if tx pays out more than it spends, or spends an output twice.
+// Otherwise it is a *[SignatureError] for the first input that fails.
 func Verify(tx *wire.MsgTx, prevouts []*wire.TxOut) error {
 	return verify(tx, prevouts, false)
 }
 
-// verify is Verify. If it is to be fast, our own arithmetic verifies signatures of keys.
+// verify implements Verify. If fast is true, it checks key-path signatures with preverify first.
 func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 	if len(prevouts) != len(tx.TxIn) {
 		return fmt.Errorf("%w: %d inputs, %d outputs to spend", ErrTx, len(tx.TxIn), len(prevouts))
@@ -119,7 +118,7 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 	shared := txscript.NewTxSigHashes(tx, f)
 	var valid *txscript.SigCache
 	if fast {
-		valid = known(tx, prevouts, shared, f)
+		valid = preverify(tx, prevouts, shared, f)
 	}
 	for i, prevout := range prevouts {
 		if err := execute(tx, i, prevout, shared, f, valid); err != nil {

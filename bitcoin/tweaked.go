@@ -24,7 +24,8 @@ func NewRoot(public [33]byte, chainCode [32]byte) (Root, error) {
 	return Root{node{p, chainCode}}, nil
 }
 
-// Fingerprint returns the first 4 bytes of the key's hash, by which a PSBT names the root of a derivation (BIP 32).
+// Fingerprint returns the first 4 bytes of the key's HASH160, by which a PSBT identifies the root of a derivation (BIP
+// 32).
 func (r Root) Fingerprint() [4]byte {
 	public := r.node.point.bytes()
 	return [4]byte(address.Hash160(public[:]))

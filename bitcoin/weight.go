@@ -2,21 +2,21 @@ package bitcoin
 
 import "github.com/btcsuite/btcd/wire/v2"
 
-// The size of a Taproot key-path input in weight units: outpoint 36, empty script
-// 1 and sequence 4, times four; then witness count 1, length 1, signature 64.
+// inputWeight is the weight of a Taproot key-path input. The outpoint (36 bytes), the empty script (1) and the sequence
+// (4) count four times. The witness count (1), the length (1) and the signature (64) count once.
 const inputWeight Weight = 4*(36+1+4) + 1 + 1 + 64
 
-// InputFee returns what it costs at a fee rate that a transaction spends one more coin. A coin
-// that is worth no more is better left alone.
+// InputFee returns the fee that one more input adds to a transaction at the given rate. A UTXO with at most that value
+// is not worth spending.
 func InputFee(rate SatPerKWU) Sat { return rate.Fee(inputWeight) }
 
-// outputWeight is amount 8, script length and script, times four.
+// outputWeight returns the weight of an output: four times the size of its amount, script length and script.
 func outputWeight(script []byte) Weight {
 	return 4 * Weight(8+wire.VarIntSerializeSize(uint64(len(script)))+len(script))
 }
 
-// txWeight is version 4, counts, lock time 4, times four; marker and flag 2; then
-// inputs and outputs.
+// txWeight returns the weight of a signed transaction. The version, the two counts and the lock time count four times,
+// and the SegWit marker and flag count once.
 func txWeight(inputs, outputs int, outputsWeight Weight) Weight {
 	counts := wire.VarIntSerializeSize(uint64(inputs)) + wire.VarIntSerializeSize(uint64(outputs))
 	return 4*Weight(4+counts+4) + 2 + Weight(inputs)*inputWeight + outputsWeight
@@ -28,8 +28,7 @@ const minStandardSize = 65
 // strippedSize is the size in bytes, without marker, flag and witnesses, of a transaction that txWeight weighed.
 func strippedSize(w Weight, inputs int) int { return (int(w) - 2 - inputs*(1+1+64)) / 4 }
 
-// SignedWeight is the weight tx has once every input carries one 64-byte
-// signature as its witness.
+// SignedWeight returns the weight that tx will have when the witness of each input is one 64-byte signature.
 func SignedWeight(tx *wire.MsgTx) Weight {
 	var outputs Weight
 	for _, out := range tx.TxOut {

@@ -48,11 +48,11 @@ type Descriptor struct {
 	Bonds []Bond
 
 	// Refunds holds the bonds of the previous descriptor that the transition pays back. A previous bond that is in
-	// neither list is released: the transition does not spend it, because its owner has taken it.
+	// neither Bonds nor Refunds is released: the transition does not spend it, because its owner has withdrawn it.
 	Refunds []Refund
 }
 
-// A Holder is a node as its card describes it.
+// A Holder is a member or an applicant, with the name and the public keys from its card.
 type Holder struct {
 	// Name has 1 to 32 printable ASCII characters and no space.
 	Name string
@@ -77,7 +77,7 @@ type Bond struct {
 	Deposit Deposit
 }
 
-// A Deposit names an output with the lock [Federation.DepositLock].
+// A Deposit identifies an output with the lock [Federation.DepositLock].
 type Deposit struct {
 	OutPoint wire.OutPoint
 

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/codec"
 )
 
-// ErrExit is wrapped by the errors for an output that its owner cannot spend as asked.
+// ErrExit is wrapped by the errors of [NewExit] if the output has no owner or cannot pay the fee.
 var ErrExit = errors.New("cannot build the exit")
 
 // An Exit is a transaction in which the owner spends a bond, a deposit or a refund without the federation. It is valid
@@ -27,8 +27,8 @@ type Exit struct {
 	prevout wire.TxOut
 }
 
-// NewExit returns the exit that pays an output, less the fee, to a scriptPubKey. The same call with a higher fee rate
-// makes a replacement. Errors wrap [ErrExit], [bitcoin.ErrAddress] or [bitcoin.ErrFeeRate].
+// NewExit returns the exit that pays the output from, less the fee, to the scriptPubKey to. Call it again with a higher
+// fee rate to build a replacement (RBF). Errors wrap [ErrExit], [bitcoin.ErrAddress] or [bitcoin.ErrFeeRate].
 func NewExit(from UTXO, to []byte, rate bitcoin.SatPerKWU) (*Exit, error) {
 	output, err := from.Lock.Output()
 	switch {

@@ -35,8 +35,8 @@ type Inclusion struct {
 	Coinbase []byte
 	Reserved [32]byte
 
-	// Branch and CoinbaseBranch hold the siblings from the leaf upwards. Both trees have the same depth. A longer
-	// branch would pass off a part of a 64-byte transaction as a leaf (CVE-2017-12842).
+	// Branch and CoinbaseBranch hold the sibling hashes from the leaf upwards. They must have the same length, because
+	// a longer branch could present part of a 64-byte transaction as a leaf (CVE-2017-12842).
 	Branch, CoinbaseBranch [][32]byte
 }
 
@@ -148,8 +148,8 @@ func merkleParent(left, right [32]byte) [32]byte {
 	return chainhash.DoubleHashH(append(left[:], right[:]...))
 }
 
-// isCoinbase reports whether a transaction without witnesses has the single input that spends nothing. It refuses 64
-// bytes, which is the size of an inner node.
+// isCoinbase reports whether a transaction, serialized without witnesses, has the single null input of a coinbase. It
+// rejects a transaction of 64 bytes, which could be an inner node of the Merkle tree.
 func isCoinbase(raw []byte) bool {
 	const versionSize = 4
 	input := slices.Concat([]byte{1}, make([]byte, 32), []byte{0xff, 0xff, 0xff, 0xff})

@@ -27,13 +27,13 @@ type Proof struct {
 	// Endorsements holds the founders' signatures of the first descriptor. It is empty in later proofs.
 	Endorsements []Endorsement
 
-	// Exits holds the transactions in which owners took the bonds that this transition releases. An exit is missing if
-	// a reorganisation has undone it.
+	// Exits holds the transactions in which owners withdrew the bonds that this transition releases. An exit is missing
+	// if a reorganisation has undone it.
 	Exits []*Inclusion
 }
 
-// An Endorsement is a founder's signature of the first descriptor. A charter is older than any treasury key, so without
-// endorsements anybody could start a history in the founders' names.
+// An Endorsement is a founder's signature of the first descriptor. The charter is written before any treasury key
+// exists, so it cannot commit to that key. Without endorsements, anybody could start a history in the founders' names.
 type Endorsement struct {
 	// Founder is an index into Federation.Founders.
 	Founder int
@@ -42,13 +42,13 @@ type Endorsement struct {
 	Signature [64]byte
 }
 
-// EndorsementMessage returns what a founder signs for the descriptor with a hash.
+// EndorsementMessage returns the message that a founder signs to endorse a descriptor, given the descriptor's hash.
 func EndorsementMessage(descriptor [32]byte) []byte {
 	message := memberkey.Hash(tagEndorsement, descriptor[:])
 	return message[:]
 }
 
-// IsEndorsed reports whether an endorsement of the descriptor with a hash is valid.
+// IsEndorsed reports whether e is a valid endorsement of the descriptor with the given hash.
 func (f *Federation) IsEndorsed(descriptor [32]byte, e Endorsement) bool {
 	return e.Founder >= 0 && e.Founder < len(f.Founders) &&
 		memberkey.Verify(f.Founders[e.Founder][:], EndorsementMessage(descriptor), e.Signature[:])

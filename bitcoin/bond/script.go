@@ -52,7 +52,7 @@ func (f *Federation) DepositLock(key [33]byte, owner [32]byte) Lock {
 	return Lock{f.Network, key, bitcoin.ChainCode(f.ID, key), DepositPath, owner, f.Terms.DepositDelay}
 }
 
-// DonationLock returns the lock to which anybody can pay to increase the fee reserve.
+// DonationLock returns the lock of the outputs through which anybody can add to the fee reserve.
 func (f *Federation) DonationLock(key [33]byte) Lock {
 	return Lock{Network: f.Network, Key: key, ChainCode: bitcoin.ChainCode(f.ID, key), Path: DonationPath}
 }
@@ -69,7 +69,7 @@ func (f *Federation) stateLock(d *Descriptor) Lock {
 	return Lock{Network: f.Network, Key: d.Key, ChainCode: chainCode, Path: StatePath}
 }
 
-// bondLock returns the lock of a bond that has the same descriptor as a state output.
+// bondLock returns the lock of an owner's bond. state is the lock of the state output of the same transition.
 func (f *Federation) bondLock(state Lock, owner [32]byte) Lock {
 	return Lock{f.Network, state.Key, state.ChainCode, BondPath, owner, f.Terms.Delay}
 }
@@ -83,7 +83,7 @@ func (l *Lock) form(c *codec.Codec) {
 	c.Check(l.Network.Valid())
 }
 
-// An Output is the script of a [Lock], with all that either party needs to spend it.
+// An Output holds the script of a [Lock], and the public data that the federation or the owner needs to spend it.
 type Output struct {
 	Lock Lock
 
@@ -125,8 +125,8 @@ func OwnerLeaf(owner [32]byte, delay uint16) ([]byte, error) {
 		Script()
 }
 
-// A deriver derives outputs and remembers them. It also remembers their internal keys, as the outputs of locks without
-// an owner, because all bonds of a transition have the same internal key.
+// A deriver derives outputs and caches them. All bonds of a transition share one internal key, so it also caches each
+// internal key, under the same lock without an owner.
 type deriver map[Lock]Output
 
 func (d deriver) output(l Lock) (Output, error) {

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// Confirmations is the depth from which a deposit or a transition counts.
+	// Confirmations is the number of confirmations at which a deposit or a transition takes effect.
 	Confirmations = 6
 
-	// MinAmount is the smallest bond that terms may ask for. At 200 sat/vB, an exit costs a quarter of it.
+	// MinAmount is the lowest allowed value of Terms.Amount. At 200 sat/vB, the fee of an exit is a quarter of it.
 	MinAmount bitcoin.Sat = 100_000
 
-	// WholeBond is the fine that takes everything. Fines are in hundredths of a percent.
+	// WholeBond is a fine of 100%. Fines are in hundredths of a percent.
 	WholeBond = 10_000
 )
 
@@ -61,10 +61,10 @@ func (o Offence) String() string {
 	return [...]string{"none", "silence", "fault", "equivocation"}[o]
 }
 
-// Deposit returns the smallest deposit that counts.
+// Deposit returns the smallest deposit that the federation accepts: the minimum bond plus the entry fee.
 func (t Terms) Deposit() bitcoin.Sat { return t.Amount + t.EntryFee }
 
-// Fine returns what an offence costs the owner of a bond, rounded down.
+// Fine returns the amount that an offence deducts from a bond, rounded down.
 func (t Terms) Fine(offence Offence, bond bitcoin.Sat) bitcoin.Sat {
 	var rate bitcoin.Sat
 	switch offence {

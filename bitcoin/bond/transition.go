@@ -93,8 +93,8 @@ func (f *Federation) Inputs(t Transition) []UTXO {
 	return inputs
 }
 
-// Outputs returns what a transition creates, in order: the state output, the bonds, and the refunds of which the fine
-// leaves more than dust.
+// Outputs returns the outputs that a transition creates, in order: the state output, the bonds, and the refunds. A
+// refund is omitted if it would be dust after its fine is deducted.
 func (f *Federation) Outputs(s *State) []UTXO {
 	var outputs []UTXO
 	add := func(value bitcoin.Sat, lock Lock) {
@@ -129,7 +129,7 @@ func (f *Federation) Measure(t Transition) (reserve bitcoin.Sat, weight bitcoin.
 	return reserve, bitcoin.SignedWeight(&outline)
 }
 
-// maxScripts is the number of scripts at which a Builder forgets all of them. The largest transition has fewer.
+// maxScripts is the size at which a Builder clears its cache of scripts. The largest transition has fewer scripts.
 const maxScripts = 1024
 
 // A Builder builds transitions. It remembers the scripts that it has derived, so that building a transition again takes

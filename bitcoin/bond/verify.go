@@ -24,13 +24,14 @@ type Verified struct {
 	Released []Release
 }
 
-// A Release is a bond that a transition has left to its owner.
+// A Release is a bond that a transition does not spend, and so leaves for its owner to withdraw.
 type Release struct {
 	Bond
 	OutPoint wire.OutPoint
 
-	// HasExited is true if the proof shows that the owner took the bond. Otherwise the output should be unspent, and
-	// only a Bitcoin node can tell. If it is spent without such a proof, the federation's key may have taken it.
+	// HasExited is true if the proof shows that the owner withdrew the bond. Otherwise the output should be unspent,
+	// which only a Bitcoin node can confirm. If it is spent without such a proof, the federation's key may have spent
+	// it.
 	HasExited bool
 }
 
@@ -117,9 +118,9 @@ func (f *Federation) verifyTransition(previous *State, p *Proof, headers Headers
 	return v, err
 }
 
-// checkSignatures shows that a transaction from a block really spends outputs with these scripts and values. A
-// signature with SIGHASH_DEFAULT covers the scripts and values of all inputs (BIP 341), and the block's validity shows
-// that the same signature also holds for the true ones.
+// checkSignatures verifies that a transaction from a block spends outputs with the expected scripts and values. A
+// signature with SIGHASH_DEFAULT commits to the scripts and values of all inputs (BIP 341). The block is valid, so each
+// signature holds for the real spent outputs. If it also holds for the expected outputs, the two are equal.
 func checkSignatures(tx *wire.MsgTx, inputs []UTXO, scripts []Output) error {
 	prevouts := make([]*wire.TxOut, len(inputs))
 	for i, in := range tx.TxIn {
@@ -164,8 +165,8 @@ func (t Transition) Released() (released []Release) {
 	return released
 }
 
-// IsExit reports whether a transaction from a valid block spends a bond of a state by its owner's script. Consensus has
-// then checked the owner's signature and the delay.
+// IsExit reports whether tx spends the released bond r of state s through the owner's script path. tx must come from a
+// valid block, so that consensus has already checked the owner's signature and the delay.
 func (f *Federation) IsExit(tx *wire.MsgTx, s *State, r Release) bool {
 	in := inputOf(tx, r.OutPoint)
 	if in == nil || len(in.Witness) < 3 { // a key-path spend has one element, and perhaps an annex

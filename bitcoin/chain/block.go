@@ -10,19 +10,20 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// ErrCorrupt means that a block is not what its hash commits to. It matches
-// ErrUnavailable: the right block is still out there.
+// ErrCorrupt means that a block's content does not match its hash. It matches [ErrUnavailable], because a later request
+// may return the correct block.
 var ErrCorrupt = fmt.Errorf("block does not match its hash: %w", ErrUnavailable)
 
-// CheckBlock checks that block is, byte for byte, the one that hash names: the
-// header has that hash, and the work it claims; the transactions have the
-// header's Merkle root, the witnesses the commitment in the coinbase; and no
-// transaction pays an impossible amount. It does not check that the claimed work is
-// enough, which Verified does for the hash, nor inputs and scripts, which is the
-// node's job. Errors match ErrCorrupt.
+// CheckBlock verifies that block is exactly the block with the given hash, so that neither a backend nor the connection
+// to it can alter a block's transactions. It checks that:
 //
-// The hash says which block, so a backend, or the line to it, cannot make the
-// consumer see other transactions than those in the chain it claims to follow.
+//   - the header has that hash, and the hash meets the header's target;
+//   - the transactions match the header's Merkle root;
+//   - the witnesses match the commitment in the coinbase;
+//   - no transaction pays a negative amount or more than 21 million BTC.
+//
+// It does not check the target against the difficulty rule, which [Verified] does. It does not validate inputs or
+// scripts, which is left to the node. Errors match [ErrCorrupt].
 func CheckBlock(hash chainhash.Hash, block *wire.MsgBlock) error {
 	if err := checkTransactions(hash, block); err != nil {
 		return fmt.Errorf("block %v: %w: %w", hash, ErrCorrupt, err)
@@ -33,14 +34,14 @@ func CheckBlock(hash chainhash.Hash, block *wire.MsgBlock) error {
 	return nil
 }
 
-// checkTransactions is CheckBlock without the witnesses.
+// checkTransactions performs the checks of CheckBlock, except for the witness commitment.
 func checkTransactions(hash chainhash.Hash, block *wire.MsgBlock) error {
 	if err := checkHeader(hash, &block.Header); err != nil {
 		return err
 	}
-	// All inner nodes of one level, taken for transactions of 64 bytes, would hide
-	// the transactions below. The first is no coinbase, whose input begins with 32
-	// zero bytes, except by 2^200 of work.
+	// An attacker could present the inner nodes of one level of the Merkle tree as 64-byte transactions, and so hide
+	// the real transactions. The first of them would have to be a coinbase, whose input begins with 32 zero bytes.
+	// Finding such a node takes about 2^200 hashes.
 	if len(block.Transactions) == 0 || !blockchain.IsCoinBaseTx(block.Transactions[0]) {
 		return errors.New("its first transaction is not a coinbase")
 	}
@@ -51,17 +52,18 @@ func checkTransactions(hash chainhash.Hash, block *wire.MsgBlock) error {
 			return fmt.Errorf("transaction %v pays a negative amount or more than 21 million BTC", leaves[i])
 		}
 	}
-	root, twins := merkleRoot(leaves)
+	root, mutated := merkleRoot(leaves)
 	if root != block.Header.MerkleRoot {
 		return errors.New("its transactions have another Merkle root")
 	}
-	if twins {
+	if mutated {
 		return errors.New("it repeats transactions at its end") // CVE-2012-2459
 	}
 	return nil
 }
 
-// amountsInRange protects the consumer's sums from a block that was mined but is not valid.
+// amountsInRange reports whether all outputs of tx and their sum are between 0 and 21 million BTC. The check keeps
+// callers' sums from overflowing on a block that has proof of work but is invalid.
 func amountsInRange(tx *wire.MsgTx) bool {
 	left := int64(btcutil.MaxSatoshi)
 	for _, out := range tx.TxOut {
@@ -73,8 +75,7 @@ func amountsInRange(tx *wire.MsgTx) bool {
 	return true
 }
 
-// checkHeader checks the hash, and that it meets the target that the header
-// itself claims: a branch is weighed by such claims, so they must be earned.
+// checkHeader checks that the header has the given hash, and that the hash meets the target in the header.
 func checkHeader(hash chainhash.Hash, header *wire.BlockHeader) error {
 	if header.BlockHash() != hash {
 		return errors.New("its header has another hash")
@@ -85,18 +86,17 @@ func checkHeader(hash chainhash.Hash, header *wire.BlockHeader) error {
 	return nil
 }
 
-// merkleRoot folds leaves, which it overwrites, pairwise to the root; an odd last
-// node is paired with itself. twins tells of two equal neighbours: the same root
-// has then a shorter list of leaves too.
-func merkleRoot(level []chainhash.Hash) (root chainhash.Hash, twins bool) {
+// merkleRoot computes the Merkle root of the leaves in level, and overwrites that slice. mutated is true if two sibling
+// nodes are equal. A shorter list of leaves then has the same root (CVE-2012-2459).
+func merkleRoot(level []chainhash.Hash) (root chainhash.Hash, mutated bool) {
 	for len(level) > 1 {
 		next := level[:0]
 		for i := 0; i < len(level); i += 2 {
 			left, right := level[i], level[min(i+1, len(level)-1)]
-			twins = twins || i+1 < len(level) && left == right
+			mutated = mutated || i+1 < len(level) && left == right
 			next = append(next, chainhash.DoubleHashH(append(left[:], right[:]...)))
 		}
 		level = next
 	}
-	return level[0], twins
+	return level[0], mutated
 }

@@ -105,7 +105,7 @@ func TestCheckBlockKnows(t *testing.T) {
 	if err := CheckBlock(lazy.BlockHash(), lazy); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("claims the work of mainnet: %v", err)
 	}
-	if root, twins := merkleRoot([]chainhash.Hash{{1}}); root != (chainhash.Hash{1}) || twins {
-		t.Errorf("a tree of one leaf: %v, %v", root, twins)
+	if root, mutated := merkleRoot([]chainhash.Hash{{1}}); root != (chainhash.Hash{1}) || mutated {
+		t.Errorf("a tree of one leaf: %v, %v", root, mutated)
 	}
 }

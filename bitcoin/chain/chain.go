@@ -1,19 +1,23 @@
-// Package chain is how the federation sees Bitcoin: one Backend interface, a
-// reorg-aware follower above it, and the errors every backend speaks.
+// Package chain defines how a federation member reads the Bitcoin blockchain and broadcasts transactions: the [Backend]
+// interface, the errors that all backends return, and checks of a backend's answers.
 //
-// Backends live in subpackages: regtest is a whole chain inside the process
-// (tests and the demo), rpc talks to btcd or Bitcoin Core, neutrino asks peers for
-// headers, compact filters and blocks. Package chaintest is the contract as a test
-// suite; a backend is right when the suite passes on it.
+// The backends are in subpackages:
 //
-// A backend reports its own node's view, and that view is untrusted input. Verified
-// accepts only headers that follow the difficulty rule from a checkpoint. Follow passes
-// on no block that is not what its hash commits to, gives up no chain for one with less
-// work, and waits for no answer without end. The node is still trusted to validate
-// transactions, to show the newest blocks, and to say which outputs are unspent, so a
-// member that signs payouts runs its own. What goes wrong without malice is for the
-// backends to notice: another network, a node still syncing, an answer to a different
-// question.
+//   - rpc connects to Bitcoin Core or btcd.
+//   - neutrino is a light client that downloads headers, compact filters and blocks from peers.
+//   - regtest runs a complete chain inside the process, for tests and the demo.
+//
+// Package chaintest holds the conformance tests that every backend must pass.
+//
+// # Trust
+//
+// A backend's answers are untrusted input. [Verified] accepts only headers that descend from a checkpoint and follow
+// the difficulty rule, and [CheckBlock] checks a block's content against its hash. The node is still trusted to
+// validate transactions, to report the newest blocks, and to report which outputs are unspent. A member that signs
+// payouts should therefore run its own node.
+//
+// Each backend detects accidental faults itself, such as a node on another network, a node that is still syncing, or a
+// response that does not match the request.
 package chain
 
 import (
@@ -25,7 +29,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// BlockID names a block and where it stands. Height 0 is the genesis block.
+// A BlockID identifies a block by its height and hash. The genesis block has height 0.
 type BlockID struct {
 	Height int32
 	Hash   chainhash.Hash
@@ -35,84 +39,80 @@ type BlockID struct {
 type Output struct {
 	Value         int64  // satoshis
 	PkScript      []byte // owned by the caller
-	Confirmations int32  // 1 means in the tip; counted at AsOf
-	Coinbase      bool   // spendable in a block only 100 blocks after its own
+	Confirmations int32  // 1 if the output is in the block AsOf
+	Coinbase      bool   // a coinbase output is immature for 100 blocks
 
-	// Spender is the transaction of the node's mempool that spends this output,
-	// nil if there is none or the backend has no mempool.
+	// Spender is the ID of the transaction in the node's mempool that spends this output. It is nil if there is no such
+	// transaction, or if the backend has no mempool.
 	Spender *chainhash.Hash
 
-	// AsOf is the tip this answer belongs to. Two answers with different AsOf
-	// must not be combined into one decision.
+	// AsOf is the hash of the node's tip when it answered. Do not base one decision on answers with different values of
+	// AsOf.
 	AsOf chainhash.Hash
 }
 
-// Capabilities says what a backend can do beyond following the best chain.
-// Everything above this package must be correct when all are false.
+// Capabilities lists the optional features of a backend. Callers must work correctly when all of them are false.
 //
-// There is no method to get a transaction by its id, hence no flag for it: Bitcoin
-// Core needs an index for that which many nodes lack, and neutrino cannot. A
-// transaction is found in its block.
+// No backend looks up a transaction by its ID. Bitcoin Core needs an index for that, which many nodes lack, and a light
+// client cannot do it at all. Callers find transactions in blocks instead.
 type Capabilities struct {
-	Verdict      bool // nil from Submit means that the node took the transaction
-	Outputs      bool // Output can answer; without it, Locate can
+	Verdict      bool // a nil error from Submit means that the node accepted the transaction
+	Outputs      bool // Output is supported; otherwise use Locate
 	Mempool      bool // Output.Spender is meaningful
-	Fees         bool // FeeRate can answer
-	TestAccept   bool // Test can answer
-	BlocksByHash bool // Block answers for blocks off the best chain too
+	Fees         bool // FeeRate is supported
+	TestAccept   bool // Test is supported
+	BlocksByHash bool // Block also returns blocks that are not in the best chain
 }
 
-// Backend is one view of one Bitcoin network. It is safe for concurrent use.
+// A Backend provides one node's view of a Bitcoin network. It is safe for concurrent use.
 //
-// Every method honours its context and returns within a bounded time even if
-// the node is dead. Errors are *RejectedError, *NotReadyError, or match
-// ErrNotFound, ErrUnavailable or ErrUnsupported with errors.Is. No method answers
-// from a node on another network: that is a *NotReadyError of kind WrongNetwork.
+// Every method honours its context, and returns within a bounded time even if the node is down. An error is a
+// *[RejectedError] or a *[NotReadyError], or matches [ErrNotFound], [ErrUnavailable] or [ErrUnsupported]. If the node
+// is on another network, every method returns a *NotReadyError of kind [WrongNetwork].
 type Backend interface {
-	// Ready returns nil if the node is on the right network and in step with it,
-	// otherwise a *NotReadyError that says what to do.
+	// Ready returns nil if the node is on the expected network and has synced. Otherwise it returns a *NotReadyError
+	// that explains the problem.
 	Ready(ctx context.Context) error
 
-	// Capabilities may need the node to find out what it is.
+	// Capabilities returns the backend's optional features. It may have to contact the node.
 	Capabilities(ctx context.Context) (Capabilities, error)
 
 	// Tip returns the last block of the best chain.
 	Tip(ctx context.Context) (BlockID, error)
 
-	// BlockHashAt returns the hash of the best chain's block at height;
-	// ErrNotFound if the chain is shorter.
+	// BlockHashAt returns the hash of the block at the given height of the best chain, or ErrNotFound if the chain is
+	// shorter.
 	BlockHashAt(ctx context.Context, height int32) (chainhash.Hash, error)
 
-	// Header returns the header with this hash; ErrNotFound if it is unknown.
+	// Header returns the header with the given hash, or ErrNotFound if the node does not know it.
 	Header(ctx context.Context, hash chainhash.Hash) (wire.BlockHeader, error)
 
-	// Block returns the block with this hash, which the caller must not modify;
-	// ErrNotFound if it is unknown.
+	// Block returns the block with the given hash, or ErrNotFound if the node does not know it. The caller must not
+	// modify the block.
 	Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error)
 
-	// Output returns an output created in the best chain and not spent in it;
-	// ErrNotFound if it never existed, is unconfirmed, or is spent. A spend that
-	// only the mempool knows does not hide it but is named in Spender.
-	// ErrUnsupported without the capability Outputs.
+	// Output returns a UTXO of the best chain. It returns ErrNotFound if the output does not exist, is unconfirmed, or
+	// is spent in a block. An output that only a mempool transaction spends is still returned, with Spender set. The
+	// error is ErrUnsupported if the backend lacks the capability Outputs.
 	Output(ctx context.Context, op wire.OutPoint) (Output, error)
 
-	// Submit hands a transaction to the node for relay. It is idempotent: nil
-	// means the node has it, in its mempool or in its chain, even if it had it
-	// before. A refusal is a *RejectedError. Without the capability Verdict nil
-	// means only that the transaction was sent to peers, which may have dropped it:
-	// only a block tells, and the caller sends again until one does.
+	// Submit sends a transaction to the node for relay. It is idempotent: it also returns nil if the transaction is
+	// already in the node's mempool or chain. If the node rejects the transaction, the error is a *RejectedError.
+	//
+	// If the backend lacks the capability Verdict, nil means only that the transaction was sent to peers, which may
+	// have dropped it. The caller must then rebroadcast the transaction until it confirms.
 	Submit(ctx context.Context, tx *wire.MsgTx) error
 
-	// Test is Submit without the effect; ErrUnsupported without TestAccept.
+	// Test returns the result that Submit would return, but does not relay the transaction. The error is ErrUnsupported
+	// if the backend lacks the capability TestAccept.
 	Test(ctx context.Context, tx *wire.MsgTx) error
 
-	// FeeRate estimates what confirms within target blocks (1..1008).
-	// ErrNotFound means the node has no estimate yet, ErrUnsupported that it never
-	// has one: the capability Fees is missing.
+	// FeeRate estimates the fee rate for confirmation within target blocks (1 to 1008). It returns ErrNotFound if the
+	// node has no estimate yet, and ErrUnsupported if the backend lacks the capability Fees.
 	FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, error)
 }
 
-// RelayPolicy is what a node's mempool asks of a transaction at present.
+// RelayPolicy describes the current requirements of a node's mempool.
 type RelayPolicy struct {
 	// EnforcesTRUC is true if the node relays transactions of version 3 and enforces their limits (BIP 431).
 	EnforcesTRUC bool
@@ -128,10 +128,9 @@ type Relayer interface {
 	RelayPolicy(ctx context.Context, target int) (RelayPolicy, error)
 }
 
-// Notifier is a Backend that can tell when its tip changes.
+// A Notifier is a Backend that signals when its tip changes.
 type Notifier interface {
-	// Subscribe returns a channel that receives a value soon after the tip
-	// changes. Changes coalesce: one pending value stands for any number of
-	// them, so a slow reader costs nothing. stop releases it.
+	// Subscribe returns a channel that receives a value soon after the tip changes. Several changes may be merged into
+	// one value, so a slow receiver never blocks the backend. Call stop to end the subscription.
 	Subscribe() (changed <-chan struct{}, stop func())
 }

@@ -2,32 +2,31 @@ package chain
 
 import "errors"
 
-// What callers branch on. Backends wrap these with the details.
+// The errors that callers can test for with errors.Is. Backends wrap them with details.
 var (
-	// ErrNotFound means the node answered, and what was asked for does not exist
-	// in its view.
+	// ErrNotFound means that the node answered, and does not have the requested item.
 	ErrNotFound = errors.New("not found on the chain")
 
-	// ErrUnavailable means there was no usable answer: node down, hung, warming
-	// up, or replying with something malformed. Trying again later may help.
+	// ErrUnavailable means that the node gave no usable answer: it is down, unresponsive or still starting, or its
+	// response was malformed. A later attempt may succeed.
 	ErrUnavailable = errors.New("chain backend unavailable")
 
-	// ErrUnsupported means this backend never can; see Capabilities.
+	// ErrUnsupported means that the backend lacks the required capability; see [Capabilities].
 	ErrUnsupported = errors.New("not supported by this chain backend")
 )
 
-// ReadyKind says why a backend is not ready.
+// A ReadyKind is the reason why a backend is not ready.
 type ReadyKind uint8
 
-// The reasons, each with its own remedy.
+// The reasons why a backend is not ready. Each comment gives the cause or the remedy.
 const (
 	Unreachable  ReadyKind = iota + 1 // start the node, fix address or credentials
-	Syncing                           // wait
+	Syncing                           // wait until the node has synced
 	WrongNetwork                      // the configuration points at another chain
-	Stalled                           // in step with its peers, yet without a block for long: look at the peers
-	OtherRules                        // it follows a chain that split off Bitcoin: use another node
-	InvalidChain                      // its headers break the rules of the network: the node is broken or lies
-	Restricted                        // it denies RPC methods that are needed: allow them
+	Stalled                           // the node is as far as its peers, but its tip is old: check the peers
+	OtherRules                        // the node follows a chain that split off Bitcoin: use another node
+	InvalidChain                      // the node's headers break consensus rules: it is broken or malicious
+	Restricted                        // the node denies RPC methods that are needed: allow them
 )
 
 var readyNames = [...]string{
@@ -43,7 +42,7 @@ func (k ReadyKind) String() string {
 	return "unknown"
 }
 
-// NotReadyError explains to a person why the node cannot be used now.
+// A NotReadyError explains why the node cannot be used at the moment.
 type NotReadyError struct {
 	Kind   ReadyKind
 	Detail string // for humans
@@ -52,5 +51,5 @@ type NotReadyError struct {
 
 func (e *NotReadyError) Error() string { return "bitcoin node " + e.Kind.String() + ": " + e.Detail }
 
-// Unwrap makes an unreachable node match ErrUnavailable.
+// Unwrap returns the cause. For an unreachable node, the cause matches [ErrUnavailable].
 func (e *NotReadyError) Unwrap() error { return e.Err }

@@ -11,9 +11,9 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// headerChain is one chain of block headers through a checkpoint. A header above the checkpoint is in it only if it
-// passed btcd's header rules on top of its parent. The checkpoint and the headers below it are in it only if their
-// hashes lead to the checkpoint's hash. It holds every height from lowest to highest, at 40 bytes each.
+// A headerChain is one chain of block headers that passes through a checkpoint. Each header above the checkpoint has
+// passed btcd's header rules. The checkpoint and the headers below it are linked by their hashes to the checkpoint's
+// hash. The chain holds every height from lowest to highest, in 40 bytes each.
 type headerChain struct {
 	params     *chaincfg.Params
 	checkpoint BlockID
@@ -25,7 +25,7 @@ type headerChain struct {
 	missing chainhash.Hash
 }
 
-// headerEntry is what the rules need to know of a block's ancestors.
+// A headerEntry holds the fields of a header that are needed to validate its descendants.
 type headerEntry struct {
 	hash chainhash.Hash
 	bits uint32
@@ -55,7 +55,8 @@ func (c *headerChain) contains(id BlockID) bool {
 	return id.Height >= c.lowest() && id.Height <= c.highest() && c.at(id.Height).hash == id.Hash
 }
 
-// prepend adds the header at lowest()-1, and reports whether it is the right one.
+// prepend adds the header at height lowest()-1. It returns false, and adds nothing, if the header's hash is not
+// c.missing.
 func (c *headerChain) prepend(header *wire.BlockHeader) bool {
 	entry := entryOf(header)
 	if entry.hash != c.missing {

@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// Wanted is an output to locate.
+// Wanted describes an output for [Locate] to look up.
 type Wanted struct {
 	OutPoint wire.OutPoint
 	Script   []byte // the output's script, or nil if it is unknown; compact filters need it
@@ -18,20 +18,20 @@ type Wanted struct {
 	Unspent  bool   // if true, a spent output may be reported as not found
 }
 
-// excludes reports whether an output is neither as recent as w says nor pays to its script. It
-// then counts as not there, as in a scan, so that nobody who names an outpoint can make a
-// member fetch an arbitrary old block.
+// excludes reports whether an output is older than w.First and also has a script other than w.Script. Locate treats
+// such an output as not found, as a scan would. This keeps an attacker who supplies an outpoint from making a member
+// download an arbitrary old block.
 func (w Wanted) excludes(height int32, script []byte) bool {
 	return height < w.First && w.Script != nil && !bytes.Equal(script, w.Script)
 }
 
-// Located is what a chain says of an output.
+// Located is the result of [Locate] for one output.
 type Located struct {
 	OutPoint wire.OutPoint
 	Value    int64
 	PkScript []byte
-	Height   int32 // of the block that made it; 0: there is none
-	SpentAt  int32 // of the block that spent it; 0: unspent
+	Height   int32 // height of the block that created the output, or 0 if it was not found
+	SpentAt  int32 // height of the block that spent the output, or 0 if it is unspent
 	SpentBy  chainhash.Hash
 }
 
@@ -41,7 +41,7 @@ type Located struct {
 // If the backend has the capability Outputs, an unspent output is found without a scan. The node
 // is then trusted that the output is unspent; value, script and height are read from its block.
 func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Located, error) {
-	if err := holds(ctx, b, at); err != nil {
+	if err := checkInBestChain(ctx, b, at); err != nil {
 		return nil, err
 	}
 	out := make([]Located, len(wanted))
@@ -52,7 +52,7 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	}
 	first, known := at.Height+1, true
 	var scripts [][]byte
-	claimed := make(map[int32]map[wire.OutPoint]int) // by the height that the node names
+	claimed := make(map[int32]map[wire.OutPoint]int) // keyed by the height that the node reports
 	for i, w := range wanted {
 		out[i].OutPoint = w.OutPoint
 		if caps.Outputs {
@@ -84,7 +84,7 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 		}
 	}
 	if len(index) == 0 {
-		return out, holds(ctx, b, at)
+		return out, checkInBestChain(ctx, b, at)
 	}
 	if !known {
 		b = unfiltered{b}
@@ -97,10 +97,11 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	}); err != nil {
 		return nil, fmt.Errorf("locate %d outputs: %w", len(index), err)
 	}
-	return out, holds(ctx, b, at)
+	return out, checkInBestChain(ctx, b, at)
 }
 
-// readOutputs fills in outputs from the block that the node says created them.
+// readOutputs fills in the entries of out from the block at the given height, which according to the node created those
+// outputs.
 func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.OutPoint]int, out []Located) error {
 	hash, err := b.BlockHashAt(ctx, height)
 	if err != nil {
@@ -123,11 +124,11 @@ func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.Ou
 	return nil
 }
 
-// maxOutputTries bounds how often unspent asks about one output.
+// maxOutputTries limits how often unspent queries the node for one output.
 const maxOutputTries = 100
 
-// unspent returns an output and the tip that the answer belongs to, which is at or a later one. While
-// blocks come faster than answers it asks again: to look through blocks instead would take far longer.
+// unspent returns a UTXO and the tip at which the node reported it, which is the block at or a later block. If the tip
+// moves between two queries, it tries again, because scanning blocks instead would take far longer.
 func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Output, BlockID, error) {
 	tip := at
 	for range maxOutputTries {
@@ -165,8 +166,8 @@ func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, o
 	}
 }
 
-// holds reports whether a block is in the best chain.
-func holds(ctx context.Context, b Backend, at BlockID) error {
+// checkInBestChain returns an error that wraps ErrFork if the block at is not in the best chain.
+func checkInBestChain(ctx context.Context, b Backend, at BlockID) error {
 	hash, err := b.BlockHashAt(ctx, at.Height)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
@@ -177,5 +178,5 @@ func holds(ctx context.Context, b Backend, at BlockID) error {
 	return nil
 }
 
-// unfiltered hides that a backend has filters.
+// unfiltered wraps a Backend so that it does not implement Filterer.
 type unfiltered struct{ Backend }

@@ -2,17 +2,16 @@ package chain
 
 import "strings"
 
-// RejectKind groups the reasons for which nodes refuse a transaction by what the
-// sender can do about it.
+// A RejectKind classifies a node's reason for rejecting a transaction by what the sender can do about it.
 type RejectKind uint8
 
-// The kinds. A retry is useless for Invalid and Nonstandard, needs time for
-// Immature and NotFinal, and needs another transaction for the rest.
+// The kinds of rejection. After RejectInvalid or RejectNonstandard, a retry is useless. After RejectImmature or
+// RejectNotFinal, the same transaction may be accepted later. The other kinds require a different transaction.
 const (
 	RejectOther         RejectKind = iota // the node's reason is not known to us
 	RejectMissingInputs                   // an input does not exist or is spent in the chain
-	RejectConflict                        // an input is spent by a pooled transaction this one may not replace
-	RejectImmature                        // spends a coinbase that is not 100 deep
+	RejectConflict                        // it conflicts with a mempool transaction that it cannot replace
+	RejectImmature                        // it spends a coinbase output that is not yet mature
 	RejectNotFinal                        // lock time or relative lock not reached
 	RejectNonstandard                     // valid, but against relay policy
 	RejectFee                             // fee too low to relay, or absurdly high
@@ -30,23 +29,22 @@ func (k RejectKind) String() string {
 	return "unknown"
 }
 
-// RejectedError is a node's refusal of a transaction.
+// A RejectedError reports that a node rejected a transaction.
 type RejectedError struct {
 	Kind   RejectKind
-	Reason string // the node's own words, cut after maxReason bytes
+	Reason string // the node's message, truncated to maxReason bytes
 }
 
 func (e *RejectedError) Error() string {
 	return "transaction rejected (" + e.Kind.String() + "): " + e.Reason
 }
 
-// maxReason bounds what a node can make us log.
+// maxReason limits the length of a node's message, which ends up in logs.
 const maxReason = 400
 
-// rejections maps the words of btcd 0.26 and Bitcoin Core 28 to 31 to kinds. It
-// is the only place that reads them: neither node has codes fine enough to
-// branch on. The first match wins, so narrow phrases come before wide ones: a
-// btcd standardness failure, for example, carries its cause at its end.
+// rejections maps phrases in the error messages of btcd 0.26 and Bitcoin Core 28 to 31 to kinds. Messages must be
+// matched, because the error codes of both nodes are too coarse. The first match is used, so specific phrases come
+// before general phrases. For example, btcd's message for a non-standard transaction ends with the specific cause.
 var rejections = []struct {
 	phrase string // lower case
 	kind   RejectKind
@@ -56,7 +54,7 @@ var rejections = []struct {
 	{"txn-mempool-conflict", RejectConflict},
 	{"replacement transaction", RejectConflict},
 	{"rejecting replacement", RejectConflict},
-	{"insufficient fee", RejectConflict}, // all that testmempoolaccept says of the same
+	{"insufficient fee", RejectConflict}, // the short form that testmempoolaccept returns
 	{"replacement-adds-unconfirmed", RejectConflict},
 	{"bip125-replacement-disallowed", RejectConflict},
 	{"too many potential replacements", RejectConflict},
@@ -78,7 +76,7 @@ var rejections = []struct {
 
 	{"min relay fee", RejectFee},
 	{"mempool min fee", RejectFee},
-	{"mempool full", RejectFee}, // it met the floor, and was then the first to be evicted
+	{"mempool full", RejectFee}, // it paid the minimum, but was evicted at once
 	{"max-fee-exceeded", RejectFee},
 	{"fee exceeds maximum", RejectFee},
 	{"absurdly-high-fee", RejectFee},
@@ -86,8 +84,8 @@ var rejections = []struct {
 	{"due to low fees", RejectFee},
 	{"which is under the required amount", RejectFee},
 
-	// A script that only policy refuses. Before the consensus phrases, because
-	// older Core says "non-mandatory-script-verify-flag".
+	// This phrase marks a script that only relay policy rejects. It must precede the consensus phrases, because the
+	// message of older Core releases, "non-mandatory-script-verify-flag", matches those too.
 	{"non-mandatory-script", RejectNonstandard},
 
 	{"script-verify-flag", RejectInvalid},
@@ -124,8 +122,8 @@ var rejections = []struct {
 	{"sigop", RejectNonstandard},
 }
 
-// Rejection turns the words of a node into a *RejectedError, or nil if they say
-// that it already has the transaction (Submit is idempotent).
+// Rejection converts a node's error message to a *[RejectedError]. It returns nil if the message means that the node
+// already has the transaction, because Submit is idempotent.
 func Rejection(reason string) error {
 	reason = reason[:min(len(reason), maxReason)]
 	lower := strings.ToLower(reason)

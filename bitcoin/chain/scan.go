@@ -9,19 +9,20 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// Filterer is a Backend that can tell without the block itself whether the block
-// concerns somebody (BIP 158).
+// A Filterer is a Backend that can use compact block filters (BIP 158) to find out whether a block is relevant, without
+// downloading the block.
 type Filterer interface {
-	// MayConcern reports whether the block may pay to one of scripts or spend from
-	// one. false is certain. Outputs that begin with OP_RETURN are not covered.
+	// MayConcern reports whether the block may pay to or spend from any of the scripts. It has false positives but no
+	// false negatives. Filters do not cover outputs that begin with OP_RETURN.
 	MayConcern(ctx context.Context, block chainhash.Hash, scripts [][]byte) (bool, error)
 }
 
-// Scan visits, in order, the blocks of the best chain from height first on that
-// may concern scripts, and returns the last block it looked at: the tip. It is for
-// those who follow a few scripts only; where the backend has no filters every block
-// is fetched. Each block is checked as Follow does. A reorg meanwhile ends the scan
-// with ErrFork, an error of visit with that.
+// Scan calls visit, in order, for each block of the best chain from height first upwards that may pay to or spend from
+// any of the scripts. If the backend is not a [Filterer], it visits every block. Each visited block has passed
+// [CheckBlock].
+//
+// Scan returns the last block that it examined, which is the tip unless there is an error. It stops with [ErrFork] if
+// the chain is reorganised during the scan, and with the error of visit if visit fails.
 func Scan(ctx context.Context, b Backend, first int32, scripts [][]byte, visit func(BlockID, *wire.MsgBlock) error) (BlockID, error) {
 	filters, _ := b.(Filterer)
 	var tip BlockID

@@ -13,7 +13,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// MaxHeaders is the most headers that one call of HeaderSource.Headers asks for.
+// MaxHeaders is the maximum count for one call of HeaderSource.Headers.
 const MaxHeaders = 2000
 
 // HeaderSource is a Backend that can return many headers at once.
@@ -25,7 +25,7 @@ type HeaderSource interface {
 	Headers(ctx context.Context, first int32, count int) ([]wire.BlockHeader, error)
 }
 
-// VerifyConfig says which chains a Verified accepts.
+// VerifyConfig determines which chains a [Verified] accepts.
 type VerifyConfig struct {
 	// Params is the network whose header rules apply.
 	Params *chaincfg.Params
@@ -38,21 +38,21 @@ type VerifyConfig struct {
 	Now func() time.Time
 }
 
-// Verified is a Backend that does not take its node's word for which blocks exist. Every block that Tip or
-// BlockHashAt names lies at that height on a chain through the checkpoint, and each header above the checkpoint
-// has the proof of work that the difficulty rule requires, a timestamp after the median time past and not in the
-// future, and a current version. Otherwise the call returns a *NotReadyError of kind InvalidChain. Callers learn
-// block hashes only from these two methods, and CheckBlock ties a block's content to its hash.
+// Verified is a Backend that verifies its node's block headers. Every block that Tip or BlockHashAt returns is at the
+// stated height on a chain that passes through the checkpoint. Each header above the checkpoint has the proof of work
+// that the difficulty rule requires, a timestamp after the median time past and not in the future, and a current
+// version. Otherwise the call returns a *[NotReadyError] of kind [InvalidChain]. Callers should take block hashes only
+// from these two methods, and check each block's content with [CheckBlock].
 //
-// Verified does not choose between valid chains; Follow does. It does not check signet's block signatures.
+// Verified does not compare the work of two valid branches, and does not check the block signatures of signet.
 //
-// Headers are kept in memory only, so the first call reads all headers since the checkpoint. A call that runs out of
-// time keeps its progress for the next call. Pruned nodes have all headers.
+// Headers are kept only in memory, so the first call downloads all headers since the checkpoint. If a call times out,
+// the next call resumes where it stopped. Pruned nodes can be used, because they keep all headers.
 type Verified struct {
 	HeaderSource
 	now func() time.Time
 
-	turn    chan struct{} // a lock on headers for which a caller can stop waiting
+	turn    chan struct{} // a mutex for headers; it is a channel so that a context can cancel the wait
 	headers *headerChain
 	highest atomic.Int32 // headers.highest(), for reports of progress
 }
@@ -121,7 +121,8 @@ func (v *Verified) BlockHashAt(ctx context.Context, height int32) (chainhash.Has
 	return id.Hash, nil
 }
 
-// verified asks the node for a block and verifies it. After an error the block is only the node's claim.
+// verified gets a block ID from the node by calling ask, and verifies it. If the error is not nil, the returned ID is
+// unverified.
 func (v *Verified) verified(ctx context.Context, ask func(context.Context) (BlockID, error)) (BlockID, error) {
 	for try := 1; ; try++ {
 		id, err := ask(ctx)
@@ -197,7 +198,7 @@ func (v *Verified) ascend(ctx context.Context, id BlockID) error {
 	for step, connected := int32(1), false; parent < id.Height; {
 		count := int(min(id.Height-parent, MaxHeaders))
 		headers, err := v.Headers(ctx, parent+1, count)
-		// ErrNotFound must not reach the caller, to whom it says that the node has no block at id.Height.
+		// Do not return ErrNotFound, because the caller would conclude that the node has no block at id.Height.
 		if errors.Is(err, ErrNotFound) || err == nil && len(headers) != count {
 			return errContradiction
 		}

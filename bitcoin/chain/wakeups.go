@@ -2,9 +2,8 @@ package chain
 
 import "sync"
 
-// Wakeups is the Subscribe of a Notifier. Its channels have capacity one: a pending
-// wake-up stands for any number, so a reader that does not keep up costs and
-// delays nothing. The zero value is ready.
+// Wakeups helps a backend implement [Notifier]. Each subscriber's channel has capacity 1, and a pending signal stands
+// for any number of changes, so a slow subscriber never blocks Wake. The zero value is ready to use.
 type Wakeups struct {
 	mu  sync.Mutex
 	all map[chan struct{}]bool
@@ -26,7 +25,7 @@ func (w *Wakeups) Subscribe() (changed <-chan struct{}, stop func()) {
 	}
 }
 
-// Wake wakes all subscribers.
+// Wake signals all subscribers without blocking.
 func (w *Wakeups) Wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

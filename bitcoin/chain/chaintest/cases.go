@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// minFee relays any transaction of the suite, all below 300 vB, everywhere.
+// minFee is a fee in satoshi at which every node relays a transaction of up to 300 vB.
 const minFee = 1000
 
 func (s *suite) testReady(t *testing.T) {
@@ -72,7 +72,7 @@ func (s *suite) testFunding(t *testing.T) {
 	const value = 123_456_789
 	fund := spend(t, s.mature(t), minFee, wire.NewTxOut(value, script))
 	s.submit(t, fund)
-	funded := coin{outpoint(fund, 0), *fund.TxOut[0], s.tip(t).Height}
+	funded := utxo{outpoint(fund, 0), *fund.TxOut[0], s.tip(t).Height}
 	_, err := s.output(t, funded)
 	wantErr(t, "unconfirmed output", err, chain.ErrNotFound)
 	for depth := int32(1); depth <= 3; depth++ {
@@ -85,7 +85,7 @@ func (s *suite) testFunding(t *testing.T) {
 			t.Errorf("%d confirmations as of %v, want %d as of the tip", got.Confirmations, got.AsOf, depth)
 		}
 	}
-	coinbase := must(s.output(t, s.coins[len(s.coins)-1]))(t)
+	coinbase := must(s.output(t, s.coinbases[len(s.coinbases)-1]))(t)
 	if must(s.Backend.Capabilities(testContext(t)))(t).Outputs && !coinbase.Coinbase || coinbase.Confirmations != 1 {
 		t.Errorf("newest coinbase is %+v", coinbase)
 	}
@@ -93,7 +93,7 @@ func (s *suite) testFunding(t *testing.T) {
 		"unknown transaction": {Hash: chainhash.Hash{9}},
 		"unknown index":       outpoint(fund, 7),
 	} {
-		_, err := s.output(t, coin{op, *fund.TxOut[0], funded.born})
+		_, err := s.output(t, utxo{op, *fund.TxOut[0], funded.minHeight})
 		wantErr(t, name, err, chain.ErrNotFound)
 	}
 }
@@ -127,7 +127,7 @@ func (s *suite) testSubmit(t *testing.T) {
 	if !bytes.Equal(block.Transactions[1].TxIn[0].Witness[0], tx.TxIn[0].Witness[0]) {
 		t.Error("the block lost the witness")
 	}
-	change := coin{outpoint(tx, 0), *tx.TxOut[0], s.tip(t).Height}
+	change := utxo{outpoint(tx, 0), *tx.TxOut[0], s.tip(t).Height}
 	_, err := s.output(t, c)
 	wantErr(t, "spent output", err, chain.ErrNotFound)
 	if err := b.Submit(ctx, tx); err != nil {
@@ -139,8 +139,7 @@ func (s *suite) testSubmit(t *testing.T) {
 	}
 }
 
-// refused checks that Test and Submit reject tx with kind, as far as the backend
-// can tell.
+// refused checks that Test and Submit reject tx with the given kind, if the backend's capabilities let it report that.
 func (s *suite) refused(t *testing.T, tx *wire.MsgTx, kind chain.RejectKind) {
 	t.Helper()
 	ctx := testContext(t)
@@ -180,19 +179,19 @@ func (s *suite) testDoubleSpend(t *testing.T) {
 
 func (s *suite) testReplacement(t *testing.T) {
 	ctx, c := testContext(t), s.mature(t)
-	cheap, dear := spend(t, c, minFee), spend(t, c, 10*minFee)
-	for _, tx := range []*wire.MsgTx{cheap, dear} {
+	cheap, expensive := spend(t, c, minFee), spend(t, c, 10*minFee)
+	for _, tx := range []*wire.MsgTx{cheap, expensive} {
 		s.submit(t, tx)
 	}
 	block := must(s.Backend.Block(ctx, s.mine(t, 1)[0]))(t)
-	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != dear.TxHash() {
+	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != expensive.TxHash() {
 		t.Error("the replacement was not what was mined")
 	}
 }
 
 func (s *suite) testRejections(t *testing.T) {
 	c := s.mature(t)
-	young := s.coins[len(s.coins)-1]
+	immature := s.coinbases[len(s.coinbases)-1]
 	height := s.tip(t).Height
 	confirmations := must(s.output(t, c))(t).Confirmations
 	change := func(edit func(*wire.MsgTx)) *wire.MsgTx {
@@ -212,12 +211,12 @@ func (s *suite) testRejections(t *testing.T) {
 		tx   *wire.MsgTx
 		kind chain.RejectKind
 	}{
-		{"immature coinbase", spend(t, young, minFee), chain.RejectImmature},
+		{"immature coinbase", spend(t, immature, minFee), chain.RejectImmature},
 		{"unknown input", spend(t, nowhere, minFee), chain.RejectMissingInputs},
 		{"bad signature", badSig, chain.RejectInvalid},
 		{"spends more than it has", spend(t, c, -minFee), chain.RejectInvalid},
 		{"no fee", spend(t, c, 0), chain.RejectFee},
-		{"no fee, and not signed yet", unsigned, chain.RejectFee}, // members ask before they sign
+		{"no fee, and not signed yet", unsigned, chain.RejectFee}, // members test a transaction before they sign it
 		{"dust", spend(t, c, minFee, wire.NewTxOut(100, Script())), chain.RejectNonstandard},
 		{"unknown script form", spend(t, c, minFee, wire.NewTxOut(10_000, []byte{txscript.OP_NOP, txscript.OP_TRUE})), chain.RejectNonstandard},
 		{"lock time ahead", change(func(tx *wire.MsgTx) { tx.LockTime = uint32(height) + 1 }), chain.RejectNotFinal},
@@ -225,7 +224,7 @@ func (s *suite) testRejections(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) { s.refused(t, test.tx, test.kind) })
 	}
-	// At the boundary both locks are open.
+	// Both time locks allow the transaction exactly at their boundary.
 	tx := change(func(tx *wire.MsgTx) { tx.LockTime, tx.TxIn[0].Sequence = uint32(height), uint32(confirmations) })
 	s.submit(t, tx)
 	s.mine(t, 1)
@@ -263,8 +262,8 @@ func (s *suite) testWrongNetwork(t *testing.T) {
 	b := must(s.AsNetwork(&chaincfg.MainNetParams))(t)
 	calls := map[string]error{"ready": b.Ready(testContext(t))}
 	_, calls["tip"] = b.Tip(testContext(t))
-	_, calls["output"] = b.Output(testContext(t), s.coins[0].OutPoint)
-	calls["submit"] = b.Submit(testContext(t), spend(t, s.coins[0], minFee))
+	_, calls["output"] = b.Output(testContext(t), s.coinbases[0].OutPoint)
+	calls["submit"] = b.Submit(testContext(t), spend(t, s.coinbases[0], minFee))
 	for name, err := range calls {
 		var notReady *chain.NotReadyError
 		if !errors.As(err, &notReady) || notReady.Kind != chain.WrongNetwork {
@@ -274,12 +273,12 @@ func (s *suite) testWrongNetwork(t *testing.T) {
 }
 
 func (s *suite) testDead(t *testing.T) {
-	op, tx := s.coins[0].OutPoint, spend(t, s.coins[0], minFee)
+	op, tx := s.coinbases[0].OutPoint, spend(t, s.coinbases[0], minFee)
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	b, calls := s.Backend, map[string]error{}
-	ctx := testContext(t) // for all calls together: none may take long
+	ctx := testContext(t) // one time-out for all calls, because each must fail quickly
 	_, calls["tip"] = b.Tip(ctx)
 	_, calls["block hash"] = b.BlockHashAt(ctx, 1)
 	_, calls["header"] = b.Header(ctx, op.Hash)

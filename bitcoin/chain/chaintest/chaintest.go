@@ -1,5 +1,5 @@
-// Package chaintest is the contract of chain.Backend as a test suite. Each
-// backend's own tests start a regtest node and hand it to Run.
+// Package chaintest holds the conformance tests for implementations of chain.Backend. The tests of each backend start a
+// regtest node and pass it to [Run].
 package chaintest
 
 import (
@@ -15,39 +15,38 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// Node is a regtest node under test and the means to drive it.
+// A Node is a regtest node under test, with functions that control it.
 type Node struct {
 	Backend chain.Backend
 
-	// Generate mines n blocks whose coinbases pay to Script: btcd can pay to one
-	// address only, fixed at its start. The suite funds other scripts from these.
+	// Generate mines n blocks whose coinbases pay to Script. The script is fixed because btcd can mine only to the
+	// address that it was started with. The suite funds other scripts from these coinbases.
 	Generate func(n int) ([]chainhash.Hash, error)
 
 	// Invalidate takes a block and its descendants out of the best chain.
 	Invalidate func(chainhash.Hash) error
 
-	// Relayed, for a backend that is a client of the node and does not see its
-	// mempool, waits until a transaction is there. Such a backend keeps its chain
-	// until the node has a heavier one, and Generate returns when it has caught up.
+	// Relayed waits until the transaction is in the node's mempool. Set it only for a light client, which cannot see
+	// that mempool. A light client keeps its chain until the node has a chain with more work, so Generate must wait
+	// until the client has synced.
 	Relayed func(ctx context.Context, txid chainhash.Hash) error
 
 	// EnforcesTRUC is true if the node has the relay policy of Bitcoin Core 28. The suite then checks that policy.
 	EnforcesTRUC bool
 
-	// Stop ends the node and leaves Backend without one, which Backend knows when
-	// Stop returns.
+	// Stop stops the node. It returns only when Backend has noticed that the node is gone.
 	Stop func() error
 
-	// AsNetwork returns a backend that asks this node but expects another network.
-	// nil if the backend cannot meet a wrong one.
+	// AsNetwork returns a backend that connects to this node but expects the given network. It is nil if the backend
+	// can never be on the wrong network.
 	AsNetwork func(*chaincfg.Params) (chain.Backend, error)
 }
 
-// patience is far more than any call to a node on this machine takes, however busy it is.
-const patience = 90 * time.Second
+// callTimeout is far longer than any call to a local node takes, even on a busy machine.
+const callTimeout = 90 * time.Second
 
-// Run checks everything that chain.Backend promises. start makes a node at the
-// genesis block and arranges for its end.
+// Run tests the whole contract of chain.Backend. start must return a node whose tip is the genesis block, and must
+// register the node's cleanup with t.
 func Run(t *testing.T, start func(t *testing.T) *Node) {
 	s := &suite{Node: start(t)}
 	s.mine(t, 110) // 10 mature coinbases
@@ -81,12 +80,12 @@ func Run(t *testing.T, start func(t *testing.T) *Node) {
 
 type suite struct {
 	*Node
-	coins []coin // coinbases, oldest first; each used once
+	coinbases []utxo // coinbases, oldest first; each used once
 }
 
-// testContext returns a context that outlives any healthy call.
+// testContext returns a context that expires after callTimeout.
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -124,17 +123,17 @@ func (s *suite) mine(t *testing.T, n int) []chainhash.Hash {
 	first := s.tip(t).Height - int32(n) + 1
 	for i, hash := range hashes {
 		coinbase := must(s.Backend.Block(testContext(t), hash))(t).Transactions[0]
-		s.coins = append(s.coins, coin{
-			OutPoint: wire.OutPoint{Hash: coinbase.TxHash()},
-			TxOut:    *coinbase.TxOut[0],
-			born:     first + int32(i),
+		s.coinbases = append(s.coinbases, utxo{
+			OutPoint:  wire.OutPoint{Hash: coinbase.TxHash()},
+			TxOut:     *coinbase.TxOut[0],
+			minHeight: first + int32(i),
 		})
 	}
 	return hashes
 }
 
-// output looks a coin up, as far as the backend needs from the blocks.
-func (s *suite) output(t *testing.T, c coin) (chain.Output, error) {
+// output looks up a UTXO. If the backend lacks the capability Outputs, it scans the blocks instead.
+func (s *suite) output(t *testing.T, c utxo) (chain.Output, error) {
 	t.Helper()
 	ctx := testContext(t)
 	if must(s.Backend.Capabilities(ctx))(t).Outputs {
@@ -143,7 +142,7 @@ func (s *suite) output(t *testing.T, c coin) (chain.Output, error) {
 	_, err := s.Backend.Output(ctx, c.OutPoint)
 	wantErr(t, "output without the capability", err, chain.ErrUnsupported)
 	tip := s.tip(t)
-	found, err := chain.Locate(ctx, s.Backend, tip, []chain.Wanted{{OutPoint: c.OutPoint, Script: c.PkScript, First: c.born}})
+	found, err := chain.Locate(ctx, s.Backend, tip, []chain.Wanted{{OutPoint: c.OutPoint, Script: c.PkScript, First: c.minHeight}})
 	if err != nil {
 		return chain.Output{}, err
 	}
@@ -154,7 +153,7 @@ func (s *suite) output(t *testing.T, c coin) (chain.Output, error) {
 	return chain.Output{Value: o.Value, PkScript: o.PkScript, Confirmations: tip.Height - o.Height + 1, AsOf: tip.Hash}, nil
 }
 
-// submit hands in a transaction that the node takes.
+// submit submits a transaction that the node must accept.
 func (s *suite) submit(t *testing.T, tx *wire.MsgTx) {
 	t.Helper()
 	if err := s.Backend.Submit(testContext(t), tx); err != nil {
@@ -167,29 +166,29 @@ func (s *suite) submit(t *testing.T, tx *wire.MsgTx) {
 	}
 }
 
-// mature returns a coin of Script that nobody has spent and that may be spent.
-func (s *suite) mature(t *testing.T) coin {
+// mature returns a mature, unspent coinbase output, and mines blocks if necessary.
+func (s *suite) mature(t *testing.T) utxo {
 	t.Helper()
 	for range 1000 {
-		c := s.coins[0]
+		c := s.coinbases[0]
 		out, err := s.output(t, c)
 		switch {
 		case errors.Is(err, chain.ErrNotFound): // left the chain in a reorg
-			s.coins = s.coins[1:]
+			s.coinbases = s.coinbases[1:]
 		case err != nil:
 			t.Fatal(err)
 		case out.Confirmations < 100:
 			s.mine(t, 1)
 		default:
-			s.coins = s.coins[1:]
+			s.coinbases = s.coinbases[1:]
 			return c
 		}
 	}
 	t.Fatal("no coin matures")
-	return coin{}
+	return utxo{}
 }
 
-// reorg replaces the last depth blocks by depth+1 others, and returns both.
+// reorg replaces the last depth blocks with depth+1 new blocks, and returns the old and the new blocks.
 func (s *suite) reorg(t *testing.T, depth int32) (old []chain.BlockID, fresh []chainhash.Hash) {
 	t.Helper()
 	tip := s.tip(t)

@@ -78,7 +78,7 @@ func (w *watcher) next() chain.Event {
 		return e
 	case err := <-w.ended:
 		w.t.Fatalf("follow ended with %v", err)
-	case <-time.After(patience):
+	case <-time.After(callTimeout):
 		w.t.Fatal("no event")
 	}
 	return nil
@@ -165,7 +165,7 @@ func (s *suite) testReorgMempool(t *testing.T) {
 	c := s.mature(t)
 	tx := spend(t, c, minFee)
 	s.submit(t, tx)
-	change := coin{outpoint(tx, 0), *tx.TxOut[0], s.tip(t).Height}
+	change := utxo{outpoint(tx, 0), *tx.TxOut[0], s.tip(t).Height}
 	lost := s.mine(t, 1)[0]
 	if err := s.Invalidate(lost); err != nil {
 		t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// testRelayPolicy checks that a node which claims the policy of Bitcoin Core 28 has it, and that any other node does
-// not claim it.
+// testRelayPolicy checks that the backend reports EnforcesTRUC correctly, and that a node which reports it has the
+// relay policy of Bitcoin Core 28.
 func (s *suite) testRelayPolicy(t *testing.T) {
 	backend := s.Backend
 	if verified, ok := backend.(*chain.Verified); ok {
@@ -33,21 +33,21 @@ func (s *suite) testRelayPolicy(t *testing.T) {
 	}
 }
 
-// truc is spend with version 3.
-func truc(t *testing.T, c coin, fee int64, outs ...*wire.TxOut) *wire.MsgTx {
+// truc is like spend, but builds a transaction of version 3.
+func truc(t *testing.T, c utxo, fee int64, outs ...*wire.TxOut) *wire.MsgTx {
 	t.Helper()
 	tx := spend(t, c, fee, outs...)
 	tx.Version = 3
 	return sign(t, tx, c)
 }
 
-// padding returns outputs of 43 vB each. Without them a transaction of spend has 111 vB.
+// padding returns count outputs of 43 vB each. A transaction that spend builds without extra outputs has 111 vB.
 func padding(count int) []*wire.TxOut {
 	return slices.Repeat([]*wire.TxOut{wire.NewTxOut(1_000_000, Script())}, count)
 }
 
-func outputOf(tx *wire.MsgTx, index int) coin {
-	return coin{OutPoint: outpoint(tx, uint32(index)), TxOut: *tx.TxOut[index]}
+func outputOf(tx *wire.MsgTx, index int) utxo {
+	return utxo{OutPoint: outpoint(tx, uint32(index)), TxOut: *tx.TxOut[index]}
 }
 
 // wantMined mines a block, and checks that it holds exactly these transactions.

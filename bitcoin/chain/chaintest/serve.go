@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// Serve answers on loopback as a node does, with what a backend in this process knows:
-// for tests that run other processes on it. It knows the calls that package rpc makes.
-// The URL is good until the test ends.
+// Serve starts a JSON-RPC server on loopback that imitates a Bitcoin node and answers from the backend b. It lets tests
+// connect other processes to an in-process chain. It implements the main methods that package rpc calls. The server
+// stops when the test ends.
 func Serve(t testing.TB, b chain.Backend) (url string) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body json.RawMessage
@@ -38,7 +38,7 @@ func Serve(t testing.TB, b chain.Backend) (url string) {
 			http.Error(w, "not JSON-RPC", http.StatusBadRequest)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(reply) // a client that is gone
+		_ = json.NewEncoder(w).Encode(reply) // this fails only if the client has disconnected
 	}))
 	t.Cleanup(server.Close)
 	return server.URL

@@ -12,14 +12,14 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// miner owns every coinbase of the suite. Its key is public on purpose. It is made when
-// it is needed: programs start faster that are tested with this package linked in.
+// miner returns the private key of all coinbase outputs of the suite. The key is deliberately public. It is computed on
+// first use, so that test binaries that link this package start faster.
 var miner = sync.OnceValue(func() *btcec.PrivateKey {
 	key, _ := btcec.PrivKeyFromBytes([]byte("regtest coins, worth nothing at "))
 	return key
 })
 
-// Script is what Node.Generate must pay to: a key-path-only Taproot output.
+// Script returns the scriptPubKey that Node.Generate must mine to. It is a key-path-only Taproot output.
 func Script() []byte {
 	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(miner().PubKey()))
 	if err != nil {
@@ -28,7 +28,7 @@ func Script() []byte {
 	return script
 }
 
-// Address is Script as an address.
+// Address returns the address of [Script] on the given network.
 func Address(params *chaincfg.Params) string {
 	key := schnorr.SerializePubKey(txscript.ComputeTaprootKeyNoScript(miner().PubKey()))
 	a, err := address.NewAddressTaproot(key, params)
@@ -38,20 +38,20 @@ func Address(params *chaincfg.Params) string {
 	return a.EncodeAddress()
 }
 
-// coin is an output of Script.
-type coin struct {
+// A utxo is an output that pays to Script.
+type utxo struct {
 	wire.OutPoint
 	wire.TxOut
-	born int32 // not above the height of its block
+	minHeight int32 // at most the height of the block that created the output
 }
 
 // replaceable is the sequence number that allows replacement by fee (BIP 125)
 // and no relative lock.
 const replaceable = wire.MaxTxInSequenceNum - 2
 
-// spend makes a transaction from one coin that pays fee satoshis, its change
-// back to Script as the last output.
-func spend(t *testing.T, c coin, fee int64, outs ...*wire.TxOut) *wire.MsgTx {
+// spend builds and signs a transaction that spends c, creates outs, and pays fee satoshi. Its last output returns the
+// change to Script.
+func spend(t *testing.T, c utxo, fee int64, outs ...*wire.TxOut) *wire.MsgTx {
 	t.Helper()
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&c.OutPoint, nil, nil))
@@ -65,8 +65,8 @@ func spend(t *testing.T, c coin, fee int64, outs ...*wire.TxOut) *wire.MsgTx {
 	return sign(t, tx, c)
 }
 
-// sign signs the only input, which spends c. Call it again after a change.
-func sign(t *testing.T, tx *wire.MsgTx, c coin) *wire.MsgTx {
+// sign signs the only input of tx, which spends c. Call it again after modifying tx.
+func sign(t *testing.T, tx *wire.MsgTx, c utxo) *wire.MsgTx {
 	t.Helper()
 	prevouts := txscript.NewCannedPrevOutputFetcher(c.PkScript, c.Value)
 	sig, err := txscript.RawTxInTaprootSignature(tx, txscript.NewTxSigHashes(tx, prevouts), 0,
@@ -78,7 +78,7 @@ func sign(t *testing.T, tx *wire.MsgTx, c coin) *wire.MsgTx {
 	return tx
 }
 
-// outpoint names an output of tx.
+// outpoint returns the outpoint of an output of tx.
 func outpoint(tx *wire.MsgTx, index uint32) wire.OutPoint {
 	return wire.OutPoint{Hash: tx.TxHash(), Index: index}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// Tip implements chain.Backend: the last block whose filter header is known too.
+// Tip implements chain.Backend. It returns the last block whose filter header has also been downloaded.
 func (c *Client) Tip(ctx context.Context) (chain.BlockID, error) {
 	s, err := c.connected(ctx)
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *Client) Header(ctx context.Context, hash chainhash.Hash) (wire.BlockHea
 	}
 	header, err := query(ctx, c, func() (*wire.BlockHeader, error) {
 		header, err := c.service.GetBlockHeader(&hash)
-		// After a reorg the index still leads from the old hash to the new header.
+		// After a reorganisation, neutrino's index maps the old hash to the new header at the same height.
 		if err != nil || header.BlockHash() != hash {
 			return nil, fmt.Errorf("header %v: %w", hash, chain.ErrNotFound)
 		}
@@ -65,7 +65,7 @@ func (c *Client) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock
 		return nil, err
 	}
 	if hash == *c.cfg.Params.GenesisHash {
-		return c.cfg.Params.GenesisBlock.Copy(), nil // part of the rules; peers need not serve it
+		return c.cfg.Params.GenesisBlock.Copy(), nil // peers need not serve the genesis block
 	}
 	block, err := query(ctx, c, func() (*btcutil.Block, error) { return c.service.GetBlock(hash) })
 	if err != nil {
@@ -74,8 +74,8 @@ func (c *Client) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock
 	return block.MsgBlock(), nil
 }
 
-// MayConcern implements chain.Filterer. The filters of the blocks after this one
-// are fetched with it, as a scan wants them next.
+// MayConcern implements chain.Filterer. It also prefetches the filters of the following blocks, because a scan needs
+// them next.
 func (c *Client) MayConcern(ctx context.Context, hash chainhash.Hash, scripts [][]byte) (bool, error) {
 	if _, err := c.Header(ctx, hash); err != nil {
 		return false, err
@@ -96,7 +96,8 @@ func (c *Client) MayConcern(ctx context.Context, hash chainhash.Hash, scripts []
 	return found, nil
 }
 
-// unavailable is a failure to get something from peers, unless the caller gave up.
+// unavailable wraps a failed request to peers in chain.ErrUnavailable. If ctx has ended, it returns the context's error
+// instead.
 func unavailable(ctx context.Context, err error, format string, args ...any) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -104,43 +105,41 @@ func unavailable(ctx context.Context, err error, format string, args ...any) err
 	return fmt.Errorf(format+": %w: %w", append(args, chain.ErrUnavailable, err)...)
 }
 
-// Output implements chain.Backend: a light client has no set of unspent outputs.
+// Output implements chain.Backend. It is unsupported, because a light client has no UTXO set.
 func (c *Client) Output(ctx context.Context, op wire.OutPoint) (chain.Output, error) {
-	return chain.Output{}, c.cannot(ctx, "look up output %v without its script and height", op)
+	return chain.Output{}, c.unsupported(ctx, "look up output %v without its script and height", op)
 }
 
-// Test implements chain.Backend: peers cannot be asked.
+// Test implements chain.Backend. It is unsupported, because the peer-to-peer protocol has no such request.
 func (c *Client) Test(ctx context.Context, _ *wire.MsgTx) error {
-	return c.cannot(ctx, "test a transaction")
+	return c.unsupported(ctx, "test a transaction")
 }
 
-// FeeRate implements chain.Backend: peers cannot be asked.
+// FeeRate implements chain.Backend. It is unsupported, because a light client has no mempool.
 func (c *Client) FeeRate(ctx context.Context, _ int) (bitcoin.SatPerKWU, error) {
-	return 0, c.cannot(ctx, "estimate fees")
+	return 0, c.unsupported(ctx, "estimate fees")
 }
 
-// cannot is the answer of methods without their capability; being out of order
-// comes first.
-func (c *Client) cannot(ctx context.Context, format string, args ...any) error {
+// unsupported returns the error for a method that a light client cannot provide. If no peer is connected, it returns
+// that error instead, as all other methods do.
+func (c *Client) unsupported(ctx context.Context, format string, args ...any) error {
 	if _, err := c.connected(ctx); err != nil {
 		return err
 	}
 	return fmt.Errorf("light client cannot "+format+": %w", append(args, chain.ErrUnsupported)...)
 }
 
-// Submit implements chain.Backend: nil means that the transaction was written to
-// at least one peer, nothing more.
+// Submit implements chain.Backend. A nil error means only that the transaction was sent to at least one peer.
 //
-// neutrino's own SendTransaction is not used. It answers nil too when no peer wants
-// the transaction, so it tells no more; and it keeps each transaction and announces
-// it again with every block until a peer says by a reject message that it is
-// confirmed, which nodes have not sent since Bitcoin Core 0.20 (BIP 61). Callers
-// here send again themselves, and know when to stop.
+// It does not use neutrino's SendTransaction, which also returns nil if no peer accepts the transaction. That method
+// announces each transaction again after every block, until a peer's reject message reports it as confirmed. Nodes have
+// not sent reject messages (BIP 61) since Bitcoin Core 0.20. Our callers rebroadcast on their own, and stop when the
+// transaction confirms.
 func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	if _, err := c.connected(ctx); err != nil {
 		return err
 	}
-	tx = tx.Copy() // it is encoded when its turn comes
+	tx = tx.Copy() // the peer's goroutine encodes it later
 	sent, err := query(ctx, c, func() (chan struct{}, error) {
 		peers, err := c.peers()
 		if err != nil {

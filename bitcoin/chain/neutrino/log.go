@@ -10,14 +10,14 @@ import (
 	"github.com/lightninglabs/neutrino"
 )
 
-// The packages of neutrino log to one logger for the whole process. Their goroutines read it at any
-// time, so it is set once, and passes on to the logger of the client that was opened last.
+// current is the logger of the client that was opened last. neutrino has one global logger, which its goroutines read
+// without locking. That logger is therefore set only once, and forwards to current.
 var current atomic.Pointer[slog.Logger]
 
 func init() { neutrino.UseLogger(logger{}) }
 
-// useLogger sends what neutrino and the packages below it log to log, one level
-// down: what is worth a line to a light client is detail to a member.
+// useLogger directs neutrino's messages to log. Each message is lowered by one level, because the light client's
+// activity is a minor detail in a member's log.
 func useLogger(log *slog.Logger) { current.Store(log.With("from", "neutrino")) }
 
 // logger is a btclog.Logger.
@@ -42,7 +42,7 @@ func (l logger) print(level slog.Level, args []any) {
 	l.put(level, func() string { return fmt.Sprint(args...) })
 }
 
-// levelTrace is below everything that can be configured.
+// levelTrace is lower than every log level that an operator can configure.
 const levelTrace = slog.LevelDebug - 4
 
 func (l logger) Tracef(format string, args ...any)    { l.printf(levelTrace, format, args) }
@@ -58,7 +58,7 @@ func (l logger) Warn(args ...any)                     { l.print(slog.LevelInfo, 
 func (l logger) Error(args ...any)                    { l.print(slog.LevelWarn, args) }
 func (l logger) Critical(args ...any)                 { l.print(slog.LevelWarn, args) }
 
-// Level tells neutrino what not to prepare for logging.
+// Level returns the current log level, so that neutrino can skip formatting messages that would be discarded.
 func (l logger) Level() btclog.Level {
 	if l.enabled(levelTrace) {
 		return btclog.LevelTrace
@@ -66,5 +66,5 @@ func (l logger) Level() btclog.Level {
 	return btclog.LevelInfo
 }
 
-// SetLevel does nothing: the level is the program's.
+// SetLevel does nothing, because the slog.Logger controls the level.
 func (l logger) SetLevel(btclog.Level) {}

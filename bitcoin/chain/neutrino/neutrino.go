@@ -1,21 +1,24 @@
-// Package neutrino is the chain backend without a node of one's own: a light
-// client (BIP 157, BIP 158) that asks peers for headers, compact filters and
-// blocks.
+// Package neutrino is a chain backend that needs no full node. It is a light client (BIP 157, BIP 158) that downloads
+// headers, compact filters and blocks from peers.
 //
-// What it trusts: that the heaviest chain of headers its peers show is Bitcoin's.
-// Headers are checked for work and difficulty, filters against a chain of filter
-// headers that all peers must agree on, blocks against their headers; scripts and
-// amounts are not. An attacker that controls all its peers can hide blocks, and with enough
-// work show others; on signet, where nobody here checks the block signatures, that
-// is not much work. Hence: for those outside a federation and for tests with coins
-// worth nothing, not for a member that signs on mainnet.
+// # Trust
 //
-// In a reorg it is not ready for some seconds: neutrino drops a peer whose new branch
-// is not yet the heaviest, and connects again.
+// The client assumes that the header chain with the most work among its peers is the valid Bitcoin chain. It checks
+// headers for proof of work and difficulty, filters against filter headers on which all peers must agree, and blocks
+// against their headers. It does not validate scripts or amounts.
 //
-// What it cannot do: it has no mempool, so it sees a double spend only in a block,
-// estimates no fee, and gets no verdict about a transaction. Output needs the
-// script and the height at which the output was made: chain.Locate.
+// An attacker that controls all of the client's peers can hide blocks, and can forge blocks if it has enough hash
+// power. Forging is cheap on signet, because the client does not check block signatures. Use this backend for outside
+// observers and on test networks. Do not use it for a member that signs on mainnet.
+//
+// # Limits
+//
+// The client has no mempool. It sees a double spend only once that is confirmed, cannot estimate fees, and does not
+// learn whether peers accepted a transaction. It has no UTXO set either: use chain.Locate, which needs an output's
+// script and a height from which to scan.
+//
+// During a reorganisation the client is not ready for some seconds, because neutrino disconnects a peer whose new
+// branch does not yet have the most work, and then reconnects.
 package neutrino
 
 import (
@@ -37,34 +40,33 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// Config says whom to ask.
+// Config configures a light client.
 type Config struct {
-	// Dir is where headers are kept, made if need be. It holds nothing that cannot
-	// be downloaded again: if it is damaged, delete it.
+	// Dir is the directory in which headers are stored. It is created if necessary. All its content can be downloaded
+	// again, so delete it if it is damaged.
 	Dir string
 
 	// Params is the network.
 	Params *chaincfg.Params
 
-	// Peers are addresses, HOST or HOST:PORT, of nodes that serve compact filters
-	// (Bitcoin Core: -blockfilterindex -peerblockfilters; btcd: always). With any,
-	// only these are asked. Without, peers are found through DNS seeds, except on
-	// regtest.
+	// Peers holds the addresses, HOST or HOST:PORT, of nodes that serve compact filters. btcd always serves them, and
+	// Bitcoin Core needs -blockfilterindex and -peerblockfilters. If Peers is not empty, the client connects only to
+	// these nodes. Otherwise it finds peers through DNS seeds, which regtest does not have.
 	Peers []string
 
-	// MinPeers is how many peers must be connected to be ready; 0 means 1. One peer
-	// can hide blocks unnoticed, two must conspire.
+	// MinPeers is the number of connected peers that Ready requires; 0 means 1. A single peer can hide blocks
+	// unnoticed, whereas several peers would have to collude.
 	MinPeers int
 
-	// MaxTipAge makes Ready report a chain whose tip is older as stalled. 0 means
-	// any age; public networks want 2 h or so.
+	// MaxTipAge is the age of the tip above which Ready reports the chain as stalled. 0 disables the check. About 2
+	// hours suits public networks.
 	MaxTipAge time.Duration
 
 	// Now is the clock for MaxTipAge; nil means time.Now.
 	Now func() time.Time
 
-	// Log takes what neutrino logs, or nil. neutrino's logger belongs to the
-	// process: the first instance's is used.
+	// Log receives neutrino's messages, and may be nil. neutrino has one logger for the whole process, so the logger
+	// that was passed to Open last is used for all clients.
 	Log *slog.Logger
 }
 
@@ -73,12 +75,12 @@ type Client struct {
 	cfg     Config
 	service *neutrino.ChainService
 	db      walletdb.DB
-	work    chan struct{} // a token for each query in flight
+	work    chan struct{} // a semaphore that holds one token for each running query
 	subs    chain.Wakeups
 
-	// asking is held to ask the service for its peers: one that stops while it is
-	// asked never answers.
-	asking sync.RWMutex
+	// peersMu is held for reading while the service is asked for its peers, and for writing when Close begins. If the
+	// service stopped during such a request, the request would never return.
+	peersMu sync.RWMutex
 
 	closing   chan struct{} // closed by Close
 	closeOnce sync.Once
@@ -92,15 +94,14 @@ var (
 	_ chain.Filterer = (*Client)(nil)
 )
 
-// maxQueries bounds the questions to peers in flight. neutrino cannot cancel one:
-// a caller that gives up leaves it behind until it times out.
+// maxQueries limits the number of concurrent queries. neutrino cannot cancel a query, so a query keeps running until it
+// times out even if its caller's context has ended.
 const maxQueries = 8
 
 // lockTimeout is how long to wait for another process that has the database open.
 const lockTimeout = time.Second
 
-// Open starts a light client. It needs no peer to do so; Ready says when it is of
-// use.
+// Open starts a light client. It does not wait for peers; call Ready to find out when the client can be used.
 func Open(cfg Config) (*Client, error) {
 	if cfg.Params == nil {
 		return nil, errors.New("light client has no network")
@@ -124,7 +125,7 @@ func Open(cfg Config) (*Client, error) {
 	}
 	params := *cfg.Params
 	if len(cfg.Peers) > 0 {
-		params.DNSSeeds = nil // or it would ask them without a use for the answer
+		params.DNSSeeds = nil // otherwise neutrino would query the seeds and ignore the result
 	}
 	service, err := neutrino.NewChainService(neutrino.Config{
 		DataDir: cfg.Dir, Database: db, ChainParams: params, ConnectPeers: cfg.Peers,
@@ -166,16 +167,15 @@ func openDB(path string) (walletdb.DB, error) {
 	return db, err
 }
 
-// Close disconnects from all peers and closes the database. Calls under way and
-// later ones fail with chain.ErrUnavailable.
+// Close disconnects from all peers and closes the database. Running and later calls fail with chain.ErrUnavailable.
 func (c *Client) Close() error {
 	c.closeOnce.Do(func() {
-		c.asking.Lock()
+		c.peersMu.Lock()
 		close(c.closing)
-		c.asking.Unlock()
+		c.peersMu.Unlock()
 		err := c.service.Stop()
 		c.done.Wait()
-		for range maxQueries { // until no query is left that might use the database
+		for range maxQueries { // wait for all running queries, which may use the database
 			c.work <- struct{}{}
 		}
 		c.closeErr = errors.Join(err, c.db.Close())
@@ -185,8 +185,8 @@ func (c *Client) Close() error {
 
 // peers returns the connected peers.
 func (c *Client) peers() ([]*neutrino.ServerPeer, error) {
-	c.asking.RLock()
-	defer c.asking.RUnlock()
+	c.peersMu.RLock()
+	defer c.peersMu.RUnlock()
 	select {
 	case <-c.closing:
 		return nil, errClosed
@@ -195,15 +195,15 @@ func (c *Client) peers() ([]*neutrino.ServerPeer, error) {
 	}
 }
 
-// query runs ask, which may block for long and cannot be told to stop, until it
-// ends or the caller or Close gives up.
+// query calls ask in a new goroutine, because ask may block for a long time and cannot be cancelled. It returns when
+// ask returns, ctx ends, or the client is closed.
 func query[T any](ctx context.Context, c *Client, ask func() (T, error)) (T, error) {
 	var zero T
 	if ctx.Err() != nil {
 		return zero, ctx.Err()
 	}
 	select {
-	case <-c.closing: // first, because Close takes the tokens
+	case <-c.closing: // checked first, because Close acquires all tokens
 		return zero, errClosed
 	default:
 	}
@@ -218,7 +218,7 @@ func query[T any](ctx context.Context, c *Client, ask func() (T, error)) (T, err
 		value T
 		err   error
 	}
-	answer := make(chan result, 1) // so that a late answer is dropped, not waited for
+	answer := make(chan result, 1) // buffered, so that the goroutine ends even if nobody receives
 	go func() {
 		defer func() { <-c.work }()
 		value, err := ask()

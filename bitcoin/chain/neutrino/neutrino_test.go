@@ -55,7 +55,7 @@ func TestReadinessReasons(t *testing.T) {
 		{"in step", state{heights: []int32{40, 40}, headers: 40, best: at(40, time.Hour)}, 0, ""},
 	} {
 		cfg := Config{Params: regtest, Peers: []string{"a", "b"}, MinPeers: 2, MaxTipAge: 2 * time.Hour, Now: func() time.Time { return now }}
-		kind, detail := kindOf(t, test.state.judge(cfg))
+		kind, detail := kindOf(t, test.state.checkReady(cfg))
 		if kind != test.kind || detail != test.detail {
 			t.Errorf("%s: %v %q, want %v %q", test.name, kind, detail, test.kind, test.detail)
 		}

@@ -13,15 +13,15 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// state is what readiness is judged by.
+// state is a snapshot of the client, from which Ready computes its result.
 type state struct {
-	heights []int32 // of the connected peers' chains, as they say
-	headers int32   // height of the heaviest chain of headers
+	heights []int32 // the chain height that each connected peer reports
+	headers int32   // height of the header chain with the most work
 	best    headerfs.BlockStamp
-	banned  int // peers of the configuration that sent something invalid
+	banned  int // number of configured peers that neutrino has banned
 }
 
-func (c *Client) look(ctx context.Context) (state, error) {
+func (c *Client) snapshot(ctx context.Context) (state, error) {
 	return query(ctx, c, func() (state, error) {
 		var s state
 		peers, err := c.peers()
@@ -48,7 +48,7 @@ func (c *Client) look(ctx context.Context) (state, error) {
 	})
 }
 
-// banned counts the configured peers that neutrino avoids for a day.
+// banned returns the number of configured peers that neutrino has banned. A ban lasts one day.
 func (c *Client) banned() (n int) {
 	for _, addr := range c.cfg.Peers {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
@@ -61,17 +61,17 @@ func (c *Client) banned() (n int) {
 	return n
 }
 
-// Ready implements chain.Backend. The reasons in their order: too few peers,
-// headers, filters, a tip too old.
+// Ready implements chain.Backend. It reports the first of these problems that applies: too few peers, missing headers,
+// missing filter headers, or a tip that is too old.
 func (c *Client) Ready(ctx context.Context) error {
-	s, err := c.look(ctx)
+	s, err := c.snapshot(ctx)
 	if err != nil {
 		return &chain.NotReadyError{Kind: chain.Unreachable, Detail: err.Error(), Err: err}
 	}
-	return s.judge(c.cfg)
+	return s.checkReady(c.cfg)
 }
 
-func (s *state) judge(cfg Config) error {
+func (s *state) checkReady(cfg Config) error {
 	notReady := func(kind chain.ReadyKind, format string, args ...any) error {
 		return &chain.NotReadyError{Kind: kind, Detail: fmt.Sprintf(format, args...), Err: chain.ErrUnavailable}
 	}
@@ -85,12 +85,13 @@ func (s *state) judge(cfg Config) error {
 		}
 		return notReady(chain.Unreachable, "%s", detail)
 	}
-	// The lower median: one peer that boasts, of two or more, stops nobody.
+	// Use the lower median, so that with two or more peers a single peer cannot stall the client by overstating its
+	// height.
 	slices.Sort(s.heights)
 	claimed := s.heights[(len(s.heights)-1)/2]
 	age := cfg.Now().Sub(s.best.Timestamp)
 	switch {
-	case s.headers < claimed-1: // one behind is a block being announced
+	case s.headers < claimed-1: // a lag of one block is normal while that block is announced
 		return notReady(chain.Syncing, "header %d of %d", s.headers, claimed)
 	case s.best.Height < s.headers-1:
 		return notReady(chain.Syncing, "filter header %d of %d", s.best.Height, s.headers)
@@ -100,17 +101,17 @@ func (s *state) judge(cfg Config) error {
 	return nil
 }
 
-// connected fails if there is nobody to ask. What is stored could still be
-// answered, but the answer would be that of a chain that goes on without us.
+// connected returns the current state, or an error if no peer is connected. The stored headers could still answer a
+// query then, but the answer might be stale.
 func (c *Client) connected(ctx context.Context) (state, error) {
-	s, err := c.look(ctx)
+	s, err := c.snapshot(ctx)
 	if err == nil && len(s.heights) == 0 {
 		err = fmt.Errorf("no peer is connected: %w", chain.ErrUnavailable)
 	}
 	return s, err
 }
 
-// Capabilities: none. See the package comment.
+// Capabilities implements chain.Backend. A light client has none of the optional capabilities.
 func (c *Client) Capabilities(ctx context.Context) (chain.Capabilities, error) {
 	return chain.Capabilities{}, ctx.Err()
 }
@@ -118,7 +119,7 @@ func (c *Client) Capabilities(ctx context.Context) (chain.Capabilities, error) {
 // header returns the header of the best chain at height.
 func (c *Client) header(height int32) (*wire.BlockHeader, error) {
 	header, err := c.service.BlockHeaders.FetchHeaderByHeight(uint32(height))
-	if err != nil { // it was there a moment ago: a reorg is under way
+	if err != nil { // the header existed a moment ago, so a reorganisation is in progress
 		return nil, fmt.Errorf("header at height %d: %w: %w", height, chain.ErrNotFound, err)
 	}
 	return header, nil

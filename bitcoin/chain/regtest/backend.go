@@ -22,7 +22,7 @@ func (c *Chain) Ready(ctx context.Context) error {
 	return nil
 }
 
-// Capabilities: all of them.
+// Capabilities implements chain.Backend. The chain has all optional capabilities.
 func (c *Chain) Capabilities(ctx context.Context) (chain.Capabilities, error) {
 	return chain.Capabilities{Verdict: true, Outputs: true, Mempool: true, Fees: true, TestAccept: true, BlocksByHash: true}, ctx.Err()
 }
@@ -70,7 +70,7 @@ func (c *Chain) Block(ctx context.Context, hash chainhash.Hash) (block *wire.Msg
 			if err != nil {
 				return fmt.Errorf("block %v: %w", hash, chain.ErrNotFound)
 			}
-			b, err := btcutil.NewBlockFromBytes(append([]byte(nil), raw...)) // raw dies with tx
+			b, err := btcutil.NewBlockFromBytes(append([]byte(nil), raw...)) // raw is valid only inside tx
 			if err != nil {
 				return fmt.Errorf("parse block %v: %w", hash, err)
 			}
@@ -110,12 +110,12 @@ func (c *Chain) Output(ctx context.Context, op wire.OutPoint) (out chain.Output,
 
 // Submit implements chain.Backend.
 func (c *Chain) Submit(ctx context.Context, tx *wire.MsgTx) error {
-	// The pool keeps the transaction, so it gets a copy.
+	// Copy the transaction, because the mempool keeps a reference to it.
 	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), true) })
 }
 
-// Test implements chain.Backend. It takes the write lock, because the check removes conflicts from the pool for a
-// moment.
+// Test implements chain.Backend. It takes the write lock, because the check temporarily removes conflicting
+// transactions from the mempool.
 func (c *Chain) Test(ctx context.Context, tx *wire.MsgTx) error {
 	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), false) })
 }
@@ -126,7 +126,7 @@ func (c *Chain) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy,
 	return chain.RelayPolicy{EnforcesTRUC: true, FeeRate: rate}, err
 }
 
-// FeeRate is the relay minimum: blocks here are never full.
+// FeeRate implements chain.Backend. It always returns the minimum relay fee rate, because blocks are never full.
 func (c *Chain) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, error) {
 	return bitcoin.MinFeeRate, c.view(ctx, func() error { return nil })
 }

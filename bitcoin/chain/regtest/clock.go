@@ -7,13 +7,12 @@ import (
 	"github.com/btcsuite/btcd/blockchain"
 )
 
-// BlockSpacing is the time between two mined blocks on the chain's own clock.
-// Time-based relative locks can so be tested by mining.
+// BlockSpacing is how far the chain's simulated clock advances with each mined block. Tests can therefore make
+// time-based locks expire by mining.
 const BlockSpacing = 10 * time.Minute
 
-// epoch is where the clock starts. It must lie after 2012-04-01: regtest's
-// genesis is of 2011 and BIP 16, hence every witness spend, is switched on by
-// block time.
+// epoch is the initial time of the clock. It must be after 2012-04-01, the block time at which btcd activates BIP 16,
+// which every witness spend requires. The genesis block of regtest dates from 2011.
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // clock is the time source of the consensus code. It moves only when a block is
@@ -46,8 +45,8 @@ func (c *clock) advanceTo(t time.Time) {
 	c.moved = max(c.moved, t.Sub(epoch))
 }
 
-// AddTimeSample ignores the clocks of peers: there are none.
+// AddTimeSample does nothing, because the chain has no peers.
 func (c *clock) AddTimeSample(string, time.Time) {}
 
-// Offset is always zero, there being no peers to differ from.
+// Offset returns zero, because the chain has no peers.
 func (c *clock) Offset() time.Duration { return 0 }

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 )
 
-// The log is the durable form of a chain: what happened, in order.
+// A recordKind is the type of a record in the block log. The log stores a chain on disk as a sequence of records:
 //
-//	record: kind (1) | length (4, big endian) | payload | CRC-32C of all before (4)
+//	kind (1 byte) | length (4, big endian) | payload | CRC-32C of the preceding fields (4)
 //
-// A block's payload is its serialization, the other kinds carry a block hash.
+// The payload of recordBlock is a serialized block. The payload of the other kinds is a block hash.
 type recordKind byte
 
 const (
@@ -27,7 +27,7 @@ const (
 const (
 	recordHeader  = 1 + 4
 	recordTrailer = 4
-	// maxRecord is the largest block there can be; a length beyond it is damage.
+	// maxRecord is the maximum size of a block. A larger length means that the log is corrupt.
 	maxRecord = 4_000_000
 )
 
@@ -44,10 +44,9 @@ type blockLog struct {
 	pending []byte // appended, not yet written
 }
 
-// openLog replays the records of path, creating the file if needed, and leaves it
-// ready for appending. A torn record at the end was never acknowledged to anyone
-// and is cut off; a damaged record with a whole record's bytes after it was, so
-// it is an error, not a silent loss of blocks.
+// openLog opens or creates the log at path, calls replay for each record, and returns the log ready for appending. It
+// truncates an incomplete last record, because that write was never acknowledged. A corrupt record that is followed by
+// more data is an error, because truncating there would silently lose acknowledged blocks.
 func openLog(path string, replay func(recordKind, []byte) error) (*blockLog, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -57,7 +56,7 @@ func openLog(path string, replay func(recordKind, []byte) error) (*blockLog, err
 	if err := l.load(replay); err != nil {
 		return nil, errors.Join(fmt.Errorf("replay %s: %w", path, err), f.Close())
 	}
-	// The directory entry of a new file is not durable before its directory is.
+	// Sync the directory, so that a newly created file survives a crash.
 	if err := syncDir(filepath.Dir(path)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -104,7 +103,7 @@ func readRecord(r *bufio.Reader) (recordKind, []byte, error) {
 	if size > maxRecord || kind < recordBlock || kind > recordReconsider {
 		return 0, nil, fmt.Errorf("record header %x is not one of ours", head)
 	}
-	// Memory follows what is there: of a torn record the size is only a claim.
+	// Do not allocate size bytes in advance, because the length of a torn record may be wrong.
 	body, err := io.ReadAll(io.LimitReader(r, int64(size)+recordTrailer))
 	if err != nil {
 		return 0, nil, err
@@ -132,7 +131,7 @@ func (l *blockLog) append(kind recordKind, payload []byte) {
 	l.pending = binary.BigEndian.AppendUint32(l.pending, crc32.Checksum(l.pending[start:], castagnoli))
 }
 
-// sync writes what was appended and returns when the disk has it.
+// sync writes the pending records and waits until they are on disk.
 func (l *blockLog) sync() error {
 	if len(l.pending) == 0 {
 		return nil

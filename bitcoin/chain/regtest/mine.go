@@ -17,16 +17,16 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// wireBlock is a block in the making.
+// A wireBlock is a block template whose coinbase and nonce are not final yet.
 type wireBlock struct {
 	*wire.MsgBlock
 	height    int32
 	generator *mining.BlkTmplGenerator
 }
 
-// Mine adds n blocks with the mempool's transactions, each coinbase paying to
-// payTo, and returns their hashes when they are durable. A coinbase is spendable
-// 100 blocks later; regtest halves the subsidy every 150 blocks, so fund early.
+// Mine mines n blocks with the mempool's transactions, and returns their hashes once the blocks are on disk. Each
+// coinbase pays to the scriptPubKey payTo and matures after 100 blocks. Regtest halves the subsidy every 150 blocks, so
+// tests should mine their funds early.
 func (c *Chain) Mine(n int, payTo []byte) ([]chainhash.Hash, error) {
 	hashes := make([]chainhash.Hash, 0, max(n, 0))
 	err := c.change(context.Background(), func() error {
@@ -46,8 +46,8 @@ func (c *Chain) Mine(n int, payTo []byte) ([]chainhash.Hash, error) {
 	return hashes, err
 }
 
-// MinePaying adds a block with the mempool's transactions, whose coinbase has the outputs that pay returns for its
-// value, subsidy and fees.
+// MinePaying mines one block with the mempool's transactions. It calls pay with the block reward in satoshi, including
+// fees, and uses the returned outputs for the coinbase.
 func (c *Chain) MinePaying(pay func(value int64) []*wire.TxOut) (hash chainhash.Hash, err error) {
 	err = c.change(context.Background(), func() error {
 		b, err := c.template(c.pool)
@@ -70,9 +70,9 @@ func (c *Chain) Pending(txid chainhash.Hash) bool {
 	return c.pool.HaveTransaction(&txid)
 }
 
-// MineTxs adds one block that holds exactly txs, in this order, without asking
-// the mempool. It shows what consensus, and not only relay policy, refuses: then
-// the error is a *chain.RejectedError. The coinbase forgoes the fees.
+// MineTxs mines one block that contains exactly txs, in this order. It bypasses the mempool, so only the consensus
+// rules apply and relay policy does not. If the block is invalid, the error is a *chain.RejectedError. The coinbase
+// does not claim the fees.
 func (c *Chain) MineTxs(payTo []byte, txs ...*wire.MsgTx) (hash chainhash.Hash, err error) {
 	err = c.change(context.Background(), func() error {
 		b, err := c.template(noTxs{})
@@ -95,8 +95,7 @@ func (c *Chain) MineTxs(payTo []byte, txs ...*wire.MsgTx) (hash chainhash.Hash, 
 func (c *Chain) solve(b *wireBlock, payTo []byte) (chainhash.Hash, error) {
 	// The witness commitment leaves the coinbase out, so its script may change.
 	b.Transactions[0].TxOut[0].PkScript = payTo
-	// An extra nonce that never repeats keeps a block mined after Invalidate from
-	// being the very block that was invalidated.
+	// The extra nonce never repeats, so a block that is mined after Invalidate differs from the invalidated block.
 	if err := b.generator.UpdateExtraNonce(b.MsgBlock, b.height, c.mined+1); err != nil {
 		return chainhash.Hash{}, fmt.Errorf("finish coinbase: %w", err)
 	}
@@ -126,8 +125,8 @@ func (c *Chain) solve(b *wireBlock, payTo []byte) (chainhash.Hash, error) {
 	return *block.Hash(), nil
 }
 
-// Invalidate takes a block and all above it out of the best chain, as an
-// operator's invalidateblock does. Mining on then makes a reorg.
+// Invalidate removes a block and its descendants from the best chain, like Bitcoin Core's invalidateblock. Mining more
+// blocks afterwards completes a reorganisation.
 func (c *Chain) Invalidate(hash chainhash.Hash) error {
 	return c.reorg(recordInvalidate, hash, c.chain.InvalidateBlock)
 }

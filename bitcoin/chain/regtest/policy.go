@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// This file holds the rules of Bitcoin Core 28 that btcd's mempool lacks. Its errors begin with Core's words, by which
-// chain.Rejection classifies them.
+// This file implements the mempool rules of Bitcoin Core 28 that btcd lacks. Its error messages begin with Core's
+// phrases, so that chain.Rejection classifies them.
 
 // The limits of BIP 431. Sizes are in virtual bytes.
 const (
@@ -35,7 +35,8 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 	if err := c.checkTRUC(tx); err != nil {
 		return chain.Rejection("TRUC-violation, " + err.Error())
 	}
-	// btcd replaces only what signals it, and knows no siblings. So it gets to see a pool without the conflicts.
+	// btcd supports neither full RBF nor sibling eviction. So remove the conflicting transactions before btcd checks
+	// tx, and restore them unless tx replaces them.
 	conflicts := c.conflicts(tx)
 	evicted := c.withDescendants(conflicts)
 	fees := c.fees(evicted)
@@ -62,7 +63,7 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 	return nil
 }
 
-// checkTRUC applies rules 2 to 5 of BIP 431, except for the limit of one child, which conflicts applies.
+// checkTRUC applies rules 2 to 5 of BIP 431, except for the limit of one child, which the method conflicts enforces.
 func (c *Chain) checkTRUC(tx *btcutil.Tx) error {
 	parents, size := c.parents(tx), mempool.GetTxVirtualSize(tx)
 	for _, parent := range parents {
@@ -106,7 +107,8 @@ func (c *Chain) conflicts(tx *btcutil.Tx) txSet {
 	return conflicts
 }
 
-// checkReplacement applies rules 2 to 6 of Core's replacement policy. fees holds all that tx evicts.
+// checkReplacement applies rules 2 to 6 of Core's replacement policy. fees holds the fee of every transaction that tx
+// evicts.
 func (c *Chain) checkReplacement(tx *btcutil.Tx, fee int64, conflicts txSet, fees map[chainhash.Hash]int64) error {
 	if len(fees) > mempool.MaxReplacementEvictions {
 		return errors.New("too many potential replacements")

@@ -9,17 +9,15 @@ import (
 	"github.com/btcsuite/btcd/mempool"
 )
 
-// newPool makes a mempool with the relay policy of a mainnet node of today, as
-// far as btcd has it. policy.go adds the rest.
+// newPool returns a mempool with the parts of mainnet's relay policy that btcd implements. policy.go adds the rest.
 func newPool(c *Chain) *mempool.TxPool {
 	return mempool.New(&mempool.Config{
 		Policy: mempool.Policy{
 			MaxTxVersion: trucVersion,
-			// Regtest's own default would accept anything; then tests would not
-			// notice what mainnet refuses to relay.
+			// Regtest accepts non-standard transactions by default. Tests would then miss transactions that mainnet
+			// does not relay.
 			AcceptNonStd: false,
-			// btcd still relays some transactions without a fee, which no other
-			// node does: a limit of zero ends it.
+			// Unlike other nodes, btcd relays some transactions that pay no fee. A limit of zero disables that.
 			FreeTxRelayLimit:     0,
 			DisableRelayPriority: true,
 			MaxOrphanTxs:         0, // Submit refuses transactions whose inputs are missing
@@ -39,8 +37,8 @@ func newPool(c *Chain) *mempool.TxPool {
 	})
 }
 
-// onBlock keeps the pool in step with the chain. The consensus code calls it
-// without holding its own lock, from inside a call of ours that holds c.mu.
+// onBlock updates the mempool when a block is connected or disconnected. btcd calls it while c.mu is held and btcd's
+// own chain lock is not.
 func (c *Chain) onBlock(n *blockchain.Notification) {
 	block, ok := n.Data.(*btcutil.Block)
 	if !ok {
@@ -49,7 +47,7 @@ func (c *Chain) onBlock(n *blockchain.Notification) {
 	switch n.Type {
 	case blockchain.NTBlockConnected:
 		for _, tx := range block.Transactions()[1:] {
-			// What spends its outputs stays: it is still valid.
+			// Keep the transaction's descendants, which are still valid.
 			c.pool.RemoveTransaction(tx, false)
 			c.pool.RemoveDoubleSpends(tx)
 		}
@@ -62,9 +60,9 @@ func (c *Chain) onBlock(n *blockchain.Notification) {
 	}
 }
 
-// recheckPool drops what a reorg made invalid: spends of coins that no longer
-// exist, of coinbases that are young again, of relative locks that are no
-// longer reached. It empties the pool and offers everything again.
+// recheckPool removes the transactions that a reorganisation made invalid: those that spend outputs that no longer
+// exist, spend coinbases that are immature again, or have relative time locks that are no longer satisfied. It empties
+// the mempool and submits every transaction again.
 func (c *Chain) recheckPool() {
 	var waiting []*btcutil.Tx
 	for _, desc := range c.pool.TxDescs() {
@@ -78,7 +76,7 @@ func (c *Chain) recheckPool() {
 
 // readmit offers transactions that were in the pool before, in any order. It overwrites the slice.
 func (c *Chain) readmit(waiting []*btcutil.Tx) {
-	// A child can enter only after its parent, so go round until nothing moves.
+	// A child is accepted only after its parent, so repeat until a pass accepts no transaction.
 	for last := math.MaxInt; len(waiting) < last; {
 		last = len(waiting)
 		refused := waiting[:0]

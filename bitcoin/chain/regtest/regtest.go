@@ -1,26 +1,21 @@
-// Package regtest is a whole Bitcoin regtest chain inside the process: btcd's
-// consensus code, mempool and block assembly, without ports, peers or polling.
-// Tests and the demo run on it; everything but proof of work and the network is
-// what a real node does, including Taproot, relative locks, replacement by fee
-// and reorgs.
+// Package regtest runs a complete Bitcoin regtest chain inside the process, for tests and the demo. It uses btcd's
+// consensus code, mempool and block assembly, and needs no ports, peers or polling. Taproot, relative time locks, RBF
+// and reorganisations work as on a real node.
+//
+// A [Chain] is deterministic. Its clock advances only when a block is mined, so the same calls on a new chain produce
+// the same block hashes.
 //
 // # Relay policy
 //
-// The mempool follows Bitcoin Core 28: it accepts version 3 within the limits of
-// TRUC (BIP 431), evicts siblings, replaces transactions whether or not they
-// signal it, and accepts P2A anchors. It differs in three ways. It is never full,
-// it does not limit chains of unconfirmed transactions of versions 1 and 2, and it
-// refuses outputs to witness versions that are not defined yet.
-//
-// A Chain is deterministic: the same calls on a fresh chain make the same blocks
-// with the same hashes, because its clock is a counter (see clock.go).
+// The mempool follows Bitcoin Core 28. It accepts version 3 transactions within the limits of TRUC (BIP 431), and
+// supports sibling eviction, full RBF and P2A anchors. It differs from Core in three ways: it is never full, it does
+// not limit chains of unconfirmed transactions of versions 1 and 2, and it rejects outputs to future witness versions.
 //
 // # Durability
 //
-// btcd's block database buffers writes for minutes and offers no flush, so it is
-// treated as a cache: it is made anew at every Open from a log of our own that
-// is synced before Mine returns (see log.go). The mempool is not kept, as in a
-// node after a crash; whoever wants a transaction mined submits it again.
+// btcd's block database buffers writes for minutes and cannot be flushed, so it serves only as a cache. [Open] rebuilds
+// it from a separate log of blocks, which is synced before [Chain.Mine] returns. The mempool is not stored, so submit
+// unconfirmed transactions again after reopening a chain.
 package regtest
 
 import (
@@ -61,8 +56,8 @@ var errClosed = fmt.Errorf("regtest chain is closed: %w", chain.ErrUnavailable)
 // Chain is a running regtest chain. It implements chain.Backend and
 // chain.Notifier, and is safe for concurrent use by any number of daemons.
 type Chain struct {
-	// mu is held for writing by whatever changes the chain or the pool, until the
-	// change is on disk. So no reader ever sees a block that a crash could undo.
+	// mu is held for writing while the chain or the mempool is modified, and until the change is on disk. Readers
+	// therefore never see a block that a crash could undo.
 	mu     sync.RWMutex
 	closed bool
 
@@ -76,7 +71,7 @@ type Chain struct {
 	sigs   *txscript.SigCache
 	hashes *txscript.HashCache
 	log    *blockLog // nil if temp
-	mined  uint64    // blocks ever made here, also those invalidated since
+	mined  uint64    // number of blocks ever mined, including invalidated blocks
 
 	subs chain.Wakeups
 }
@@ -87,9 +82,8 @@ var (
 	_ chain.Relayer  = (*Chain)(nil)
 )
 
-// Open opens the chain kept in dir, creating it at the genesis block if there is
-// none. An empty dir means a temporary chain that Close removes. One process
-// must not open the same directory twice.
+// Open opens the chain that is stored in dir, or creates a chain with only the genesis block. If dir is "", the chain
+// is temporary and Close deletes it. A directory must not be opened twice at the same time.
 func Open(dir string) (*Chain, error) {
 	c := &Chain{params: regtestParams(), dir: dir, temp: dir == ""}
 	if err := c.open(); err != nil {
@@ -144,7 +138,7 @@ func (c *Chain) Close() error {
 	if c.closed {
 		return nil
 	}
-	c.subs.Wake() // followers see the end now rather than at their next poll
+	c.subs.Wake() // let subscribers notice the shutdown before their next poll
 	return c.release()
 }
 
@@ -156,8 +150,7 @@ func (c *Chain) release() error {
 	}
 	cache := filepath.Join(c.dir, cacheDB)
 	if _, err := os.Stat(cache); err == nil && c.db != nil {
-		// Not if somebody deleted the folder: goleveldb would wait for itself for ever,
-		// because it cannot make a file.
+		// Skip this if the directory was deleted. goleveldb would then fail to create a file and deadlock.
 		errs = append(errs, c.db.Close())
 	}
 	if c.dir != "" {
@@ -182,8 +175,8 @@ func (c *Chain) view(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// change runs f under the write lock, makes what it logged durable, and tells
-// subscribers if the tip moved.
+// change runs f under the write lock and syncs the records that f logged. It notifies subscribers if the tip has
+// changed.
 func (c *Chain) change(ctx context.Context, f func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -197,7 +190,7 @@ func (c *Chain) change(ctx context.Context, f func() error) error {
 	err := f()
 	if c.log != nil {
 		if syncErr := c.log.sync(); syncErr != nil {
-			// Memory is ahead of the disk: stop, as a node would.
+			// The state in memory now has changes that are not on disk, so close the chain.
 			return errors.Join(syncErr, c.release())
 		}
 	}
@@ -232,8 +225,7 @@ func (c *Chain) replay(kind recordKind, payload []byte) error {
 	return c.chain.ReconsiderBlock(hash)
 }
 
-// process hands a block to the consensus code. A block that becomes neither tip
-// nor side branch is an error.
+// process passes a block to btcd's consensus code. It returns an error if the block is invalid or an orphan.
 func (c *Chain) process(block *btcutil.Block) error {
 	_, orphan, err := c.chain.ProcessBlock(block, blockchain.BFNone)
 	if err == nil && orphan {
@@ -256,8 +248,8 @@ func (c *Chain) template(source mining.TxSource) (*wireBlock, error) {
 	return &wireBlock{MsgBlock: t.Block, height: t.Height, generator: g}, nil
 }
 
-// regtestParams copies the parameters of regtest. The copy matters: opening a
-// chain ties the deployment timers to that chain, and btcd's own are global.
+// regtestParams returns a copy of the regtest parameters. A copy is needed because btcd binds the deployment timers in
+// the parameters to the chain that uses them, and its own parameters are global.
 func regtestParams() *chaincfg.Params {
 	p := chaincfg.RegressionNetParams
 	for i := range p.Deployments {
@@ -272,5 +264,5 @@ func regtestParams() *chaincfg.Params {
 	return &p
 }
 
-// Time returns the chain's own clock, which moves BlockSpacing with each block.
+// Time returns the time on the chain's simulated clock, which advances by [BlockSpacing] with each block.
 func (c *Chain) Time() time.Time { return c.clock.AdjustedTime() }

@@ -25,7 +25,7 @@ import (
 func (c *Client) Tip(ctx context.Context) (chain.BlockID, error) {
 	var info struct {
 		Blocks int32 `json:"blocks"`
-		Best   hash  `json:"bestblockhash"` // belongs to Blocks: one call, one state
+		Best   hash  `json:"bestblockhash"` // consistent with Blocks, because both come from one call
 	}
 	if err := c.ask(ctx, &info, "getblockchaininfo"); err != nil {
 		return chain.BlockID{}, err
@@ -69,13 +69,13 @@ func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, 
 	return block, nil
 }
 
-// peerPatience is how long one peer may take to send a block.
-const peerPatience = 5 * time.Second
+// peerTimeout is how long refetch waits for one peer to send a block.
+const peerTimeout = 5 * time.Second
 
-// refetch has a pruned node get a block again, from a peer that has all blocks. Its error is that of
-// getblock.
+// refetch makes a pruned node download a block again from a peer that has all blocks, and stores the block in raw. If
+// no peer sends the block, it returns the error of getblock.
 func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) error {
-	var peers [256]struct { // arrays, so that decoding drops what is too much
+	var peers [256]struct { // fixed-size arrays make the decoder discard excess elements
 		ID       int64      `json:"id"`
 		Services [16]string `json:"servicesnames"`
 	}
@@ -90,11 +90,11 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 			continue
 		}
 		asked++
-		// Other errors do not matter: the peer may have been asked already.
+		// Ignore other errors, such as the one for a block that was already requested from this peer.
 		if err := c.ask(ctx, &struct{}{}, "getblockfrompeer", id.String(), peers[i].ID); isRestricted(err) {
 			return err
 		}
-		for begin := time.Now(); time.Since(begin) < peerPatience; {
+		for begin := time.Now(); time.Since(begin) < peerTimeout; {
 			if err := c.ask(ctx, raw, "getblock", id.String(), 0); !pruned(err) {
 				return err
 			}
@@ -110,7 +110,7 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 
 // Output implements chain.Backend.
 func (c *Client) Output(ctx context.Context, op wire.OutPoint) (chain.Output, error) {
-	// Without the mempool, as the two nodes disagree on what it would hide.
+	// Exclude the mempool, because Bitcoin Core and btcd treat outputs that are spent in the mempool differently.
 	var answer *struct {
 		Best          hash        `json:"bestblock"`
 		Confirmations int32       `json:"confirmations"`
@@ -180,8 +180,8 @@ func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	return err
 }
 
-// maxFeeRate, in BTC per 1000 vB, is Core's own default for both ways to hand in
-// a transaction. btcd insists on being told, but not for sendrawtransaction.
+// maxFeeRate is Bitcoin Core's default limit for sendrawtransaction and testmempoolaccept, in BTC per 1,000 vB. btcd
+// requires it as an argument of testmempoolaccept.
 const maxFeeRate = 0.1
 
 // Test implements chain.Backend.
@@ -202,14 +202,14 @@ func (c *Client) Test(ctx context.Context, tx *wire.MsgTx) error {
 	return c.rejection(verdicts[0].Reason)
 }
 
-// rejection is chain.Rejection with a reason that is fit for a log.
+// rejection is like chain.Rejection, but removes credentials from the reason, so that the error is safe to log.
 func (c *Client) rejection(reason string) error {
 	var rejected *chain.RejectedError
 	if !errors.As(chain.Rejection(reason), &rejected) {
 		return nil
 	}
 	login, err := c.credentials()
-	if err != nil { // the file has gone since the call, so the password cannot be hidden
+	if err != nil { // without the password we cannot redact it, so omit the node's message
 		return &chain.RejectedError{Kind: rejected.Kind, Reason: rejected.Kind.String()}
 	}
 	return &chain.RejectedError{Kind: rejected.Kind, Reason: c.secrets(login).Text(reason)}
@@ -235,17 +235,17 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 		return 0, err
 	}
 	if estimate.Rate == "" {
-		if estimate.Rate, err = c.full(ctx); err != nil {
+		if estimate.Rate, err = c.mempoolFloor(ctx); err != nil {
 			return 0, fmt.Errorf("fee estimate for %d blocks: %w", target, err)
 		}
 	}
 	return feeRate(estimate.Rate)
 }
 
-// full returns what a transaction must pay to get into a full mempool, or into one whose operator asks for more than
-// other nodes do. It is chain.ErrNotFound if the mempool has room and takes what every node relays. A node that has no
-// estimate, since it runs for less than some blocks, knows that much.
-func (c *Client) full(ctx context.Context) (json.Number, error) {
+// mempoolFloor returns the mempool's minimum fee rate in BTC per 1,000 vB, if the mempool is full or its operator has
+// raised the minimum. Otherwise it returns chain.ErrNotFound. This value is a fallback for a node that has not run long
+// enough to estimate fees.
+func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
 	var pool struct {
 		Least json.Number `json:"mempoolminfee"`
 		Relay json.Number `json:"minrelaytxfee"`
@@ -263,13 +263,14 @@ func (c *Client) full(ctx context.Context) (json.Number, error) {
 	return pool.Least, nil
 }
 
-// pruned reports whether the node had a block and deleted it.
+// pruned reports whether err means that the node has pruned the requested block.
 func pruned(err error) bool {
 	var answer *rpcError
 	return errors.As(err, &answer) && strings.Contains(answer.Message, "pruned")
 }
 
-// notFound turns a negative answer with one of codes into chain.ErrNotFound.
+// notFound converts a JSON-RPC error with one of the given codes to chain.ErrNotFound. It returns other errors
+// unchanged.
 func notFound(err error, codes ...int) error {
 	var answer *rpcError
 	if !errors.As(err, &answer) {
@@ -277,7 +278,8 @@ func notFound(err error, codes ...int) error {
 	}
 	for _, code := range codes {
 		if answer.Code == code {
-			return fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error()) // not also ErrUnavailable
+			// not wrapped, because err matches ErrUnavailable
+			return fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error())
 		}
 	}
 	return err
@@ -289,8 +291,8 @@ func encodeTx(tx *wire.MsgTx) string {
 	return hex.EncodeToString(buf.Bytes())
 }
 
-// satoshis converts a JSON amount in BTC exactly: 21 million BTC are 2.1e15
-// satoshis and a float64 is exact to 9e15, so rounding recovers the integer.
+// satoshis converts a JSON amount in BTC to satoshi. The result is exact: 21 million BTC are 2.1e15 sat and a float64
+// represents integers up to 9e15, so rounding recovers the integer.
 func satoshis(btc json.Number) (int64, error) {
 	f, err := btc.Float64()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 // maxBatchItem bounds one answer in a batch. A header in hex with its envelope has about 200 bytes.
 const maxBatchItem = 1024
 
-// askEach calls a method count times in one JSON-RPC batch, with params(i) for call i, and returns the results in
-// that order. Its errors are those of ask. The first negative answer is the error of the whole batch.
+// askEach calls a method count times in one JSON-RPC batch, with params(i) for call i, and returns the results in that
+// order. It returns the same errors as ask. If any call fails, it returns the first failure in the response.
 func askEach[T any](ctx context.Context, c *Client, method string, count int, params func(int) []any) ([]T, error) {
 	results := make([]T, count)
 	if count == 1 { // the usual case, a new block, needs no batch

@@ -8,9 +8,10 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// decodeBlock decodes a serialized block. btcd allocates by the counts that it reads, 150 MB for a few bytes that
-// announce millions of outputs, so the counts are first compared with the bytes that follow them. A block then becomes
-// at most 25 times its size, which is what a valid block of empty witness items needs.
+// decodeBlock decodes a serialized block. btcd allocates memory according to the counts that it reads, so a few bytes
+// that announce millions of outputs would cost 150 MB. The counts are therefore checked against the data first. A
+// decoded block then takes at most 25 times its serialized size, which is what a valid block full of empty witness
+// items needs.
 func decodeBlock(raw []byte) (*wire.MsgBlock, error) {
 	if len(raw) > wire.MaxBlockPayload || !countsFit(raw) {
 		return nil, errors.New("its length does not match its content")

@@ -13,13 +13,12 @@ import (
 )
 
 const (
-	// dialTimeout makes an address where nothing answers fail fast: nodes are
-	// near, normally on the same machine.
+	// dialTimeout is short, so that a wrong address fails quickly. The node normally runs on the same machine or
+	// network.
 	dialTimeout = 3 * time.Second
 
-	// connectionLifetime is how long connections are reused. A member asks so often
-	// that they never time out, and it would stay with an old node after the node's
-	// DNS name has moved.
+	// connectionLifetime is how long connections are reused. A member polls so often that its connections are never
+	// idle for long. Without this limit, it would keep using the old address after the node's DNS record has changed.
 	connectionLifetime = 5 * time.Minute
 )
 
@@ -33,8 +32,8 @@ type connections struct {
 // dialFunc opens a TCP connection, resolving the host name each time.
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// connections returns the HTTP client for the next request. It starts afresh, and forgets
-// what it knows of the node, when the connections are old or the certificate file has changed.
+// connections returns the HTTP client for the next request. If the current client is older than connectionLifetime or
+// the certificate file has changed, it creates a new client and discards the cached facts about the node.
 func (c *Client) connections() (*http.Client, error) {
 	var cert []byte
 	if c.cfg.CertFile != "" {
@@ -97,8 +96,8 @@ func parseRoots(path string, cert []byte) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// forget makes the next call connect anew, identify the node and check its permissions
-// again. After a failure another node may come back, or the same one at another address.
+// forget makes the next call reconnect, identify the node and check its permissions again. It is called after a
+// failure, because a different node may then answer at the URL, or the node may have a new IP address.
 func (c *Client) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

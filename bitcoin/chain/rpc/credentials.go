@@ -10,10 +10,11 @@ import (
 	"github.com/frostfed/frostfed/internal/redact"
 )
 
-// maxSecretFile bounds cookie and password files: a wrong path may name anything.
+// maxSecretFile limits how many bytes of a cookie or password file are read, in case the path points to a large file by
+// mistake.
 const maxSecretFile = 4096
 
-// login is a user and password for HTTP basic authentication. The zero value is none.
+// A login holds a user name and password for HTTP basic authentication. The zero value means no authentication.
 type login struct{ user, password string }
 
 // credentials reads the login from its file. Every call does so, because each start of

@@ -11,9 +11,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// Two chains split off Bitcoin in August 2026, and all have the same genesis block. Nodes that enforce BIP 110 refuse
-// Bitcoin's blocks from splitHeight of mainnet on. They had a few blocks of their own, and none since splitWorkHeight.
-// From there newer nodes follow a chain with another proof of work, whose headers have splitHeaderSize bytes.
+// Two chains split off Bitcoin in August 2026, and both share its genesis block. Nodes that enforce BIP 110 reject
+// mainnet blocks from splitHeight on. Their chain grew by a few blocks and stopped before splitWorkHeight. From that
+// height on, newer versions of those nodes follow a chain with a different proof of work, whose headers have
+// splitHeaderSize bytes.
 const (
 	splitHeight     = 961_632
 	splitWorkHeight = 961_640

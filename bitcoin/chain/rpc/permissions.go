@@ -40,8 +40,9 @@ func isRestricted(err error) bool {
 	return errors.As(err, &why) && why.Kind == chain.Restricted
 }
 
-// checkPermissions returns one error that names every method that the node denies. Without this check a missing
-// sendrawtransaction would go unnoticed until a payment is due. A success is remembered until forget is called.
+// checkPermissions returns one error that lists every required method that the node denies. Without this check, a
+// missing permission for sendrawtransaction would go unnoticed until a payment is due. A successful result is cached
+// until forget is called.
 func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 	needed := methods
 	if pruned {

@@ -1,11 +1,10 @@
-// Package rpc is the chain backend for a full node: btcd 0.26 or Bitcoin Core 28
-// and later, over JSON-RPC.
+// Package rpc is the chain backend for a full node. It connects over JSON-RPC to btcd 0.26, or to Bitcoin Core 28 or
+// later.
 //
-// It uses few RPC methods, so that the node can restrict its user to them, and parses
-// blocks and headers from their bytes. The node's JSON of inputs and outputs differs
-// between the two and is never read, except gettxout, which has no other form.
+// It calls only a few RPC methods, so that operators can restrict its RPC user to those methods. It requests blocks and
+// headers in serialized form, because the JSON forms of the two nodes differ.
 //
-// A Client does not verify headers; chain.Verify adds that.
+// A [Client] does not verify headers. Wrap it with chain.Verify for that.
 package rpc
 
 import (
@@ -28,14 +27,14 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 )
 
-// DefaultTimeout is how long one call may take. The slowest, a full block from a
-// node that is itself busy validating, takes a second or two.
+// DefaultTimeout is the default time limit for one call. The slowest call, which fetches a full block from a node that
+// is busy validating, takes one or two seconds.
 const DefaultTimeout = 15 * time.Second
 
-// Config says which node to ask and what it must be.
+// Config specifies the node to connect to and the network that it must be on.
 type Config struct {
-	// URL is the node's RPC address, e.g. http://127.0.0.1:8332. It must not contain a
-	// user or password. Its path and query may hold a key, and appear in no error.
+	// URL is the node's RPC address, such as http://127.0.0.1:8332. It must not contain a user name or password. Its
+	// path and query may contain an API key, so they never appear in errors.
 	URL string
 
 	// Params is the network the node must be on.
@@ -45,8 +44,8 @@ type Config struct {
 	// each start of Core writes a new one. It takes precedence over User.
 	CookieFile string
 
-	// User and the file whose first line is the password. The password itself is
-	// never part of a configuration: those get printed.
+	// User is the RPC user name, and PasswordFile is the file whose first line is the password. The password is not a
+	// field of Config, because configurations are often printed.
 	User         string
 	PasswordFile string
 
@@ -58,17 +57,17 @@ type Config struct {
 	// Timeout bounds each call; 0 means DefaultTimeout.
 	Timeout time.Duration
 
-	// MaxTipAge makes Ready report a node whose tip is older as syncing: btcd
-	// does not say that it is, and a node cut off from its peers does not know.
-	// 0 means any age; public networks want 2 h or so.
+	// MaxTipAge is the age of the tip above which Ready reports the node as syncing. The check is needed because btcd
+	// does not report that it is syncing, and a node without peers cannot know that it is behind. 0 disables the check.
+	// About 2 hours suits public networks.
 	MaxTipAge time.Duration
 
 	// Now is the clock for MaxTipAge; nil means time.Now.
 	Now func() time.Time
 }
 
-// Client is a chain.Backend. It contacts the node only when asked something, so
-// it can be made before the node is up.
+// A Client is a chain.Backend that uses a node's JSON-RPC interface. It contacts the node only when a method is called,
+// so it can be created before the node has started.
 type Client struct {
 	cfg  Config
 	url  *url.URL // cfg.URL
@@ -76,8 +75,8 @@ type Client struct {
 
 	mu   sync.Mutex
 	http connections
-	// node is what is known about the node at the URL: nil before the first
-	// contact and again after each failure, since another node may come back.
+	// node caches the result of identify. It is nil before the first contact. It is reset after each connection
+	// failure, because a different node may answer next.
 	node *identity
 	// permitted is how many methods checkPermissions has found allowed on that node.
 	permitted int
@@ -85,7 +84,7 @@ type Client struct {
 
 var _ chain.HeaderSource = (*Client)(nil)
 
-// identity is what a node is found to be.
+// An identity holds the features of a node. smartFee is true if the node has estimatesmartfee, which btcd lacks.
 type identity struct{ smartFee bool }
 
 // New checks the configuration and returns a client.
@@ -130,8 +129,8 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// identify makes sure that the node is on our network, once per contact. Every
-// other call goes through it.
+// identify checks that the node is on the configured network, and finds out whether it is Bitcoin Core or btcd. It runs
+// before every other call, and caches its result until forget is called.
 func (c *Client) identify(ctx context.Context) (identity, error) {
 	c.mu.Lock()
 	known := c.node
@@ -150,7 +149,7 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 				chainhash.Hash(genesis), c.cfg.Params.Name, want),
 		}
 	}
-	// btcd does not have getnetworkinfo, Core has it since it has mempools.
+	// Bitcoin Core implements getnetworkinfo, and btcd does not.
 	err := c.call(ctx, &struct{}{}, "getnetworkinfo")
 	if err != nil && !isMissing(err) {
 		return identity{}, err
@@ -164,24 +163,24 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 
 const (
 	tries = 3
-	pause = 50 * time.Millisecond // after the first, twice that after the second
+	pause = 50 * time.Millisecond // the pause after the first attempt; it is doubled after the second
 )
 
-// ask identifies the node if need be, then calls it.
+// ask calls an RPC method, with the identification and the retries of retry.
 func (c *Client) ask(ctx context.Context, result any, method string, params ...any) error {
 	return c.retry(ctx, func() error { return c.call(ctx, result, method, params...) })
 }
 
-// retry identifies the node if need be, then runs call. Without an answer it tries again at once:
-// a busy Bitcoin Core refuses calls for some milliseconds (HTTP 503, "work queue depth
-// exceeded"). A node that let a call time out is not asked again.
+// retry identifies the node if necessary, and then runs call. If the node does not answer, it retries after a short
+// pause, because a busy Bitcoin Core refuses calls for some milliseconds (HTTP 503, "work queue depth exceeded"). It
+// does not retry a call that timed out.
 func (c *Client) retry(ctx context.Context, call func() error) error {
 	for try := 1; ; try++ {
 		_, err := c.identify(ctx)
 		if err == nil {
 			err = call()
 		}
-		if try == tries || !errors.Is(err, errSilent) || errors.Is(err, context.DeadlineExceeded) {
+		if try == tries || !errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
 		select {
@@ -214,7 +213,7 @@ func (c *Client) Ready(ctx context.Context) error {
 		return &chain.NotReadyError{Kind: chain.Syncing, Detail: "starting: " + rpcErr.shown, Err: err}
 	case err != nil:
 		return &chain.NotReadyError{Kind: chain.Unreachable, Detail: err.Error(), Err: err}
-	case info.Blocks < info.Headers-1: // one behind is a block being validated
+	case info.Blocks < info.Headers-1: // a lag of one block is normal while that block is validated
 		return syncing("block %d of %d", info.Blocks, info.Headers)
 	case c.cfg.Params.Net == wire.MainNet && info.Blocks >= splitHeight-1 && info.Blocks < splitWorkHeight:
 		return &chain.NotReadyError{Kind: chain.OtherRules,

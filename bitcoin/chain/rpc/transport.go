@@ -20,15 +20,15 @@ const (
 	// maxLongAnswer is a block of the largest size in hex, plus its envelope.
 	maxLongAnswer = 2*wire.MaxBlockPayload + 4096
 
-	// maxAnswer bounds all answers but blocks and the list of peers. The longest is
-	// an output with a script of 10,000 bytes, which gettxout also disassembles.
+	// maxAnswer limits the size of all responses except blocks and the list of peers. The longest such response is that
+	// of gettxout for a script of 10,000 bytes, which includes the script's disassembly.
 	maxAnswer = 512 << 10
 
 	// maxHTTPHeader bounds the header of an HTTP response.
 	maxHTTPHeader = 16 << 10
 )
 
-// Codes that both nodes use alike, of Bitcoin Core's rpc/protocol.h.
+// The error codes that Bitcoin Core (rpc/protocol.h) and btcd share.
 const (
 	codeMisc         = -1 // btcd: height out of range
 	codeNotFound     = -5
@@ -41,8 +41,8 @@ const (
 	codeInternal     = -32603
 )
 
-// errSilent means that the node did not answer or is busy. A retry may succeed.
-var errSilent = errors.New("no answer from the node")
+// errNoAnswer means that the node did not answer or is busy. A retry may succeed.
+var errNoAnswer = errors.New("no answer from the node")
 
 var (
 	errCredentials = errors.New("node refuses our credentials (HTTP 401): check the cookie or password file")
@@ -52,7 +52,7 @@ var (
 // rpcError is a JSON-RPC error that the node returned.
 type rpcError struct {
 	Code    int    `json:"code"`
-	Message string `json:"message"` // to branch on; it may repeat secrets
+	Message string `json:"message"` // used only for matching, because it may contain secrets
 
 	shown string // Message without secrets, set by exchange
 }
@@ -64,8 +64,8 @@ func (e *rpcError) Error() string {
 // Is makes an error that the caller does not handle match chain.ErrUnavailable, as if the node had not answered.
 func (e *rpcError) Is(target error) bool { return target == chain.ErrUnavailable }
 
-// isMissing reports whether the node does not have the method. btcd knows the
-// names of some methods it lacks and answers those with codeMisc.
+// isMissing reports whether err means that the node does not implement the method. For some unimplemented methods, btcd
+// returns codeMisc instead of codeNoMethod.
 func isMissing(err error) bool {
 	var e *rpcError
 	return errors.As(err, &e) && (e.Code == codeNoMethod ||
@@ -84,9 +84,9 @@ func newRequest(id int, method string, params []any) request {
 	return request{Version: "1.0", ID: id, Method: method, Params: append([]any{}, params...)} // never null
 }
 
-// call asks the node and decodes its result. Failures to get an answer match
-// chain.ErrUnavailable, a negative answer is an *rpcError, a denied method is a
-// *chain.NotReadyError, and the end of the caller's ctx is its own error.
+// call makes one RPC call and decodes its result. If the node does not answer, the error matches chain.ErrUnavailable.
+// If the node returns an error, it is an *rpcError, or a *chain.NotReadyError if the method is denied. If ctx ends, the
+// error is the context's error.
 func (c *Client) call(ctx context.Context, result any, method string, params ...any) error {
 	limit := maxAnswer
 	if method == "getblock" || method == "getpeerinfo" {
@@ -141,8 +141,8 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 		return nil, c.secrets(login).Error(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	// Every call may be repeated without harm. An empty value tells net/http so,
-	// and it retries when the node has just closed an idle connection.
+	// Every call is idempotent. A nil Idempotency-Key marks the request as such without sending the header, so net/http
+	// retries it if the node has just closed an idle connection.
 	req.Header["Idempotency-Key"] = nil
 	if login.user != "" || login.password != "" {
 		req.SetBasicAuth(login.user, login.password)
@@ -153,7 +153,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("%w at %s: %w", errSilent, redact.URL(c.cfg.URL), c.secrets(login).Error(err))
+		return nil, fmt.Errorf("%w at %s: %w", errNoAnswer, redact.URL(c.cfg.URL), c.secrets(login).Error(err))
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {
@@ -164,7 +164,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	case http.StatusForbidden:
 		return nil, c.whyForbidden(ctx, login)
 	case http.StatusServiceUnavailable:
-		return nil, fmt.Errorf("%w: it is busy (HTTP %d)", errSilent, resp.StatusCode)
+		return nil, fmt.Errorf("%w: it is busy (HTTP %d)", errNoAnswer, resp.StatusCode)
 	default:
 		return nil, fmt.Errorf("node answers HTTP %d", resp.StatusCode)
 	}
@@ -178,9 +178,9 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	return body, nil
 }
 
-// whyForbidden explains HTTP 403. Bitcoin Core answers so to a method outside rpcwhitelist and
-// to an address outside rpcallowip. A request without credentials tells the two apart: an
-// address that is allowed is then asked to log in.
+// whyForbidden finds the cause of HTTP status 403. Bitcoin Core returns it both for a method outside rpcwhitelist and
+// for an address outside rpcallowip. A second request without credentials distinguishes the two causes, because an
+// allowed address then gets status 401.
 func (c *Client) whyForbidden(ctx context.Context, used login) error {
 	if used == (login{}) {
 		return errAddress
