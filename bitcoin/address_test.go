@@ -137,3 +137,8 @@ func TestDefinedScriptAgreesWithParseDefinedAddress(t *testing.T) {
 		}
 	}
 }
+
+// futureScript returns a witness program of the given version, 1 to 16, and size.
+func futureScript(version, size int) []byte {
+	return append([]byte{byte(0x50 + version), byte(size)}, make([]byte, size)...)
+}

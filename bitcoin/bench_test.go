@@ -10,18 +10,3 @@ func BenchmarkDerive(b *testing.B) {
 		}
 	}
 }
-
-// A payout to 1,000 payees from 100 coins.
-func BenchmarkBuildPayout(b *testing.B) {
-	p := testPayout(b)
-	p.List = testList(b, 1000, 10_000)
-	p.Coins = nil
-	for i := range 100 {
-		p.Coins = append(p.Coins, testCoin(i, 200_000))
-	}
-	for b.Loop() {
-		if _, err := BuildPayout(p); err != nil {
-			b.Fatal(err)
-		}
-	}
-}

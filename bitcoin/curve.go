@@ -29,9 +29,6 @@ func parsePoint(compressed [33]byte) (point, error) {
 	return p, nil
 }
 
-// foreign reports whether other software, as that which reads PSBTs, takes these points for keys.
-const foreign = true
-
 // onCurve reports whether 32 bytes are the x coordinate of a point, that is, whether x^3 + 7 is a square.
 func onCurve(x []byte) bool {
 	var value, cube btcec.FieldVal

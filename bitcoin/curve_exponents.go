@@ -19,8 +19,6 @@ func parsePoint(compressed [33]byte) (point, error) {
 	return point{c}, err
 }
 
-const foreign = false
-
 func onCurve(x []byte) bool {
 	_, err := parsePoint([33]byte(append([]byte{2}, x...)))
 	return err == nil

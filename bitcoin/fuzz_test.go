@@ -57,22 +57,18 @@ func FuzzDecodePayoutList(f *testing.F) {
 const txSlab = 8 << 20
 
 func FuzzDecodePSBT(f *testing.F) {
-	s := mustBuild(f, testPayout(f))
-	unsigned, finished := mustPSBT(f, s, nil), mustPSBT(f, s, signAll(f, s))
+	s := sampleTx(f)
+	unsigned, finished := mustPSBT(f, s, nil), mustPSBT(f, s, s.signatures(f))
 	f.Add(unsigned)
 	f.Add(finished)
 	f.Add([]byte(base64.StdEncoding.EncodeToString(unsigned)))
 	f.Add(asVersion2(f, unsigned).bytes())
-	coin, own := lookups(s)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var p *PSBT
 		var err error
 		alloc.Limit(t, len(data), 64, txSlab, func() { p, err = DecodePSBT(data) })
 		if err != nil {
 			return
-		}
-		if got, err := p.Spend(s.Key(), coin, own); err == nil && got.Fee() < 0 {
-			t.Fatal("negative fee")
 		}
 		if tx, err := p.Extract(); err == nil && !reflect.DeepEqual(tx.TxHash(), p.Tx().TxHash()) {
 			t.Fatal("extracted another transaction")

@@ -2,7 +2,6 @@ package bitcoin
 
 import (
 	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/binary"
 	"errors"
@@ -34,8 +33,8 @@ const Application Branch = 8
 const Branches = 16
 
 const (
-	named    = Pool + 1 // the number of branches that this project uses
-	hardened = 1 << 31  // first hardened index of BIP 32
+	ownBranches = Pool + 1 // the number of branches that this project uses
+	hardened    = 1 << 31  // first hardened index of BIP 32
 )
 
 // Path is an unhardened derivation path of two steps.
@@ -65,8 +64,7 @@ func (p Path) check() error {
 type Key struct {
 	network  Network
 	root     node
-	branches [named]step  // precomputed, which halves the cost of Derive
-	cache    *derivations // nil: none
+	branches [ownBranches]step // precomputed, which halves the cost of Derive
 }
 
 // A step is a child key, together with the tweak that derives it from its parent.
@@ -151,9 +149,6 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if err := p.check(); err != nil {
 		return Derived{}, err
 	}
-	if d, ok := k.cache.get(p); ok {
-		return d, nil
-	}
 	branch, err := k.branch(p.Branch)
 	if err != nil {
 		return Derived{}, err
@@ -177,12 +172,11 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if d.Address, err = EncodeAddress(k.network, d.Script); err != nil {
 		return Derived{}, err
 	}
-	k.cache.put(d)
 	return d, nil
 }
 
 func (k Key) branch(b Branch) (step, error) {
-	if b < named {
+	if b < ownBranches {
 		return k.branches[b], nil
 	}
 	return k.root.child(uint32(b))
@@ -214,11 +208,4 @@ func taproot(internal [32]byte, root []byte) (out [33]byte, tweak [32]byte, err 
 		return [33]byte{}, tweak, err
 	}
 	return q.bytes(), tweak, nil
-}
-
-// MessageHash is what signers sign for a message that is no transaction: a hash
-// under a tag of its own, so that it can never be the sighash of a transaction.
-func MessageHash(federation [32]byte, message []byte) [32]byte {
-	digest := sha256.Sum256(message)
-	return *chainhash.TaggedHash([]byte("frostfed/v1/message"), federation[:], digest[:])
 }

@@ -131,10 +131,3 @@ func TestChainCodeBinds(t *testing.T) {
 		t.Error("another federation or key has the same chain code")
 	}
 }
-
-func TestMessageHashBinds(t *testing.T) {
-	base := MessageHash([32]byte{1}, []byte("hello"))
-	if base == MessageHash([32]byte{2}, []byte("hello")) || base == MessageHash([32]byte{1}, []byte("hello!")) {
-		t.Error("another federation or message has the same hash")
-	}
-}

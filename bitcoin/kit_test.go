@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
@@ -38,30 +39,6 @@ func tweaked(secret *btcec.PrivateKey, d Derived) *btcec.PrivateKey {
 		k.Add(&t)
 	}
 	return &btcec.PrivateKey{Key: k}
-}
-
-func signAll(t testing.TB, s *Spend) [][64]byte {
-	t.Helper()
-	hashes, err := s.Sighashes()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sigs [][64]byte
-	for i, h := range hashes {
-		sig, err := schnorr.Sign(tweaked(testSecret, s.Inputs[i].Derived), h[:])
-		if err != nil {
-			t.Fatal(err)
-		}
-		sigs = append(sigs, [64]byte(sig.Serialize()))
-	}
-	return sigs
-}
-
-// testCoin is the n-th coin, on address /0/n.
-func testCoin(n int, amount Sat) Coin {
-	var hash chainhash.Hash
-	binary.BigEndian.PutUint64(hash[:], uint64(n)*0x9e3779b97f4a7c15)
-	return Coin{OutPoint: wire.OutPoint{Hash: hash, Index: uint32(n % 3)}, Amount: amount, Path: Path{Receive, uint32(n)}, Height: Height(n)}
 }
 
 // testScript is the n-th payee's script, of each type in turn.
@@ -95,23 +72,81 @@ func testList(t testing.TB, n int, amount Sat) PayoutList {
 	return list
 }
 
-func testPayout(t testing.TB) Payout {
-	t.Helper()
-	return Payout{
-		Key:      testKey(t),
-		List:     testList(t, 7, 10_000),
-		Coins:    []Coin{testCoin(1, 50_000), testCoin(2, 60_000), testCoin(3, 70_000)},
-		FeeRate:  PerVByte(5),
-		Change:   4,
-		LockTime: 321,
-	}
+// A testTx is an unsigned transaction that spends outputs of testKey.
+type testTx struct {
+	tx       *wire.MsgTx
+	prevouts []*wire.TxOut
+	keys     []Derived // the output key of each input
 }
 
-func mustBuild(t testing.TB, p Payout) *Spend {
+// newTestTx returns a transaction with lock time 321 that spends three made-up outputs and pays the payees.
+func newTestTx(t testing.TB, payees []Payee) *testTx {
 	t.Helper()
-	s, err := BuildPayout(p)
+	s := &testTx{tx: &wire.MsgTx{Version: TxVersion, LockTime: 321}}
+	for i := range uint32(3) {
+		s.addInput(t, wire.OutPoint{Hash: chainhash.Hash{1}, Index: i}, int64(PayoutList{Payees: payees}.Total())/3+1000, Path{Receive, i})
+	}
+	for _, p := range payees {
+		s.tx.AddTxOut(wire.NewTxOut(int64(p.Amount), p.Script))
+	}
+	return s
+}
+
+// sampleTx returns a transaction with three inputs and outputs of every type.
+func sampleTx(t testing.TB) *testTx { return newTestTx(t, testList(t, 7, 10_000).Payees) }
+
+func (s *testTx) addInput(t testing.TB, op wire.OutPoint, value int64, path Path) {
+	t.Helper()
+	key, err := testKey(t).Derive(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s
+	s.tx.AddTxIn(&wire.TxIn{PreviousOutPoint: op, Sequence: Sequence})
+	s.prevouts, s.keys = append(s.prevouts, wire.NewTxOut(value, key.Script)), append(s.keys, key)
+}
+
+// signatures returns a valid signature for each input.
+func (s *testTx) signatures(t testing.TB) (sigs [][64]byte) {
+	t.Helper()
+	hashes, err := sighashes(s.tx, s.prevouts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, h := range hashes {
+		sig, err := schnorr.Sign(tweaked(testSecret, s.keys[i]), h[:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		sigs = append(sigs, [64]byte(sig.Serialize()))
+	}
+	return sigs
+}
+
+// signed returns a signed copy of the transaction.
+func (s *testTx) signed(t testing.TB) *wire.MsgTx {
+	t.Helper()
+	tx, err := finish(s.tx, s.prevouts, s.signatures(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tx
+}
+
+// mustPSBT returns the transaction as a binary PSBT. It is finalized with sigs, or unsigned if sigs is nil.
+func mustPSBT(t testing.TB, s *testTx, sigs [][64]byte) []byte {
+	t.Helper()
+	packet, err := psbt.NewFromUnsignedTx(s.tx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range packet.Inputs {
+		in := &packet.Inputs[i]
+		in.WitnessUtxo = s.prevouts[i]
+		if sigs == nil {
+			in.TaprootInternalKey = s.keys[i].InternalKey[:]
+		} else {
+			in.FinalScriptWitness = append([]byte{1, 64}, sigs[i][:]...)
+		}
+	}
+	return mustSerialize(t, packet)
 }

@@ -2,6 +2,7 @@ package bitcoin
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/txscript/v2"
 )
@@ -15,7 +16,8 @@ func (d Derived) WithLeaf(network Network, script []byte) (out Derived, control 
 	if err != nil {
 		return Derived{}, nil, err
 	}
-	out = d.clone()
+	out = d
+	out.Tweaks, out.XOnly = slices.Clone(d.Tweaks), slices.Clone(d.XOnly)
 	out.OutputKey = [32]byte(key[1:])
 	out.Script = p2tr(out.OutputKey)
 	out.Tweaks[len(out.Tweaks)-1] = tweak

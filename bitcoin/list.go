@@ -2,7 +2,6 @@ package bitcoin
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -172,40 +171,4 @@ func (l *PayoutList) form(c *codec.Codec) {
 // ID returns the tagged hash of the list's canonical encoding.
 func (l PayoutList) ID() PayoutID {
 	return PayoutID(*chainhash.TaggedHash([]byte("frostfed/v1/payout list"), l.Encode()))
-}
-
-// compareOutputs is the output order of BIP 69: by amount, then script.
-func compareOutputs(amountA Sat, scriptA []byte, amountB Sat, scriptB []byte) int {
-	return cmp.Or(cmp.Compare(amountA, amountB), bytes.Compare(scriptA, scriptB))
-}
-
-// Difference says in one sentence how another list differs from l, for people; it names the first
-// payee that does.
-func (l PayoutList) Difference(other *PayoutList) string {
-	name := func(script []byte) string {
-		address, _ := EncodeAddress(l.Network, script) // of a valid list
-		return address
-	}
-	amounts := make(map[string]Sat, len(other.Payees))
-	for _, p := range other.Payees {
-		amounts[string(p.Script)] = p.Amount
-	}
-	for _, p := range l.Payees {
-		switch amount, ok := amounts[string(p.Script)]; {
-		case !ok:
-			return fmt.Sprintf("it does not pay %v to %s", p.Amount, name(p.Script))
-		case amount != p.Amount:
-			return fmt.Sprintf("it pays %v instead of %v to %s", amount, p.Amount, name(p.Script))
-		}
-		delete(amounts, string(p.Script))
-	}
-	for _, p := range other.Payees {
-		if amount, ok := amounts[string(p.Script)]; ok {
-			return fmt.Sprintf("it also pays %v to %s", amount, name(p.Script))
-		}
-	}
-	if !bytes.Equal(l.Rest, other.Rest) {
-		return "it does something else with the rest"
-	}
-	return "its reference is another one"
 }

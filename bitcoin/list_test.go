@@ -227,37 +227,3 @@ func TestDecodePayoutListRefuses(t *testing.T) {
 		}
 	}
 }
-
-// A list that differs from another one is told apart by one row, with both amounts.
-func TestDifference(t *testing.T) {
-	whole := testList(t, 3, 10_000)
-	address := func(i int) string {
-		text, err := EncodeAddress(Regtest, testScript(i))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return text
-	}
-	list := func(payees ...Payee) *PayoutList {
-		l, err := NewPayoutList(Regtest, "", payees)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return &l
-	}
-	rows := func(amounts ...Sat) (out []Payee) {
-		for i, amount := range amounts {
-			out = append(out, Payee{Script: testScript(i), Amount: amount})
-		}
-		return out
-	}
-	for want, other := range map[string]*PayoutList{
-		"it pays 7000 sat instead of 10001 sat to " + address(1): list(rows(10_000, 7_000, 10_002)...),
-		"it does not pay 10002 sat to " + address(2):             list(rows(10_000, 10_001)...),
-		"it also pays 5000 sat to " + address(3):                 list(rows(10_000, 10_001, 10_002, 5_000)...),
-	} {
-		if got := whole.Difference(other); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}

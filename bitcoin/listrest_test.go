@@ -43,11 +43,3 @@ func TestRestGoesToOneAddressOfItsOwn(t *testing.T) {
 		}
 	}
 }
-
-func TestBuildPayoutDoesNotIgnoreTheRest(t *testing.T) {
-	p := testPayout(t)
-	p.List.Rest = testScript(999)
-	if _, err := BuildPayout(p); !errors.Is(err, ErrRest) {
-		t.Errorf("BuildPayout of a list with a rest = %v, want ErrRest", err)
-	}
-}

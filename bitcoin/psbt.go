@@ -3,12 +3,10 @@ package bitcoin
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
 	"github.com/btcsuite/btcd/psbt/v2"
-	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
@@ -98,31 +96,6 @@ func (p *PSBT) Spent(input int) *wire.TxOut {
 	return in.WitnessUtxo
 }
 
-// Spend maps the PSBT to our own coins, as NewSpend does, and refuses one that
-// says otherwise: its author would believe another fee than the one paid. Errors
-// are those of NewSpend, ErrPSBT and ErrSighashType.
-func (p *PSBT) Spend(key Key, coin func(wire.OutPoint) (Coin, bool), own func(script []byte) (Path, bool)) (*Spend, error) {
-	s, err := NewSpend(key, p.packet.UnsignedTx, coin, own)
-	if err != nil {
-		return nil, err
-	}
-	prevouts := s.Prevouts()
-	for i, in := range p.packet.Inputs {
-		switch {
-		// Under Taproot both sign the same: all inputs and all outputs.
-		case in.SighashType != txscript.SigHashDefault && in.SighashType != txscript.SigHashAll:
-			return nil, fmt.Errorf("%w: input %d asks for %#x", ErrSighashType, i, uint32(in.SighashType))
-		case in.TaprootKeySpendSig != nil || in.FinalScriptWitness != nil || in.FinalScriptSig != nil || len(in.PartialSigs) > 0:
-			return nil, fmt.Errorf("%w: input %d is signed already", ErrPSBT, i)
-		case in.TaprootMerkleRoot != nil || len(in.TaprootLeafScript) > 0 || len(in.TaprootScriptSpendSig) > 0:
-			return nil, fmt.Errorf("%w: input %d claims a script path, our coins have none", ErrPSBT, i)
-		case in.WitnessUtxo != nil && !equalOutputs(in.WitnessUtxo, prevouts[i]):
-			return nil, fmt.Errorf("%w: input %d claims another amount or script than our coin has", ErrPSBT, i)
-		}
-	}
-	return s, nil
-}
-
 func equalOutputs(a, b *wire.TxOut) bool {
 	return a.Value == b.Value && bytes.Equal(a.PkScript, b.PkScript)
 }
@@ -150,67 +123,4 @@ func (p *PSBT) Extract() (*wire.MsgTx, error) {
 		signatures = append(signatures, [64]byte(sig))
 	}
 	return finish(p.packet.UnsignedTx, prevouts, signatures)
-}
-
-// PSBT writes s for other software, in binary: unsigned if signatures is nil,
-// else finished, and then the signatures are verified first as Finish does. It
-// carries WITNESS_UTXO and, while unsigned, TAP_INTERNAL_KEY and
-// TAP_BIP32_DERIVATION of inputs and of outputs to ourselves.
-func (s *Spend) PSBT(signatures [][64]byte) ([]byte, error) {
-	if signatures != nil {
-		if _, err := s.Finish(signatures); err != nil {
-			return nil, err
-		}
-	}
-	packet, err := psbt.NewFromUnsignedTx(s.Tx)
-	if err != nil {
-		return nil, fmt.Errorf("write PSBT: %w", err)
-	}
-	for i, prevout := range s.Prevouts() {
-		in := &packet.Inputs[i]
-		in.WitnessUtxo = prevout
-		if signatures != nil {
-			in.FinalScriptWitness = append([]byte{1, 64}, signatures[i][:]...)
-		} else if foreign {
-			in.TaprootInternalKey = s.Inputs[i].Derived.InternalKey[:]
-			in.TaprootBip32Derivation = s.derivation(&s.Inputs[i].Derived)
-		}
-	}
-	for i, own := range s.Own {
-		if own != nil && signatures == nil && foreign {
-			packet.Outputs[i].TaprootInternalKey = own.InternalKey[:]
-			packet.Outputs[i].TaprootBip32Derivation = s.derivation(own)
-		}
-	}
-	var b bytes.Buffer
-	if err := packet.Serialize(&b); err != nil {
-		return nil, fmt.Errorf("write PSBT: %w", err)
-	}
-	return b.Bytes(), nil
-}
-
-func (s *Spend) derivation(d *Derived) []*psbt.TaprootBip32Derivation {
-	fingerprint := s.key.Fingerprint()
-	return []*psbt.TaprootBip32Derivation{{
-		XOnlyPubKey:          d.InternalKey[:],
-		MasterKeyFingerprint: binary.LittleEndian.Uint32(fingerprint[:]),
-		Bip32Path:            []uint32{uint32(d.Path.Branch), d.Path.Index},
-	}}
-}
-
-// LeafSignature returns the signature of an x-only key by which the first input spends
-// a script path, from TAP_SCRIPT_SIG or, once finalized, from the witness, whose first
-// element it must be. It is not verified.
-func (p *PSBT) LeafSignature(key, leaf [32]byte) ([]byte, bool) {
-	in := &p.packet.Inputs[0]
-	for _, sig := range in.TaprootScriptSpendSig {
-		if bytes.Equal(sig.XOnlyPubKey, key[:]) && bytes.Equal(sig.LeafHash, leaf[:]) && sig.SigHash == txscript.SigHashDefault {
-			return sig.Signature, true
-		}
-	}
-	// Signature, script, control block: count, then a length before each.
-	if w := in.FinalScriptWitness; len(w) > 66 && w[0] == 3 && w[1] == 64 {
-		return w[2:66], true
-	}
-	return nil, false
 }

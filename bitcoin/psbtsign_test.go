@@ -206,7 +206,12 @@ func TestSigningTwiceKeepsTheSignaturesOfOthers(t *testing.T) {
 		{XOnlyPubKey: schnorr.SerializePubKey(otherPublic), LeafHash: leaf[:], Signature: theirs},
 	}
 	signed := signPSBT(t, noError(signPSBT(t, encodePSBT(in)).Bytes()))
-	kept, _ := signed.LeafSignature([32]byte(schnorr.SerializePubKey(otherPublic)), leaf)
+	var kept []byte
+	for _, s := range signed.packet.Inputs[0].TaprootScriptSpendSig {
+		if s.EqualKey(in.TaprootScriptSpendSig[0]) {
+			kept = s.Signature
+		}
+	}
 	if got := len(signed.packet.Inputs[0].TaprootScriptSpendSig); got != 2 || !bytes.Equal(kept, theirs) {
 		t.Errorf("%d signatures, the other owner's is %x; want 2 and %x", got, kept, theirs)
 	}

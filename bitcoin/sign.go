@@ -27,12 +27,7 @@ func (e *SignatureError) Error() string {
 // Unwrap makes errors.Is(err, ErrSignature) true.
 func (e *SignatureError) Unwrap() error { return ErrSignature }
 
-// Sighashes are the messages to sign, one per input: BIP 341, SIGHASH_DEFAULT.
-// They commit to every amount and script being spent and to every output.
-func (s *Spend) Sighashes() ([][32]byte, error) {
-	return sighashes(s.Tx, s.Prevouts())
-}
-
+// sighashes returns the BIP 341 key-path sighash of each input, for SIGHASH_DEFAULT.
 func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 	f := fetcher(tx, prevouts)
 	shared := txscript.NewTxSigHashes(tx, f) // hashes that all inputs have in common
@@ -47,13 +42,7 @@ func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 	return out, nil
 }
 
-// Finish puts one BIP 340 signature on each input and runs the result through
-// the script engine. It returns ErrTx for a wrong number of signatures and
-// *SignatureError for one that does not verify.
-func (s *Spend) Finish(signatures [][64]byte) (*wire.MsgTx, error) {
-	return finish(s.Tx, s.Prevouts(), signatures)
-}
-
+// finish returns a copy of unsigned with one key-path signature on each input, after verifying the signatures.
 func finish(unsigned *wire.MsgTx, prevouts []*wire.TxOut, signatures [][64]byte) (*wire.MsgTx, error) {
 	if len(signatures) != len(unsigned.TxIn) {
 		return nil, fmt.Errorf("%w: %d signatures for %d inputs", ErrTx, len(signatures), len(unsigned.TxIn))

@@ -22,12 +22,6 @@ func txWeight(inputs, outputs int, outputsWeight Weight) Weight {
 	return 4*Weight(4+counts+4) + 2 + Weight(inputs)*inputWeight + outputsWeight
 }
 
-// minStandardSize is the size in bytes, without witnesses, of the smallest transaction that nodes relay.
-const minStandardSize = 65
-
-// strippedSize is the size in bytes, without marker, flag and witnesses, of a transaction that txWeight weighed.
-func strippedSize(w Weight, inputs int) int { return (int(w) - 2 - inputs*(1+1+64)) / 4 }
-
 // SignedWeight returns the weight that tx will have when the witness of each input is one 64-byte signature.
 func SignedWeight(tx *wire.MsgTx) Weight {
 	var outputs Weight

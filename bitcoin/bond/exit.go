@@ -1,12 +1,10 @@
 package bond
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
-	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -85,54 +83,12 @@ func (x *Exit) Sign(owner Signer, aux [32]byte) (*wire.MsgTx, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign the exit: %w", err)
 	}
-	return x.finish(x.Tx, signature[:])
-}
-
-// finish returns a copy of a transaction with the owner's signature, after running it through the script engine.
-func (x *Exit) finish(unsigned *wire.MsgTx, signature []byte) (*wire.MsgTx, error) {
-	tx := unsigned.Copy()
-	tx.TxIn[0].Witness = x.witness(signature)
+	tx := x.Tx.Copy()
+	tx.TxIn[0].Witness = x.witness(signature[:])
 	if err := bitcoin.Verify(tx, []*wire.TxOut{&x.prevout}); err != nil {
 		return nil, err
 	}
 	return tx, nil
-}
-
-// PSBT returns the exit as a binary PSBT (BIP 174 and 371), for a wallet that holds the bond key or has imported
-// [Output.Descriptor].
-func (x *Exit) PSBT() ([]byte, error) {
-	packet, err := psbt.NewFromUnsignedTx(x.Tx)
-	if err != nil {
-		return nil, fmt.Errorf("write PSBT: %w", err)
-	}
-	root := txscript.NewBaseTapLeaf(x.output.Leaf).TapHash()
-	in := &packet.Inputs[0]
-	in.WitnessUtxo = &x.prevout
-	in.TaprootInternalKey = x.output.InternalKey[:]
-	in.TaprootMerkleRoot = root[:]
-	in.TaprootLeafScript = []*psbt.TaprootTapLeafScript{{
-		ControlBlock: x.output.Control, Script: x.output.Leaf, LeafVersion: txscript.BaseLeafVersion,
-	}}
-	var buf bytes.Buffer
-	if err := packet.Serialize(&buf); err != nil {
-		return nil, fmt.Errorf("write PSBT: %w", err)
-	}
-	return buf.Bytes(), nil
-}
-
-// FinishPSBT returns the transaction from a PSBT that a wallet has signed, and perhaps finalized. The wallet may have
-// changed the outputs, but not the input. Errors wrap [ErrExit] or [bitcoin.ErrPSBT], or are a
-// *[bitcoin.SignatureError].
-func (x *Exit) FinishPSBT(p *bitcoin.PSBT) (*wire.MsgTx, error) {
-	tx, input := p.Tx(), x.Tx.TxIn[0].PreviousOutPoint
-	if len(tx.TxIn) != 1 || tx.TxIn[0].PreviousOutPoint != input {
-		return nil, fmt.Errorf("%w: the PSBT must spend %v and nothing else", ErrExit, input)
-	}
-	signature, ok := p.LeafSignature(x.output.Lock.Owner, txscript.NewBaseTapLeaf(x.output.Leaf).TapHash())
-	if !ok || len(signature) != schnorr.SignatureSize {
-		return nil, fmt.Errorf("%w: it has no signature of the bond key with SIGHASH_DEFAULT", bitcoin.ErrPSBT)
-	}
-	return x.finish(tx, signature)
 }
 
 // EncodeUTXOs returns the binary form of a list of outputs, which holds no secret. With this list and its bond key, an

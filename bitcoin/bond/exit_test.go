@@ -1,7 +1,6 @@
 package bond_test
 
 import (
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"strings"
@@ -9,8 +8,6 @@ import (
 
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcutil/v2"
-	"github.com/btcsuite/btcd/chainhash/v2"
-	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
@@ -55,7 +52,7 @@ func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
 }
 
 // TestBitcoindWalletSignsTheExit checks rule B10 on a real node: its wallet computes our addresses from the output
-// descriptors, and signs the PSBT of an exit that the node accepts.
+// descriptors, and signs an exit that the node accepts.
 func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	node := kit.NewBitcoind(t)
 	node.Start(t, "")
@@ -92,18 +89,11 @@ func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	call(new(any), "importdescriptors", []any{map[string]any{"desc": text, "timestamp": "now"}})
 
 	exit := must(bond.NewExit(utxo, market.Script("home"), bitcoin.PerVByte(2)))
-	var signed struct{ PSBT string }
-	call(&signed, "walletprocesspsbt", base64.StdEncoding.EncodeToString(must(exit.PSBT())))
-	packet := must(bitcoin.DecodePSBT([]byte(signed.PSBT)))
-	var raw strings.Builder
-	if err := must(exit.FinishPSBT(packet)).Serialize(hex.NewEncoder(&raw)); err != nil {
+	var unsigned strings.Builder
+	if err := exit.Tx.Serialize(hex.NewEncoder(&unsigned)); err != nil {
 		t.Fatal(err)
 	}
-	call(new(any), "sendrawtransaction", raw.String())
-
-	utxo.OutPoint = wire.OutPoint{Hash: chainhash.Hash{1}}
-	other := must(bond.NewExit(utxo, market.Script("home"), bitcoin.PerVByte(2)))
-	if _, err := other.FinishPSBT(packet); !errors.Is(err, bond.ErrExit) {
-		t.Errorf("the PSBT of another output: error %v, want %v", err, bond.ErrExit)
-	}
+	var signed struct{ Hex string }
+	call(&signed, "signrawtransactionwithwallet", unsigned.String())
+	call(new(any), "sendrawtransaction", signed.Hex)
 }

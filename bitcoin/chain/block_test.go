@@ -10,6 +10,8 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 	"pgregory.net/rapid"
+
+	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
 // blockOf seals a block of n different transactions.
@@ -107,5 +109,22 @@ func TestCheckBlockKnows(t *testing.T) {
 	}
 	if root, mutated := merkleRoot([]chainhash.Hash{{1}}); root != (chainhash.Hash{1}) || mutated {
 		t.Errorf("a tree of one leaf: %v, %v", root, mutated)
+	}
+}
+
+func TestBlockWithImpossibleAmountsIsRefused(t *testing.T) {
+	const all = 21e14
+	for _, test := range []struct {
+		values []int64
+		valid  bool
+	}{{[]int64{0, all}, true}, {[]int64{-1}, false}, {[]int64{all, 1}, false}, {[]int64{1, 1<<63 - 1}, false}} {
+		block := blockOf(1)
+		for _, value := range test.values {
+			block.Transactions[0].AddTxOut(wire.NewTxOut(value, nil))
+		}
+		seal(block)
+		if err := CheckBlock(block.BlockHash(), block); (err == nil) != test.valid {
+			t.Errorf("CheckBlock with outputs of %v sat = %v, want valid = %v", test.values, err, test.valid)
+		}
 	}
 }

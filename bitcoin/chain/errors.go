@@ -1,6 +1,9 @@
 package chain
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // The errors that callers can test for with errors.Is. Backends wrap them with details.
 var (
@@ -13,7 +16,14 @@ var (
 
 	// ErrUnsupported means that the backend lacks the required capability; see [Capabilities].
 	ErrUnsupported = errors.New("not supported by this chain backend")
+
+	// ErrFork means that the best chain was reorganised during a call of [Scan] or [Locate].
+	ErrFork = errors.New("block is no longer in the best chain")
 )
+
+// errContradiction means that a node's answers are inconsistent. For example, its block at one height is not the parent
+// of its block at the next height.
+var errContradiction = fmt.Errorf("the node's answers contradict each other: %w", ErrUnavailable)
 
 // A ReadyKind is the reason why a backend is not ready.
 type ReadyKind uint8

@@ -11,6 +11,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
@@ -179,4 +180,17 @@ func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 			t.Errorf("Locate with %s = %+v, want an error", name, got)
 		}
 	}
+}
+
+func newChain(t *testing.T, blocks int) *regtest.Chain {
+	t.Helper()
+	c, err := regtest.Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	if _, err := c.Mine(blocks, chaintest.Script()); err != nil {
+		t.Fatal(err)
+	}
+	return c
 }

@@ -113,8 +113,8 @@ func TestReplacedCertificateIsTrusted(t *testing.T) {
 	}
 }
 
-// One follower sees each block once and loses none, while Bitcoin Core restarts with a new cookie each time.
-func TestFollowerOutlivesRestartAndReindex(t *testing.T) {
+// One client keeps working while Bitcoin Core restarts with a new cookie each time.
+func TestClientSurvivesRestartAndReindex(t *testing.T) {
 	t.Parallel()
 	binary, err := kit.FindBitcoind()
 	if err != nil {
@@ -131,26 +131,7 @@ func TestFollowerOutlivesRestartAndReindex(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var height atomic.Int32
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() {
-		from := []chain.BlockID{chain.Checkpoint(params)}
-		cfg := chain.FollowConfig{Backend: verified(c), From: from, Poll: 10 * time.Millisecond}
-		ended <- chain.Follow(ctx, cfg, func(e chain.Event) error {
-			if block, ok := e.(chain.Connected); !ok || block.Height != height.Add(1) {
-				return fmt.Errorf("event %+v, want the next block", e)
-			}
-			return nil
-		})
-	}()
-	defer func() {
-		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Errorf("Follow ended with %v, want it to go on", err)
-		}
-	}()
-
+	ctx, backend := t.Context(), verified(c)
 	cookies := map[string]bool{}
 	for i, arg := range []string{"-server", "-server", "-reindex"} {
 		process := kit.Start(t, filepath.Join(dir, "log"), exec.Command(binary, arg, "-regtest", "-listen=0",
@@ -163,8 +144,12 @@ func TestFollowerOutlivesRestartAndReindex(t *testing.T) {
 		if err := c.call(ctx, new(any), "generatetoaddress", 5, chaintest.Address(params)); err != nil {
 			t.Fatal(err)
 		}
-		kit.Eventually(t, "the follower has the new blocks", func(ctx context.Context) error {
-			if got, want := height.Load(), int32(5*i+5); got != want {
+		kit.Eventually(t, "the client sees the new blocks", func(ctx context.Context) error {
+			tip, err := backend.Tip(ctx)
+			if err != nil {
+				return err
+			}
+			if got, want := tip.Height, int32(5*i+5); got != want {
 				return fmt.Errorf("it is at height %d, want %d", got, want)
 			}
 			return c.Ready(ctx)

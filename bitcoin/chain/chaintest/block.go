@@ -1,0 +1,38 @@
+package chaintest
+
+import (
+	"time"
+
+	"github.com/btcsuite/btcd/blockchain"
+	"github.com/btcsuite/btcd/btcutil/v2"
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/mining"
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+// NextBlock returns a block with a coinbase and txs, valid commitments, and enough proof of work for regtest. It does
+// not follow the other consensus rules, so a node may reject it.
+func NextBlock(parent chainhash.Hash, height int32, txs ...*wire.MsgTx) *wire.MsgBlock {
+	coinbase := wire.NewMsgTx(2)
+	coinbase.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Index: wire.MaxPrevOutIndex}, Sequence: uint32(height)})
+	coinbase.AddTxOut(wire.NewTxOut(0, Script()))
+	block := &wire.MsgBlock{Transactions: append([]*wire.MsgTx{coinbase}, txs...)}
+	all := btcutil.NewBlock(block).Transactions()
+	mining.AddWitnessCommitment(all[0], all) // appends to the coinbase
+	block.Header = wire.BlockHeader{
+		PrevBlock:  parent,
+		MerkleRoot: blockchain.CalcMerkleRoot(btcutil.NewBlock(block).Transactions(), false),
+		Timestamp:  time.Unix(1_700_000_000+600*int64(height), 0),
+		Bits:       chaincfg.RegressionNetParams.PowLimitBits,
+	}
+	for !meetsTarget(block.BlockHash()) {
+		block.Header.Nonce++
+	}
+	return block
+}
+
+// meetsTarget reports whether a hash meets the target of regtest.
+func meetsTarget(hash chainhash.Hash) bool {
+	return blockchain.HashToBig(&hash).Cmp(chaincfg.RegressionNetParams.PowLimit) <= 0
+}
