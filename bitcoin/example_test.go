@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// A payout file is read whole or not at all. Errors name the line, and what to do.
+// ParseList accepts a file only if all its rows are valid. Each error gives the line, the cause and a remedy.
 func ExampleParseList() {
 	list, err := bitcoin.ParseList(bitcoin.Regtest, "week-47.csv", []byte(`reference,week 47
 address,sats

@@ -52,8 +52,8 @@ func FuzzDecodePayoutList(f *testing.F) {
 	})
 }
 
-// txSlab is what btcd takes to decode a transaction: scripts go to slabs of 4 MiB
-// from a pool first. A slab serves any number of transactions, one after another.
+// txSlab is the memory that btcd may allocate to decode a transaction. It reads scripts into pooled buffers of 4 MiB,
+// which it reuses for later transactions.
 const txSlab = 8 << 20
 
 func FuzzDecodePSBT(f *testing.F) {
@@ -83,7 +83,7 @@ func FuzzDecodePSBT(f *testing.F) {
 	})
 }
 
-// FuzzParseAddress: an address that is accepted is the one that its script has.
+// FuzzParseAddress checks that the script of an accepted address encodes to the same address.
 func FuzzParseAddress(f *testing.F) {
 	for i := range 6 {
 		f.Add(testAddress(f, i))

@@ -14,8 +14,8 @@ import (
 	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
-// Another implementation reads our xpub and derives the same outputs, and the
-// tweak list turns the secret into the secret of the output key.
+// btcd derives the same outputs from our xpub, and the tweaks turn the root's secret key into the secret key of each
+// output.
 func TestDeriveAgreesWithAnotherImplementation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		secret, _ := btcec.PrivKeyFromBytes(rapid.SliceOfN(rapid.Byte(), 32, 32).Filter(func(b []byte) bool {
@@ -107,7 +107,7 @@ func TestDeriveRefuses(t *testing.T) {
 	if _, err := NewKey(0, key.PublicKey(), [32]byte{}); err == nil {
 		t.Error("network 0 was accepted")
 	}
-	// t = n is no scalar; t = n-1 on G gives infinity.
+	// The tweak n is not a valid scalar, and G + (n-1)*G is the point at infinity.
 	n := [32]byte(btcec.S256().N.FillBytes(make([]byte, 32)))
 	g, err := parsePoint([33]byte(btcec.Generator().SerializeCompressed()))
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// testSecret stands for the threshold key that no member ever holds.
+// testSecret takes the place of the threshold secret key, which in production no member ever holds.
 var testSecret, _ = btcec.PrivKeyFromBytes(bytes.Repeat([]byte{7}, 32))
 
 func testKey(t testing.TB) Key {

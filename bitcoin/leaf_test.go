@@ -9,8 +9,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 )
 
-// TestWithLeaf compares with the library's own construction, for output keys of both
-// parities.
+// TestWithLeaf compares the result with btcd's Taproot construction, for output keys of both parities.
 func TestWithLeaf(t *testing.T) {
 	key := testKey(t)
 	parities := map[byte]int{}
@@ -39,7 +38,7 @@ func TestWithLeaf(t *testing.T) {
 			t.Errorf("%d: control block %x, want %x (%v)", i, control, b, err)
 		}
 		parities[control[0]&1]++
-		// The tweaks lead to the key, and d is what it was.
+		// The tweaks must produce the output key, and d must be unchanged.
 		if got := tweaked(testSecret, out).PubKey(); !bytes.Equal(schnorr.SerializePubKey(got), out.OutputKey[:]) {
 			t.Errorf("%d: tweaks lead to %x", i, schnorr.SerializePubKey(got))
 		}

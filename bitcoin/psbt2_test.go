@@ -15,7 +15,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// version2 is a PSBT of version 2 in the making: its global map, and those of inputs and outputs.
+// version2 holds the maps of a version 2 PSBT, so that a test can edit them before encoding.
 type version2 struct {
 	global    psbtMap
 	ins, outs []psbtMap
@@ -23,7 +23,7 @@ type version2 struct {
 
 func le32(n uint32) []byte { return binary.LittleEndian.AppendUint32(nil, n) }
 
-// asVersion2 says what a PSBT of version 0 says.
+// asVersion2 converts a PSBT of version 0 to version 2.
 func asVersion2(t testing.TB, data []byte) *version2 {
 	t.Helper()
 	r := bytes.NewReader(data[len(psbtMagic):])
@@ -64,7 +64,7 @@ func (v *version2) bytes() []byte {
 	return b.Bytes()
 }
 
-// TestPSBTVersion2: what one version says the other says too, to the last field.
+// TestPSBTVersion2 checks that a PSBT of version 2 decodes to exactly the same fields as its version 0 form.
 func TestPSBTVersion2(t *testing.T) {
 	s := sampleTx(t)
 	old := mustPSBT(t, s, nil)
@@ -77,8 +77,8 @@ func TestPSBTVersion2(t *testing.T) {
 	}
 }
 
-// TestPSBTVersion2Vectors are those of BIP 370. What is valid can be signed, and is of the same
-// version then.
+// TestPSBTVersion2Vectors runs the test vectors of BIP 370. Each valid PSBT must be signable, and must keep its version
+// when it is signed.
 func TestPSBTVersion2Vectors(t *testing.T) {
 	file, err := os.ReadFile("testdata/bip370.txt")
 	if err != nil {
@@ -116,7 +116,7 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 	}
 }
 
-// TestSignPSBT: the signatures are all that changes, in both versions.
+// TestSignPSBT checks for both versions that signing adds the signatures and preserves the other data.
 func TestSignPSBT(t *testing.T) {
 	s := sampleTx(t)
 	old, signatures := mustPSBT(t, s, nil), s.signatures(t)

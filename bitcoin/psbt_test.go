@@ -57,7 +57,7 @@ func TestPSBTExtract(t *testing.T) {
 		t.Fatal(err)
 	}
 	finished := mustPSBT(t, s, sigs)
-	// As a signer leaves it, before a finalizer: TAP_KEY_SIG.
+	// A signed PSBT that is not finalized yet has its signatures in TAP_KEY_SIG.
 	packet := mustPacket(t, mustPSBT(t, s, nil))
 	for i := range packet.Inputs {
 		packet.Inputs[i].TaprootKeySpendSig = sigs[i][:]
@@ -142,7 +142,7 @@ func TestFinishRefuses(t *testing.T) {
 	}
 }
 
-// An input has very many fields that nobody knows.
+// DecodePSBT accepts an input with maxPSBTFields unknown fields, and rejects an input with more.
 func TestPSBTWithManyFields(t *testing.T) {
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(&wire.TxIn{})

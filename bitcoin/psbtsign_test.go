@@ -33,7 +33,7 @@ func testRoot() Root {
 	return noError(NewRoot([33]byte(rootPublic.SerializeCompressed()), rootChainCode))
 }
 
-// derivation names a child of the root, which btcd derives.
+// derivation derives a child of the root with btcd, and returns its key and its PSBT derivation field.
 func derivation(path ...uint32) (*btcec.PublicKey, []*psbt.TaprootBip32Derivation) {
 	key := hdkeychain.NewExtendedKey(nil, rootPublic.SerializeCompressed(), rootChainCode[:], nil, 0, 0, false)
 	for _, index := range path {

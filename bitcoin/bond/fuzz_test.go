@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 )
 
-// TestScriptsNeverChange pins one output of each kind. Money that lies at a script is lost if its derivation changes.
+// TestScriptsNeverChange pins one output of each kind. Funds at a script are lost if its derivation changes.
 func TestScriptsNeverChange(t *testing.T) {
 	f := &bond.Federation{ID: [32]byte{1}, Network: bitcoin.Regtest, Terms: terms}
 	b := bond.Bond{Holder: holderOf(0), Admission: 2, Value: amount, Deposit: bond.Deposit{Key: treasuryKey(1)}}
@@ -39,7 +39,7 @@ refund bcrt1pw74j6um2lfh0sqz0n4524x6sadwun98vfmrsx52yhg2hu9ux89uqm9r6xv
 	}
 }
 
-// FuzzProof replaces the last proof of a history. Whatever verifies must describe the true transition.
+// FuzzProof replaces the last proof of a history. Any proof that verifies must describe the real transition.
 func FuzzProof(f *testing.F) {
 	h := live(f)
 	f.Add(h.proofs[1].Bytes())

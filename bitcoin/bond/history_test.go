@@ -48,7 +48,7 @@ func treasuryKey(committee uint32) [33]byte {
 	return [33]byte(moduletest.TreasurySecret(committee).PubKey().SerializeCompressed())
 }
 
-// A history plays a federation of four founders that holds its treasury secrets in one place.
+// A history simulates a federation of four founders. It holds the treasury's secret keys itself.
 type history struct {
 	*bond.Federation
 	t      testing.TB
@@ -116,7 +116,7 @@ func (h *history) next() bond.Transition {
 	return bond.Transition{Previous: h.last, Descriptor: d}
 }
 
-// sign gives each input the key-path signature of its treasury key, for the claim that it spends these outputs.
+// sign adds to each input the key-path signature of its treasury key, computed for the given spent outputs.
 func (h *history) sign(tx *wire.MsgTx, inputs []bond.UTXO) *wire.MsgTx {
 	prevouts := txscript.NewMultiPrevOutFetcher(nil)
 	for _, in := range inputs {
@@ -133,7 +133,7 @@ func (h *history) sign(tx *wire.MsgTx, inputs []bond.UTXO) *wire.MsgTx {
 	return tx
 }
 
-// include mines a transaction among those of strangers, and buries it.
+// include mines a transaction in a block with unrelated transactions, and then mines more blocks to confirm it.
 func (h *history) include(tx *wire.MsgTx) *bond.Inclusion {
 	h.t.Helper()
 	for range 3 {

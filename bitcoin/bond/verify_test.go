@@ -89,8 +89,8 @@ func TestChangedProofsAreRefused(t *testing.T) {
 	}
 }
 
-// TestSignersCannotInventADeposit checks rule B7: signers that fund a bond from a coin of their own cannot pass that
-// coin off as the newcomer's deposit, not even with signatures that they have made for the false claim.
+// TestSignersCannotInventADeposit checks rule B7: signers that fund a bond from their own UTXO cannot present that UTXO
+// as the newcomer's deposit, even with signatures that they made for the false claim.
 func TestSignersCannotInventADeposit(t *testing.T) {
 	h := found(t)
 	next := h.next()

@@ -14,7 +14,7 @@ import (
 	_ "github.com/frostfed/frostfed/test/fixed"
 )
 
-// blockOf seals a block of n different transactions.
+// blockOf returns a block with n distinct transactions, a valid Merkle root and proof of work.
 func blockOf(n int) *wire.MsgBlock {
 	block := &wire.MsgBlock{Header: wire.BlockHeader{Bits: 0x207fffff}}
 	for i := range n {
@@ -38,9 +38,8 @@ func seal(block *wire.MsgBlock) *wire.MsgBlock {
 	return block
 }
 
-// TestCheckBlockProperty: a block passes as it is, by btcd's own Merkle root, and
-// after no change that keeps the header; among those the one that even keeps the
-// root (CVE-2012-2459).
+// TestCheckBlockProperty checks that a block with btcd's Merkle root passes, and that it fails after any change to its
+// transactions. This includes the change that preserves the Merkle root (CVE-2012-2459).
 func TestCheckBlockProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "transactions")

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
-// noOutputs is a backend that must look at blocks.
+// noOutputs is a backend without the capability Outputs, so Locate must scan its blocks.
 type noOutputs struct{ *regtest.Chain }
 
 func (n noOutputs) Capabilities(ctx context.Context) (chain.Capabilities, error) {
@@ -40,7 +40,7 @@ func (n noScan) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock,
 	return nil, chain.ErrUnavailable
 }
 
-// busy is a noScan that gets a new block after each of the first answers.
+// busy is a noScan that mines a new block after each of its first answers.
 type busy struct {
 	noScan
 	blocks int
@@ -90,7 +90,7 @@ func TestLocate(t *testing.T) {
 		t.Fatal(err)
 	}
 	made := wire.OutPoint{Hash: spend.TxHash()}
-	// There is no scan for what is unspent, also if others came since.
+	// Unspent outputs are found without a scan, even if new blocks have arrived meanwhile.
 	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2), Unspent: true}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), three); err != nil ||
 		got[0].Height != 1 || got[1].Height != 0 || got[2].Height != 0 {
@@ -114,14 +114,14 @@ func TestLocate(t *testing.T) {
 				got[2].Height != 103 || got[2].Value != 7_000 || !slices.Equal(got[2].PkScript, script) || got[3].Height != 0 {
 				t.Errorf("%s: located %+v, want heights 1 (unspent), 2 (spent at 103), 103 (7000 sat) and 0", name, got)
 			}
-			// Nobody looks through blocks for what counts only while it is unspent.
+			// If Wanted.Unspent is set, Locate does not scan for an output that the node reports as spent.
 			wanted[1].Unspent, wanted[3].Unspent = true, true
 			if got, err = chain.Locate(t.Context(), b, id(105), wanted); err != nil || (got[1].Height == 0) != (name == "outputs") || got[3].Height != 0 {
 				t.Errorf("%s: locating only unspent coins = %+v, %v; want no search of blocks for coins 1 and 3",
 					name, got, err)
 			}
 			wanted[1].Unspent = false
-			// As of an earlier block: nothing of what came later.
+			// A lookup at an earlier block ignores all later blocks.
 			if got, err = chain.Locate(t.Context(), b, id(102), wanted); err != nil || got[1].SpentAt != 0 || got[1].Height != 2 || got[2].Height != 0 {
 				t.Errorf("%s: located as of block 102 = %+v, %v; want coin 1 unspent at height 2 and no coin 2",
 					name, got, err)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRejection holds the words of real nodes: btcd's as observed, Bitcoin
-// Core's from its validation code.
+// TestRejection classifies the messages of real nodes. Those of btcd were observed, and those of Bitcoin Core come from
+// its validation code.
 func TestRejection(t *testing.T) {
 	for _, test := range []struct {
 		reason string

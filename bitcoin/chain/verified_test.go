@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// headerNode is a node that has only headers, and shows whatever the test gives it.
+// A headerNode is a fake node that has only headers. It serves them without validation.
 type headerNode struct {
 	Backend
 	headers []wire.BlockHeader // by height
@@ -60,7 +60,8 @@ func (n *headerNode) Headers(ctx context.Context, first int32, count int) ([]wir
 	return slices.Clone(n.headers[first:][:count]), nil
 }
 
-// mine appends count headers, each a gap after its parent, with the work that bits claims. change may spoil them.
+// mine appends count headers with the proof of work that bits requires. Each timestamp is gap after that of the parent.
+// The functions in change may modify each header.
 func (n *headerNode) mine(count int, gap time.Duration, bits uint32, change ...func(*wire.BlockHeader)) {
 	for range count {
 		parent := n.headers[len(n.headers)-1]
@@ -105,7 +106,7 @@ func verifyRegtest(n *headerNode, checkpoint int) *Verified {
 	return Verify(n, VerifyConfig{Params: &chaincfg.RegressionNetParams, Checkpoint: n.id(checkpoint)})
 }
 
-// wantInvalid checks that every way to learn of the node's last block fails, for a reason that contains text.
+// wantInvalid checks that every method that could return the node's last block fails with an error that contains text.
 func wantInvalid(t *testing.T, v *Verified, n *headerNode, text string) {
 	t.Helper()
 	_, tipErr := v.Tip(t.Context())
@@ -132,7 +133,7 @@ func TestHeadersFollowTheRulesOfTheirNetwork(t *testing.T) {
 		gap   time.Duration
 		bits  uint32
 	}
-	// Each of these ends the first period, which then took a half of, exactly, or 12 times the time that it should.
+	// Each of these ends the first difficulty period, which then lasted half, exactly, or 12 times its target time.
 	fast := []run{{period - 2, spacing / 2, harder}, {1, spacing, harder}}
 	slow := []run{{period - 1, 12 * spacing, harder}}
 	onTimeEndingLate := []run{{period - 2, spacing / 2, harder}, {1, 9 * spacing, easiest}}

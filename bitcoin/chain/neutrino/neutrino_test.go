@@ -77,8 +77,8 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// TestNobodyThere: without peers every question fails, and says so. It is not
-// parallel, as it sets the logger of the process.
+// TestNobodyThere checks that every call fails with a clear error if there are no peers. It does not run in parallel,
+// because it sets the global logger.
 func TestNobodyThere(t *testing.T) {
 	var log bytes.Buffer
 	c := open(t, Config{Params: regtest, Peers: []string{"127.0.0.1:1"}, Log: slog.New(slog.NewTextHandler(&log, nil))})
@@ -101,7 +101,7 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// asks are all questions to a client.
+// asks covers every method of a client that queries the chain.
 func asks(c *Client) map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"tip":        func(ctx context.Context) error { _, err := c.Tip(ctx); return err },
@@ -119,7 +119,7 @@ func asks(c *Client) map[string]func(context.Context) error {
 	}
 }
 
-// TestPeerOfAnotherNetwork: such a peer is none.
+// TestPeerOfAnotherNetwork checks that a peer on another network does not count as a peer.
 func TestPeerOfAnotherNetwork(t *testing.T) {
 	t.Parallel()
 	node := startBtcd(t)
@@ -127,7 +127,7 @@ func TestPeerOfAnotherNetwork(t *testing.T) {
 	params := chaincfg.SigNetParams
 	c := open(t, Config{Dir: t.TempDir(), Params: &params, Peers: []string{node.Peer}})
 	good := open(t, Config{Params: regtest, Peers: []string{node.Peer}})
-	// As long as it takes a client of the right network to connect.
+	// Wait for as long as a client on the right network takes to connect.
 	if err := eventually(t.Context(), func() (bool, error) { return good.Ready(t.Context()) == nil, nil }); err != nil {
 		t.Fatal(err)
 	}
@@ -136,8 +136,7 @@ func TestPeerOfAnotherNetwork(t *testing.T) {
 	}
 }
 
-// TestSilentPeer: a peer that takes the connection and says nothing does not hold
-// up the caller.
+// TestSilentPeer checks that a peer that accepts the connection but sends nothing does not block the caller.
 func TestSilentPeer(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -146,7 +145,7 @@ func TestSilentPeer(t *testing.T) {
 	}
 	defer listener.Close()
 	c := open(t, Config{Params: regtest, Peers: []string{listener.Addr().String()}})
-	conn, err := listener.Accept() // the peer is there, and that is all
+	conn, err := listener.Accept() // accept the connection, but never answer
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +162,7 @@ func TestSilentPeer(t *testing.T) {
 	}
 }
 
-// TestRestart: headers are kept, and a chain that went on meanwhile is followed.
+// TestRestart checks that a reopened client keeps its headers, and catches up with the blocks that it missed.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	node := startBtcd(t)
@@ -192,7 +191,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// TestScanSkipsBlocks: filters spare blocks that concern nobody.
+// TestScanSkipsBlocks checks that Scan uses filters to skip the blocks that do not involve its scripts.
 func TestScanSkipsBlocks(t *testing.T) {
 	t.Parallel()
 	node := startBtcd(t)
@@ -221,8 +220,8 @@ func TestScanSkipsBlocks(t *testing.T) {
 	}
 }
 
-// TestGivingUp: a question whose caller has gone is answered to nobody, and the
-// next one is not held up.
+// TestGivingUp checks that a query whose context ends returns at once, and that its late result does not block the next
+// query.
 func TestGivingUp(t *testing.T) {
 	c := &Client{work: make(chan struct{}, 1), closing: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -232,7 +231,7 @@ func TestGivingUp(t *testing.T) {
 	if _, err := query(ctx, c, func() (int, error) { close(asked); <-release; return 1, nil }); !errors.Is(err, context.Canceled) {
 		t.Errorf("given up: %v", err)
 	}
-	// The token is still taken: the next caller waits, for as long as it likes.
+	// The abandoned query still holds its token, so the next caller waits until its own context ends.
 	soon, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if _, err := query(soon, c, func() (int, error) { return 2, nil }); !errors.Is(err, context.DeadlineExceeded) {

@@ -20,9 +20,8 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-// neutrino drops a peer that announces the first blocks of a branch not yet the
-// heaviest, as every node does in a reorg, and comes back after this time: 5 s
-// outside of tests.
+// During a reorganisation, a node announces the first blocks of a branch that does not yet have the most work. neutrino
+// then disconnects, and reconnects after this delay, which is 5 s outside of tests.
 func init() { neutrino.ConnectionRetryInterval = 50 * time.Millisecond }
 
 var full = flag.Bool("full", false, "also the light client of a bitcoind")
@@ -111,8 +110,8 @@ func TestMain(m *testing.M) {
 	code = m.Run()
 }
 
-// fresh is the folder of a client on regtest that never met a peer. To make its
-// database takes a second of computing, which tests share.
+// fresh is the data directory of a regtest client that has never connected to a peer. Tests copy it, because creating
+// its database takes a second of CPU time.
 var fresh = sync.OnceValues(func() (string, error) {
 	c, err := Open(Config{Dir: scratch, Params: regtest, Peers: []string{"127.0.0.1:1"}})
 	if err != nil {
@@ -152,7 +151,7 @@ func open(t *testing.T, cfg Config) *Client {
 	return c
 }
 
-// patience is far more than anything on this machine takes, however busy it is.
+// patience is a time-out that is far longer than any local operation takes, even on a busy machine.
 const patience = 90 * time.Second
 
 // awaitTip waits until the client has caught up to a block.
@@ -171,14 +170,14 @@ func awaitTip(t *testing.T, c *Client, want chainhash.Hash) error {
 		}
 		select {
 		case <-changed:
-		case <-time.After(100 * time.Millisecond): // connecting is no change of the tip
+		case <-time.After(100 * time.Millisecond): // a new connection does not signal a change of the tip
 		case <-ctx.Done():
 			return fmt.Errorf("the light client is at %v, %v, and not at %v", tip, err, want)
 		}
 	}
 }
 
-// eventually asks until the answer is yes.
+// eventually polls a condition until it holds.
 func eventually(ctx context.Context, ask func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -63,8 +63,8 @@ func TestSameCallsSameBlocks(t *testing.T) {
 	}
 }
 
-// TestReopen closes and crashes a chain with an invalidated branch; both times
-// the same tip comes back, and the branch can still be reconsidered.
+// TestReopen reopens a chain with an invalidated branch, after Close and after a crash. Both times the tip is the same,
+// and the branch can still be reconsidered.
 func TestReopen(t *testing.T) {
 	dir := t.TempDir()
 	c, err := Open(dir)
@@ -81,7 +81,7 @@ func TestReopen(t *testing.T) {
 		t.Fatalf("height %d, want 7", want.Height)
 	}
 
-	// A crash is a copy of the log while the chain is still open.
+	// Simulate a crash by copying the log while the chain is still open.
 	crashed := t.TempDir()
 	log, err := os.ReadFile(filepath.Join(dir, logFile))
 	if err != nil {
@@ -177,8 +177,8 @@ func TestTornLogEnd(t *testing.T) {
 	}
 }
 
-// TestMineTxs shows that MineTxs asks consensus only: a relative lock refuses a
-// spend one block early, and a non-standard script passes.
+// TestMineTxs checks that MineTxs applies only consensus rules: it rejects a spend one block before its relative lock
+// ends, and accepts a non-standard script.
 func TestMineTxs(t *testing.T) {
 	c := open(t, "")
 	hashes := mine(t, c, 101)
@@ -286,7 +286,7 @@ func BenchmarkReopen1000(b *testing.B) {
 	}
 }
 
-// FuzzReadRecord: a record that reads is written back to the same bytes.
+// FuzzReadRecord checks that any record that is read successfully encodes to the same bytes.
 func FuzzReadRecord(f *testing.F) {
 	var l blockLog
 	l.append(recordInvalidate, bytes.Repeat([]byte{3}, 32))

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 )
 
-// FuzzDecodeBlock checks that decodeBlock accepts exactly the blocks that btcd decodes without a rest.
+// FuzzDecodeBlock checks that decodeBlock accepts exactly the blocks that btcd decodes without trailing bytes.
 func FuzzDecodeBlock(f *testing.F) {
 	for _, block := range []*wire.MsgBlock{
 		chaincfg.MainNetParams.GenesisBlock,

@@ -32,7 +32,7 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 	passwordFile := filepath.Join(t.TempDir(), "password")
 	write(t, passwordFile, password)
 
-	// Each server is given all that the request revealed, and a long tail.
+	// Each server's response repeats all secrets of the request, followed by a long text.
 	rpcError := func(code int) func(http.ResponseWriter, string) {
 		return func(w http.ResponseWriter, echo string) {
 			_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]any{"code": code, "message": echo}})

@@ -35,7 +35,7 @@ func TestBtcd(t *testing.T) {
 	chaintest.Run(t, func(t *testing.T) *chaintest.Node { return startBtcd(t, binary) })
 }
 
-// TestBitcoind runs it against Bitcoin Core or a descendant, with its cookie.
+// TestBitcoind runs the conformance suite against Bitcoin Core or a derived node, with cookie authentication.
 func TestBitcoind(t *testing.T) {
 	binary, err := kit.FindBitcoind()
 	if err != nil {
@@ -83,8 +83,8 @@ func startBitcoind(t *testing.T, binary string) *chaintest.Node {
 	}, process, "Done loading", "generatetoaddress", chaintest.Address(&chaincfg.RegressionNetParams))
 }
 
-// newNode waits until a node has printed that it serves, and drives it with its own
-// RPC; generate is its way to mine, and takes the number of blocks before args.
+// newNode waits until a node logs that it is ready, and returns a chaintest.Node that controls it by RPC. generate is
+// the RPC method that mines. It takes the number of blocks, followed by args.
 func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate string, args ...any) *chaintest.Node {
 	t.Helper()
 	kit.Eventually(t, "the node serves", func(context.Context) error {
@@ -133,12 +133,12 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 	}
 }
 
-// verified wraps a client as a member does, so that real nodes answer its batches.
+// verified wraps a client with chain.Verify as a member does, so that batched calls are tested against real nodes.
 func verified(c *Client) chain.Backend {
 	return chain.Verify(c, chain.VerifyConfig{Params: c.cfg.Params, Checkpoint: chain.Checkpoint(c.cfg.Params)})
 }
 
-// ofKit is a client of a node that package kit runs.
+// ofKit returns a client for a node that package kit runs.
 func ofKit(t *testing.T, node *kit.Bitcoin) *Client {
 	t.Helper()
 	c, err := New(Config{URL: "http://" + node.Addr, User: kit.RPCUser, PasswordFile: node.PasswordFile(), Params: &chaincfg.RegressionNetParams})
@@ -149,8 +149,8 @@ func ofKit(t *testing.T, node *kit.Bitcoin) *Client {
 	return c
 }
 
-// TestPrunedNode: a pruned node gets older blocks that a member needs from a peer. Where that cannot
-// be, the member reads what is wrong.
+// TestPrunedNode checks that a pruned node downloads a deleted block again from a peer. If no peer has the block, the
+// error must explain the remedy.
 func TestPrunedNode(t *testing.T) {
 	t.Parallel()
 	full := kit.NewBitcoind(t)
@@ -191,8 +191,7 @@ func TestPrunedNode(t *testing.T) {
 	}
 }
 
-// TestBlocksOnly: a node that takes no transactions from its peers takes ours, and has no
-// estimate of fees.
+// TestBlocksOnly checks that a node with -blocksonly accepts our transactions, and has no fee estimate.
 func TestBlocksOnly(t *testing.T) {
 	t.Parallel()
 	node := kit.NewBitcoind(t, "-blocksonly")
@@ -207,8 +206,8 @@ func TestBlocksOnly(t *testing.T) {
 	}
 }
 
-// TestFullMempool: a node whose mempool is full takes only what pays more than the least of what is
-// there. It says how much that is, though it has no estimate yet.
+// TestFullMempool checks that FeeRate returns the minimum fee rate of a full mempool, even though the node has no
+// estimate yet.
 func TestFullMempool(t *testing.T) {
 	t.Parallel()
 	anyone := []byte{txscript.OP_TRUE}
@@ -222,7 +221,7 @@ func TestFullMempool(t *testing.T) {
 	node.Start(t, address)
 	coins := node.Mine(t, 180)[:80]
 	c := ofKit(t, node)
-	// pay spends the next coin in that many outputs, at a rate in sat/vB.
+	// pay spends the next UTXO to the given number of outputs, at a fee rate in sat/vB.
 	pay := func(outputs int, rate float64) *wire.MsgTx {
 		t.Helper()
 		if len(coins) == 0 {
@@ -262,7 +261,7 @@ func TestFullMempool(t *testing.T) {
 	}
 }
 
-// TestChainThatSplitOff: a node of the chain with BLAKE2b says so, whatever is asked first.
+// TestChainThatSplitOff checks that a node of the BLAKE2b chain is recognized, whichever method is called first.
 func TestChainThatSplitOff(t *testing.T) {
 	t.Parallel()
 	node := kit.NewSplitBitcoind(t, 5)

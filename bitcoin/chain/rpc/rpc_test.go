@@ -24,8 +24,8 @@ import (
 
 var regtestGenesis = chaincfg.RegressionNetParams.GenesisHash.String()
 
-// fakeNode answers each method with fixed JSON: a result, or an error if it
-// starts with "!". It is a Core of the right network unless answers say else.
+// fakeNode answers each method with fixed JSON, which is an error if it starts with "!" and otherwise a result. Methods
+// that are not in answers behave like Bitcoin Core on the expected network.
 func fakeNode(t *testing.T, answers map[string]string) *Client {
 	t.Helper()
 	return fakeServer(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
@@ -114,8 +114,8 @@ func TestReady(t *testing.T) {
 	}
 }
 
-// TestStandsAtTheSplit: a node that enforces BIP 110 has no block after those that a few miners made for it. After a restart
-// it calls that an initial download.
+// TestStandsAtTheSplit checks that Ready recognizes a node that enforces BIP 110. Its chain ends a few blocks after the
+// split, and after a restart it reports an initial block download.
 func TestStandsAtTheSplit(t *testing.T) {
 	for height, kind := range map[int]chain.ReadyKind{961_630: chain.Syncing, 961_631: chain.OtherRules, 961_639: chain.OtherRules, 961_640: chain.Syncing} {
 		c := fakeNode(t, map[string]string{"getblockchaininfo": fmt.Sprintf(`{"blocks":%d,"headers":%[1]d,"initialblockdownload":true}`, height)})
@@ -155,12 +155,11 @@ func (h hexWriter) Write(b []byte) (int, error) {
 	return len(b), err
 }
 
-// TestBadServers: whatever a server does, the call ends soon and the node counts
-// as unavailable.
+// TestBadServers checks that a call to a misbehaving server returns quickly with chain.ErrUnavailable.
 func TestBadServers(t *testing.T) {
 	for name, handle := range map[string]http.HandlerFunc{
 		"hangs": func(_ http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body) // a server notices the client's end only then
+			_, _ = io.Copy(io.Discard, r.Body) // the server detects a disconnect only after reading the body
 			<-r.Context().Done()
 		},
 		"unauthorized": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) },
@@ -190,7 +189,7 @@ func TestBadServers(t *testing.T) {
 	}
 }
 
-// TestBusyNode: a node that refuses a call now and then is asked again at once.
+// TestBusyNode checks that a call is retried if the node is too busy to accept it.
 func TestBusyNode(t *testing.T) {
 	var methods []string
 	c := fakeServer(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
@@ -212,7 +211,7 @@ func TestBusyNode(t *testing.T) {
 	}
 }
 
-// TestOtherNodeComesBack: the network is checked again after a failure.
+// TestOtherNodeComesBack checks that the node's network is verified again after a failure.
 func TestOtherNodeComesBack(t *testing.T) {
 	genesis, up := regtestGenesis, true
 	c := fakeServer(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
@@ -223,7 +222,7 @@ func TestOtherNodeComesBack(t *testing.T) {
 		fmt.Fprintf(w, `{"result":%q}`, genesis)
 	})
 	ask := func() error { _, err := c.BlockHashAt(t.Context(), 1); return err }
-	// getnetworkinfo expects an object; this fake has only hashes. Know the node.
+	// Set the node's identity directly, because this fake returns only hashes and getnetworkinfo needs an object.
 	c.node = &identity{}
 	if err := ask(); err != nil {
 		t.Fatal(err)
@@ -262,7 +261,7 @@ func TestCredentials(t *testing.T) {
 			t.Errorf("sent %s:%s, want %s", user, password, secret)
 		}
 	}
-	if err := os.WriteFile(path, []byte("\ufeffthree\r\n"), 0o600); err != nil { // by an editor of Windows
+	if err := os.WriteFile(path, []byte("\ufeffthree\r\n"), 0o600); err != nil { // as a Windows editor writes it
 		t.Fatal(err)
 	}
 	if got, err := readSecret(path); err != nil || got != "three" {
@@ -325,7 +324,7 @@ func FuzzAnswers(f *testing.F) {
 		if h, err := c.Header(ctx, id); err == nil {
 			t.Errorf("accepted header %v", h)
 		}
-		c.node = &identity{smartFee: true} // an answer without form makes the client forget
+		c.node = &identity{smartFee: true} // a malformed answer makes the client discard the identity
 		_ = decodeBatch(answer, 2, func(int) any { return new(hexBytes) })
 		if b, err := c.Block(ctx, id); err == nil {
 			t.Errorf("accepted block %v", b)
