@@ -23,9 +23,9 @@ const (
 	tagLongName = "frostfed/v1/pool/long name"
 )
 
-// ParseAccount returns the account of the name under which a miner works. Everything from the first dot on is a worker
-// suffix, as in "ADDRESS.rig1", and is cut off. What remains is an address of the network or else a name. A name with
-// more than [MaxNameSize] bytes is replaced by its beginning and its hash.
+// ParseAccount returns the account for a miner's user name. Everything from the first dot on is a worker suffix, as in
+// "ADDRESS.rig1", and is removed. The remainder is treated as an address if it is valid on the network, and otherwise
+// as a name. A name with more than [MaxNameSize] bytes is replaced by its prefix and its hash.
 func ParseAccount(network bitcoin.Network, name string) AccountID {
 	name, _, _ = strings.Cut(name, ".")
 	if len(name) > MaxNameSize {
@@ -90,7 +90,7 @@ func (id AccountID) dustLimit() bitcoin.Sat {
 // outputSize returns the size in virtual bytes of an output to an account that has a script.
 func (id AccountID) outputSize() int64 { return int64(8 + 1 + len(id) - len(scriptPrefix)) }
 
-// An Account is one row of a [Table]: what one miner owns of one UTXO.
+// An Account is one row of a [Table]. It holds one miner's share of one UTXO.
 type Account struct {
 	ID     AccountID
 	Amount bitcoin.Sat
@@ -99,8 +99,9 @@ type Account struct {
 	Credited bitcoin.Height
 }
 
-// Payable reports whether the account has an address and at least 1.5 times that address's dust limit. The margin
-// covers the highest fees that a payday or a will can charge, so a payee never drops out of a fee bump.
+// Payable reports whether the account has an address and a balance of at least 1.5 times that address's dust limit. The
+// margin covers the highest fee that a payday or a will can charge, so a fee bump never turns a payee's output into
+// dust.
 func (a Account) Payable() bool {
 	dust := a.ID.dustLimit()
 	return dust > 0 && 2*a.Amount >= 3*dust

@@ -24,26 +24,26 @@ type Unspent struct {
 	Confirmations uint32 // 1 in the newest block
 }
 
-// A Query says what [Check] checks.
+// A Query holds the arguments of [Check].
 type Query struct {
 	// Federation is the federation's ID. It must come from another source than the mirror.
 	Federation Hash
 
-	// Miner is the miner's address, or whatever name it gives the pool.
+	// Miner is the miner's address, or the user name under which it mines.
 	Miner string
 
 	// KnownKey is the signer of a statement that an earlier check verified, or zero. It protects against former
 	// members; see [KeyChain.Contains].
 	KnownKey [32]byte
 
-	// Node is optional. Without it nothing shows that the UTXOs exist.
+	// Node is optional. Without a node, Check cannot verify that the UTXOs exist.
 	Node Node
 }
 
 // A Verdict is the result of one check.
 type Verdict uint8
 
-// The verdicts. The zero value claims nothing.
+// The possible verdicts. The zero value is NotChecked.
 const (
 	NotChecked Verdict = iota // a file or the node was not available
 	Passed
@@ -93,8 +93,9 @@ type UTXOReport struct {
 	Table  Verdict
 	Amount bitcoin.Sat
 
-	// Will is Passed if valid signatures pay the account from the outpoint, value and script in the statement. Rungs
-	// then holds what each rung pays the account, starting with the lowest fee.
+	// Will is Passed if the will has valid signatures and pays the account from the outpoint, value and script in the
+	// statement. Rungs then holds the amount that the account receives at each presigned fee rate, starting with the
+	// lowest rate.
 	Will  Verdict
 	Rungs []bitcoin.Sat
 
@@ -102,16 +103,16 @@ type UTXOReport struct {
 	// is in a block.
 	Opens bitcoin.Height
 
-	// Unspent is Passed if the node has the UTXO with this value and script. It is Failed if the node has not: the
-	// statement is false or out of date, or the node is behind.
+	// Unspent is Passed if the node has the UTXO with this value and script. Otherwise it is Failed, which means that
+	// the statement is false or out of date, or that the node is behind.
 	Unspent Verdict
 
-	// Err says why a check has failed, or could not be made although it was asked for.
+	// Err explains why a check failed, or why a requested check could not be made.
 	Err error
 }
 
-// Check verifies what a mirror's newest statement says about one miner. For each UTXO it fetches the index, one shard,
-// and the parts of the will that lead to the miner's page.
+// Check verifies one miner's balances and wills in a mirror's newest statement. For each UTXO it fetches the table's
+// index, one shard of the table, and the files of the will that lead to the miner's payment.
 //
 // It returns an error only if the statement itself cannot be verified. Other problems are in [UTXOReport.Err], and
 // [Report.Err] collects them.
@@ -221,8 +222,8 @@ func findRow(m Mirror, e Entry, id AccountID) (row, error) {
 	return row{route: noRoute}, nil
 }
 
-// findRungs follows a row's route through the will, and returns what each rung of the page pays the account. It also
-// returns the relative lock time of the will's first transaction.
+// findRungs follows a row's route through the will, and returns the amount that the account receives at each fee rate.
+// It also returns the relative lock time of the will's first transaction.
 func findRungs(m Mirror, e Entry, r row) (rungs []bitcoin.Sat, lock bitcoin.Height, _ error) {
 	ref := e.rootRef()
 	p, _, err := ref.fetch(m)

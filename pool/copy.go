@@ -12,21 +12,22 @@ type Store interface {
 	// Has reports whether a file exists. It returns an error if it cannot tell.
 	Has(name string) (bool, error)
 
-	// Put writes a file, or replaces it. A reader sees the whole file or none of it, also after a crash.
+	// Put writes or replaces a file atomically: a reader never sees a partial file, even after a crash.
 	Put(file File) error
 
-	// Remove deletes a file, or a folder with all its files. A name that does not exist is no error.
+	// Remove deletes a file, or a folder with all its files. It returns nil if the name does not exist.
 	Remove(name string) error
 }
 
-// maxCopyErrors is the number of failures that [Copy] describes. It counts the others.
+// maxCopyErrors is the number of failures that the error of [Copy] describes. Further failures are only counted.
 const maxCopyErrors = 3
 
-// Copy fetches the wills and then the tables of entries that the store lacks. It stores only what it has verified
-// against the entries, so a hostile mirror can neither change a file nor add one. After a failure it goes on with the
-// next will or table, and a later call resumes where this call stopped.
+// Copy downloads the missing files of the given entries into the store, first the wills and then the tables. It
+// verifies each file against its entry before storing it, so a malicious mirror can neither change nor add a file.
+// After a failure it continues with the next will or table, and a later call fetches only the files that are still
+// missing.
 //
-// Calls for different mirrors may run at the same time, if the store allows that.
+// Calls for different mirrors may run concurrently, if the store allows that.
 func Copy(from Mirror, to Store, entries []Entry) error {
 	var failures []error
 	count := 0

@@ -13,12 +13,14 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// Shares is what a pool node says about one block. Miners are named as [ParseAccount] reads them.
+// Shares holds a pool node's report of the miners' work for one block. The miners' names have the format that
+// [ParseAccount] reads.
 type Shares struct {
 	// Weights holds the work of each miner in the block's window. Only ratios count. The sum must be below 2^63.
 	Weights map[string]uint64
 
-	// Fees holds what the coinbase pays to the pool itself, by address. The miners are due the rest of the reward.
+	// Fees holds the amounts that the coinbase pays to the pool's operator, by address. The miners are owed the
+	// remainder of the block reward.
 	Fees map[string]bitcoin.Sat
 
 	// Credits takes the place of Weights and Fees for a pool that computes the amounts by its own rules. It holds
@@ -31,7 +33,7 @@ type Reward struct {
 	Network bitcoin.Network
 	Height  bitcoin.Height
 
-	// Outputs holds all outputs of the coinbase, and Index says which of them needs a table.
+	// Outputs holds all outputs of the coinbase, and Index is the position of the output to credit.
 	Outputs []*wire.TxOut
 	Index   uint32
 
@@ -51,8 +53,8 @@ type Cut struct {
 // ErrShares is wrapped by the errors of [Reward.Credit] that are not a [MismatchError].
 var ErrShares = errors.New("unusable shares")
 
-// A MismatchError says that the weights do not explain the coinbase. The usual causes are a pool fee that the pool node
-// did not name, and weights of the wrong window.
+// A MismatchError reports that the coinbase's outputs do not match the miners' weights. The usual causes are a pool fee
+// that the pool node did not report, and weights from the wrong window of shares.
 type MismatchError struct {
 	// Total is the sum of the differences between what the coinbase pays each script and what the weights give it.
 	// It exceeds Limit, which is 0.1 % of the block's reward.
@@ -62,7 +64,8 @@ type MismatchError struct {
 	Account   string
 	Paid, Due bitcoin.Sat
 
-	// Table is what the weights would credit. Operators may still choose it after they have looked into the cause.
+	// Table is the table that follows from the weights. Operators may still accept it after they have investigated the
+	// mismatch.
 	Table Table
 }
 
@@ -132,7 +135,8 @@ func (r Reward) creditAsTold(credits map[string]uint64) (Table, error) {
 	return r.divide(ids, amounts), nil
 }
 
-// divide returns the table that gives the federation its cut, and the accounts the rest by weight.
+// divide returns the table that credits the federation's fee to the federation, and divides the remainder among the
+// accounts by weight.
 func (r Reward) divide(ids []AccountID, weights []uint64) Table {
 	value := bitcoin.Sat(r.Outputs[r.Index].Value)
 	points := bitcoin.Sat(r.Cut.BasisPoints)
@@ -167,7 +171,7 @@ func parseWeights(network bitcoin.Network, byName map[string]uint64) ([]AccountI
 	return ids, weights, nil
 }
 
-// A coinbase says where a block's reward went.
+// A coinbase holds the outputs of a coinbase transaction, grouped by recipient.
 type coinbase struct {
 	total, hub, fees bitcoin.Sat
 
@@ -200,7 +204,7 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 			return fmt.Errorf("%w: a fee of the pool: %w", ErrShares, err)
 		}
 		if r.isHub(script) {
-			continue // Pool software that knows no hub is made to pay it as a fee.
+			continue // Pool software without support for a hub can be configured to pay the hub as a fee.
 		}
 		id, fee := ScriptAccount(script), fees[address]
 		if fee < 0 || fee > c.direct[id] {
@@ -213,7 +217,7 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 	return nil
 }
 
-// compare measures how far the direct payments are from what the accounts are due.
+// compare measures the differences between the coinbase's direct payments and the amounts that the accounts are owed.
 func (c coinbase) compare(network bitcoin.Network, ids []AccountID, due []bitcoin.Sat) *MismatchError {
 	result := &MismatchError{Limit: c.total / 1000}
 	var largest bitcoin.Sat

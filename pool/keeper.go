@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// keeperStateName is the name under which a keeper stores its state. It is no public file.
+	// keeperStateName is the name of the file in which a keeper stores its state. That file is not published.
 	keeperStateName = "keeper-state"
 
 	// finalDepth is the depth from which a block is no longer reorganised.
@@ -36,8 +36,8 @@ type Keeper struct {
 type keeperState struct {
 	federation Hash
 
-	// latest is the ID of the adopted statement, or zero. The file of the previous statement stays too, for readers
-	// that have just read the old pointer.
+	// latest is the ID of the adopted statement, or zero. The file of the previous statement is kept too, for readers
+	// that fetched the file LatestName just before it changed.
 	latest, previous Hash
 
 	// signer, number and height are those of the adopted statement.
@@ -58,7 +58,7 @@ type keptEntry struct {
 	// droppedAt is the height of the first later statement without this entry, or 0 while it is listed.
 	droppedAt bitcoin.Height
 
-	// superseded says that a later statement gave the same UTXO another table or will, after a correction.
+	// superseded is true if a later statement gave the same UTXO another table or will, after a correction.
 	superseded bool
 
 	// goneAt is the height since which the node has shown no output that the will can spend, or 0. Only Prune sets it,
@@ -112,7 +112,7 @@ func (k *Keeper) save(next keeperState) error {
 // Latest returns the ID and the height of the adopted statement. Both are zero before the first statement.
 func (k *Keeper) Latest() (Hash, bitcoin.Height) { return k.state.latest, k.state.height }
 
-// Entries returns the entries whose files the keeper wants: those of the adopted statement, and then older entries
+// Entries returns the entries whose files the keeper needs: those of the adopted statement, and then older entries
 // whose wills may still confirm.
 func (k *Keeper) Entries() []Entry {
 	entries := make([]Entry, len(k.state.kept))
@@ -128,7 +128,7 @@ func (k *Keeper) Missing() (count int, _ error) {
 		if e.droppedAt > 0 {
 			continue
 		}
-		// Copy stores an index and a root last, so each stands for all files of its folder.
+		// Copy stores a table's index and a will's root file last, so their presence shows that the folder is complete.
 		has, err := k.store.Has(indexName(e.Index))
 		if has && e.Will != (Hash{}) {
 			has, err = k.store.Has(rootName(e.Will))
@@ -173,8 +173,8 @@ func (k *Keeper) Refusal(v *Verified) error {
 	return invalidf("its key chain contradicts the keeper's, so former members have forged one of the two chains")
 }
 
-// Adopt makes a statement the keeper's latest, if it is newer. It stores the statement, its key chain and the pointer.
-// Any other statement changes nothing, and [Keeper.Refusal] gives the reason. An error is the store's.
+// Adopt makes a statement the keeper's latest statement, if it is newer. It stores the statement, its key chain and the
+// file [LatestName]. Any other statement is ignored, and [Keeper.Refusal] gives the reason. Errors come from the store.
 func (k *Keeper) Adopt(v *Verified) (adopted bool, _ error) {
 	s, old := v.Statement, k.state
 	if isNewer := s.ID() != old.latest && k.Refusal(v) == nil; !isNewer {
@@ -187,7 +187,7 @@ func (k *Keeper) Adopt(v *Verified) (adopted bool, _ error) {
 			return false, err
 		}
 	}
-	// The pointer goes first: after a crash in between, the statement is simply adopted again.
+	// Write the published files before the keeper's state. After a crash in between, the statement is adopted again.
 	if err := k.store.Put(pointer); err != nil {
 		return false, err
 	}
@@ -239,16 +239,19 @@ func (e Entry) continues(earlier Entry) bool {
 	return e.Index == earlier.Index && (e.Will == earlier.Will || e.Will == Hash{} || earlier.Will == Hash{})
 }
 
-// Due returns the signed transactions to send when the node's best chain has this height and the node estimates this
-// fee rate. They are every open trunk and branch, and one rung for each page: the cheapest open rung that meets the
-// rate, or else the open rung with the highest fee. With a rate of 0 that is always the cheapest rung.
+// Due returns the signed transactions to broadcast at the given chain height and fee estimate. It returns every trunk
+// and branch transaction whose time lock has ended (see [Will]). For each page it chooses among the payments whose time
+// locks have ended: the cheapest payment that meets the fee rate, or else the payment with the highest fee. A rate of 0
+// always selects the cheapest payment.
 //
-// A will that a correction has superseded is not begun, but it is completed if somebody else has sent its trunk. An
-// error with one will does not hold up the others, so send the transactions even if there is an error.
+// Due does not start a will that a correction has superseded, but it completes such a will if somebody else has
+// broadcast its first transaction. An error with one will does not affect the other wills, so broadcast the
+// transactions even if there is an error.
 func (k *Keeper) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	var due []*wire.MsgTx
 	var failures []error
-	// A correction that keeps the pages' values keeps the trunk too. Its pages then belong to the newest will.
+	// If a correction leaves the value of each page unchanged, both wills have the same trunk transaction. Its outputs
+	// are then paid according to the newest will.
 	handled := make(map[wire.OutPoint]bool)
 	for _, e := range k.state.kept {
 		failures = append(failures, k.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
@@ -286,7 +289,8 @@ func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit f
 	if has, err := k.store.Has(root.name); !has {
 		return err // Copy reports a will that is missing.
 	}
-	// Nearly every UTXO is spent by a payday long before its trunk opens. Then the pages need no look-up.
+	// Nearly every UTXO is spent by a payday long before its will's time lock ends. The will's other outputs then need
+	// not be looked up.
 	earliest := int64(cmp.Or(e.Height, e.listedAt)) - finalDepth
 	var walk func(ref partRef) error
 	walk = func(ref partRef) error {
@@ -315,9 +319,9 @@ func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit f
 	return walk(root)
 }
 
-// Prune deletes the wills and tables that can no longer matter. A statement must have dropped the entry, and for
-// 100 blocks after that statement the node must have shown neither the UTXO nor any page of its will. So a false
-// statement and a node that is behind are each harmless.
+// Prune deletes the wills and tables that are no longer needed. It deletes an entry only if a statement has dropped it,
+// and for 100 blocks after that statement the node has reported neither the UTXO nor any page of its will as unspent.
+// So neither a false statement alone nor a lagging node alone can make the keeper delete a needed will.
 func (k *Keeper) Prune(node Node, tip bitcoin.Height) error {
 	next := k.state
 	next.kept = nil
@@ -350,7 +354,8 @@ func (k *Keeper) Prune(node Node, tip bitcoin.Height) error {
 	if !changed && len(expired) == 0 {
 		return nil
 	}
-	// The state goes first. A crash may then leave files behind, but never a kept will with parts missing.
+	// Write the state before deleting files. A crash may then leave unused files behind, but never an incomplete will
+	// that the state still lists.
 	if err := k.save(next); err != nil {
 		return err
 	}

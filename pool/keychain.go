@@ -13,21 +13,22 @@ import (
 const (
 	tagPoolKey = "frostfed/v1/pool/key"
 
-	// tagCharter makes the federation's ID from its charter. Package membership defines that format.
+	// tagCharter is the hash tag with which the federation's ID is computed from its charter. Package membership
+	// defines that format.
 	tagCharter = "frostfed/v1/charter/5"
 
 	// maxKeyChainSize leaves room for the largest charter and for more than 5,000 keys.
 	maxKeyChainSize = 1 << 20
 )
 
-// A KeyChain leads from a federation's ID to the key that signs its statements.
+// A KeyChain is a chain of signatures from a federation's ID to the key that signs its statements.
 //
-// Its keys are the x-only Taproot output keys of the pool's addresses, one for each treasury key. So the chain also
-// tells a pool node which address to pay. Two thirds of the founders endorse the first key, and each key certifies the
-// next key.
+// Its keys are the x-only Taproot output keys of the pool's addresses, one for each treasury key. A pool node can
+// therefore also use the chain to find the address to pay. Two thirds of the founders endorse the first key, and each
+// key certifies the next key.
 //
-// Former members that still hold enough shares of an old key can certify a false successor. A reader who has seen a
-// later key is safe from that; see [KeyChain.Contains].
+// Former members that still hold enough shares of an old key can certify a false successor. This cannot deceive a
+// reader who has already seen a later key; see [KeyChain.Contains].
 type KeyChain struct {
 	// Charter is the binary form of the federation's charter, whose hash is the federation's ID.
 	Charter []byte
@@ -54,7 +55,7 @@ type Certificate struct {
 	Signature [64]byte
 }
 
-// KeyMessage returns the message that says: this is the federation's pool key of that generation.
+// KeyMessage returns the message that is signed to certify a key as the federation's pool key of the given generation.
 func KeyMessage(federation Hash, generation uint32, key [32]byte) [32]byte {
 	return memberkey.Hash(tagPoolKey, federation[:], binary.BigEndian.AppendUint32(nil, generation), key[:])
 }
@@ -116,8 +117,8 @@ func (k *KeyChain) Verify(federation Hash) (bitcoin.Network, error) {
 	return network, nil
 }
 
-// readCharter returns the network and the founders' identity keys. It skips everything else: the federation's ID
-// already vouches for these bytes.
+// readCharter returns the network and the founders' identity keys. It does not validate the other fields, because the
+// caller checks the charter's hash against the federation's ID.
 func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 	var networkName string
 	var founders [][32]byte

@@ -9,20 +9,23 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// A Payday divides the owners of some UTXOs into payees, who get their whole balance, and accounts that wait. It is
-// paid in two steps: [Payday.FanOut] creates the pages and the carry, and [PayPage] pays each page on its own.
+// A Payday is the plan for one daily payment. It divides the owners of some UTXOs into payees, who receive their whole
+// balance, and accounts that wait for a later payday. It is paid in two steps. [Payday.FanOut] creates one output for
+// each page (group of payees) and one carry output for the unpaid balances. [PayPage] then pays each page in its own
+// transaction.
 type Payday struct {
 	Inputs []UTXO
 
 	// Pages holds the payees with their balances before any fee. The first page has the largest balances.
 	Pages []Table
 
-	// Carry holds the balances that wait. It is empty, or large enough for an output: if it would be dust, the largest
-	// payee leaves the difference in it.
+	// Carry holds the balances that wait for a later payday. It is either empty or large enough for an output. If its
+	// sum would be dust, part of the largest payee's balance stays in it.
 	Carry Table
 }
 
-// The reasons for which [PlanPayday] makes no plan. Both end when balances grow or the fee rate falls.
+// The errors with which [PlanPayday] declines to make a plan. Both are temporary: a plan becomes possible when balances
+// grow or the fee rate falls.
 var (
 	ErrNoPayees = errors.New("no balance is worth its fee")
 	ErrOverhead = errors.New("the transactions' overhead would exceed 1 % of what is paid")
@@ -66,11 +69,11 @@ func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
 	return max(100*rate.Fee(bitcoin.Weight(4*id.outputSize())), (3*dust+1)/2), true
 }
 
-// RebuildPayday returns the payday of these inputs for payees that were chosen earlier; only their IDs count. With the
-// inputs and the [Payday.Payees] of a plan it returns that plan again.
+// RebuildPayday returns the payday that spends inputs and pays the payees that were chosen earlier. Only the IDs of the
+// payees are used. Given the inputs and the [Payday.Payees] of a plan, it returns the same plan.
 //
-// After a will has taken an input, pass the inputs that are left. A payee whose remaining balance is not payable waits,
-// and nobody new is paid, so the result may have no pages. An error wraps [ErrTable].
+// If a will has spent one of the inputs, pass the remaining inputs. A payee whose remaining balance is not payable then
+// waits, and no new payee is added, so the result may have no pages. An error wraps [ErrTable].
 func RebuildPayday(inputs []UTXO, payees Table) (*Payday, error) {
 	return newPayday(inputs, func(a Account) bool { return payees.Find(a.ID).Amount > 0 })
 }
@@ -91,7 +94,8 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 	payees = withinPaydayLimits(payees)
 	carry := without(balances, payees)
 	if rest := carry.Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
-		// The largest payee leaves what the carry lacks. If a payee waited instead, one satoshi could hold it for ever.
+		// Raise the carry to the dust limit from the largest payee's balance. If a whole payee were postponed instead,
+		// a carry of one satoshi could postpone that payee for ever.
 		left := payees[0]
 		left.Amount = poolDust - rest
 		if payees[0].Amount -= left.Amount; !payees[0].Payable() {
@@ -102,7 +106,7 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: carry}, nil
 }
 
-// withinPaydayLimits returns as many of the first payees as one payday may pay.
+// withinPaydayLimits returns the longest prefix of the payees that one payday may pay.
 func withinPaydayLimits(payees []Account) []Account {
 	var size int64
 	for i, a := range payees {
@@ -163,10 +167,11 @@ func (p *Payday) paid() (sum bitcoin.Sat) {
 	return sum
 }
 
-// FanOut returns the payment that spends the inputs in their order, and sends the pages and then the carry to a script
-// of the pool. The payees share the fee by amount, and the carry pays nothing. The budget is 5 % of the payees' sum.
+// FanOut returns the first transaction of the payday as a payment. It spends the inputs in their order, and pays one
+// output for each page, and then the carry output, to a script of the pool. The payees share the fee in proportion to
+// their amounts, and the carry pays no fee. The fee budget is 5 % of the payees' sum.
 //
-// A rebuilt payday without pages has nobody to pay that fee, so its fan-out is a renewal of all its inputs.
+// A rebuilt payday without pages has no payees to pay that fee, so its fan-out transaction renews all its inputs.
 func (p *Payday) FanOut(script []byte) *Payment {
 	payment := &Payment{inputs: p.Inputs, script: script, budget: percent(fanOutBudget, p.paid())}
 	if len(p.Pages) == 0 {

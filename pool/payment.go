@@ -30,7 +30,7 @@ func (u UTXO) checkTable() error {
 	return nil
 }
 
-// An OutputKind says what an output of a pool's transaction is for.
+// An OutputKind is the purpose of an output of a pool's transaction.
 type OutputKind uint8
 
 // The kinds of outputs. All but OutputPayee and OutputAnchor are UTXOs of the pool.
@@ -51,15 +51,16 @@ type Output struct {
 	Owners Table
 }
 
-// A Transaction is an unsigned transaction of the pool with its accounts. For each account, what it owns in the inputs
-// equals what it owns in the outputs plus its charge.
+// A Transaction is an unsigned transaction of the pool, with the owners of its outputs. For each account, its balance
+// in the inputs equals its balance in the outputs plus its share of the fee.
 type Transaction struct {
 	Tx       *wire.MsgTx
 	Prevouts []*wire.TxOut // the output that each input spends
 	Outputs  []Output      // one for each output of Tx
 	Fee      bitcoin.Sat
 
-	// Charges says who pays the fee and, in a will, the anchor. It is empty if the input is undecided.
+	// Charges holds each account's share of the fee and, in a will, of the anchor output. It is empty if the input's
+	// owners are undecided.
 	Charges Table
 }
 
@@ -96,8 +97,9 @@ func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 	return hashes, nil
 }
 
-// A Payment is a fan-out, a page or a renewal whose fee is not chosen yet. Its inputs and payees are fixed, so the
-// transactions for all fees conflict with each other, have the same size and pay the same people.
+// A Payment is a transaction whose fee is not chosen yet: a payday's first transaction, the payment of a page, or a
+// renewal. Its inputs and payees are fixed, so its versions for different fees conflict with each other, have the same
+// size and pay the same recipients.
 type Payment struct {
 	inputs []UTXO
 	budget bitcoin.Sat
@@ -112,7 +114,7 @@ type Payment struct {
 // ErrBudget is wrapped by the error for a fee that is negative or above a payment's budget.
 var ErrBudget = errors.New("fee is outside the budget")
 
-// The budgets, in per cent of what the owners who pay the fee have in the transaction.
+// The fee budgets, in per cent of the total balance of the accounts that pay the fee.
 const (
 	pageBudget    = 25
 	fanOutBudget  = 5
@@ -240,7 +242,8 @@ func (p *Payment) build(tx *wire.MsgTx, fee bitcoin.Sat) *Transaction {
 	return t
 }
 
-// charges returns what each owner outside the carry pays, in the order of the outputs. The transaction has size vB.
+// charges returns the share of the fee of each owner outside the carry output, in the order of the outputs. size is the
+// transaction's size in vB.
 func (p *Payment) charges(fee bitcoin.Sat, size int64) []Account {
 	var payers []Account
 	shared := fee

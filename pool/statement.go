@@ -24,22 +24,23 @@ const (
 	maxPointerSize   = 128
 )
 
-// A Statement is the federation's signed list of all UTXOs of the pool, undecided UTXOs included.
+// A Statement is the federation's signed list of all UTXOs of the pool, including those whose owners are undecided.
 //
-// It also lists the outputs of transactions that are not in a block yet, with a Height of 0. Keepers find wills only
-// through statements, so members must publish a statement with a transaction's outputs and their wills before they
-// sign that transaction.
+// It also lists the outputs of unconfirmed transactions, with a Height of 0. Keepers find wills only through
+// statements, so members must publish a statement with a transaction's outputs and their wills before they sign that
+// transaction.
 type Statement struct {
 	Federation Hash
 
 	// Signer is the newest key of the federation's [KeyChain].
 	Signer [32]byte
 
-	// Number rises whenever the entries change. Of two statements with the same signer, the newer has the higher
-	// Number or else the higher Height.
+	// Number increases whenever the entries change. Statements with the same signer are ordered by Number, and then by
+	// Height.
 	Number uint64
 
-	// Height, Block and Time name the block as of which the entries are true. Time is that block's, in Unix seconds.
+	// Height and Block identify the block at which the entries are accurate. Time is that block's timestamp, in Unix
+	// seconds.
 	Height bitcoin.Height
 	Block  chainhash.Hash
 	Time   int64
@@ -51,7 +52,8 @@ type Statement struct {
 	Signature [64]byte
 }
 
-// A State says whether a UTXO has a table, whether that table can still be corrected, and whether it is being paid.
+// A State describes whether a UTXO has a table of owners, whether that table can still be corrected, and whether the
+// owners are being paid.
 type State uint8
 
 // The states of a UTXO. Their numbers are part of the file format.
@@ -75,8 +77,8 @@ type Entry struct {
 	Value    bitcoin.Sat
 	Script   []byte // a Taproot output
 
-	// Height is the height of the block that holds the UTXO. It is 0 for an expected UTXO, whose transaction is in no
-	// block. The money of an expected UTXO is still in other entries, so it must not be counted twice.
+	// Height is the height of the block that holds the UTXO. It is 0 for an expected UTXO, whose transaction is
+	// unconfirmed. The value of an expected UTXO is still included in other entries, so it must not be counted twice.
 	Height bitcoin.Height
 
 	State State
@@ -85,7 +87,7 @@ type Entry struct {
 	Index Hash
 
 	// Will is the [Will.ID]. It is zero if the UTXO has no will, because it is undecided or too small. The will's files
-	// are missing until it is signed, and readers count on a will only when they have verified its files.
+	// do not exist until it is signed, so readers must verify those files before they rely on the will.
 	Will Hash
 }
 
@@ -160,14 +162,15 @@ func (e *Entry) form(c *codec.Codec) {
 	c.Fixed(e.Index[:], e.Will[:])
 }
 
-// A Verified is a statement whose signature leads back to the federation's ID. Get it from [FetchStatement].
+// A Verified is a statement whose signing key has been verified against the federation's ID. [FetchStatement] returns
+// it.
 type Verified struct {
 	Statement *Statement
 	Keys      *KeyChain
 	Network   bitcoin.Network
 }
 
-// FetchLatest returns the ID of what a mirror claims to be the newest statement.
+// FetchLatest returns the ID of the newest statement according to a mirror. The answer is not verified.
 func FetchLatest(m Mirror) (Hash, error) {
 	id, _, err := fetch(m, LatestName, maxPointerSize, func(data []byte) (Hash, error) {
 		id, err := hex.DecodeString(strings.TrimSpace(string(data)))

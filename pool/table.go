@@ -18,8 +18,8 @@ type Hash [32]byte
 // String returns the hash in hexadecimal.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
-// A Table says who owns a UTXO. Its accounts are sorted by ID and distinct, each has at least one satoshi, and their
-// sum is the UTXO's value. Functions that take a table rely on this; [Table.Validate] checks it.
+// A Table lists the owners of a UTXO. Its accounts are distinct and sorted by ID, each has at least one satoshi, and
+// their sum is the UTXO's value. Functions that take a table rely on this; see [Table.Validate].
 type Table []Account
 
 // ErrTable is wrapped by errors about a table that is malformed, or that does not add up to its UTXO.
@@ -32,8 +32,8 @@ const (
 	tagTable = "frostfed/v1/pool/table"
 )
 
-// NewTable returns the table of accounts in any order. It adds up accounts with the same ID, and leaves out accounts
-// without an amount. It does not validate the result.
+// NewTable builds a table from accounts that may be in any order. It merges accounts with the same ID, and omits
+// accounts with an amount of 0. It does not validate the result.
 func NewTable(accounts []Account) Table {
 	sorted := slices.Clone(accounts)
 	slices.SortFunc(sorted, byID)
@@ -96,7 +96,7 @@ func (t Table) WithoutAddress() (sum bitcoin.Sat) {
 	return sum
 }
 
-// Find returns the account with an ID. Its amount is 0 if the table has no such account.
+// Find returns the account with the given ID. Its amount is 0 if the table has no such account.
 func (t Table) Find(id AccountID) Account {
 	if i, ok := slices.BinarySearchFunc(t, Account{ID: id}, byID); ok {
 		return t[i]

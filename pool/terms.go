@@ -22,10 +22,11 @@ type Terms struct {
 	// WillDelay is the relative lock time of a will's first transaction (BIP 68).
 	WillDelay uint16
 
-	// RungDelay is how much later each rung of a ladder opens than the rung before it.
+	// RungDelay is the difference between the time locks of two successive fee rates of a will's payment; see [Will].
 	RungDelay uint16
 
-	// IdleAfter is how long after its last credit an account is paid even if that costs 10 % of its balance.
+	// IdleAfter is the number of blocks without a new credit after which an account is paid even if the fee is up to 10
+	// % of its balance.
 	IdleAfter uint32
 }
 

@@ -19,23 +19,28 @@ const (
 	anchorScript = "\x51\x02\x4e\x73"
 	willVersion  = 3 // TRUC (BIP 431)
 
-	// trunkRate is the fee rate of a trunk or branch in sat/vB, unless that is more than 1 % of what it passes on.
+	// trunkRate is the fee rate in sat/vB of a will's trunk and branch transactions. The fee is capped at 1 % of the
+	// value that the transaction passes on.
 	trunkRate = 100
 )
 
-// rungRates lists the fee rates of a ladder in sat/vB.
+// rungRates lists the fee rates in sat/vB at which each page of a will is presigned.
 var rungRates = [...]int64{1, 4, 16, 64, 256}
 
 // ErrNoWill means that a UTXO has no payable account, or too little money to pay 1 sat/vB within its budget.
 var ErrNoWill = errors.New("the UTXO is too small for a will")
 
 // A Will is the last will of one UTXO: transactions that members sign in advance, and that pay the owners if the
-// federation disappears. It is a function of the UTXO, its table and the terms.
+// federation disappears. It is computed from the UTXO, its table and the terms.
 //
-// The trunk spends the UTXO after terms.WillDelay blocks, and creates one output for each page of payable accounts.
-// With more than [PageSize] pages it creates branches instead, which create the pages at once. The other accounts share
-// one carry output. Each page is spent by one rung of its ladder: the same payment at 1, 4, 16, 64 and 256 sat/vB, as
-// far as its budget allows. Each rung opens terms.RungDelay blocks after the rung before it.
+// The first transaction, called the trunk, can spend the UTXO after terms.WillDelay blocks. It creates one output for
+// each page, which is a group of payable accounts. If there are more than [PageSize] pages, the trunk's outputs are
+// spent by branch transactions, which have no further delay and create the pages. All accounts that are not payable
+// share one carry output.
+//
+// The payment of each page is presigned at 1, 4, 16, 64 and 256 sat/vB, as far as its fee budget allows. These
+// conflicting transactions are called the rungs of the page's ladder, and only one of them can confirm. The time lock
+// of each rung ends terms.RungDelay blocks after that of the previous rung.
 //
 // All outputs that stay in the pool have the UTXO's own script, so the UTXO's key signs all transactions.
 type Will struct {
@@ -60,7 +65,7 @@ type WillTx struct {
 type willNode struct {
 	payment *Payment
 
-	// forfeited holds the accounts of a trunk that are not payable, if their sum is dust and goes to the fee.
+	// forfeited holds the unpayable accounts of a trunk transaction if their sum is dust. That sum is added to the fee.
 	forfeited Table
 
 	// first and count locate the node's transactions in Will.Txs.
@@ -96,8 +101,9 @@ func NewWill(u UTXO, terms Terms) (*Will, error) {
 	return w, nil
 }
 
-// NewPageWill returns the will of an [OutputPage]. It needs no trunk: it is one ladder, whose first rung opens after
-// terms.WillDelay blocks. The errors are those of [NewWill].
+// NewPageWill returns the will of an [OutputPage]. This will needs no trunk transaction, and consists only of the
+// page's payment at several fee rates. The first of these transactions becomes valid after terms.WillDelay blocks. The
+// errors are those of [NewWill].
 func NewPageWill(page UTXO, terms Terms) (*Will, error) {
 	if err := terms.Validate(); err != nil {
 		return nil, err
@@ -173,7 +179,7 @@ func afterFee(pages []Table, t Table) []Table {
 	return result
 }
 
-// addLadder adds the rungs of a page. The first rung has this lock time.
+// addLadder adds the transactions that pay a page, one for each fee rate. The first has the given relative lock time.
 func (w *Will) addLadder(page UTXO, lock uint16, terms Terms) (*willNode, error) {
 	p, err := PayPage(page)
 	if err != nil {
@@ -218,8 +224,8 @@ func (n *willNode) build(lock uint16, fee bitcoin.Sat) *Transaction {
 	return t
 }
 
-// ID returns the hash by which a statement names the will. It covers all txids but no signature, so it is the same for
-// members that hold different signatures.
+// ID returns the hash by which a statement identifies the will. It covers all txids but no signature, so it is the same
+// for members that hold different signatures.
 func (w *Will) ID() Hash { return w.root.id }
 
 // Transaction returns transaction i of w.Txs, with the owners of each output and the charges.
@@ -228,10 +234,10 @@ func (w *Will) Transaction(i int) *Transaction {
 	return tx.node.build(tx.Lock, tx.Fee)
 }
 
-// Find returns the index in w.Txs of the transaction with a txid.
+// Find returns the index in w.Txs of the transaction with the given txid.
 //
-// Two wills of one UTXO have the same trunk if their pages have the same values. So after a correction, look in the
-// newest will first.
+// Two wills of one UTXO have the same first transaction if their pages have the same values. If the UTXO's table has
+// been corrected, search the newest will first.
 func (w *Will) Find(txid chainhash.Hash) (int, bool) {
 	i := slices.IndexFunc(w.Txs, func(tx WillTx) bool { return tx.ID == txid })
 	return i, i >= 0

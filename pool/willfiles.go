@@ -21,8 +21,9 @@ const (
 	maxPartSize = 64 << 10
 )
 
-// A part is the file of one output that a will spends: the trunk, a branch, or the ladder of a page. The parts form a
-// hash tree, so a miner needs only the parts on the way to its page, and a mirror cannot leave out a rung.
+// A part is one file of a will. It holds the transactions that spend one output: the trunk, a branch, or a page's
+// payment at each fee rate. The parts form a hash tree, so a miner needs only the parts on the path to its page, and a
+// mirror cannot omit a transaction unnoticed.
 type part struct {
 	level    uint8 // 0 for a ladder; otherwise one more than the children's level
 	txs      []*wire.MsgTx
@@ -138,7 +139,8 @@ func rootName(will Hash) string { return WillFolder(will) + "/root" }
 
 func childName(parent string, output int) string { return parent + "-" + strconv.Itoa(output) }
 
-// A partRef says where a part is, and what it must be. It follows from the statement and the parts above.
+// A partRef holds the location and the expected content of a part. It is derived from the statement and the part's
+// ancestors.
 type partRef struct {
 	name     string
 	id       Hash

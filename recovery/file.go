@@ -37,7 +37,7 @@ type File struct {
 	Bonds *Bonds
 }
 
-// A Member is a member as its card describes it.
+// A Member holds the name and public keys from a member's card.
 type Member struct {
 	Name string
 
@@ -68,11 +68,11 @@ type Key struct {
 	// Branches lists the key's addresses without a script path. It is empty unless the suite is Bitcoin.
 	Branches []Branch
 
-	// Sharing tells who holds the key. Parse computes it from the record, and Encode ignores it.
+	// Sharing describes the key's holders. Parse computes it from the record, and Encode ignores it.
 	Sharing Sharing
 }
 
-// A Branch is the addresses with the indexes 0 to Count-1 on one branch of a key's derivation.
+// A Branch describes the addresses with the indexes 0 to Count-1 on one branch of a key's derivation.
 type Branch struct {
 	Number bitcoin.Branch
 	Count  uint32
@@ -86,7 +86,7 @@ type Sharing struct {
 	PublicShares [][]byte
 }
 
-// Bonds holds what the scripts of the bonds depend on.
+// Bonds holds the data from which the scripts of the bonds are derived.
 type Bonds struct {
 	Terms bond.Terms
 
@@ -99,9 +99,9 @@ type Bonds struct {
 	States []bond.State
 }
 
-// Compare orders two files of one federation by age. The result is negative if f is older than other, positive if f
-// is newer, and 0 if they have the same age. The age is the pair of Committee and Serial. Nobody has signed it, so see
-// also [File.Covers].
+// Compare orders two files of one federation by Committee, and then by Serial. The result is negative if f is older
+// than other, positive if f is newer, and 0 otherwise. No signature covers these numbers, so
+// also call [File.Covers].
 func (f *File) Compare(other *File) int {
 	return cmp.Or(cmp.Compare(f.Committee, other.Committee), cmp.Compare(f.Serial, other.Serial))
 }
@@ -134,9 +134,9 @@ func (f *File) Key(public []byte) (Key, bool) {
 // hostKeyName matches the names that MemberName makes from host keys.
 var hostKeyName = regexp.MustCompile(`^(?i)0[23][0-9a-f]{14}$`)
 
-// MemberName returns a name that no other host key has, even on a file system that ignores case. That is the name of
-// the current member with the host key. For a former member, and for a member whose name could be taken for another
-// member's name, it is the beginning of the host key in hexadecimal.
+// MemberName returns a unique name for the holder of a host key, even on a file system that ignores case. For a current
+// member it is normally the member's name. For a former member, and for a member whose name could be confused with
+// another member's name, it is a prefix of the host key in hexadecimal.
 func (f *File) MemberName(hostKey [33]byte) string {
 	if i := slices.IndexFunc(f.Members, func(m Member) bool { return m.HostKey == hostKey }); i >= 0 {
 		name := f.Members[i].Name

@@ -19,7 +19,7 @@ import (
 // MaxSize is the size in bytes of the largest file that [Parse] reads.
 const MaxSize = 64 << 20
 
-// maxCount is the size of a whole branch, which ends where hardened derivation begins.
+// maxCount is the number of addresses in a branch, which is the number of unhardened BIP 32 indexes.
 const maxCount = 1 << 31
 
 // ErrInvalid is wrapped by all errors of [Parse].
@@ -65,7 +65,8 @@ func decode(text []byte) (j fileJSON, err error) {
 	if len(text) > MaxSize {
 		return j, fmt.Errorf("it has more than %d bytes", MaxSize)
 	}
-	// The longest list of a genuine file has far fewer commas, and each element costs memory however short its text.
+	// Limit the number of commas, because each list element costs memory however short its text is. A genuine file
+	// stays far below the limit.
 	if bytes.Count(text, []byte(",")) > len(text)/16+64 {
 		return j, errors.New("it is not a recovery file of frostfed")
 	}
@@ -92,8 +93,8 @@ func decode(text []byte) (j fileJSON, err error) {
 	return j, nil
 }
 
-// toFile takes the fields that are not derived. A value of the wrong length is cut or padded here, and then fails the
-// comparison with the derived form.
+// toFile copies the fields that are not derived. A value of the wrong length is truncated or padded here, and is
+// rejected later, when the file is compared with its re-encoded form.
 func (j fileJSON) toFile() (*File, error) {
 	network, err := bitcoin.ParseNetwork(j.Network)
 	if err != nil {

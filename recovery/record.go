@@ -15,7 +15,7 @@ import (
 // ErrNoShares is returned by [File.Shares] for a seed that holds no key of the file.
 var ErrNoShares = errors.New("the recovery file has no share for this member")
 
-// A RecordKind tells which protocol made a record.
+// A RecordKind identifies the protocol that produced a record.
 type RecordKind string
 
 // The kinds of records.
@@ -53,9 +53,9 @@ func Wipe(shares []Share) {
 	}
 }
 
-// Shares returns the shares of the member that owns seed, in the order of f.Keys. It leaves out the keys that the
-// member does not hold, and returns [ErrNoShares] if that leaves none. The file must come from [Parse]. The caller
-// passes the result to [Wipe].
+// Shares decrypts the shares of the member that owns seed, and returns them in the order of f.Keys. It omits the keys
+// that the member does not hold, and returns [ErrNoShares] if the member holds no key. The file must come from [Parse].
+// The caller must pass the result to [Wipe] after use.
 func (f *File) Shares(seed []byte) ([]Share, error) {
 	host, err := memberkey.DeriveHost(seed)
 	if err != nil {

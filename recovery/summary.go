@@ -55,9 +55,9 @@ func (s Summary) Compare(other Summary) int {
 }
 
 // Covers returns an error unless f has all keys and address ranges of an older file, and the same delays for bonds.
-// Every genuine later version has them. A forger can claim any serial number, so call Covers before f takes the older
-// file's place. Covers does not compare the transitions of the bonds, because a genuine later version omits old
-// transitions.
+// Every genuine later version of a file passes this check. A forger can claim any serial number, so call Covers before
+// replacing the older file with f. Covers does not compare the transitions of the bonds, because a genuine later
+// version omits old transitions.
 func (f *File) Covers(older *File) error {
 	newer, err := f.toJSON()
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 )
 
-// maxRefundFeePercent bounds the fee of a refund. The planner chooses the fee, and the owner pays it without being
-// asked, so no flag lifts this bound.
+// maxRefundFeePercent limits the fee of a refund. No flag overrides this limit, because the planner chooses the fee and
+// the bond's owner pays it without being asked.
 const maxRefundFeePercent = 10
 
 // ErrNoBonds is returned for a federation without bonds.
@@ -122,7 +122,7 @@ func (f *Federation) locksByScript(extra []bond.Holder) (map[string]bond.Lock, e
 
 // Refunds are the transactions that return the money of the bonds.
 type Refunds struct {
-	// Sweep has one job for each UTXO, so that an owner who spends its own bond voids no other refund.
+	// Sweep has one job for each UTXO, so that an owner who spends its own bond does not invalidate the other refunds.
 	Sweep
 
 	// HasState is false if the scan has no state output. Then that output has been rescued already, or a transition

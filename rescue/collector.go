@@ -80,8 +80,8 @@ type Collector struct {
 	shares map[*Key]map[int][]byte
 }
 
-// NewCollector prepares to reconstruct each key that a threshold of the named operators hold. It returns ErrSigners
-// if a name is unknown or there is no such key. The caller wipes the result.
+// NewCollector prepares to reconstruct each key that a threshold of the named operators hold. It returns ErrSigners if
+// a name is unknown or there is no such key. The caller must wipe the result after use.
 func (f *Federation) NewCollector(operators []string) (*Collector, error) {
 	if err := f.checkNames(operators); err != nil {
 		return nil, err
@@ -178,7 +178,8 @@ func (c *Collector) read(folder Folder, author Holder) *FileError {
 	return nil
 }
 
-// accept stores an author's shares that match their public shares. It returns an error unless it has all of them.
+// accept stores those shares of one operator that match their public shares. It returns an error if any of that
+// operator's shares is missing or invalid.
 func (c *Collector) accept(author Holder, plaintext []byte) error {
 	var list []keyShare
 	if !codec.Read(plaintext, formShares(&list)) {

@@ -14,7 +14,8 @@ var (
 	ErrForged     = errors.New("this member has not signed the file: it is forged or damaged")
 	ErrShare      = errors.New("the file has no valid share")
 
-	// ErrCheated reports wrong content under a member's valid signature. A copy cannot cause that.
+	// ErrCheated reports invalid content that carries a member's valid signature. Damage during copying cannot cause
+	// this error.
 	ErrCheated = errors.New("this member has signed a wrong file")
 
 	// ErrTwoNonces reports that a member has signed two different nonce files for one plan.
@@ -34,7 +35,7 @@ var (
 	ErrInUse     = errors.New("the folder holds another rescue")
 )
 
-// A FileError says why a file of a [Folder] cannot be used.
+// A FileError explains why a file of a [Folder] cannot be used.
 type FileError struct {
 	File   string // its name in the folder
 	Member string // the member that should have written it

@@ -49,7 +49,7 @@ func (f *Federation) Exits(scan *Scan, bondKey *memberkey.HostKey, address strin
 			continue
 		}
 		exit, err := bond.NewExit(bond.UTXO{OutPoint: utxo.OutPoint, Value: utxo.Amount, Lock: lock}, to, rate)
-		if errors.Is(err, bond.ErrExit) { // dust that a stranger has sent must not stop the other exits
+		if errors.Is(err, bond.ErrExit) { // dust that a third party has sent must not stop the other exits
 			dust = append(dust, LeftOut{utxo, ErrDust})
 			continue
 		} else if err != nil {

@@ -42,7 +42,7 @@ type Holder struct {
 	PublicShare [33]byte
 }
 
-// Open takes a file that [recovery.Parse] has returned.
+// Open returns the federation that a recovery file describes. The file must come from [recovery.Parse].
 func Open(file *recovery.File) (*Federation, error) {
 	f := &Federation{File: file}
 	for _, k := range file.Keys {
@@ -154,8 +154,8 @@ type Operator struct {
 	shares map[[33]byte][]byte // by public key
 }
 
-// Operator opens the shares of the member that owns seed. It returns [recovery.ErrNoShares] for the seed of anybody
-// else. The caller wipes the result.
+// Operator decrypts the shares of the member that owns seed. It returns [recovery.ErrNoShares] if the seed belongs to
+// no holder of a key. The caller must wipe the result after use.
 func (f *Federation) Operator(seed []byte) (*Operator, error) {
 	shares, err := f.File.Shares(seed)
 	if err != nil {

@@ -29,7 +29,7 @@ const (
 // rsync carry files between the copies. No file is trusted or reveals a secret, and a file may arrive in parts.
 type Folder string
 
-// A Progress is told which files a call waits for, whenever that changes.
+// A Progress is called with the files that a call is waiting for, whenever that list changes.
 type Progress func(waiting []*FileError)
 
 func (f Folder) read(name string) ([]byte, error) {
@@ -167,10 +167,10 @@ func (f Folder) job(federation *Federation, name string) (*Job, error) {
 	return j, nil
 }
 
-// Unsigned returns the jobs that an operator has still to sign. It returns ErrNotSigner if no job needs the operator.
+// Unsigned returns the jobs that an operator still has to sign. It returns ErrNotSigner if no job needs the operator.
 //
-// It returns ErrInterrupted if the operator has begun one of them before. New nonces would be safe, but useless: other
-// signers may have used the old nonces, and the plan would then never be complete.
+// It returns ErrInterrupted if the operator has already begun to sign one of these jobs. New nonces would be safe but
+// useless: other signers may have used the old nonces, and the signature could then never be completed.
 func (f Folder) Unsigned(jobs []*Job, o *Operator) ([]*Job, error) {
 	if !slices.ContainsFunc(jobs, func(j *Job) bool { return j.Needs(o) }) {
 		return nil, fmt.Errorf("%w: it is the backup of %s", ErrNotSigner, o.Name)
@@ -251,8 +251,9 @@ func (f Folder) advance(a *attempt) (waiting []*FileError, err error) {
 	return nil, f.write(j.fileName(signatureFile, a.position), file)
 }
 
-// Finish adds up the partial signatures of a job, and needs no secret. It writes the transaction in hexadecimal, and
-// returns it with the path of that file. The error joins a *FileError for each unusable file, or names a culprit.
+// Finish aggregates the partial signatures of a job, and needs no secret. It writes the transaction in hexadecimal, and
+// returns the transaction and the path of that file. The error joins a *FileError for each unusable file, or identifies
+// the signer that cheated.
 func (f Folder) Finish(j *Job) (tx *wire.MsgTx, path string, err error) {
 	nonces, unusable := f.collect(j, nonceFile)
 	var signatures []*envelope

@@ -47,7 +47,8 @@ type task struct {
 	sighash []byte
 }
 
-// Check derives all that a plan would sign from the plan and the recovery file. The errors are ErrRecovery and ErrPlan.
+// Check validates a plan against the recovery file, and derives its transaction, sighashes and fee. The errors are
+// ErrRecovery and ErrPlan.
 func (f *Federation) Check(p *Plan) (*Job, error) {
 	if own := f.File.Federation; p.Federation != own {
 		return nil, fmt.Errorf("%w: it is for the federation %x, and yours for %x", ErrRecovery, p.Federation, own)
@@ -199,11 +200,11 @@ func (j *Job) position(hostKey [33]byte) int {
 // Needs reports whether an operator is one of the job's signers.
 func (j *Job) Needs(o *Operator) bool { return j.position(o.host.Public()) >= 0 }
 
-// highFeeRate equals the default of the highest rate that a running member pays.
+// highFeeRate equals the default limit on the fee rate that a running member pays.
 var highFeeRate = bitcoin.PerVByte(500)
 
-// CheckFees returns an error if jobs pay more than 500 sat/vB, or together more than a tenth of their inputs. Such
-// fees are probably a mistake, but may be right in a race against a thief.
+// CheckFees returns an error if any job pays more than 500 sat/vB, or if the jobs together pay more than a tenth of
+// their inputs in fees. Such fees are probably a mistake, but may be justified in a race against a thief.
 func CheckFees(jobs []*Job) error {
 	var total, fee bitcoin.Sat
 	for _, j := range jobs {

@@ -19,8 +19,8 @@ const (
 	tagShares = "frostfed/v1/rescue public shares"
 )
 
-// A Plan proposes one transaction and its signers. It has no author and no signature: each signer checks it with
-// [Federation.Check], and a person decides.
+// A Plan proposes one transaction and its signers. It is not signed and not trusted: each signer validates it with
+// [Federation.Check], and each operator reviews it before signing.
 type Plan struct {
 	Federation [32]byte
 
@@ -48,7 +48,7 @@ func (p *Plan) form(c *codec.Codec) {
 
 func (p *Plan) content() []byte { return codec.Append([]byte(planMagic), p.form) }
 
-// ID is the hash of the plan. Every file of its signers names it.
+// ID returns the hash of the plan. Each nonce file and signature file for the plan contains this hash.
 func (p *Plan) ID() [32]byte { return memberkey.Hash(tagPlan, p.content()) }
 
 // Bytes returns the plan's file, which ends with the ID as a checksum.

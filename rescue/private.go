@@ -21,7 +21,8 @@ type PrivateKey struct {
 // Format keeps the secret out of logs and errors, whatever the verb.
 func (p PrivateKey) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "(private key %s)", p.Key.Name) }
 
-// Wipe overwrites the secret. It cannot reach the strings that were made from it.
+// Wipe overwrites the secret. It cannot overwrite strings that were created from the secret, such as the result of
+// Xprv.
 func (p *PrivateKey) Wipe() { clear(p.secret[:]) }
 
 // Xprv returns the BIP 32 serialization with a chain code. Depth, parent fingerprint and child number are 0.
@@ -35,8 +36,8 @@ func (p *PrivateKey) Xprv(chainCode [32]byte) string {
 }
 
 // Descriptors returns the private descriptor of each branch, with the ranges of [Federation.Descriptors]. A wallet
-// holds one range for each descriptor, so a range ends after the most addresses that Bitcoin Core imports at once.
-// [Key.BeyondImport] names the addresses that are then missing.
+// holds only one range for each descriptor, so each range is truncated to the number of addresses that Bitcoin Core can
+// import at once. [Key.BeyondImport] reports the addresses that are then missing.
 func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
 	xprv := p.Xprv(p.Key.ChainCode)
 	var descriptors []Descriptor

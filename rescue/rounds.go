@@ -12,7 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/codec"
 )
 
-// An attempt is one signer's part in one job. It holds the secret nonces, which have no encoding and sign only once.
+// An attempt is one signer's state for one job. It holds the secret nonces, which are never serialized and are used for
+// only one signature.
 type attempt struct {
 	job      *Job
 	operator *Operator
@@ -105,8 +106,9 @@ func (j *Job) parseNonces(files []*envelope) ([][]bip445.PubNonce, error) {
 
 // A response is the body of a signature file.
 type response struct {
-	// receipts names the nonce file of each signer that the author has used. Without them, a signer that gave different
-	// nonces to different signers could make an honest signer look wrong.
+	// receipts identifies the nonce file of each signer that the author has used. Without receipts, a faulty signer
+	// could send different nonces to different signers, and an honest signer would be blamed for an invalid partial
+	// signature.
 	receipts []receipt
 	partials [][32]byte // one for each input
 }

@@ -80,7 +80,7 @@ type UTXO struct {
 	Script   []byte
 	Height   bitcoin.Height
 
-	// Coinbase is also true if the node is too old to say.
+	// Coinbase is true for a coinbase output. It is also true if the node's release is too old to report this field.
 	Coinbase bool
 
 	// Descriptor is the node's description of the output, which names the key's fingerprint and the path.
@@ -102,7 +102,8 @@ func parseScan(text []byte) (*Scan, error) {
 		Height   bitcoin.Height
 		Unspents []utxoJSON
 	}
-	// The text of a genuine output is far longer, and each element of the list costs memory however short its text.
+	// Limit the number of list elements, because each costs memory however short its text is. The text of a genuine
+	// output is far longer than this limit assumes.
 	if bytes.Count(text, []byte(",")) > len(text)/16+64 {
 		return nil, errors.New("it has another format")
 	}

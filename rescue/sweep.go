@@ -20,7 +20,7 @@ var (
 	ErrForeign      = errors.New("not at an ordinary address of a key in the recovery file")
 )
 
-// An Order says how to sweep.
+// An Order holds the options of a sweep.
 type Order struct {
 	Address string
 	FeeRate bitcoin.SatPerKWU
@@ -62,7 +62,7 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 
 	s := new(Sweep)
 	for _, found := range s.choose(f, scan, order) {
-		// The largest UTXOs go first, so that the first transaction saves the most.
+		// Spend the largest UTXOs first, so that the first transaction rescues the most value.
 		slices.SortStableFunc(found, func(a, b candidate) int { return cmp.Compare(b.utxo.Amount, a.utxo.Amount) })
 		for batch := range slices.Chunk(found, MaxInputs) {
 			var inputs []Input
@@ -114,7 +114,8 @@ type candidate struct {
 	key   *Key
 }
 
-// choose returns the UTXOs that can be spent, grouped by the committee that holds their keys. It records the others.
+// choose returns the UTXOs that can be spent, grouped by the committee that holds their keys. It records the remaining
+// UTXOs as left out.
 func (s *Sweep) choose(f *Federation, scan *Scan, order Order) (groups [][]candidate) {
 	for _, utxo := range scan.UTXOs {
 		input, key := f.inputOf(utxo)

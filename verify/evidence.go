@@ -7,11 +7,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/evidence"
 )
 
-// Evidence checks a file that claims cheating in the federation with an ID. Errors wrap evidence.ErrMalformed,
-// evidence.ErrProof or [ErrOtherFederation].
+// Evidence verifies a file that claims to prove cheating in the federation with the given ID. Errors wrap
+// evidence.ErrMalformed, evidence.ErrProof or [ErrOtherFederation].
 //
-// The verdict convicts a peer ID, and any peer can convict itself. So compare Verdict.Culprit with the members that
-// you know.
+// The verdict identifies the culprit only by its peer ID, and anybody can create valid evidence against a peer ID of
+// their own. So check that Verdict.Culprit is a member that you know.
 func Evidence(id [32]byte, file []byte) (evidence.Verdict, error) {
 	e, err := evidence.Parse(file)
 	if err != nil {

@@ -16,15 +16,15 @@ import (
 
 // Errors of [Federation]. For proofs that are wrong, it returns the errors of [bond.Federation.Verify].
 var (
-	// ErrIncomplete means that the proofs are true, but do not reach the present. A transition has a proof only once it
-	// is bond.Confirmations deep.
+	// ErrIncomplete means that the proofs are valid, but the newest transitions are missing. A transition has a proof
+	// only once it has bond.Confirmations confirmations.
 	ErrIncomplete = errors.New("the proofs are incomplete")
 
 	// ErrBackend means that the Bitcoin backend has not answered, or has changed its chain during the check.
 	ErrBackend = errors.New("the Bitcoin backend has failed")
 )
 
-// A History is what the chain proves about a federation.
+// A History is the result of verifying a federation's bonds against the blockchain.
 type History struct {
 	Terms bond.Terms
 
@@ -50,8 +50,8 @@ type Bond struct {
 	// IsReleased is true if a transition has left the bond to its owner.
 	IsReleased bool
 
-	// IsUnspent is false if the output is spent. The proofs then do not show whether the owner or the federation has
-	// taken the bond.
+	// IsUnspent is false if the output is spent. The proofs then do not show whether the owner or the federation spent
+	// it.
 	IsUnspent bool
 
 	// Since is the height of the transition that first locked the bond. ExitHeight is the first block in which the

@@ -13,8 +13,9 @@ import (
 // ErrSignature means that a signature is not valid for a key and a message.
 var ErrSignature = errors.New("the signature is not valid")
 
-// Signature checks a signature of a message as it is. suite is "bitcoin" for BIP 340 with a message of 32 bytes, or
-// the name of a ciphersuite of RFC 9591: "ed25519", "ristretto255", "p256" or "secp256k1".
+// Signature verifies a signature of a raw message, to which it adds no prefix or hash. suite is "bitcoin" for BIP 340
+// with a message of 32 bytes, or the name of a ciphersuite of RFC 9591: "ed25519", "ristretto255", "p256" or
+// "secp256k1".
 func Signature(suite string, publicKey, message, signature []byte) error {
 	if suite == "bitcoin" {
 		return bip340(publicKey, message, signature)

@@ -96,8 +96,8 @@ func (f Folder) Remove(name string) error {
 	return os.RemoveAll(path)
 }
 
-// ServeHTTP serves the published files at their names, such as /latest, and nothing else. Any web page may read them.
-// Caches may keep every file but the pointer for ever. It also takes keepers' receipts; see [Folder.Unfetched].
+// ServeHTTP serves only the published files, each at its name, such as /latest. It allows cross-origin requests, and
+// lets caches keep every file except /latest for ever. It also accepts keepers' receipts; see [Folder.Unfetched].
 func (f Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Access-Control-Allow-Origin", "*")

@@ -1,11 +1,13 @@
-// Package keeper runs a keeper of a mining pool's last wills. Anybody can run one: it needs a Bitcoin node and the
-// federation's ID, but no key and no coins.
+// Package keeper runs a keeper, which stores and broadcasts the last wills of a mining pool. A last will is a set of
+// presigned, time-locked transactions that pay the miners. Anybody can run a keeper: it needs a Bitcoin node and the
+// federation's ID, but no key and no funds.
 //
 // A keeper copies the pool's files from members or other keepers, verifies them, and can serve them in turn. If the
-// federation disappears, the keeper sends the wills as they open. One honest keeper is enough for all miners.
+// federation disappears, the keeper broadcasts the wills when their time locks end. One honest keeper is enough for all
+// miners.
 //
-// Package pool has the rules; this package adds HTTP, the disk and the clock. A miner's program can use [HTTPMirror]
-// and [Node] with [pool.Check].
+// Package pool holds the rules, and this package adds HTTP, the disk and the clock. A miner's program can use
+// [HTTPMirror] and [Node] with [pool.Check].
 package keeper
 
 import (
@@ -34,11 +36,11 @@ const (
 	// DefaultTimeout is the default of [Config.Timeout].
 	DefaultTimeout = 30 * time.Second
 
-	// feeTarget is the number of blocks within which a rung should confirm.
+	// feeTarget is the confirmation target, in blocks, for the payments of a will.
 	feeTarget = 6
 )
 
-// Config says whose wills a keeper keeps, and where. The first four fields are required.
+// Config configures a [Keeper]. The first four fields are required.
 type Config struct {
 	// Federation is the federation's ID.
 	Federation pool.Hash
@@ -56,7 +58,8 @@ type Config struct {
 	// descend from it. Without it, former members could lead a new keeper onto a forged [pool.KeyChain].
 	KnownKey [32]byte
 
-	// MinFeeRate is used while the node's estimate is lower or missing. If both are 0, the cheapest rung is sent.
+	// MinFeeRate is used while the node's estimate is lower or missing. If both are 0, the keeper sends each payment
+	// with its lowest presigned fee.
 	MinFeeRate bitcoin.SatPerKWU
 
 	// Interval is the time from the start of one poll of a mirror, or of the node, to the start of the next poll.
@@ -94,7 +97,8 @@ type mirror struct {
 	url *url.URL
 	mu  sync.Mutex
 
-	// named is the authentic statement that this mirror named last, or nil. Remembering it saves fetching it again.
+	// named is the last authentic statement that this mirror reported as its newest, or nil. It is cached to avoid
+	// fetching it again.
 	named *pool.Verified
 
 	// receipted is the last statement whose receipt this mirror has answered.
@@ -208,7 +212,7 @@ func (k *Keeper) poll(ctx context.Context, i int) {
 	defer cancel()
 	from := HTTPMirror(bounded, k.config.Client, m.url)
 
-	// A mirror with a bad pointer may still have files that the keeper lacks.
+	// Even a mirror with an invalid "latest" file may have other files that the keeper lacks.
 	named, refusal := k.fetchStatement(from, m)
 	k.mu.Lock()
 	entries := k.logic.Entries()

@@ -38,7 +38,7 @@ func httpURL(text string) (*url.URL, bool) {
 	return u, err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// A Position says where a statement lies in the best chain of the reader's own node.
+// A Position describes how a statement's block relates to the best chain of the reader's own node.
 type Position struct {
 	// Tip is the height of the node's newest block.
 	Tip bitcoin.Height

@@ -13,8 +13,9 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-// A receipt tells a mirror that a keeper has stored all files of the mirror's newest statement. It is a POST without a
-// body. A member cannot count downloads instead: a cache answers most of them, and miners download wills too.
+// A receipt is a POST request without a body, by which a keeper reports to a mirror that it has stored all files of the
+// mirror's newest statement. Counting downloads would not work, because caches answer most of them, and miners download
+// wills too.
 const (
 	// receiptPath, followed by the statement's ID, is the path of the request.
 	receiptPath = "receipts/"
@@ -23,7 +24,8 @@ const (
 	receiptName = "receipt"
 )
 
-// sendReceipt reports whether the mirror has answered. A static web server refuses receipts, which is no failure.
+// sendReceipt sends a receipt, and reports whether the mirror answered. An error status counts as an answer, because a
+// static web server rejects all receipts.
 func sendReceipt(ctx context.Context, client *http.Client, base *url.URL, statement pool.Hash) bool {
 	target := base.JoinPath(receiptPath, statement.String()).String()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, nil)
@@ -38,7 +40,8 @@ func sendReceipt(ctx context.Context, client *http.Client, base *url.URL, statem
 	return response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests
 }
 
-// takeReceipt stores a receipt for the newest statement. So strangers can cause only one write for each statement.
+// takeReceipt stores a receipt, but only for the newest statement. Unauthenticated clients can therefore cause only one
+// disk write for each statement.
 func (f Folder) takeReceipt(w http.ResponseWriter, id string) {
 	latest, err := pool.FetchLatest(f)
 	if err != nil || id != latest.String() {
@@ -70,11 +73,11 @@ type Unfetched struct {
 	Age time.Duration
 }
 
-// Unfetched compares the newest statement with the last receipt that [Folder.ServeHTTP] has taken. It is for a member's
-// own folder, and verifies no signature. The result is zero before the first statement.
+// Unfetched compares the newest statement with the last receipt that [Folder.ServeHTTP] has stored. It is meant for a
+// member's own folder, and verifies no signature. The result is zero before the first statement.
 //
-// The result reveals a mistake, but not an attack. A keeper has no key, so anybody can send a receipt. And a keeper
-// that copies only from other mirrors sends its receipts only to those mirrors.
+// The result can reveal a misconfiguration, but not an attack, because receipts are not signed and anybody can send
+// one. A keeper that copies only from other mirrors sends its receipts only to those mirrors.
 func (f Folder) Unfetched() (u Unfetched, _ error) {
 	latest, err := pool.FetchLatest(f)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -86,7 +89,8 @@ func (f Folder) Unfetched() (u Unfetched, _ error) {
 	if err != nil {
 		return u, err
 	}
-	// Without a receipt, or after a week when its statement has been deleted, no will counts as fetched.
+	// No will counts as fetched if there is no receipt, or if the receipt's statement has been deleted, which happens
+	// after a week.
 	fetched, _ := f.wills(f.receipted())
 	u.Total = len(wills)
 	for will := range wills {

@@ -13,10 +13,10 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-// Send hands the transactions that are due to the node, and deletes the files that can no longer matter.
+// Send broadcasts the will transactions whose time locks have ended, and deletes the files that are no longer needed.
 //
-// It does nothing while the node is syncing, because old blocks say nothing about what is unspent or about fees. If the
-// node refuses a transaction, Send goes on with the others and returns the refusal.
+// It does nothing while the node is syncing, because the node's UTXO set and fee estimates are then out of date. If the
+// node rejects a transaction, Send continues with the other transactions and returns the rejection.
 func (k *Keeper) Send(ctx context.Context) error {
 	height, rate, err := k.readNode(ctx)
 	if err != nil {
@@ -96,7 +96,8 @@ func (k *Keeper) submit(ctx context.Context, txs []*wire.MsgTx) error {
 		case err == nil:
 			k.config.Log.Info("sent a transaction of a will", "txid", tx.TxHash())
 		case rejected != nil && rejected.Kind == chain.RejectConflict:
-			// The mempool has a better spend of the same output, such as a payday or a rung with a higher fee.
+			// The mempool holds a conflicting transaction that this one cannot replace, such as a payday or the same
+			// payment with a higher fee.
 		case failures == 0:
 			first, failures = fmt.Errorf("%v: %w", tx.TxHash(), err), 1
 		default:

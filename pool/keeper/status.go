@@ -16,7 +16,7 @@ import (
 // maxStatementAge is the age in blocks from which a statement is a problem. Members sign a statement each day.
 const maxStatementAge = 2 * 144
 
-// Status says what a keeper has, and what goes wrong.
+// Status describes a keeper's files and its current problems.
 type Status struct {
 	// Statement and Height name the newest statement at the end of the last poll. They are zero before the first
 	// statement. Missing is the number of its UTXOs whose will or table the keeper lacks.
@@ -25,11 +25,11 @@ type Status struct {
 	Missing   int
 
 	// Mirrors holds the error of the last poll of each mirror, in the order of [Config.Mirrors]. Nil means that the
-	// mirror named the newest statement, and that the keeper had all files after that poll.
+	// mirror reported the newest statement, and that the keeper had all files after that poll.
 	Mirrors []error
 
-	// Node is the error of the last call of [Keeper.Send]. NodeHeight is the height at which Send last looked for open
-	// wills, or 0.
+	// Node is the error of the last call of [Keeper.Send]. NodeHeight is the height at which Send last looked for wills
+	// whose time locks have ended, or 0.
 	Node       error
 	NodeHeight bitcoin.Height
 
@@ -40,13 +40,14 @@ type Status struct {
 // ErrNotPolled is the status of a mirror or of the node before its first poll has ended.
 var ErrNotPolled = errors.New("not polled yet")
 
-// Problems returns one phrase for each reason why miners cannot rely on this keeper at present. A healthy keeper has
-// none. The phrases may be shown to anybody, because they name no host and quote no error.
+// Problems returns one phrase for each reason why miners cannot currently rely on this keeper. The result is empty for
+// a healthy keeper. The phrases are safe to publish, because they contain no host name and quote no error.
 func (s Status) Problems() (problems []string) {
 	if s.Statement == (pool.Hash{}) {
 		problems = append(problems, "it has no statement")
 	} else if s.NodeHeight > s.Height+maxStatementAge {
-		// Keepers that mirror each other all answer, so only the age shows that they have lost the members.
+		// Keepers that mirror each other keep answering polls after they have lost contact with the members. Only the
+		// statement's age reveals that.
 		problems = append(problems, "its statement is over two days old, so the members are gone or out of reach")
 	}
 	if s.Missing > 0 {
@@ -119,7 +120,8 @@ func (k *Keeper) record(ctx context.Context, field *error, err error) {
 	}
 }
 
-// logHealth logs the keeper's health unless it is the same as before. It returns the value of before for the next call.
+// logHealth logs the keeper's health if it differs from before. It returns the current health, which the caller passes
+// as before in the next call.
 func (k *Keeper) logHealth(ctx context.Context, before string) string {
 	status := k.Status()
 	isStarting := slices.ContainsFunc(status.Mirrors, func(err error) bool { return errors.Is(err, ErrNotPolled) })
