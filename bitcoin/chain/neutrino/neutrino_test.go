@@ -101,7 +101,7 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// asks covers every method of a client that queries the chain.
+// asks returns calls of the methods of a client, by name.
 func asks(c *Client) map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"tip":        func(ctx context.Context) error { _, err := c.Tip(ctx); return err },
