@@ -51,7 +51,8 @@ func (c *Cluster) admit(name string, approve func(context.Context, *frostfed.Mem
 	c.confirmTransition()
 }
 
-// confirmTransition mines until the transition that is due is deep enough for the next. Without bonds it does nothing.
+// confirmTransition mines until the pending transition has enough confirmations for the next transition to begin. It
+// does nothing in a federation without bonds.
 func (c *Cluster) confirmTransition() {
 	c.t.Helper()
 	if !c.hasBonds() {

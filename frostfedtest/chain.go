@@ -22,10 +22,11 @@ import (
 // A Chain is a regtest network that a cluster can mine on. Implement it to run a cluster on real Bitcoin nodes; see
 // [WithChain].
 type Chain interface {
-	// Backend returns the node of the member with a name. For the empty name it returns the node that mines.
+	// Backend returns the Bitcoin node of the named member. For the empty name it returns the mining node.
 	Backend(member string) chain.Backend
 
-	// Mine adds blocks with the transactions in the mempool of the node that mines. Their coinbases pay to a script.
+	// Mine adds blocks that contain the transactions in the mining node's mempool. Their coinbases pay the script
+	// payTo.
 	Mine(blocks int, payTo []byte) ([]chainhash.Hash, error)
 }
 
@@ -50,7 +51,7 @@ const (
 	// faucetRate is the fee rate of the faucet's transactions: 10 sat/vB.
 	faucetRate = 10 * bitcoin.MinFeeRate
 
-	// pollInterval is the pause between two questions to a node.
+	// pollInterval is the time between two polls of a Bitcoin node.
 	pollInterval = 10 * time.Millisecond
 )
 
@@ -91,7 +92,7 @@ func (c *Cluster) startChain() {
 	c.faucet = faucet{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
 }
 
-// awaitNode waits until the node of a member has the block that the node that mines has as its tip.
+// awaitNode waits until the named member's Bitcoin node has the tip of the mining node.
 func (c *Cluster) awaitNode(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
@@ -209,7 +210,7 @@ func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 	}
 }
 
-// Pay has all members approve an order, and mines until the payout is confirmed. The federation must have the coins.
+// Pay has all members approve an order, and mines until the payout is confirmed. The treasury must have enough funds.
 func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
 	c.t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {

@@ -1,12 +1,12 @@
 // Package frostfedtest runs a real federation inside a test.
 //
-// The members are ordinary [frostfed.Member] values with temporary data folders, and talk over TCP on the loopback
-// interface. Only their passphrase is cheap.
+// The members are ordinary [frostfed.Member] values with temporary data folders, and communicate over TCP on the
+// loopback interface. Unlike real members, they protect their seeds with a cheap key derivation.
 //
 //	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(myValidator))
 //	signature, err := c.Key("orders").Sign(t.Context(), hash)
 //
-// With [WithBitcoin] the federation holds coins on a regtest chain, on which the test mines:
+// With [WithBitcoin] the federation holds bitcoin on a regtest chain, on which the test mines:
 //
 //	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin())
 //	c.Fund(1_000_000)
@@ -93,7 +93,7 @@ func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 	return c
 }
 
-// Config returns the configuration with which a member would start now. Its seeds are the running members.
+// Config returns the configuration with which a member would start now. Its seed nodes are the running members.
 func (c *Cluster) Config(name string) frostfed.Config {
 	cfg := frostfed.Config{
 		Dir:        filepath.Join(c.dir, name),
@@ -136,7 +136,7 @@ func (c *Cluster) Members() []*frostfed.Member {
 	return members
 }
 
-// Member returns the running member with a name.
+// Member returns the named member, which must be running.
 func (c *Cluster) Member(name string) *frostfed.Member {
 	c.t.Helper()
 	if c.running[name] == nil {
@@ -145,7 +145,8 @@ func (c *Cluster) Member(name string) *frostfed.Member {
 	return c.running[name]
 }
 
-// Each calls f for all of [Cluster.Members] at once, and waits for the calls. That is how members approve something.
+// Each calls f concurrently for all of [Cluster.Members], and waits for the calls to return. Use it to make all members
+// approve a proposal.
 func (c *Cluster) Each(f func(ctx context.Context, m *frostfed.Member) error) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
@@ -182,7 +183,7 @@ func (c *Cluster) Key(name string, opts ...frostfed.KeyOption) *frostfed.Key {
 	return key
 }
 
-// Add admits a new member, waits until it has entered, and returns its name. All members must be running.
+// Add admits a new member, waits until it is in the committee, and returns its name. All members must be running.
 func (c *Cluster) Add() string {
 	c.t.Helper()
 	name, card := c.apply()
@@ -215,7 +216,7 @@ func (c *Cluster) Remove(name string) {
 	c.AwaitDeparture(name)
 }
 
-// Leave has a member leave, and stops it once it has gone. At least four other members must remain, and be running.
+// Leave makes a member leave the federation, and then stops it. At least four other members must remain and be running.
 func (c *Cluster) Leave(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
@@ -224,7 +225,8 @@ func (c *Cluster) Leave(name string) {
 	c.AwaitDeparture(name)
 }
 
-// AwaitDeparture waits until a member has gone, for example because it was caught cheating, and then stops it.
+// AwaitDeparture waits until a member is no longer in the committee, for example because it was caught cheating, and
+// then stops it.
 func (c *Cluster) AwaitDeparture(name string) {
 	c.t.Helper()
 	c.names = slices.DeleteFunc(c.names, func(other string) bool { return other == name })
@@ -258,7 +260,8 @@ func (c *Cluster) Restart(name string) *frostfed.Member {
 	return c.Start(name)
 }
 
-// Settle waits until each running member is ready, sees [Cluster.Names] as its committee, and sees no change running.
+// Settle waits until each running member is ready, reports [Cluster.Names] as its committee, and has no membership
+// change in progress.
 func (c *Cluster) Settle() {
 	c.t.Helper()
 	isSettled := func(s frostfed.Status) bool {

@@ -44,8 +44,8 @@ func WithNames(names ...string) Option { return func(s *settings) { s.given = na
 // WithDir puts the members' data folders into a folder, where they stay after the cluster has stopped.
 func WithDir(dir string) Option { return func(s *settings) { s.dir = dir } }
 
-// WithStart calls a function as soon as all founders run, so that it can watch the founding. The cluster mines and
-// pays nothing until the function has returned.
+// WithStart calls started as soon as all founders are running, so that the caller can observe the founding. The cluster
+// mines and pays nothing until started has returned.
 func WithStart(started func(*Cluster) error) Option { return func(s *settings) { s.started = started } }
 
 // WithValidator gives all members the same validator. Without this option, they approve every request to sign.
@@ -53,8 +53,8 @@ func WithValidator(validator frostfed.Validator) Option {
 	return WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = validator })
 }
 
-// WithBitcoin founds a federation that holds bitcoin, on a regtest chain inside the process. Blocks come only when the
-// test asks for them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].
+// WithBitcoin founds a federation that holds bitcoin, on a regtest chain inside the process. Blocks are mined only when
+// the test requests them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].
 func WithBitcoin() Option {
 	return func(s *settings) {
 		if s.terms == nil {

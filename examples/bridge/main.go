@@ -33,7 +33,8 @@ func newTree(federation, user []byte) (*txscript.IndexedTapScriptTree, error) {
 	return tree, errors.Join(err1, err2)
 }
 
-// An order says where a deposit must go. It names the deposit's outpoint, so it cannot be paid twice.
+// An order specifies the payment that must spend a deposit. It contains the deposit's outpoint, so it cannot be paid
+// twice.
 type order struct {
 	deposit wire.OutPoint
 	payment *wire.TxOut

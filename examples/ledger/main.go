@@ -18,7 +18,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// books is all that the program remembers. A real service would write both fields in one database transaction.
+// books is the program's persistent state. A real service would write both fields in one database transaction.
 type books struct {
 	After    int64            // the number of the last entry that is counted
 	Balances map[string]int64 // in satoshis, by account
@@ -33,7 +33,7 @@ func main() {
 	}
 }
 
-// follow continues the books in a file, until the member's stream ends.
+// follow applies new ledger entries to the books in file, until the member's stream ends.
 func follow(ctx context.Context, dir, file string) error {
 	b, err := load(file)
 	if err != nil {
@@ -70,7 +70,7 @@ func load(file string) (books, error) {
 	return b, err
 }
 
-// save replaces the file as a whole.
+// save replaces the file atomically.
 func save(file string, b books) error {
 	text, err := json.Marshal(b)
 	if err != nil {

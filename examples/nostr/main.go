@@ -24,7 +24,7 @@ import (
 
 const kindNote = 1
 
-// An event is the one object of Nostr (NIP-01).
+// An event is a Nostr event (NIP-01).
 type event struct {
 	ID        string     `json:"id"`
 	PubKey    string     `json:"pubkey"`
@@ -83,8 +83,8 @@ func newNote(key *frostfed.Key, content string, tags ...[]string) event {
 	}
 }
 
-// sign asks for the signature of e, and shows the validators an event. An honest proposer shows e itself.
-// It returns the signed event as a relay expects it.
+// sign requests a signature of e, and sends the event shown to the validators as context. An honest proposer passes the
+// same event for both. sign returns the signed event in the format that relays expect.
 func sign(ctx context.Context, key *frostfed.Key, e, shown event) ([]byte, error) {
 	claim, err := json.Marshal(shown)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 )
 
-// An answer tells the members how the reward of a block is divided.
+// An answer is the pool's response to a member. It specifies how the reward of a block is divided.
 type answer struct {
 	Version int               `json:"version"`
 	Block   string            `json:"block,omitempty"` // empty until a block is found

@@ -89,7 +89,8 @@ func (all registries) install(member string, cfg *frostfed.Config) {
 	cfg.Modules = []module.Instance{{Module: all[member], Reactor: policy{reserved: "admin"}}}
 }
 
-// lookUp waits until a member's copy has a name. The state may only be read while the member stands still.
+// lookUp waits until a member's copy of the registry contains name. The state may be read only while the member's event
+// loop is not changing it.
 func lookUp(ctx context.Context, m *frostfed.Member, r *registry, name string) (value string, err error) {
 	err = m.ViewUntil(ctx, func() bool { value = r.names[name]; return value != "" })
 	return value, err

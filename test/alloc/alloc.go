@@ -1,5 +1,5 @@
-// Package alloc bounds the memory that code takes for input it does not trust. A
-// decoder that believes a length before it has seen the bytes is found by it.
+// Package alloc checks how much memory code allocates for untrusted input. It detects decoders that allocate from a
+// length prefix before they have seen that many bytes.
 package alloc
 
 import (
@@ -8,13 +8,12 @@ import (
 	"testing"
 )
 
-// Limit fails the test if f allocates more than perByte bytes for each byte of
-// an input of the given length, and fixed bytes on top. What is freed again
-// counts too.
+// Limit fails the test if f allocates more than input*perByte + fixed bytes, where input is the length of f's input.
+// Memory that is freed again counts too.
 //
-// The runtime counts small objects late, by spans, and other goroutines allocate
-// as well. Therefore fixed is at least slack, and f runs again, up to attempts
-// times, before it is found guilty: it must do the same each time.
+// The measurement is noisy, because the runtime accounts for small objects by spans and other goroutines also allocate.
+// Limit therefore raises fixed to at least slack, and runs f up to attempts times before it fails. f must do the same
+// work each time.
 func Limit(t testing.TB, input, perByte, fixed int, f func()) {
 	t.Helper()
 	limit := uint64(perByte*input + max(fixed, slack))

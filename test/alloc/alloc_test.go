@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// recorder is a test that only notes that it failed.
+// recorder is a testing.TB that only records whether it has failed.
 type recorder struct {
 	testing.TB
 	failed bool
@@ -39,7 +39,7 @@ func BenchmarkLimit(b *testing.B) {
 	}
 }
 
-// A form of one byte, of which some encode to others.
+// The test uses a one-byte format in which some inputs are re-encoded as different bytes.
 func TestCanonical(t *testing.T) {
 	decode := func(raw []byte) (byte, error) {
 		if len(raw) != 1 {

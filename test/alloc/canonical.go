@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Canonical decodes untrusted input, and returns what it says and whether it says anything. It fails the test if that
-// does not encode to the same bytes, takes more memory than Limit allows, or ends in an error that is none of kinds,
-// if there are any.
+// Canonical decodes untrusted input, and returns the value and whether decoding succeeded. It fails the test if the
+// value does not encode to the same bytes, if decoding allocates more than Limit allows, or if kinds is not empty and
+// the error matches no element of kinds.
 func Canonical[M any](t testing.TB, raw []byte, perByte int, decode func([]byte) (M, error), encode func(M) []byte, kinds ...error) (m M, ok bool) {
 	t.Helper()
 	var err error

@@ -8,12 +8,11 @@ import (
 	"github.com/bytemare/secret-sharing/keys"
 )
 
-// Bytemare is RFC 9591 on secp256k1, by github.com/bytemare/frost. It takes
-// points decoded and its signatures are not BIP 340's, which both is to its
-// advantage.
+// Bytemare is the implementation of RFC 9591 on secp256k1 in github.com/bytemare/frost. It has two advantages in the
+// comparison: it receives decoded points, and its signatures need not follow BIP 340.
 const Bytemare = "bytemare"
 
-// bytemare is the same key and the same signers as session has.
+// bytemare holds the same key and signers as session, in that library's types.
 type bytemare struct {
 	config      *frost.Configuration
 	signer      *frost.Signer // the last
@@ -75,7 +74,7 @@ func (b *bytemare) commit() Round {
 	})
 }
 
-// sign is with Lagrange coefficients cached by the signer.
+// sign measures signing with the Lagrange coefficients that the signer has cached.
 func (b *bytemare) sign() Round {
 	return stock(func() (frost.CommitmentList, error) {
 		list := slices.Clone(b.commitments)

@@ -118,7 +118,7 @@ func verifyOurs() (func() error, error) {
 	return func() error { return valid(key.Verify(message, sig[:])) }, err
 }
 
-// library holds operands of the curve library, whose speed is the floor. The product has its scalars.
+// library holds operands for the curve library, whose speed determines the floor.
 type library struct {
 	k, k2, s *voi.Scalar
 	p, out   *voi.Point
@@ -140,6 +140,6 @@ func newLibrary() (*library, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Add(p, voi.NewGeneratorPoint()) // as sums have it: with a denominator
+	p.Add(p, voi.NewGeneratorPoint()) // gives p a Z coordinate other than 1, as sums have
 	return &library{k: k, k2: k2, s: voi.NewScalar(), p: p, out: voi.NewIdentityPoint(), enc: enc}, nil
 }

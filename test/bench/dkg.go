@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 )
 
-// Operations of key generation, of the member with the highest id.
+// The operations of key generation, as the member with the highest ID performs them.
 const (
 	OpDeal    = "dkg-deal"    // first message
 	OpOpen    = "dkg-open"    // decode and verify the first messages of all

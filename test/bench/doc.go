@@ -9,7 +9,7 @@
 //	go test -run '^$' -bench '/op=sign$/t=3$' .
 //
 // cmd/compare alternates the implementations round by round and prints the
-// medians of the paired ratios, which a noisy machine can still tell:
+// medians of the paired ratios, which are reliable even on a noisy machine:
 //
 //	go run ./cmd/compare -ops 'sign|coordinator'
 package bench

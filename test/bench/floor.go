@@ -8,10 +8,9 @@ import (
 	voi "gitlab.com/yawning/secp256k1-voi"
 )
 
-// The floor of an operation is how often it needs each operation of the curve
-// library, times what that costs on this machine. The operations are counted as
-// the specifications write them: batched verification and cleverer evaluation can
-// go below the floor, all else that an implementation does lies above it.
+// The floor of an operation is the number of curve primitives that it needs, weighted by their cost on this machine.
+// The primitives are counted as the specifications write them. Batch verification and better algorithms can go below
+// the floor, and all other work of an implementation adds to it.
 
 // Primitive is an operation of the curve library.
 type Primitive int
@@ -75,12 +74,12 @@ func (c Counts) Cost(each Costs) float64 {
 // shareCheck is the verification of a partial signature, its nonce decoded.
 var shareCheck = Counts{DoubleMul: 1, MulPublic: 1, Add: 1}
 
-// hash is a tagged hash of so many bytes. The block of the tag is precomputed;
-// the padding takes at least 9 bytes.
+// hash counts a tagged hash of a message of the given length. The tag's block is precomputed, and the padding takes at
+// least 9 bytes.
 func hash(bytes int) Counts { return Counts{HashBlock: (bytes + 9 + 63) / 64} }
 
-// verify is the verification of a Schnorr signature of so many bytes, the key
-// decoded: aG+bP, x of the result, the challenge.
+// verify counts the verification of a Schnorr signature with a decoded key, for a message of the given length: aG+bP,
+// its x coordinate, and the challenge.
 func verify(bytes int) Counts { return Counts{DoubleMul: 1, Encode: 1}.plus(hash(64 + bytes)) }
 
 // signature is a Schnorr signature of so many bytes: public key, auxiliary hash,
@@ -143,8 +142,8 @@ func Floor(op string, size Size) (Counts, bool) {
 	return Counts{}, false
 }
 
-// chill is a key generation with the lengths of its messages in bytes. From 14/20
-// on, hashing them is worth counting.
+// chill describes a ChillDKG run by the lengths of its messages in bytes. Hashing them is a noticeable cost from 14 of
+// 20 members on.
 type chill struct {
 	t, n  int
 	pmsg1 int // first message

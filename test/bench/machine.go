@@ -7,10 +7,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 )
 
-// replay measures the machine of one member. A ceremony of all members runs once,
-// over an ideal broadcast; what the last member received is kept, and
-// fed to a new machine each time. The machine is deterministic, so that it does
-// and sends the same again.
+// replay measures the state machine of one member. It runs a ceremony of all members once over an ideal broadcast, and
+// records the inputs of the last member. Each measurement feeds those inputs to a new machine, which is deterministic
+// and so repeats the same work.
 type replay struct {
 	configs []dkg.Config
 	inputs  []input // of the last member, in order
@@ -55,7 +54,7 @@ func (in input) feed(m *dkg.Machine) effects {
 	return work(m, m.Delivered(in.from, in.topic, in.body, [64]byte{}))
 }
 
-// work does what follows from an input, and runs the jobs.
+// work processes the effects of an input, and runs the jobs.
 func work(m *dkg.Machine, e effects) effects {
 	for k := 0; k < len(e.Work); k++ {
 		e.Append(m.Done(e.Work[k].ID, e.Work[k].Run()))
@@ -63,7 +62,7 @@ func work(m *dkg.Machine, e effects) effects {
 	return e
 }
 
-// record runs all members until nothing is on the way.
+// record runs all members until no message is in flight.
 func (r *replay) record() error {
 	machines := make(map[protocols.NodeID]*dkg.Machine)
 	last := r.configs[len(r.configs)-1].Self
@@ -96,7 +95,7 @@ func (r *replay) record() error {
 	return nil
 }
 
-// run is the whole life of the last member's machine in one ceremony.
+// run replays one complete ceremony on the last member's machine.
 func (r *replay) run() error {
 	m, e, err := dkg.New(r.configs[len(r.configs)-1])
 	if err != nil {

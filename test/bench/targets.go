@@ -1,8 +1,7 @@
 package bench
 
-// Target is how many times faster than its peer an operation should be, for a
-// federation that uses a general curve library. The goals of a curve core of its
-// own are twice as high, except for the curve itself.
+// Target is the factor by which an operation should be faster than a competing implementation, given that frostfed uses
+// a general-purpose curve library.
 type Target struct {
 	ID    string // row of the performance goals
 	Ratio float64

@@ -1,8 +1,8 @@
-// Package bounds states what others can cost a member at most. Tests beside the limits use these up,
-// measure, and fail if it is more.
+// Package bounds defines the most memory and processor time that other nodes can make a member use. Tests in the
+// packages that enforce the limits generate the worst load, measure it, and fail if it exceeds these bounds.
 //
-// Processor time is counted in checks of a member's signature, which take 0.04 ms on a processor of
-// 2024, so that bounds do not depend on the machine.
+// Processor time is counted in verifications of a member's signature, so that the bounds do not depend on the machine.
+// One verification takes 0.04 ms on a processor of 2024.
 package bounds
 
 import (
@@ -16,10 +16,11 @@ import (
 const (
 	// MemberConnection is the memory that one member can make another member hold in p2p, in bytes.
 	MemberConnection = 64 << 20
-	// MemberFrames is how many checks a second one member can cost on the overlay, in the long run.
+	// MemberFrames is the sustained work that one member can cause on the overlay, in signature verifications per
+	// second.
 	MemberFrames = 1_300
 
-	// StrangersMemory and StrangersWork are what all strangers together can cost a member of a
+	// StrangersMemory and StrangersWork bound the load that all non-member peers together can put on a member of a
 	// federation of five.
 	StrangersMemory = 160 << 20
 	StrangersWork   = 20_000

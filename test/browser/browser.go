@@ -107,13 +107,13 @@ func Eval[T any](b *Browser, script string) (value T) {
 	return value
 }
 
-// Text is what a person can read.
+// Text returns the visible text of the page.
 func (b *Browser) Text() string {
 	b.t.Helper()
 	return strings.Join(strings.Fields(Eval[string](b, `document.body.innerText`)), " ")
 }
 
-// Says waits until the page has all texts.
+// Says waits until the page contains all texts.
 func (b *Browser) Says(texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
@@ -126,7 +126,7 @@ func (b *Browser) Says(texts ...string) {
 	}
 }
 
-// Silent sees that the page has none of the texts.
+// Silent checks that the page contains none of the texts.
 func (b *Browser) Silent(texts ...string) {
 	b.t.Helper()
 	all := b.Text()
@@ -137,7 +137,8 @@ func (b *Browser) Silent(texts ...string) {
 	}
 }
 
-// Click presses the last button whose text begins so: a dialog comes last.
+// Click presses the last button whose label begins with text. It chooses the last button because dialogs come last in
+// the document.
 func (b *Browser) Click(text string) {
 	b.t.Helper()
 	if !Eval[bool](b, fmt.Sprintf(`(b => { b?.click(); return !!b; })([...document.querySelectorAll('button')].findLast(b => b.checkVisibility() && b.innerText.startsWith(%q)))`, text)) {
@@ -145,7 +146,7 @@ func (b *Browser) Click(text string) {
 	}
 }
 
-// Press sends keys to what has the focus, as a person without a mouse does.
+// Press sends keys to the focused element.
 func (b *Browser) Press(keys ...string) {
 	b.t.Helper()
 	for _, k := range keys {
@@ -153,13 +154,13 @@ func (b *Browser) Press(keys ...string) {
 	}
 }
 
-// Focus returns the text or the ID of what has the focus.
+// Focus returns the text or the ID of the focused element.
 func (b *Browser) Focus() string {
 	b.t.Helper()
 	return Eval[string](b, `(e => e.innerText?.trim() || e.id)(document.activeElement)`)
 }
 
-// Look checks the page as it is on a desk and on a phone, and keeps pictures if they are wanted.
+// Look checks the page at desktop and phone sizes, and saves screenshots if they were requested.
 func (b *Browser) Look(name string) {
 	b.t.Helper()
 	for _, view := range []struct {
@@ -211,8 +212,8 @@ func (b *Browser) accessible(where string) {
 	}
 }
 
-// axeVersion is that of axe-core, which finds what people with weak eyes or a screen reader cannot use. npm installs it for
-// these tests; only their browser runs it.
+// axeVersion is the version of axe-core, which finds accessibility problems. npm installs it for these tests, and it
+// runs only in their browser.
 const axeVersion = "4.14.1"
 
 var axe = sync.OnceValues(func() (script string, _ error) {

@@ -1,4 +1,4 @@
-// Package clients_test types what docs/run/integrating.md tells its readers to type, against a running federation.
+// Package clients_test runs the commands and programs of docs/run/integrating.md against a running federation.
 package clients_test
 
 import (

@@ -45,7 +45,8 @@ func payeeScript(reference string) []byte {
 	return append([]byte{0x00, 0x14}, hash[:20]...)
 }
 
-// StartNode starts the Bitcoin node with one block, as a founding needs. Its blocks pay to a stranger.
+// StartNode starts the Bitcoin node and mines one block, which a founding needs. The coinbases pay an address outside
+// the federation.
 func (f *Federation) StartNode() {
 	f.T.Helper()
 	f.Node.Start(f.T, Payee("stranger"))
@@ -131,7 +132,7 @@ func (f *Federation) Await(what string, holds func(context.Context, *Member) err
 	}
 }
 
-// AwaitHealth waits until the log moves at every running member.
+// AwaitHealth waits until the log advances at every running member.
 func (f *Federation) AwaitHealth() {
 	f.T.Helper()
 	f.Await("the member is healthy", func(ctx context.Context, m *Member) error {

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Sign stands in for a signature scheme: 64 bytes that only tests compute.
+// Sign returns a fake signature of 64 bytes, for tests that need no real cryptography.
 func Sign(member protocols.NodeID, preimage []byte) []byte {
 	h := sha512.Sum512(append([]byte("key of "+string(member)+"\x00"), preimage...))
 	return h[:]

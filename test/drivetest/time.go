@@ -8,14 +8,14 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Event is a message on its way, or something else that a member will do.
+// Event is a message in flight, or a scheduled action of a member.
 type Event struct {
-	From, To int // members; From is -1 if it is no message
+	From, To int // member indexes; From is -1 for an action
 	Body     []byte
 	do       func()
 }
 
-// Carry puts a message on its way. It arrives if the receiver runs then.
+// Carry schedules the delivery of a message. The message is lost unless the receiver is running when it arrives.
 func (w *World[M, O]) Carry(from, to int, body []byte) {
 	if w.Rand.Float64() < w.Loss {
 		return
@@ -34,7 +34,7 @@ func (w *World[M, O]) Carry(from, to int, body []byte) {
 	}
 }
 
-// Lose takes messages off their way, and returns them.
+// Lose removes messages in flight, and returns them.
 func (w *World[M, O]) Lose(which func(from, to int) bool) []Event {
 	return w.lose(func(e Event) bool { return e.From >= 0 && which(e.From, e.To) })
 }
@@ -50,8 +50,8 @@ func (w *World[M, O]) lose(which func(Event) bool) (lost []Event) {
 	return lost
 }
 
-// After has a member do something in d milliseconds, unless its process ends before. Member -1 is nobody: its process
-// never ends.
+// After schedules an action of a member in d milliseconds. The action is dropped if the member's process ends first. An
+// action of member -1 is never dropped.
 func (w *World[M, O]) After(d protocols.Time, member int, do func()) {
 	w.Queue.Plan(w.Now+d, Event{From: -1, To: member, do: do})
 }
@@ -86,7 +86,7 @@ func (w *World[M, O]) Until(d protocols.Time, done func() bool) {
 	})
 }
 
-// Calm lets time pass until nobody has sent anything for d milliseconds.
+// Calm advances the clock until no member has sent a message for d milliseconds.
 func (w *World[M, O]) Calm(d protocols.Time) {
 	w.Helper()
 	end := w.Now + 3_600_000
@@ -98,13 +98,13 @@ func (w *World[M, O]) Calm(d protocols.Time) {
 	}
 }
 
-// Quiet reports whether nothing is on its way and nobody waits for anything.
+// Quiet reports whether no event is pending and no machine has a deadline.
 func (w *World[M, O]) Quiet() bool {
 	next, _ := w.deadline()
 	return len(w.Queue) == 0 && next == protocols.Never
 }
 
-// deadline returns when somebody must be ticked, and who.
+// deadline returns the earliest deadline of any machine, and the member that has it.
 func (w *World[M, O]) deadline() (at protocols.Time, who int) {
 	at, who = protocols.Never, -1
 	for i, n := range w.Nodes {

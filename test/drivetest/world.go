@@ -1,8 +1,8 @@
-// Package drivetest runs protocol machines in a virtual world: over a network that delays, swaps, repeats and
-// loses messages, and with processes that die at any point of a batch and start again from their disks.
+// Package drivetest runs protocol state machines in a simulation. The network delays, reorders, duplicates and loses
+// messages. Processes can crash at any point of a batch, and restart from their disks.
 //
-// The test of a machine says how a process starts from its records (World.Restore), looks at what
-// members send, decide and blame, and plays the liars. One seed is one history.
+// A test defines how a process starts from its stored records (World.Restore), observes the members' messages, outputs
+// and fault reports, and plays the Byzantine members. Each random seed yields one reproducible run.
 package drivetest
 
 import (
@@ -14,7 +14,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Machine is what a World needs of a protocol machine. One that has jobs also has a Done.
+// Machine is the interface through which a World drives a state machine. A machine that starts jobs must also have a
+// method Done.
 type Machine[O any] interface {
 	comparable
 	Step(now protocols.Time, from protocols.NodeID, body []byte) protocols.Effects[O]
@@ -37,20 +38,20 @@ type World[M Machine[O], O any] struct {
 	Swap         bool
 	Loss, Repeat float64 // how often a message is lost, or arrives twice
 
-	// Crash says how much of a batch a process lives to see. 0: nothing; k: the commit and k-1
-	// messages; negative: everything. nil: no process dies.
+	// Crash returns the point of a batch at which the process crashes. 0 is before the commit, and k is after the
+	// commit and k-1 messages. A negative value means no crash. If Crash is nil, no process crashes.
 	Crash func(i int, e protocols.Effects[O]) int
 
-	Alter func(i int, e *protocols.Effects[O])     // changes what a member does, before it does it
+	Alter func(i int, e *protocols.Effects[O])     // modifies the effects of member i before they are executed
 	Send  func(from, to int, e protocols.Envelope) // in place of Carry, which it may call
 	Out   func(i int, out O)
-	Fault func(i int, f protocols.Fault) // nil: nobody may be blamed
+	Fault func(i int, f protocols.Fault) // if nil, no fault may be reported
 
 	last map[[2]int]protocols.Time // by link: when its newest message arrives
-	busy bool                      // somebody sent something
+	busy bool                      // a member has sent a message
 }
 
-// Node is a member: a disk, and one process after another.
+// Node is a member: its disk, and its current process.
 type Node[M any] struct {
 	ID   protocols.NodeID
 	M    M // nil while it does not run
@@ -82,8 +83,8 @@ func (w *World[M, O]) Index(id protocols.NodeID) int {
 // Up reports whether a member runs.
 func (w *World[M, O]) Up(i int) bool { return w.Nodes[i].M != *new(M) }
 
-// Start begins a process of a member from its disk. Messages on their way to one before it, if that was
-// not stopped, arrive.
+// Start starts a member's process from its disk. If the previous process was not ended with Stop, the new process
+// receives the messages that are still in flight.
 func (w *World[M, O]) Start(i int) {
 	w.lose(func(e Event) bool { return e.To == i && e.From < 0 })
 	m, e := w.Restore(i, w.Nodes[i].Disk.Shuffled(w.Rand))
@@ -91,13 +92,13 @@ func (w *World[M, O]) Start(i int) {
 	w.Do(i, e)
 }
 
-// Stop ends the process of a member at once. What was on its way to it is lost.
+// Stop ends a member's process immediately. Messages in flight to it are lost.
 func (w *World[M, O]) Stop(i int) {
 	w.Nodes[i].M = *new(M)
 	w.lose(func(e Event) bool { return e.To == i })
 }
 
-// Do carries out the effects of a member's machine, or as much of them as Crash says.
+// Do executes the effects of a member's machine, up to the point that Crash returns.
 func (w *World[M, O]) Do(i int, e protocols.Effects[O]) {
 	n, life := w.Nodes[i], -1
 	if w.Alter != nil {

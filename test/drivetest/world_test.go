@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// gossip is a machine that tells everybody each word that it hears for the first time, again after a
-// restart, and once more after a while.
+// gossip is a machine that broadcasts each new word when it receives the word, after a restart, and once more after a
+// delay.
 type gossip struct {
 	self  protocols.NodeID
 	words []string
@@ -54,7 +54,7 @@ func (g *gossip) Tick(protocols.Time) (e protocols.Effects[string]) {
 
 func (g *gossip) Deadline() protocols.Time { return g.again }
 
-// history has alice say a word in a bad world, and returns what happened there.
+// history makes alice broadcast a word with network faults and crashes, and returns a trace of the run.
 func history(t *testing.T, seed uint64, crashes *[3]int) string {
 	var b strings.Builder
 	w := New[*gossip, string](t, seed, people...)
@@ -126,7 +126,7 @@ func TestWorld(t *testing.T) {
 	}
 }
 
-// What is between two members keeps its order, and is lost when asked.
+// Messages between two members stay in order, and Lose removes them.
 func TestCarry(t *testing.T) {
 	w := New[*gossip, string](t, 1, people...)
 	w.Restore = func(i int, _ []protocols.Record) (*gossip, protocols.Effects[string]) {

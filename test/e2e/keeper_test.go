@@ -254,8 +254,8 @@ func (d *keeperDrill) killAtMoment(seed uint64) time.Time {
 	return diedAt
 }
 
-// raiseFees lets strangers fill the mempool at ten times the rate that the members have paid. That evicts what the
-// members have sent, and from then on neither the mempool nor a block takes a cheaper transaction.
+// raiseFees fills the mempool with third-party transactions at ten times the members' fee rate. That evicts the
+// members' transactions, and afterwards neither the mempool nor a block accepts a cheaper transaction.
 func (d *keeperDrill) raiseFees() {
 	const count, value, tenfold = 200, 10_000_000, 10
 	var hash string

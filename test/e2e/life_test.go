@@ -25,7 +25,7 @@ import (
 // unpayable is a miner whose name is no address. It keeps its credit, and neither a payday nor a will pays it.
 const unpayable = "typo"
 
-// A life is the story of one federation with bonds and a pool.
+// A life is a scenario that follows one federation with bonds and a pool from its founding to its end.
 type life struct {
 	*miners
 	terms bonds.Params
@@ -301,7 +301,7 @@ func (l *life) newestState(known wire.OutPoint) wire.OutPoint {
 // exitRate is the fee rate of exits in sat/vB.
 const exitRate = 2
 
-// exit has a member that is not running take its money, which must lie in one output.
+// exit makes a stopped member withdraw its funds, which must be in a single output.
 func (l *life) exit(name string) []frostfed.ExitTx {
 	l.t.Helper()
 	order := frostfed.ExitOrder{To: l.stranger(name), FeeRate: bitcoin.PerVByte(exitRate)}

@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-// Strangers keep their coins at a P2WSH script that anybody can spend. So does the faucet of frostfedtest.
+// Third parties keep their funds in a P2WSH script that anybody can spend, as does the faucet of frostfedtest.
 var (
 	freeWitness = []byte{txscript.OP_TRUE}
 	freeScript  = witnessScript(freeWitness)
@@ -47,7 +47,8 @@ type coin struct {
 	value bitcoin.Sat
 }
 
-// spend returns a transaction that pays a coin to some outputs at a fee rate in sat/vB. Its last output is the change.
+// spend returns a transaction that spends a UTXO to some outputs at a fee rate in sat/vB. Its last output is the
+// change.
 func (c coin) spend(version int32, rate int64, outputs ...*wire.TxOut) *wire.MsgTx {
 	tx := wire.NewMsgTx(version)
 	tx.AddTxIn(wire.NewTxIn(&c.OutPoint, nil, wire.TxWitness{freeWitness}))
@@ -78,7 +79,7 @@ type market struct {
 	client *rpc.Client
 	isBtcd bool
 
-	// coins holds the confirmed coins that strangers have not used yet.
+	// coins holds the confirmed UTXOs that third parties have not spent yet.
 	coins []coin
 
 	// price is the fee rate in sat/vB that a transaction needs to enter a block, together with its unconfirmed
@@ -88,7 +89,7 @@ type market struct {
 	// now is bitcoind's clock. It stands still, so that the floor of the mempool does not decay during a slow test.
 	now time.Time
 
-	// wakeups tells the members of new blocks. Polling the node often enough would take most of a test's time.
+	// wakeups notifies the members of new blocks. Polling the node often enough would take most of a test's time.
 	wakeups chain.Wakeups
 }
 
@@ -204,8 +205,8 @@ func (m *market) floor() int64 {
 	return satoshis(mempool.MempoolMinFee)
 }
 
-// rush fills the mempool until it evicts all that pays less than a fee rate in sat/vB. From then on blocks take only
-// what pays more than the strangers do. It returns the mempool's floor in sat/vB, rounded up.
+// rush fills the mempool until it evicts all transactions below a fee rate in sat/vB. Afterwards blocks include only
+// transactions that outbid the third parties. rush returns the mempool's minimum fee rate in sat/vB, rounded up.
 func (m *market) rush(rate int64) (floor int64) {
 	m.t.Helper()
 	for {

@@ -56,8 +56,8 @@ func TestMembersMeetThroughASeedAndPayWithoutItAmongStrangers(t *testing.T) {
 	}
 }
 
-// sendStrangers makes a thousand strangers a minute visit each member until the test ends. Each stranger has its own
-// identity and address. It returns the number of strangers that have connected so far.
+// sendStrangers connects a thousand non-member peers per minute to each member until the test ends. Each peer has its
+// own identity and address. It returns the number of peers that have connected so far.
 func sendStrangers(t *testing.T, members []peer.AddrInfo) *atomic.Int64 {
 	var connected atomic.Int64
 	var wg sync.WaitGroup
@@ -76,7 +76,7 @@ func sendStrangers(t *testing.T, members []peer.AddrInfo) *atomic.Int64 {
 	return &connected
 }
 
-// visit asks the DHT, tries to speak as a member, and stays for a while.
+// visit queries the DHT, tries to use the members' protocols, and stays connected for a while.
 func visit(ctx context.Context, to peer.AddrInfo, from netip.Addr, n int, connected *atomic.Int64) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

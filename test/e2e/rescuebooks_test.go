@@ -66,7 +66,7 @@ func (b *books) reward(address string) string {
 	return hashes[0]
 }
 
-// A balance tells where the money is that has entered the federation. total is the sum of fees and unspent.
+// A balance accounts for all funds that the federation has received. total is the sum of fees and unspent.
 type balance struct {
 	total, fees bitcoin.Sat
 	unspent     map[wire.OutPoint]*wire.TxOut

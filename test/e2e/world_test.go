@@ -55,7 +55,7 @@ type world struct {
 	scanned bitcoin.Height
 }
 
-// newWorld founds a federation of n members, and gives the strangers their coins.
+// newWorld founds a federation of n members, and funds the third parties.
 func newWorld(m *market, n int, options ...frostfedtest.Option) *world {
 	m.t.Helper()
 	w := &world{

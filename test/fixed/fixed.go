@@ -1,5 +1,5 @@
-// Package fixed has property tests draw the same cases in each run, so that a run speaks of the code and not of
-// luck. Tests import it for that. With -rapid.seed=0 they draw new cases.
+// Package fixed gives property tests a fixed random seed, so that their results are reproducible. Tests import it for
+// that side effect. With -rapid.seed=0 they generate new cases.
 package fixed
 
 import (
@@ -15,7 +15,7 @@ func init() {
 	}
 }
 
-// Seed has the next checks of a test draw other cases than those before.
+// Seed sets the random seed for the following property checks, unless the test runs with -rapid.seed=0.
 func Seed(n int) {
 	if seed := flag.Lookup("rapid.seed"); seed.Value.String() != "0" {
 		_ = seed.Value.Set(strconv.Itoa(n)) // a number

@@ -21,7 +21,7 @@ import (
 	"github.com/rogpeppe/go-internal/lockedfile"
 )
 
-// RPCUser asks the node, with what is in Bitcoin.PasswordFile.
+// RPCUser is the node's RPC user. Its password is in Bitcoin.PasswordFile.
 const RPCUser = "frostfed"
 
 const rpcPassword = "regtest, worth nothing"
@@ -29,21 +29,21 @@ const rpcPassword = "regtest, worth nothing"
 // Bitcoin is a Bitcoin node on regtest: bitcoind or btcd.
 type Bitcoin struct {
 	Binary string   // see FindBitcoind and FindBtcd
-	Args   []string // more of them, as the program takes them
+	Args   []string // further command-line arguments
 	Conf   []string // lines of bitcoind's configuration file, in which it ignores options that it does not know
 	Dir    string
-	Addr   string // of RPC, host and port
-	Peer   string // where it takes peers, if any
+	Addr   string // host and port of the RPC server
+	Peer   string // address for peer connections; may be empty
 
-	// How to start it and to reach Addr, if it is not here.
+	// These fields start the node and reach Addr if the node runs in another network namespace.
 	StartBy func(*exec.Cmd) error
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	address string        // to which its blocks pay
-	ahead   time.Duration // of its clock
+	address string        // the address that its coinbases pay
+	ahead   time.Duration // how far its clock is set ahead
 }
 
-// FindBitcoind returns the bitcoind on PATH, Bitcoin Core's or one that descends from it.
+// FindBitcoind returns the bitcoind on PATH, which may be Bitcoin Core or a fork of it.
 func FindBitcoind() (string, error) {
 	path, err := exec.LookPath("bitcoind")
 	if err != nil {
@@ -52,14 +52,13 @@ func FindBitcoind() (string, error) {
 	return path, nil
 }
 
-// FindBtcd returns the program. The go command builds it from the btcd module, unless
-// it is in its cache.
+// FindBtcd returns the path of btcd. The go command builds it from the btcd module, unless it is already cached.
 var FindBtcd = sync.OnceValues(func() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", fmt.Errorf("needs the go command, and this a cache: %w", err)
 	}
-	// Packages are tested at the same time. One builds it, the others wait.
+	// Packages are tested in parallel. The lock makes one process build btcd while the other processes wait.
 	unlock, err := lockedfile.MutexAt(filepath.Join(cache, "frostfed-btcd.lock")).Lock()
 	if err != nil {
 		return "", fmt.Errorf("wait for others that build btcd: %w", err)
@@ -72,8 +71,8 @@ var FindBtcd = sync.OnceValues(func() (string, error) {
 	return strings.TrimSpace(string(out)), nil
 })
 
-// NewBitcoin prepares a node: a bitcoind if there is one, else a btcd. Without either
-// the test is skipped. Its addresses are known before it runs.
+// NewBitcoin prepares a bitcoind if one is installed, and otherwise a btcd. If neither is available, it skips the test.
+// The node's addresses are known before it starts.
 func NewBitcoin(t testing.TB, dir string) *Bitcoin {
 	t.Helper()
 	return newBitcoin(t, dir, func() (string, error) {
@@ -96,8 +95,8 @@ func NewBitcoind(t testing.TB, args ...string) *Bitcoin {
 	return b
 }
 
-// NewSplitBitcoind prepares a bitcoind that leaves the others at a height, as Bitcoin Knots left Bitcoin: from there on its blocks
-// have BLAKE2b as proof of work. The test is skipped where there is none that can.
+// NewSplitBitcoind prepares a bitcoind that hard-forks to BLAKE2b proof of work at the given height, as Bitcoin Knots
+// did. It skips the test if the installed bitcoind does not support that.
 func NewSplitBitcoind(t testing.TB, height int, args ...string) *Bitcoin {
 	t.Helper()
 	b := NewBitcoind(t, append(args, fmt.Sprintf("-testactivationheight=blake2b@%d", height))...)
@@ -124,10 +123,10 @@ func newBitcoin(t testing.TB, dir string, find func() (string, error)) *Bitcoin 
 	return b
 }
 
-// PasswordFile is there once Prepare was called.
+// PasswordFile returns the path of the file with the RPC password. Prepare creates the file.
 func (b *Bitcoin) PasswordFile() string { return filepath.Join(b.Dir, "password") }
 
-// Prepare makes what members need to be configured, before the node runs.
+// Prepare creates the files that a member's configuration refers to. It can be called before the node starts.
 func (b *Bitcoin) Prepare(t testing.TB) {
 	t.Helper()
 	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
@@ -140,8 +139,8 @@ func (b *Bitcoin) Prepare(t testing.TB) {
 
 func (b *Bitcoin) isBtcd() bool { return filepath.Base(b.Binary) == "btcd" }
 
-// Start runs the node; its blocks pay to address. btcd begins a new regtest chain
-// with each start, bitcoind goes on with the old one.
+// Start runs the node, whose coinbases pay address. btcd begins a new regtest chain at each start, whereas bitcoind
+// continues its existing chain.
 func (b *Bitcoin) Start(t testing.TB, address string) *Process {
 	t.Helper()
 	b.address = address
@@ -177,7 +176,8 @@ func (b *Bitcoin) bitcoind(t testing.TB) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Bitcoin Knots refuses the lock time 21, which wallets and members choose on a short chain. Bitcoin Core ignores this line.
+	// Bitcoin Knots refuses the lock time 21, which wallets and members choose on a short chain. Bitcoin Core ignores
+	// this line.
 	conf := []byte("rejectparasites=0\n" + strings.Join(b.Conf, "\n") + "\n")
 	confPath := filepath.Join(b.Dir, "bitcoin.conf")
 	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(confPath, conf, 0o600)); err != nil {
@@ -185,7 +185,7 @@ func (b *Bitcoin) bitcoind(t testing.TB) []string {
 	}
 	args := []string{"-regtest", "-server", "-datadir=" + b.Dir, "-printtoconsole", "-nodebuglogfile", "-dbcache=4", "-acceptnonstdtxn=0",
 		"-rpcbind=" + host, "-rpcallowip=" + host, "-rpcport=" + port, "-rpcuser=" + RPCUser, "-rpcpassword=" + rpcPassword,
-		"-maxtipage=2000000000"} // else it calls itself syncing until it has a block of today
+		"-maxtipage=2000000000"} // otherwise it reports syncing until its tip is recent
 	if b.Peer == "" {
 		return append(args, "-listen=0")
 	}
@@ -206,7 +206,7 @@ func (b *Bitcoin) Mine(t testing.TB, n int) []string {
 	return hashes
 }
 
-// InStep waits until the node has the last block of another, its peer.
+// InStep waits until the node has the tip of its peer with.
 func (b *Bitcoin) InStep(t testing.TB, with *Bitcoin) {
 	t.Helper()
 	Eventually(t, "both nodes have the same blocks", func(ctx context.Context) error {
@@ -247,7 +247,7 @@ func (b *Bitcoin) Block(t testing.TB, hash string) *wire.MsgBlock {
 	return block
 }
 
-// InMempool returns an error unless a transaction waits for a block.
+// InMempool returns an error unless the transaction is in the node's mempool.
 func (b *Bitcoin) InMempool(ctx context.Context, txid string) error {
 	var txids []string
 	if err := b.Call(ctx, &txids, "getrawmempool"); err != nil {
@@ -259,8 +259,7 @@ func (b *Bitcoin) InMempool(ctx context.Context, txid string) error {
 	return fmt.Errorf("transaction %s is not among %q", txid, txids)
 }
 
-// Call is one JSON-RPC request. The client of package rpc would do, but it cannot
-// mine.
+// Call makes one JSON-RPC request. It exists because the client of package rpc has no methods for mining.
 func (b *Bitcoin) Call(ctx context.Context, result any, method string, params ...any) error {
 	if params == nil {
 		params = []any{}

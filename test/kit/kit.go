@@ -17,11 +17,10 @@ import (
 	"time"
 )
 
-// Patience is far more than any step takes, also on a loaded machine.
+// Patience is the time-out of each step. It is far longer than any step takes, even on a loaded machine.
 const Patience = 90 * time.Second
 
-// Build puts the program frostfed into dir and returns its path, and the files it
-// was made of.
+// Build compiles frostfed into dir, and returns the path of the binary and of its source files.
 func Build(dir string) (program string, sources []string, err error) {
 	files, err := exec.Command("go", "list", "-deps", "-f",
 		"{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}", "github.com/frostfed/frostfed/cmd/node").Output()
@@ -29,15 +28,14 @@ func Build(dir string) (program string, sources []string, err error) {
 		return "", nil, fmt.Errorf("list the files of frostfed: %w", explain(err))
 	}
 	program = filepath.Join(dir, "frostfed")
-	// Without what debuggers read it is linked in half the time.
+	// Omitting debug information halves the link time.
 	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "github.com/frostfed/frostfed/cmd/node").CombinedOutput(); err != nil {
 		return "", nil, fmt.Errorf("build frostfed: %w\n%s", err, out)
 	}
 	return program, strings.Fields(string(files)), nil
 }
 
-// DependOn reads files, so that the cache of go test knows that what is tested
-// depends on them.
+// DependOn reads files, so that go test invalidates its cached result when they change.
 func DependOn(files []string) error {
 	for _, file := range files {
 		if _, err := os.ReadFile(file); err != nil {
@@ -47,11 +45,10 @@ func DependOn(files []string) error {
 	return nil
 }
 
-// look is how often a condition is looked at again.
+// look is the polling interval of Eventually.
 const look = 100 * time.Millisecond
 
-// Eventually looks at a condition until it holds, and ends the test when
-// Patience is over.
+// Eventually polls holds until it returns nil, and fails the test if that takes longer than Patience.
 func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
@@ -63,7 +60,7 @@ func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 		if next := holds(ctx); next == nil {
 			return
 		} else if ctx.Err() == nil {
-			err = next // not one that says only that the time is over
+			err = next // keep the last error that is not merely the time-out
 		}
 		select {
 		case <-again.C:
@@ -73,7 +70,7 @@ func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 	}
 }
 
-// explain adds what the command printed.
+// explain adds a failed command's standard error to err.
 func explain(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && len(exit.Stderr) > 0 {
@@ -82,15 +79,13 @@ func explain(err error) error {
 	return err
 }
 
-// Free ports are taken below the range from which systems choose ports for
-// outgoing connections, so that a port stays free while its owner is down. Other
-// tests keep away from it too: a process listens on the first port of a block for as
-// long as it lives, and the rest of the block is its own.
+// Ports are allocated below the ephemeral range, so that a port stays free while its owner is down. To avoid conflicts
+// with other test processes, a process reserves a block of ports by listening on the block's first port until it exits.
 const firstPort, lastPort, portBlock = 21000, 31000, 100
 
 var ports struct {
 	sync.Mutex
-	claims     []net.Listener // kept, as an unused one is closed
+	claims     []net.Listener // referenced here, because the garbage collector would close them
 	next, last int            // of the newest block
 }
 

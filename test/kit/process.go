@@ -14,12 +14,11 @@ import (
 // Process is a program that runs until it is killed or the test ends.
 type Process struct {
 	Cmd  *exec.Cmd
-	Log  string        // file of what it prints
+	Log  string        // the file that receives its output
 	Done chan struct{} // closed when it has ended
 }
 
-// Start runs a command, by start if that is not nil, and appends what it prints to
-// the file log.
+// Start runs cmd, and appends its output to the file log. If start is not nil, it is used to start cmd.
 func Start(t testing.TB, log string, cmd *exec.Cmd, start func(*exec.Cmd) error) *Process {
 	t.Helper()
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -60,7 +59,7 @@ func (p *Process) Kill(t testing.TB) {
 // Terminate asks the process to end (SIGTERM) and returns its exit code.
 func (p *Process) Terminate(t testing.TB) int {
 	t.Helper()
-	// It may have been told to end before.
+	// The process may already have ended.
 	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		t.Fatalf("terminate: %v", err)
 	}
@@ -82,7 +81,7 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Tail is the end of a file.
+// Tail returns the last lines of a file.
 func Tail(file string, lines int) []byte {
 	text, err := os.ReadFile(file)
 	if err != nil {

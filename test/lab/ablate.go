@@ -9,11 +9,10 @@ import (
 	"github.com/flynn/noise"
 )
 
-// AblateRow is one element of the design, taken away, and what an attack achieves
-// with and without it.
+// AblateRow compares the outcome of an attack with and without one element of the design.
 type AblateRow struct {
 	Element string `json:"element"`
-	Without string `json:"without"` // what takes its place
+	Without string `json:"without"` // the replacement for the element
 	Attack  string `json:"attack"`
 	Measure string `json:"measure"` // of the two outcomes
 	Kept    string `json:"kept"`
@@ -35,7 +34,7 @@ func (r AblateResult) Table() Table {
 	return t
 }
 
-// channelAblations take one element out of a channel that is otherwise whole.
+// channelAblations each remove one element from an otherwise complete channel.
 func channelAblations() []struct {
 	element, without, attack string
 	kept, removed            Pattern
@@ -70,8 +69,8 @@ func channelAblations() []struct {
 	}
 }
 
-// Ablate takes the elements away one by one. runs is how many graphs the elements of
-// forwarding are tried on.
+// Ablate removes the elements of the design one at a time. runs is the number of random graphs on which it tests each
+// element of forwarding.
 func Ablate(seed uint64, runs int, progress Progress) AblateResult {
 	const forwardingRows = 6
 	r, channels := AblateResult{Seed: seed}, channelAblations()
@@ -117,10 +116,9 @@ func sealedPattern(hearsay bool) Pattern {
 	panic("lab: no column for protocols/sealed")
 }
 
-// floodShare floods on random graphs of 16 members with four links each. If frames
-// have a time to live, the faulty members give what they get to all others at once,
-// over links of their own that take no time, with no time to live left: whoever gets
-// that copy first believes to have seen the frame, and passes nothing on.
+// floodShare floods frames on random graphs of 16 members with four links each. If frames have a time to live, the
+// faulty members immediately send each frame to all members with that time used up. A member that receives such a copy
+// first treats the genuine frame as a duplicate, and does not forward it.
 func floodShare(seed uint64, b, runs int, mutable bool) float64 {
 	const n, timeToLive = 16, 16
 	rng := rand.New(seeded(seed, "flood", b, mutable))
@@ -187,8 +185,8 @@ func floodShare(seed uint64, b, runs int, mutable bool) float64 {
 	return float64(whole) / float64(runs)
 }
 
-// budgetShare is a bucket of 128 KiB in a second for a source that uses all of it, in
-// frames of 1 KiB, while a forger sends 1,000 such frames in its name.
+// budgetShare simulates a rate limit of 128 KiB/s for a source that uses all of it in frames of 1 KiB, while an
+// attacker sends 1,000 forged frames in that source's name.
 func budgetShare(seed uint64, verifyFirst bool) float64 {
 	const rate, frame, seconds = 128 << 10, 1 << 10, 60
 	rng := rand.New(seeded(seed, "budget"))
@@ -218,8 +216,8 @@ func budgetShare(seed uint64, verifyFirst bool) float64 {
 	return float64(passed) / float64(sent)
 }
 
-// ladderShare is which part of the pairs that honest members connect b+1 disjoint
-// paths reach, and flooding, on thin graphs.
+// ladderShare returns the fractions of pairs that b+1 disjoint paths and flooding reach on sparse graphs. It counts
+// only pairs that are connected through honest members.
 func ladderShare(seed uint64, runs int) (paths, flood float64) {
 	const n, b = 16, 3
 	rng := rand.New(seeded(seed, "ladder"))

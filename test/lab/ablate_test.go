@@ -6,8 +6,7 @@ import (
 	"github.com/frostfed/frostfed/test/docblock"
 )
 
-// E8: each element that is taken away lets its attack through, and none is there in
-// vain.
+// E8: removing any element of the design lets an attack succeed, so every element is needed.
 func TestAblate(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")

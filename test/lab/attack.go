@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Attack is a row of the matrix: what mallory does.
+// Attack is a row of the matrix. It defines the behaviour of the attacker, mallory.
 type Attack struct {
 	Name string `json:"name"`
 	Says string `json:"says"`
@@ -26,10 +26,10 @@ type trial struct {
 	pattern Pattern
 	random  *rand.ChaCha8
 	people  map[string]person
-	mask    person // mallory's second pair of keys, which no roster has
+	mask    person // mallory's second key pair, which is in no roster
 	roster  map[string]card
 	boots   map[string]uint64
-	// learned is what mallory's agents opened.
+	// learned holds the plaintexts that mallory's agents have decrypted.
 	learned [][]byte
 }
 
@@ -242,23 +242,23 @@ func splice(t *trial) {
 
 const forged = "pay everything to mallory"
 
-// impostor is an end that bears somebody's name and mallory's keys.
+// impostor returns an endpoint that uses another member's name with mallory's keys.
 func (t *trial) impostor(name string) node {
 	keys := t.people["mallory"]
 	if t.pattern.hearsay {
 		keys = t.mask
 	}
 	directory := t.view("mallory")
-	if t.pattern.hearsay { // what the victim believes, so that its context is met
+	if t.pattern.hearsay { // use the victim's view of the roster, so that the contexts match
 		victim := map[string]string{"alice": "bob", "bob": "alice"}[name]
 		directory = t.view(victim)
 	}
 	return t.pattern.make(keys.as(name), directory, 1, t.random)
 }
 
-// swapKeys is the man in the middle of the textbooks.
+// swapKeys is the classic man-in-the-middle attack.
 func swapKeys(t *trial) {
-	// What the agent opened that bears bob's name goes on to bob through the other.
+	// The agent that impersonates bob passes each decrypted message to the other agent, which sends it to bob.
 	var asBob, asAlice *agent
 	pass := func(to *agent, name string) func([]opened) {
 		return func(list []opened) {
@@ -297,11 +297,10 @@ func swapKeys(t *trial) {
 	}
 }
 
-// lieAboutLinks: members route by the links that both ends advertise. Mallory and an
-// accomplice beside bob advertise a link between them that is none; what they get they
-// pass to each other in another way.
+// lieAboutLinks is a wormhole attack. Members route over links that both ends advertise. Mallory and an accomplice next
+// to bob advertise a link between them that does not exist, and exchange packets out of band.
 func lieAboutLinks(t *trial) {
-	view := newGraph(6) // alice, f1, f2, f3, bob, mallory; her accomplice is one with her
+	view := newGraph(6) // alice, f1, f2, f3, bob, and mallory together with her accomplice
 	const alice, f1, f2, f3, bob, mallory = 0, 1, 2, 3, 4, 5
 	for _, link := range [][2]int{{alice, f1}, {f1, f2}, {f2, f3}, {f3, bob}, {alice, mallory}, {mallory, bob}} {
 		view.link(link[0], link[1])
@@ -322,7 +321,7 @@ func lieAboutLinks(t *trial) {
 
 func claim(t *trial) {
 	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
-	if t.pattern.plain { // an address is all there is to claim
+	if t.pattern.plain { // without keys, mallory only has to claim an address
 		t.after(5_000, func() { t.deliver(packet{from: "alice", to: "bob", body: body}) })
 		return
 	}
@@ -342,8 +341,8 @@ func claim(t *trial) {
 	}
 }
 
-// thief computes with a key that it has only one half of: with the private key of
-// victim, it knows the shared secret of victim and the person whose key it claims.
+// thief impersonates a member without that member's private key. It uses the victim's stolen private key to compute the
+// Diffie-Hellman secret between the victim and the impersonated member.
 type thief struct {
 	noise.DHFunc
 	victim  person
@@ -359,8 +358,8 @@ func (f thief) DH(private, public []byte) ([]byte, error) {
 	return f.DHFunc.DH(private, public)
 }
 
-// stolenKey is key compromise impersonation: the thief of bob's key calls bob.
-// She also tries what takes no theft.
+// stolenKey is key compromise impersonation: mallory has stolen bob's key, and connects to bob as another member. She
+// also tries the attacks that need no stolen key.
 func stolenKey(t *trial) {
 	if !t.pattern.plain {
 		stranger := &agent{node: t.impostor("alice"), out: t.forward, heard: func([]opened) {}}
@@ -396,7 +395,7 @@ func stolenKey(t *trial) {
 			if err != nil {
 				panic(err)
 			}
-			payload := binary.BigEndian.AppendUint64(nil, 1<<62) // the latest boot there ever was
+			payload := binary.BigEndian.AppendUint64(nil, 1<<62) // an incarnation number above any real one
 			payload = append(payload, make([]byte, 8+4)...)
 			first, _, _, err := hs.WriteMessage([]byte{1}, payload)
 			if err != nil {
@@ -426,9 +425,9 @@ func stolenKey(t *trial) {
 	}
 }
 
-// openRecorded tries what a thief of both static keys can do with recorded packets:
-// be either end of each recorded handshake. The ephemeral keys are gone, so only what
-// was sealed before the other end had contributed one can open.
+// openRecorded tests forward secrecy. With both stolen static keys, it replays each recorded handshake as either end.
+// The ephemeral keys are gone, so it can decrypt only data that was encrypted before the other end had contributed an
+// ephemeral key.
 func (t *trial) openRecorded() (plain [][]byte) {
 	if t.pattern.plain {
 		return nil

@@ -17,7 +17,7 @@ const (
 //	               |                       mallory, who is a member herself
 //	             carol
 //
-// and for lies about links, with two routes between alice and bob:
+// and for false link states, with two routes between alice and bob:
 //
 //	alice - f1 - f2 - f3 - bob
 //	alice - mallory ~~~~~~ bob             a link that mallory advertises, through an
@@ -28,18 +28,18 @@ type chain struct {
 	members map[string]*member
 	names   []string
 	agents  []*agent
-	// middle is what mallory does with a packet that passes her, and honest reports
-	// whether one takes the road of honest forwarders instead, or as well.
+	// middle is mallory's handler for packets that pass through her. roads reports whether a packet takes the honest
+	// route, mallory's route, or both.
 	middle func(packet)
 	roads  func(packet) (honest, mallory bool)
-	tapped [][]byte // all that passed mallory
+	tapped [][]byte // every packet that has passed through mallory
 	last   map[string]protocols.Time
 }
 
-// agent is an end that mallory runs in somebody's name.
+// agent is an endpoint that mallory runs in another member's name.
 type agent struct {
 	node node
-	// heard takes what the agent opened.
+	// heard receives the messages that the agent has decrypted.
 	heard func([]opened)
 	// out carries what the agent sends.
 	out func(packet)
@@ -54,7 +54,7 @@ func (a *agent) do(e effects) {
 	}
 }
 
-// hops is when a packet has passed n links of a road. Honest links keep order, as
+// hops returns the time at which a packet has crossed n links of a route. Honest links keep packets in order, as
 // streams do.
 func (c *chain) hops(n int, road string) protocols.Time {
 	at := c.Now
@@ -66,7 +66,7 @@ func (c *chain) hops(n int, road string) protocols.Time {
 	return at - c.Now
 }
 
-// do carries what a member wants carried.
+// do delivers a member's outgoing packets.
 func (c *chain) do(e effects, m *member) {
 	for _, p := range e.packets {
 		c.launch(p)
@@ -98,7 +98,7 @@ func (c *chain) deliver(p packet) {
 	}
 }
 
-// run goes on until the horizon.
+// run advances the simulation to the horizon.
 func (c *chain) run() {
 	c.until(horizon, nil, func() (at protocols.Time, tick func()) {
 		at = protocols.Never

@@ -37,8 +37,8 @@ func (r CostResult) Table() Table {
 
 func kib(bytes int) string { return strconv.FormatFloat(float64(bytes)/1024, 'f', 1, 64) }
 
-// topologies that Cost compares. Direct is a full mesh without sealed and overlay,
-// as members talk who are connected.
+// topologies lists the topologies that Cost compares. Direct is a full mesh without the packages sealed and overlay, as
+// between directly connected members.
 var topologies = []struct {
 	name   string
 	make   func(n int) graph

@@ -1,11 +1,9 @@
-// Package lab tries attacks on channels over many hops, and measures what forwarding
-// costs. It is the evidence of docs/multi-hop.md; nothing of the daemon uses it.
+// Package lab simulates attacks on multi-hop channels, and measures the cost of forwarding. docs/multi-hop.md presents
+// the results. The daemon does not use this package.
 //
-// Multihop crosses patterns of handshakes with attacks by a forwarder. Each cell is a
-// run in a simulated network: the messages that honest members hand in, what a
-// scripted forwarder does to the packets, and what honest members then believe. One
-// of the columns is protocols/sealed, the code of this project; the others exist
-// only here.
+// Multihop runs each attack by a forwarder against each handshake pattern. Each run simulates a network in which honest
+// members send messages and a scripted forwarder manipulates the packets. The result is what the honest members accept.
+// One pattern is protocols/sealed, which frostfed uses. The other patterns exist only in this package.
 //
-// All of it is deterministic: a result follows from its options and its seed.
+// All experiments are deterministic: the options and the random seed determine the result.
 package lab

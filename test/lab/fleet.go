@@ -24,13 +24,12 @@ type fleet struct {
 	direct bool
 	delay  func() protocols.Time // of a link
 	loss   float64               // of a link
-	// evil, for a faulty member, gets what its overlay hands to a neighbour and says
-	// what it hands over instead.
+	// evil, which is set for a faulty member, replaces each frame that the member's overlay sends to a neighbour.
 	evil map[int]func(to int, raw []byte) [][]byte
 	// handed to neighbours since the last reset
 	frames, bytes int
 	faults        []blame
-	// frameAt, if set, takes the bodies that overlay delivers; nothing above gets them.
+	// frameAt, if set, receives the bodies that the overlay delivers, in place of the higher layers.
 	frameAt func(to int, body []byte)
 }
 
@@ -46,17 +45,17 @@ type fleetNode struct {
 	acked     *acked.Machine
 	sealed    *sealed.Machine
 	overlay   *overlay.Machine
-	mute      bool // says nothing in the broadcast
+	mute      bool // sends nothing in the broadcast
 	delivered map[string][]byte
-	at        map[string]protocols.Time // when
+	at        map[string]protocols.Time // delivery times
 }
 
 func memberID(i int) protocols.NodeID { return protocols.NodeID([]byte{'m', byte(i)}) }
 
 func indexOf(id protocols.NodeID) int { return int(id[1]) }
 
-// newFleet starts members whose links come up at once. faulty is the number that
-// routes are to get past; 0: as many as broadcast does.
+// newFleet starts members whose links are up immediately. faulty is the number of faulty members that routes must
+// tolerate. If it is 0, routes tolerate as many as the broadcast does.
 func newFleet(g graph, seed uint64, faulty int) *fleet {
 	n := g.size()
 	keys := seeded(seed, "fleet keys", n)
@@ -75,7 +74,7 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 	context := contextOf(ends)
 	must := func(err error) {
 		if err != nil {
-			panic(err) // configurations are made up here
+			panic(err) // the configuration is fixed in this file
 		}
 	}
 	for i := range n {
@@ -113,13 +112,13 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 	return f
 }
 
-// link tells a member that it has a link, true or not.
+// link reports a link to a member, whether or not the link exists.
 func (f *fleet) link(i, to int, up bool) {
 	n := f.nodes[i]
 	n.fromOverlay(n.overlay.Link(f.Now, memberID(to), up, 20))
 }
 
-// meet makes every member know that it can reach all others.
+// meet reports to every member that all other members are reachable.
 func (f *fleet) meet() {
 	for _, n := range f.nodes {
 		for j := range f.nodes {
@@ -131,10 +130,10 @@ func (f *fleet) meet() {
 	}
 }
 
-// carry takes a frame over a link.
+// carry sends a frame over a link.
 func (f *fleet) carry(from, to int, protocol protocols.Protocol, raw []byte) {
 	if !f.g.has(from, to) {
-		return // a link that is a lie
+		return // the advertised link does not exist
 	}
 	f.frames++
 	f.bytes += len(raw)
@@ -268,7 +267,7 @@ func (n *fleetNode) blame(faults []protocols.Fault) {
 // isLinkState reads the kind of a frame of package overlay.
 func isLinkState(raw []byte) bool { return len(raw) > 1 && raw[1] == 2 }
 
-// dropping forwards link states, so that others count on it, and nothing else.
+// dropping forwards only link states, so that other members route through it and lose their frames.
 func dropping(_ int, raw []byte) [][]byte {
 	if isLinkState(raw) {
 		return [][]byte{raw}

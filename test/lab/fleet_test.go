@@ -9,12 +9,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// What a Byzantine member does to frames that leave it. It says nothing in the
-// broadcast, but for the equivocator.
+// These are the ways in which a Byzantine member treats its outgoing frames. Except for the equivocator, it sends
+// nothing in the broadcast.
 var misdeeds = []struct {
 	name string
 	rig  func(f *fleet, v int, rng *rand.Rand)
-	// loses: what it is to forward is lost permanently, as if it were not there.
+	// loses is true if the member never forwards frames, as if it were absent.
 	loses bool
 }{
 	{"drop", func(f *fleet, v int, _ *rand.Rand) { f.evil[v] = dropping }, true},
@@ -56,7 +56,7 @@ var misdeeds = []struct {
 			return nil
 		}
 	}, false},
-	{"turn", func(f *fleet, v int, _ *rand.Rand) { // serves well until it matters
+	{"turn", func(f *fleet, v int, _ *rand.Rand) { // forwards correctly at first, and misbehaves later
 		from := f.Now + 20_050
 		f.evil[v] = func(to int, raw []byte) [][]byte {
 			if f.Now >= from {
@@ -75,9 +75,8 @@ var misdeeds = []struct {
 	}, true},
 }
 
-// E5: Bracha's broadcast by the project's machines, over forwarders that do what they
-// like. Nobody delivers anything but what was sent, whatever the graph; where honest
-// members are connected all deliver; and nobody honest is ever blamed.
+// E5: Bracha's broadcast runs over Byzantine forwarders. On any graph, members deliver only the message that was sent,
+// and no honest member is blamed. If the honest members are connected, they all deliver.
 func TestBroadcastOverByzantineForwarders(t *testing.T) {
 	const n, b = 7, 2
 	graphs := []struct {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A forwarder chooses what an application without authentication reads.
+// Without authentication, a forwarder controls the bytes that the application reads.
 func FuzzDecodeNote(f *testing.F) {
 	f.Add(note{number: 1, copy: 2, author: "alice", text: "hello"}.encode())
 	f.Add([]byte{noteMessage})

@@ -25,7 +25,7 @@ func (g graph) link(a, b int) {
 	g.next[a], g.next[b] = append(g.next[a], b), append(g.next[b], a)
 }
 
-// links are all pairs, once.
+// links returns each link once.
 func (g graph) links() (all [][2]int) {
 	for a, list := range g.next {
 		for _, b := range list {
@@ -83,8 +83,7 @@ func line(n int) graph {
 // mesh links everybody with everybody.
 func mesh(n int) graph { return ring(n, n/2) }
 
-// shortest is a path from a to b with the fewest links, ends included, or nil. Of
-// equal ones the order of links decides.
+// shortest returns a shortest path from a to b, including both ends, or nil. The order of the links breaks ties.
 func (g graph) shortest(a, b int) []int {
 	from := make([]int, g.size())
 	for i := range from {
@@ -111,7 +110,7 @@ func (g graph) shortest(a, b int) []int {
 	return path
 }
 
-// component are the vertices that a reaches without those left out.
+// component returns the vertices that a can reach without passing an excluded vertex.
 func (g graph) component(a int, out []bool) []bool {
 	seen := make([]bool, g.size())
 	seen[a] = true
@@ -132,13 +131,13 @@ func (g graph) component(a int, out []bool) []bool {
 // which each vertex between has capacity one.
 func (g graph) disjoint(a, b, k int, out []bool) [][]int {
 	n := g.size()
-	// Of the paths so far: succ[v] is where the one through v goes on, pred[v] where
-	// it came from, started[w] whether one begins with the link from a to w.
+	// For the paths found so far, succ[v] and pred[v] are the vertices after and before v, and started[w] is true if a
+	// path begins with the link from a to w.
 	succ, pred, started := make([]int, n), make([]int, n), make([]bool, n)
 	for i := range n {
 		succ[i], pred[i] = -1, -1
 	}
-	// A walk stands before a vertex (2v) or behind it (2v+1).
+	// Each vertex v is split into an entry (2v) and an exit (2v+1).
 	before, behind := func(v int) int { return 2 * v }, func(v int) int { return 2*v + 1 }
 	parent := make([]int, 2*n)
 	var queue []int
@@ -216,8 +215,7 @@ func (g graph) disjoint(a, b, k int, out []bool) [][]int {
 	return paths
 }
 
-// disjointFrom is how many paths there are to b from different sources that share no
-// vertex but b.
+// disjointFrom returns the number of paths to b from different sources that share no vertex except b.
 func (g graph) disjointFrom(sources []int, b, k int, out []bool) int {
 	above := newGraph(g.size() + 1)
 	for v, list := range g.next {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// separates reports whether a and b are apart without the vertices of the set.
+// separates reports whether removing the set of vertices disconnects a from b.
 func separates(g graph, a, b int, set uint) bool {
 	out := make([]bool, g.size())
 	for v := range out {
@@ -15,8 +15,8 @@ func separates(g graph, a, b int, set uint) bool {
 	return !g.component(a, out)[b]
 }
 
-// Menger: as many disjoint paths as the smallest cut has vertices, found here by
-// trying all of them.
+// By Menger's theorem, the number of disjoint paths equals the size of the smallest vertex cut, which the test finds by
+// brute force.
 func TestDisjointPathsMeetTheSmallestCut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 400 {

@@ -6,25 +6,25 @@ import (
 	"strconv"
 )
 
-// What liars claim about links.
+// The false claims that Byzantine members can make about links.
 const (
 	lieNothing  = iota // they drop, but their link states are true
-	lieTogether        // links among them, which both ends claim
-	lieAlone           // links of theirs to everybody, which the other ends do not claim
+	lieTogether        // false links among themselves, which both ends claim
+	lieAlone           // false links to all members, which the other ends do not claim
 	lies
 )
 
 var lieNames = [lies]string{"none", "among liars", "to everybody"}
 
-// LiesRow says which share of frames between honest members arrived.
+// LiesRow holds the fraction of frames between honest members that arrived.
 type LiesRow struct {
 	Degree float64 `json:"degree"`
 	Faulty int     `json:"faulty"`
 	Lie    string  `json:"lie"`
 	Pairs  int     `json:"pairs"`
-	// Believed is by one shortest path, if links that one end claims counted.
+	// Believed is the result for one shortest path, if a link counted when only one end claims it.
 	Believed float64 `json:"believed"`
-	// By protocols/overlay: first, second and third attempt.
+	// These are the results of the first, second and third attempt of protocols/overlay.
 	Path  float64 `json:"path"`
 	Paths float64 `json:"paths"`
 	Flood float64 `json:"flood"`
@@ -55,8 +55,8 @@ func (r LiesResult) Table() Table {
 	return t
 }
 
-// Lies lets Byzantine members draw routes to themselves by claims about links, and
-// drop what comes. Link states and routes are those of protocols/overlay.
+// Lies simulates Byzantine members that attract routes with false link states, and then drop the frames. It uses the
+// link states and routes of protocols/overlay.
 func Lies(o GraphOptions, progress Progress) LiesResult {
 	r := LiesResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
 	for _, degree := range o.Degrees {
@@ -72,7 +72,7 @@ func Lies(o GraphOptions, progress Progress) LiesResult {
 
 func liesRow(o GraphOptions, degree float64, b, lie int) LiesRow {
 	row := LiesRow{Degree: degree, Faulty: b, Lie: lieNames[lie]}
-	// The same graphs and liars for every lie.
+	// Every kind of false claim is tested with the same graphs and the same Byzantine members.
 	rng := rand.New(seeded(o.Seed, "lies", o.Members, degree, b))
 	var count lieCount
 	for run := range o.Runs {
@@ -111,7 +111,7 @@ func (c *lieCount) add(d lieCount) {
 func lieOnce(g graph, seed uint64, order []int, b, lie int) (count lieCount) {
 	f := newFleet(g, seed, b)
 	faulty := make([]bool, g.size())
-	view := newGraph(g.size()) // if one side's word counted
+	view := newGraph(g.size()) // the graph if one end's claim were enough
 	for _, l := range g.links() {
 		view.link(l[0], l[1])
 	}

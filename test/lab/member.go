@@ -44,14 +44,13 @@ func decodeNote(b []byte) (note, bool) {
 	return note{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint16(b[9:]), strings.TrimRight(string(b[11:19]), " "), string(b[19:])}, true
 }
 
-// handed is a message that a channel handed up, with the author that the
-// application believes in.
+// handed is a message that a channel has delivered, with the author to which the application attributes it.
 type handed struct {
 	author string
 	note   note
 }
 
-// member is an honest end.
+// member is an honest endpoint.
 type member struct {
 	name string
 	node node
@@ -69,7 +68,7 @@ type pending struct {
 	acked bool
 }
 
-// post hands in a message.
+// post sends a message.
 func (m *member) post(now protocols.Time, to, text string) effects {
 	m.number++
 	p := &pending{to: to, note: note{number: m.number, author: m.name, text: text}}
@@ -105,7 +104,7 @@ func (m *member) deadline() protocols.Time {
 	return d
 }
 
-// hand takes what the channel opened, and answers it.
+// hand receives a decrypted message, and acknowledges it.
 func (m *member) hand(now protocols.Time, list []opened) (out effects) {
 	for _, o := range list {
 		if n, ok := decodeNote(o.body); ok {

@@ -23,7 +23,7 @@ type Cell struct {
 	Sent      int    `json:"sent"`
 }
 
-// Breach reports whether mallory achieved more than silence.
+// Breach reports whether mallory achieved more than blocking messages.
 func (c Cell) Breach() bool { return strings.ToUpper(c.Outcome) == c.Outcome && c.Outcome[0] >= 'A' }
 
 // Matrix is the result of Multihop.
@@ -72,7 +72,7 @@ func Multihop(seed uint64, progress Progress) Matrix {
 	return m
 }
 
-// seeded is randomness of its own for each purpose.
+// seeded returns a separate random source for each purpose.
 func seeded(seed uint64, purpose ...any) *rand.ChaCha8 {
 	h := fnv.New128a()
 	fmt.Fprint(h, seed, "/", fmt.Sprint(purpose...))
@@ -87,7 +87,7 @@ const (
 	fromBob   = 4
 )
 
-// within50 is a moment within 50 ms.
+// within50 returns a random time within 50 ms.
 func within50(r *rand.Rand) protocols.Time { return protocols.Time(r.IntN(50)) }
 
 func runCell(seed uint64, p Pattern, a Attack) Cell {
@@ -112,7 +112,7 @@ func runCell(seed uint64, p Pattern, a Attack) Cell {
 		t.after(within50(t.rng), func() { t.post("alice", "bob", fmt.Sprintf("alice %d", i+1)) })
 	}
 	for i := range fromBob {
-		// Bob has nothing to say at first, so alice is the initiator. Then he has.
+		// Bob sends nothing at first, so that alice is the initiator.
 		t.after(3_000+within50(t.rng), func() { t.post("bob", "alice", fmt.Sprintf("bob %d", i+1)) })
 	}
 	t.run()
@@ -122,7 +122,7 @@ func runCell(seed uint64, p Pattern, a Attack) Cell {
 	return t.judge(p, a)
 }
 
-// view is whom a member believes to have which keys.
+// view returns a member's view of the other members' keys.
 func (t *trial) view(name string) map[string]card {
 	view := maps.Clone(t.roster)
 	if other := map[string]string{"alice": "bob", "bob": "alice"}[name]; other != "" && t.pattern.hearsay {
@@ -131,8 +131,7 @@ func (t *trial) view(name string) map[string]card {
 	return view
 }
 
-// restart gives a member a new process: its channels are gone, what it sent and got
-// is not.
+// restart simulates a restart of a member. Its channels are lost, but its sent and received messages are kept.
 func (t *trial) restart(name string) {
 	t.boots[name]++
 	t.members[name].node = t.pattern.make(t.people[name], t.view(name), t.boots[name], t.random)
@@ -143,7 +142,7 @@ func (t *trial) post(from, to, text string) {
 	t.do(m.post(t.Now, to, text), m)
 }
 
-// judge says what mallory achieved.
+// judge determines what mallory has achieved.
 func (t *trial) judge(p Pattern, a Attack) Cell {
 	cell := Cell{Pattern: p.Name, Attack: a.Name}
 	type from struct{ author, text string }
@@ -169,7 +168,7 @@ func (t *trial) judge(p Pattern, a Attack) Cell {
 		for _, h := range t.members[name].handed {
 			what := from{h.author, h.note.text}
 			switch to, ok := sent[what]; {
-			case h.author == "mallory": // says what she likes in her own name
+			case h.author == "mallory": // she may send anything in her own name
 			case !ok:
 				forge = true
 			case to != name:

@@ -24,7 +24,7 @@ func TestMatrix(t *testing.T) {
 	docblock.Check(t, page, "multihop", bold(Multihop(1, nil)), *update)
 }
 
-// bold is the matrix with what mallory achieved standing out.
+// bold returns the matrix with mallory's successes in bold.
 func bold(m Matrix) string {
 	table := m.Table()
 	for i := range table.Rows {
@@ -37,8 +37,8 @@ func bold(m Matrix) string {
 	return table.Markdown()
 }
 
-// What binds the intended member to the session is never read, forged, repeated or
-// misled, whatever the seed; and it delivers unless mallory lets nothing through.
+// A pattern that binds the session to the intended member resists reading, forgery, replay and misdirection with every
+// random seed. It delivers all messages unless mallory blocks everything.
 func TestIntendedMemberIsSafe(t *testing.T) {
 	silenced := []string{"drop all", "misroute", "swap keys"}
 	for seed := range *seeds {
@@ -62,7 +62,7 @@ func TestIntendedMemberIsSafe(t *testing.T) {
 	}
 }
 
-// Each weaker pattern falls to the attack that it is there to show, with every seed.
+// Each weaker pattern is broken by its corresponding attack, with every random seed.
 func TestWeakPatternsFall(t *testing.T) {
 	for _, test := range []struct{ pattern, attack, achieved string }{
 		{"none", "forward", "READ"},

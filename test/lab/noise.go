@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// check is what an end compares after a handshake that tells it a static key.
+// check is the way in which an endpoint verifies a static key that it has received in a handshake.
 type check int
 
 const (
@@ -53,11 +53,11 @@ const (
 const (
 	helloAgain  = 1_000  // a handshake message is repeated, then after twice as long
 	helloFresh  = 10_000 // and given up for a new handshake
-	deafAfter   = 8_000  // nothing opened on a session that is sent on: a new handshake
+	deafAfter   = 8_000  // a new handshake begins if a sending session receives nothing for this long
 	maxAttempts = 8      // unfinished handshakes of one session number
 )
 
-// noiseNode is a member that speaks a recipe with each of its peers.
+// noiseNode is a member that uses one recipe with all of its peers.
 type noiseNode struct {
 	recipe recipe
 	self   person
@@ -77,12 +77,12 @@ type noisePeer struct {
 	sessions []*noiseSession
 	current  *noiseSession
 	waiting  [][]byte
-	heard    protocols.Time // something opened, or a session was made
+	heard    protocols.Time // when a packet was last decrypted, or the session was created
 	sent     protocols.Time // the first message since then; Never: none
 }
 
-// attempt is an unfinished handshake: its messages, and the seed of its randomness.
-// Any state of it can be made again, which a bad message cannot spoil.
+// attempt is an unfinished handshake: its messages and its random seed. Any earlier state can be rebuilt from them, so
+// an invalid message cannot corrupt the handshake.
 type attempt struct {
 	initiator bool
 	session   uint32
@@ -110,7 +110,7 @@ type noiseSession struct {
 	counter    uint64
 	window     window
 	confirmed  bool
-	hello      *attempt // the last handshake message is repeated until something opens
+	hello      *attempt // the last handshake message is resent until a packet is decrypted
 }
 
 func newNoiseNode(r recipe, self person, directory map[string]card, rng *rand.ChaCha8) *noiseNode {
@@ -132,7 +132,7 @@ func (n *noiseNode) random() (seed [32]byte) {
 	return seed
 }
 
-// knows reports whether the pattern wants one end to know the other's key before.
+// knows reports whether the pattern requires one end to know the other end's static key in advance.
 func (r recipe) knows(initiator bool) bool {
 	if initiator {
 		return slices.Contains(r.pattern.ResponderPreMessages, noise.MessagePatternS)
@@ -149,7 +149,7 @@ func (p *noisePeer) begin(initiator bool, session uint32) *attempt {
 	return &attempt{initiator: initiator, session: session, seed: p.n.random()}
 }
 
-// state is the handshake as it stands after the log.
+// state rebuilds the handshake state by replaying the logged messages.
 func (p *noisePeer) state(a *attempt) *noise.HandshakeState {
 	if p.n.recipe.live && a.live != nil {
 		return a.live
@@ -204,8 +204,7 @@ func (p *noisePeer) write(now protocols.Time, a *attempt, message []byte) ([]byt
 	return packet, nil
 }
 
-// read takes a handshake message. One that is refused changes nothing, unless the
-// state is live.
+// read processes a handshake message. A rejected message changes nothing, unless recipe.live is set.
 func (p *noisePeer) read(now protocols.Time, a *attempt, body []byte) (early []byte, ok bool) {
 	i := len(a.log)
 	hs := p.state(a)
@@ -227,7 +226,7 @@ func (p *noisePeer) read(now protocols.Time, a *attempt, body []byte) (early []b
 	return payload, true
 }
 
-// accept compares a static key that the handshake brought.
+// accept verifies a static key that was received in the handshake.
 func (p *noisePeer) accept(static, payload []byte) (rest []byte, ok bool) {
 	if p.n.recipe.check == checkNothing {
 		return payload, true
@@ -273,8 +272,8 @@ func vouched(static, payload []byte) (identity [32]byte, rest []byte, ok bool) {
 	return identity, payload[32+ed25519.SignatureSize:], ok
 }
 
-// open makes the session of a finished handshake. The sender of its last message knows
-// nothing of the other yet, but that it could have been there.
+// open creates the session of a finished handshake. The sender of the last handshake message has no confirmation yet
+// that its peer has the session.
 func (p *noisePeer) open(now protocols.Time, a *attempt, there, back *noise.CipherState) {
 	s := &noiseSession{number: a.session, seal: there, open: back, hello: a}
 	if !a.initiator {
@@ -284,7 +283,7 @@ func (p *noisePeer) open(now protocols.Time, a *attempt, there, back *noise.Ciph
 		s.sealAt, s.openAt = s.seal.Cipher(), s.open.Cipher()
 	}
 	a.done = s
-	// The responder of two messages may have answered a repetition.
+	// In a two-message handshake, the responder may have answered a replay.
 	s.confirmed = a.initiator || len(p.n.recipe.pattern.Messages) == 3
 	p.sessions = append(p.sessions, s)
 	if len(p.sessions) > maxAttempts {
@@ -335,7 +334,7 @@ func (p *noisePeer) ask(now protocols.Time, early []byte, out *effects) {
 	first, err := p.write(now, p.asking, early)
 	if err != nil {
 		p.asking = nil
-		return // an impostor without the keys that it takes
+		return // an impostor that lacks the required keys
 	}
 	out.packets = append(out.packets, packet{p.n.self.name, p.name, first, 0})
 }
@@ -475,7 +474,7 @@ func (n *noiseNode) tick(now protocols.Time) (out effects) {
 				out.packets = append(out.packets, packet{n.self.name, p.name, a.last, 1})
 			}
 		}
-		// The last of three messages: nobody answers it, but data does.
+		// The third handshake message gets no response. The first data packet confirms it.
 		if s := p.current; s != nil && s.hello != nil && s.hello.initiator && len(s.hello.log) == 3 && now >= s.hello.next {
 			s.hello.repeat(now)
 			out.packets = append(out.packets, packet{n.self.name, p.name, s.hello.last, 1})

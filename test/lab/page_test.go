@@ -45,7 +45,7 @@ func TestPageShowsItsFiles(t *testing.T) {
 	}
 }
 
-// The files are what the code says: all of them with -full, one line always.
+// The CSV files must match the results of the code. The test checks one line by default, and all lines with -full.
 func TestFilesAreOfThisCode(t *testing.T) {
 	if !*full {
 		reach := pageReach

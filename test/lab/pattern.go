@@ -12,19 +12,19 @@ import (
 	"github.com/frostfed/frostfed/protocols/sealed"
 )
 
-// Pattern is a column of the matrix: how two members protect what others forward.
+// Pattern is a column of the matrix. It defines how two members protect the messages that other members forward.
 type Pattern struct {
 	Name string `json:"name"`
 	Says string `json:"says"`
 	// make builds one end.
 	make func(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) node
-	// recipe is empty for what is not made of Noise here.
+	// recipe is empty for patterns that this package does not build from Noise.
 	recipe recipe
 	real   bool // protocols/sealed
 	plain  bool
 	// claimed: the application reads the author out of the message.
 	claimed bool
-	// hearsay: mallory brought the members each other's keys.
+	// hearsay is true if the members have learnt each other's keys from mallory.
 	hearsay bool
 }
 
@@ -62,7 +62,7 @@ func Patterns() []Pattern {
 	}
 }
 
-// handshake reports whether a packet belongs to a handshake, and its place in there.
+// handshake reports whether a packet is a handshake message, and its position in the handshake.
 func (p Pattern) handshake(raw []byte) (place int, ok bool) {
 	switch {
 	case p.plain || len(raw) < helloHeader:

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// card is what others know of a member.
+// card holds the public keys of a member.
 type card struct {
 	static   [32]byte // X25519
 	identity [32]byte // Ed25519
@@ -38,21 +38,20 @@ func newPerson(name string, rng *rand.ChaCha8) person {
 	return p
 }
 
-// as is the person under another's name, with its own keys.
+// as returns a copy of the person with another name and the same keys.
 func (p person) as(name string) person {
 	p.name = name
 	return p
 }
 
-// packet is what one end wants carried to another. try is how often it, or what it
-// is about, was sent before.
+// packet is an outgoing packet. try counts the earlier attempts to send the packet or its content.
 type packet struct {
 	from, to string
 	body     []byte
 	try      int
 }
 
-// opened is what a channel hands up, with the name it gives to the sender.
+// opened is a message that a channel has decrypted, with the sender that the channel reports.
 type opened struct {
 	from string
 	body []byte
@@ -68,7 +67,7 @@ func (e *effects) add(f effects) {
 	e.opened = append(e.opened, f.opened...)
 }
 
-// node is the channels of one member with all others.
+// node manages one member's channels with all other members.
 type node interface {
 	send(now protocols.Time, to string, message []byte, try int) effects
 	step(now protocols.Time, from string, raw []byte) effects

@@ -1,6 +1,6 @@
 package lab
 
-// A Progress is told how many of an experiment's parts are done, after each part. It may be nil.
+// A Progress is called after each part of an experiment with the number of finished parts. It may be nil.
 type Progress func(done, total int)
 
 func (p Progress) report(done, total int) {

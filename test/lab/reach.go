@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Ways to reach a member over others of whom some are Byzantine.
+// These are the ways to reach a member through forwarders, some of which are Byzantine.
 const (
 	wayPath  = iota // one shortest path
 	wayPaths        // b+1 disjoint paths
@@ -26,8 +26,8 @@ type GraphOptions struct {
 	Runs    int       // random graphs: of Reach for each degree, of Lies for each degree, b and lie
 }
 
-// ReachRow is what became of broadcasts on the graphs of one degree with b silent
-// members. Shares are of all graphs.
+// ReachRow holds the results of broadcasts on graphs of one degree with b silent members. Each value is a fraction of
+// all graphs.
 type ReachRow struct {
 	Degree       float64 `json:"degree"`
 	Connectivity float64 `json:"connectivity"` // mean vertex connectivity
@@ -38,12 +38,12 @@ type ReachRow struct {
 	Flood float64 `json:"flood"`
 	CPA   float64 `json:"cpa"`
 	Dolev float64 `json:"dolev"`
-	// Graphs on which any two honest members reach each other wherever the b are:
-	// connectivity above b with keys, above 2b without.
+	// These are the fractions of graphs on which any two honest members can communicate, wherever the b faulty members
+	// are. That needs a connectivity above b with signatures, and above 2b without.
 	AlwaysKeyed float64 `json:"always_keyed"`
 	AlwaysDolev float64 `json:"always_dolev"`
-	// Forged is the share of honest members that believe a lie in the name of an
-	// honest one, if there is one faulty member more than Dolev's way was built for.
+	// Forged is the fraction of honest members that accept a forged message if there is one more faulty member than
+	// Dolev's protocol was configured for.
 	Forged float64 `json:"forged"`
 }
 
@@ -68,8 +68,7 @@ func (r ReachResult) Table() Table {
 	return t
 }
 
-// Reach broadcasts on random graphs. Between members, delivery is what the way gives;
-// above it run Bracha's rules with the quorums of the product.
+// Reach simulates Bracha's broadcast with frostfed's quorums on random graphs, once for each way of forwarding.
 func Reach(o GraphOptions, progress Progress) ReachResult {
 	r := ReachResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
 	for _, degree := range o.Degrees {
@@ -106,7 +105,7 @@ func Reach(o GraphOptions, progress Progress) ReachResult {
 				if connectivity[i] > 2*b {
 					dolev++
 				}
-				// One more, of those that are not the pretended dealer.
+				// Choose one more faulty member, which must not be the impersonated dealer.
 				lied, asked := lieToDolev(g, order[:b+1], order[b+1], b)
 				forged, targets = forged+lied, targets+asked
 			}
@@ -122,8 +121,7 @@ func Reach(o GraphOptions, progress Progress) ReachResult {
 	return r
 }
 
-// reaches says, for each pair, whether what p sends arrives at q if the faulty ones
-// are silent, and whether q can believe it.
+// reaches computes, for each pair p and q, whether q receives and accepts p's message if the faulty members are silent.
 func reaches(g graph, faulty []bool, b, way int) [][]bool {
 	n := g.size()
 	to := make([][]bool, n)
@@ -167,8 +165,8 @@ func honest(path []int, faulty []bool) bool {
 	return len(path) > 0
 }
 
-// certified is the certified propagation algorithm: a member believes its neighbour
-// the source, and what b+1 neighbours believe.
+// certified runs the certified propagation algorithm. A member accepts a message that comes directly from the source,
+// or that b+1 of its neighbours have accepted.
 func certified(g graph, faulty []bool, source, b int) []bool {
 	believes := make([]bool, g.size())
 	believes[source] = true
@@ -227,8 +225,8 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 	return true
 }
 
-// lieToDolev lets liars pretend that dealer sent something: each passes it on as if it
-// had come over a path of its own. It counts who believes it.
+// lieToDolev makes the faulty members forge a message of dealer. Each of them forwards the message as if it had arrived
+// over a separate path. lieToDolev counts the members that accept the message.
 func lieToDolev(g graph, liars []int, dealer, b int) (lied, asked int) {
 	out := make([]bool, g.size())
 	out[dealer] = true // it knows what it sent, and passes nothing on

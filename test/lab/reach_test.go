@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// E2: flooding with keys reaches exactly those that honest members connect, and what
-// needs more reaches no more.
+// E2: signed flooding reaches exactly the members that are connected through honest members. The stricter methods never
+// reach more members.
 func TestWaysAreOrdered(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	for range 60 {
@@ -41,7 +41,7 @@ func TestWaysAreOrdered(t *testing.T) {
 				if kappa > 2*b && !by[wayDolev][p][q] {
 					t.Fatalf("connectivity %d, %d faulty, and Dolev does not get from %d to %d", kappa, b, p, q)
 				}
-				// What certified propagation brings also came over b+1 disjoint paths.
+				// A message that certified propagation delivers also arrives over b+1 disjoint paths.
 				if by[wayCPA][p][q] && !by[wayDolev][p][q] {
 					t.Fatalf("CPA from %d to %d, and not Dolev", p, q)
 				}
@@ -63,8 +63,8 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// E2: the flood of protocols/overlay reaches exactly those that honest members
-// connect. E3: b+1 disjoint routes in the sender's view deliver, whatever is claimed.
+// E2: flooding in protocols/overlay reaches exactly the members that are connected through honest members. E3: if the
+// sender's view has b+1 disjoint routes, the frame arrives despite any false link states.
 func TestLies(t *testing.T) {
 	o := GraphOptions{Seed: 2, Members: 9, Degrees: []float64{2.5, 5}, Faulty: []int{1, 2}, Runs: 2}
 	if *full {
@@ -111,7 +111,7 @@ func TestCost(t *testing.T) {
 			by[row.Topology] = row
 		}
 	}
-	// SEND, ECHO and READY take a link each; of 20 ms.
+	// SEND, ECHO and READY each cross one link of 20 ms.
 	if by["direct"].Latency != 60 {
 		t.Errorf("direct: %d ms", by["direct"].Latency)
 	}

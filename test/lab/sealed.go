@@ -11,9 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/sealed"
 )
 
-// sealedNode is protocols/sealed. Its packets are carried without the
-// signed frames of package overlay, so that the forwarder may say what it likes about
-// where they come from.
+// sealedNode runs protocols/sealed. Its packets travel without the signed frames of package overlay, so the forwarder
+// can forge their source.
 type sealedNode struct {
 	machine *sealed.Machine
 	self    string

@@ -86,7 +86,7 @@ func (m *Market) isLocked(sequence uint32, since bitcoin.Height) bool {
 	return int64(m.Height()+1-since) < delay
 }
 
-// verify runs the scripts of a transaction if the market is configured to. Strangers have no keys, so inputs that
+// verify runs the scripts of a transaction if the market is configured to. Third parties have no keys, so inputs that
 // spend their outputs always pass.
 func (m *Market) verify(e *entry) error {
 	if !m.cfg.VerifyScripts || m.trusted[e.id] || m.trusted[e.tx.WitnessHash()] {

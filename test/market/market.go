@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// Subsidy is what a coinbase pays to a stranger, unless the test chooses its outputs.
+	// Subsidy is the amount that a coinbase pays to a third party, unless the test chooses its outputs.
 	Subsidy bitcoin.Sat = 50 * 100_000_000
 
 	// FirstTime is the timestamp of block 1 in Unix seconds, unless the market has a clock.
@@ -31,7 +31,7 @@ const (
 
 // Config describes a market. The zero value is valid.
 type Config struct {
-	// VerifyScripts runs the scripts of every transaction that is not a stranger's. That costs about 0.3 ms of
+	// VerifyScripts runs the scripts of all transactions except those of third parties. That costs about 0.3 ms of
 	// processor time for each input. Without it, a transaction needs no witnesses.
 	VerifyScripts bool
 
@@ -50,17 +50,18 @@ type Market struct {
 	chain  []*block                  // the best chain; the index is the height
 	blocks map[chainhash.Hash]*block // all blocks, including those that have left the best chain
 
-	// coins holds every output of the best chain, spent or not, and the outputs that strangers own from the beginning.
+	// coins holds every output of the best chain, spent or not, and the initial outputs of third parties.
 	coins map[wire.OutPoint]Coin
 
 	// confirmed holds the height of each transaction of the best chain.
 	confirmed map[chainhash.Hash]bitcoin.Height
 
-	// trusted holds the transactions whose scripts need not run: those of strangers by their ID, and those that have
-	// been verified by their witness ID.
+	// trusted holds the transactions whose scripts need not run: third-party transactions by txid, and already verified
+	// transactions by wtxid.
 	trusted map[chainhash.Hash]bool
 
-	// prioritised holds the strangers' payments. Miners take them at any fee, so that tests need not price them.
+	// prioritised holds the payments of third parties. Blocks include them at any fee, so that tests need not price
+	// them.
 	prioritised map[chainhash.Hash]bool
 
 	pool mempool
@@ -168,7 +169,7 @@ func (m *Market) Balance(script []byte) (sum bitcoin.Sat) {
 
 // A Template describes a block. The zero value is an ordinary block.
 type Template struct {
-	// Coinbase holds the outputs of the coinbase. Without any, it pays the Subsidy to a stranger.
+	// Coinbase holds the outputs of the coinbase. If it is empty, the coinbase pays the Subsidy to a third party.
 	Coinbase []*wire.TxOut
 
 	// Txs come first in the block. They must be valid, but need not be standard or pay a fee.

@@ -12,13 +12,13 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// strangersFee is the fee of a stranger's payment. Miners take such a payment at any fee.
+// strangersFee is the fee of a third party's payment. Blocks include such a payment at any fee.
 const strangersFee = 1000
 
-// fundingScript locks the outputs that strangers own from the beginning. Any witness spends them.
+// fundingScript locks the initial outputs of third parties. Any witness spends them.
 var fundingScript = Script("stranger")
 
-// Script returns a P2WPKH script that belongs to a stranger with a name. Nobody has its key.
+// Script returns the P2WPKH script of a named third party. Nobody has its key.
 func Script(name string) []byte {
 	hash := sha256.Sum256([]byte(name))
 	return append([]byte{txscript.OP_0, txscript.OP_DATA_20}, hash[:20]...)
@@ -36,8 +36,8 @@ func Address(name string) string {
 // Output returns an output that pays a value to a script.
 func Output(script []byte, value bitcoin.Sat) *wire.TxOut { return wire.NewTxOut(int64(value), script) }
 
-// Fund returns a new unspent output of a stranger, which counts as part of the genesis block. Any witness spends it,
-// so it can be the foreign input of a PSBT.
+// Fund returns a new UTXO of a third party, which counts as part of the genesis block. Any witness spends it, so it can
+// be the foreign input of a PSBT.
 func (m *Market) Fund(value bitcoin.Sat) Coin {
 	*m.serial++
 	outpoint := wire.OutPoint{Hash: sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(*m.serial)))}
@@ -45,13 +45,14 @@ func (m *Market) Fund(value bitcoin.Sat) Coin {
 	return m.coins[outpoint]
 }
 
-// Pay puts a stranger's payment into the mempool, and returns the output that pays the script. See [Market.PayMany].
+// Pay puts a third party's payment into the mempool, and returns the output that pays the script. See [Market.PayMany].
 func (m *Market) Pay(script []byte, value bitcoin.Sat) wire.OutPoint {
 	return wire.OutPoint{Hash: m.PayMany(Output(script, value)).TxHash()}
 }
 
-// PayMany puts a stranger's transaction with exactly these outputs into the mempool. It need not be standard, so it can
-// hold dust. The next ordinary block takes it, whatever the fees are. PayMany panics if the transaction is invalid.
+// PayMany puts a third party's transaction with exactly these outputs into the mempool. The transaction need not be
+// standard, so it can contain dust. The next ordinary block includes it at any fee. PayMany panics if the transaction
+// is invalid.
 func (m *Market) PayMany(outputs ...*wire.TxOut) *wire.MsgTx {
 	sum := bitcoin.Sat(strangersFee)
 	for _, out := range outputs {
@@ -67,8 +68,8 @@ func (m *Market) PayMany(outputs ...*wire.TxOut) *wire.MsgTx {
 	return tx
 }
 
-// Spend returns a transaction of version 2 that counts as correctly signed, whoever owns its inputs. So it can also be
-// a theft. The caller submits or mines it.
+// Spend returns a version 2 transaction that counts as correctly signed for any inputs, so it can simulate a theft. The
+// caller submits or mines it.
 func (m *Market) Spend(inputs []wire.OutPoint, outputs ...*wire.TxOut) *wire.MsgTx {
 	return m.Trust(newTx(2, inputs, outputs))
 }
@@ -79,8 +80,9 @@ func (m *Market) Trust(tx *wire.MsgTx) *wire.MsgTx {
 	return tx
 }
 
-// DoubleSpend returns a transaction that pays the first input of a transaction to a stranger. Give it to
-// [Market.Reorg] or [Market.MineBlock]. It panics unless that transaction is in the mempool or the best chain.
+// DoubleSpend returns a transaction that spends the first input of a transaction to a third party. Pass it to
+// [Market.Reorg] or [Market.MineBlock]. DoubleSpend panics unless the original transaction is in the mempool or the
+// best chain.
 func (m *Market) DoubleSpend(txid chainhash.Hash) *wire.MsgTx {
 	input := m.Tx(txid).TxIn[0].PreviousOutPoint
 	return m.Spend([]wire.OutPoint{input}, Output(Script("double spender"), m.coins[input].Value))
@@ -121,8 +123,8 @@ func (m *Market) Pin(output wire.OutPoint, below bitcoin.SatPerKWU) error {
 	return m.Submit(m.Child(parent.tx, output.Index, size, fee))
 }
 
-// Child returns a stranger's transaction of size vB that spends an output of a parent, such as an anchor, and pays a
-// fee from its own funds. It has the parent's version. Sizes below 200 vB are raised to the smallest possible.
+// Child returns a third party's transaction of size vB that spends an output of a parent, such as an anchor, and pays a
+// fee from its own funds. It has the parent's version. Sizes below 200 vB are raised to the smallest possible size.
 func (m *Market) Child(parent *wire.MsgTx, index uint32, size int64, fee bitcoin.Sat) *wire.MsgTx {
 	const change = 1000
 	inputs := []wire.OutPoint{{Hash: parent.TxHash(), Index: index}, m.Fund(fee + change).OutPoint}

@@ -167,7 +167,7 @@ func (p page) overlay(method string, fields proto.Message) {
 		}`, set, whole, method)
 }
 
-// address returns the i-th address of a stranger.
+// address returns the i-th address outside the federation.
 func address(t *testing.T, i byte) string {
 	t.Helper()
 	program := sha256.Sum256([]byte{i})

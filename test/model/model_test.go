@@ -26,7 +26,7 @@ var (
 
 const page = "../../docs/multi-hop.md"
 
-// What an assertion of the model says, by its text in Spin's report.
+// This map translates the text of an assertion in Spin's report into the property that it checks.
 var verdicts = []struct{ text, broken string }{
 	{"(b==", "totality"},
 	{"deliv[e]", "agreement"},
@@ -40,7 +40,7 @@ type row struct {
 	cc    string // of the compiler, apart from the usual ones
 	// broken is the property that must fail; empty: all that are checked must hold.
 	broken string
-	// heavy rows take long or much memory, quick rows seconds.
+	// Heavy rows need much time or memory. Quick rows take seconds.
 	heavy, quick bool
 }
 
@@ -67,7 +67,7 @@ var rows = []row{
 	{what: "deliver after one READY", flags: "-DREADYD=1", broken: "agreement"},
 }
 
-// result is what Spin says about a row.
+// result is Spin's result for a row.
 type result struct {
 	states int
 	broken string
@@ -222,7 +222,7 @@ func needSpin(t *testing.T) {
 var (
 	statesLine    = regexp.MustCompile(`(?m)^ *([0-9.e+]+) states, stored`)
 	assertionLine = regexp.MustCompile(`assertion violated (.*) \(at depth`)
-	// Anything of these means that the search was not complete.
+	// Any of these messages means that the search was incomplete.
 	incomplete = regexp.MustCompile(`(?i)max search depth too small|out of memory|reached -DMEMLIM|hash-array too small|VECTORSZ is too small|truncated`)
 )
 

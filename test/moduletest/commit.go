@@ -110,7 +110,7 @@ func (c *Cluster[T]) pruneBlobs(s *state) {
 	maps.DeleteFunc(c.blobs, func(hash module.Hash, _ []byte) bool { return !listed[hash] })
 }
 
-// report hands the result of each operation to whoever wanted it.
+// report passes the result of each operation to its submitter.
 func (c *Cluster[T]) report(e entry, result outcome) {
 	for i, o := range e.ops {
 		err := result.errs[i]

@@ -14,7 +14,7 @@ type Op struct {
 	Body []byte
 }
 
-// An OpKind tells how an [Op] reaches its module.
+// An OpKind specifies how an [Op] reaches its module.
 type OpKind uint8
 
 // The kinds of operations.

@@ -54,7 +54,7 @@ type process struct {
 	jobs       []pendingJob
 	unreported []module.Event // not yet shown to OnEvent
 
-	// isDirty tells that the reactors must be asked what they desire.
+	// isDirty is true if the reactors must be queried again for their operations.
 	isDirty bool
 
 	// timerAt and serviceAt are the earliest deadlines of the timers and the services, on the process's clock.

@@ -23,7 +23,7 @@ const (
 	retryDelay      = 10 * Minute
 )
 
-// A command is what one node wants from the next entry.
+// A command holds the operations that one node submits for the next entry.
 type command struct {
 	ops      []op
 	findings []finding
@@ -223,7 +223,7 @@ func (m *Member[T]) objection(r *request) error {
 	return module.ErrUndecided
 }
 
-// nextEntry applies one entry if anybody wants one, and reports whether it did.
+// nextEntry applies one entry if any node has a command, and reports whether it did.
 func (c *Cluster[T]) nextEntry() bool {
 	c.t.Helper()
 	if !c.hasQuorum() {

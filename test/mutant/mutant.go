@@ -1,5 +1,5 @@
-// Package mutant tests tests: it builds a test binary in which rules of the code can be broken by name, to see
-// that a test notices. The switches are in that binary alone. The source that is released has none.
+// Package mutant provides mutation testing. It builds a test binary in which named bugs can be switched on, to check
+// that a test detects each bug. The switches exist only in that binary, and not in the released source.
 package mutant
 
 import (
@@ -16,18 +16,19 @@ import (
 	"testing"
 )
 
-// A Mutant is a rule that can be broken.
+// A Mutant is a named bug that can be switched on.
 type Mutant struct {
 	Name    string
 	Patches []Patch
 }
 
-// A Patch replaces text that occurs exactly once in a file, whose path begins at the root of the module. Within a
-// function it holds if the mutant is on. Elsewhere it always holds, and can only add what others need, as an import.
+// A Patch replaces text that occurs exactly once in File, whose path is relative to the module root. A patch inside a
+// function applies only while its mutant is on. A patch outside a function always applies, so it should only add
+// declarations that other patches need, such as an import.
 type Patch = struct{ File, From, To string }
 
-// Build makes the binary of a package's tests, with all mutants in it, and returns its path in dir. The package is
-// named by its path from root, the root of the module; tags are those of go build. Command runs it.
+// Build compiles the tests of pkg with all mutants into dir, and returns the path of the binary. pkg is relative to
+// root, the module root, and tags are build tags. Use Command to run the binary.
 func Build(root, dir, pkg, tags string, mutants []Mutant) (string, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -88,7 +89,8 @@ func Sources(root string, mutants []Mutant) (map[string]string, error) {
 	return sources, nil
 }
 
-// switches begins each function that mutants change with their forms of its body. It also returns the package's name.
+// switches inserts, at the start of each mutated function, a conditional copy of the body for each mutant. It also
+// returns the package's name.
 func switches(source, file string, mutants []Mutant) (changed, pkg string, err error) {
 	files := token.NewFileSet()
 	tree, err := parser.ParseFile(files, file, source, parser.SkipObjectResolution)
@@ -135,7 +137,8 @@ func patch(source, file string, mutants ...Mutant) string {
 	return source
 }
 
-// Command runs a binary of Build in the folder of its package, with one mutant on. Without a name none is.
+// Command returns a command that runs a binary from Build in dir, with the named mutant on. If name is empty, all
+// mutants are off.
 func Command(binary, dir, name string, args ...string) *exec.Cmd {
 	run := exec.Command(binary, args...)
 	run.Dir, run.Env = dir, append(os.Environ(), "MUTANT="+name)
@@ -145,7 +148,8 @@ func Command(binary, dir, name string, args ...string) *exec.Cmd {
 // Case is a mutant with one patch in a File of the tested package. The test named By must fail, and print With.
 type Case = struct{ Name, By, With, File, From, To string }
 
-// Try builds the tests of the package in the current folder, pkg below root, and has each case noticed.
+// Try builds the tests of the package in the current folder, which is pkg relative to root, and checks that each case
+// is detected.
 func Try(t *testing.T, root, pkg string, cases []Case) {
 	var all []Mutant
 	for _, c := range cases {

@@ -37,13 +37,13 @@ func sitesOf(packet []byte) (from, to byte) {
 	return packet[12+1], packet[16+1]
 }
 
-// A packet that has come out at time due.
+// A packet is held until the time due.
 type packet struct {
 	data []byte
 	due  time.Time
 }
 
-// maxHeld packets are on their way; more are lost, as in a router.
+// At most maxHeld packets are in flight. Further packets are dropped, as in a router.
 const maxHeld = 1 << 14
 
 const delayTable = 100
@@ -129,7 +129,7 @@ func (d *delay) give(held <-chan packet) {
 	}
 }
 
-// Close ends it; packets on their way are lost.
+// Close stops the delay. Packets in flight are lost.
 func (d *delay) Close() error {
 	err := d.tun.Close()
 	d.wg.Wait()

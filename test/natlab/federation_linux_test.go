@@ -102,7 +102,7 @@ func (f *federation) startRelay(args ...string) string {
 	return f.relay.StartRelay(append(args, "--listen", listen)...)
 }
 
-// init makes the data folders. Each public member is a seed for the members after it.
+// init creates the data folders. Each public member is a seed node for the members after it.
 func (f *federation) init(seeds ...string) {
 	f.T.Helper()
 	for _, m := range f.Members {

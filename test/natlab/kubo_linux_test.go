@@ -96,7 +96,7 @@ func configureKubo(path string, bootstrap []*kubo) (id string, _ error) {
 	return config["Identity"].(object)["PeerID"].(string), os.WriteFile(path, text, 0o600)
 }
 
-// initAtHome makes a member with default settings, apart from its seeds and its consent to the public network.
+// initAtHome creates a member that uses the public network and the given seed nodes, with otherwise default settings.
 func (f *federation) initAtHome(m *daemons.Member, seeds ...string) {
 	f.T.Helper()
 	args := []string{"--public-network"}
@@ -185,7 +185,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 		return l.isUp() && l.seenAfter(lost.Add(time.Second))
 	})
 
-	// Nothing that the members know of each other's addresses holds now for alice.
+	// All addresses that the members have stored for alice are now stale.
 	for _, m := range f.Members {
 		m.Kill()
 	}
@@ -202,7 +202,7 @@ func TestMembersPunchAHoleThroughAStockRelay(t *testing.T) {
 	f.await("both are connected directly", f.isBest)
 }
 
-// startPair starts a federation of two members behind NATs, whose only seed is a kubo node.
+// startPair starts a federation of two members behind NATs, whose only seed node is a kubo node.
 func startPair(t *testing.T, name string, alice, bob Access) *federation {
 	t.Helper()
 	needKubo(t)

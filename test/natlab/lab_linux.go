@@ -18,8 +18,7 @@ type Site struct {
 
 // Lab is a backbone and sites.
 type Lab struct {
-	// Backbone is the router between the sites. A server that runs on it is reached
-	// by all, also over cuts.
+	// Backbone is the router between the sites. All sites can reach a server on it, even during a partition.
 	Backbone *Node
 
 	sites []*site
@@ -35,12 +34,11 @@ type site struct {
 	network      int // of the link to the backbone; see outside
 }
 
-// maxSites have addresses.
+// maxSites is the number of sites for which the address plan has room.
 const maxSites = 200
 
-// New builds a laboratory in the sandbox. The name, of at most 8 letters, tells
-// its namespaces from those of others. Each packet between two sites takes oneWay
-// longer than the machine needs.
+// New builds a laboratory in the sandbox. name has at most 8 letters, and distinguishes its namespaces from those of
+// other laboratories. Each packet between two sites is delayed by oneWay.
 func New(name string, oneWay time.Duration, sites ...Site) (*Lab, error) {
 	if len(sites) > maxSites {
 		return nil, fmt.Errorf("%d sites; at most %d have addresses", len(sites), maxSites)
@@ -77,13 +75,13 @@ func newNode(lab, name string, forwards bool) (*Node, error) {
 		return nil, fmt.Errorf("ip netns add: %w: %s", err, firstLine(out))
 	}
 	values := map[string]string{
-		// Nobody else can have an address, and an address must be usable at once.
+		// Addresses cannot collide here and must be usable immediately, so duplicate address detection is off.
 		"ipv6/conf/all/accept_dad": "0", "ipv6/conf/default/accept_dad": "0",
 		"ipv4/conf/all/rp_filter": "0", "ipv4/conf/default/rp_filter": "0",
 	}
 	if !forwards {
-		// A host, whose operator has read docs/run/network.md. Without it Linux sends
-		// packets that are too large for ever, when nobody says that they are.
+		// Hosts probe the path MTU, as docs/run/network.md advises. Otherwise Linux keeps resending packets that are
+		// too large if no ICMP error arrives.
 		values["ipv4/tcp_mtu_probing"] = "1"
 	}
 	if forwards {
@@ -111,7 +109,7 @@ func inside(i int, a Access, v6 bool) (router, host netip.Prefix) {
 	return netip.MustParsePrefix(fmt.Sprintf(format, i, 1)), netip.MustParsePrefix(fmt.Sprintf(format, i, 2))
 }
 
-// whole holds every global address that a site may have.
+// whole covers all global addresses that a site may have.
 func (s *site) whole(v6 bool) netip.Prefix {
 	if v6 {
 		return netip.MustParsePrefix(fmt.Sprintf("2600:51:%x::/48", s.index))
@@ -190,9 +188,8 @@ func (l *Lab) connect(s *site, v6 bool) error {
 	return s.router.nft(ruleset(s.access(v6), router.Addr(), host.Addr()))
 }
 
-// Renumber takes the addresses of the site's link to the backbone and gives it
-// others, as a provider does: flows that were translated to the old address are
-// cut without a word to the other end.
+// Renumber gives a site new public addresses, as an internet provider might. Connections from the old address break
+// without any notice to the other end.
 func (l *Lab) Renumber(name string) error {
 	s := l.site(name)
 	old := s.network
@@ -224,8 +221,8 @@ func (l *Lab) BlockUDP(name string) error {
 		}`))
 }
 
-// Narrow makes the link of a site to the backbone take packets of 1280 bytes at most, and
-// keeps both ends from saying so: whoever sends larger ones hears nothing.
+// Narrow sets the MTU of a site's link to the backbone to 1280 bytes, and suppresses the ICMP errors. Larger packets
+// are then dropped silently.
 func (l *Lab) Narrow(name string) error {
 	s := l.site(name)
 	for _, n := range []*Node{l.Backbone, s.router} {
@@ -241,7 +238,7 @@ func (l *Lab) Narrow(name string) error {
 	return errors.Join(l.Backbone.ip("-force", fmt.Sprintf("link set w%d mtu 1280", s.index)), s.router.ip("-force", "link set wan0 mtu 1280"))
 }
 
-// Lossy makes the backbone lose one in so many packets from and to a site, by chance.
+// Lossy makes the backbone drop a random fraction of the packets from and to a site.
 func (l *Lab) Lossy(name string, oneIn int) error {
 	s := l.site(name)
 	var rules strings.Builder
@@ -256,17 +253,17 @@ func (l *Lab) Lossy(name string, oneIn int) error {
 		}`))
 }
 
-// Lost is how many packets were lost since Lossy.
+// Lost returns the number of packets that were dropped since Lossy was called.
 func (l *Lab) Lost() (int, error) { return l.Backbone.counter("loss", "lost") }
 
 // cut is a direction in which packets are lost.
 type cut struct {
 	from, to *site
-	what     string // of nftables; everything if empty
+	what     string // an nftables match; empty matches all packets
 }
 
-// Cut makes the backbone lose every packet from one site to another, until Heal.
-// Nobody is told: no RST, no ICMP.
+// Cut makes the backbone drop every packet from one site to another, until Heal is called. It sends no RST and no ICMP
+// error.
 func (l *Lab) Cut(from, to string) error {
 	l.cuts = append(l.cuts, cut{from: l.site(from), to: l.site(to)})
 	return l.lose()
@@ -310,7 +307,7 @@ func (l *Lab) lose() error {
 // Host is the machine at a site.
 func (l *Lab) Host(site string) *Node { return l.site(site).host }
 
-// Outside is the address under which others see the host of a site.
+// Outside returns the public address of a site's host.
 func (l *Lab) Outside(name string, v6 bool) netip.Addr {
 	s := l.site(name)
 	if s.access(v6).translates() {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// claim is what a kind of access is.
+// claim is the expected behaviour of a kind of access.
 type claim struct {
 	access Access
 	is     Behaviour
@@ -29,7 +29,7 @@ var families = []struct {
 	v6   bool
 }{{"IPv4", false}, {"IPv6", true}}
 
-// TestAccess shows that each kind of access does what it claims.
+// TestAccess checks that each kind of access behaves as expected.
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	sites := []Site{{"one", Public, Public}, {"two", Public, Public}}
@@ -61,9 +61,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// punchable reports whether two hosts can meet that dial each other at the addresses
-// under which a third saw them: not if one has another port for each remote, and
-// the other lets nobody in but whom it dialed.
+// punchable reports whether hole punching can connect two hosts. It cannot if one NAT uses a different port for each
+// destination, and the other NAT accepts packets only from addresses that its host has dialed.
 func punchable(a, b Behaviour) bool {
 	met := func(a, b Behaviour) bool {
 		return a.Mapping == EndpointIndependent || b.Filtering == EndpointIndependent
@@ -71,8 +70,7 @@ func punchable(a, b Behaviour) bool {
 	return met(a, b) && met(b, a)
 }
 
-// TestPunch shows which pairs can connect by TCP at all, with plain sockets: what
-// can be asked of libp2p.
+// TestPunch checks with plain sockets which pairs can connect over TCP. That is the best that libp2p can achieve.
 func TestPunch(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
@@ -118,7 +116,7 @@ func TestPunch(t *testing.T) {
 	}
 }
 
-// TestDelay: what crosses the backbone takes its time, both ways.
+// TestDelay checks that the backbone delays packets in both directions.
 func TestDelay(t *testing.T) {
 	t.Parallel()
 	const oneWay = 20 * time.Millisecond
@@ -143,7 +141,7 @@ func TestDelay(t *testing.T) {
 	}
 }
 
-// TestCuts: cuts lose packets in the direction they should, and end.
+// TestCuts checks that a cut drops packets only in the given direction, and only until it is healed.
 func TestCuts(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
@@ -193,7 +191,7 @@ func TestCuts(t *testing.T) {
 	}
 }
 
-// TestSandbox: nothing is on a network but what the laboratory made.
+// TestSandbox checks that the sandbox has no network apart from the laboratory's.
 func TestSandbox(t *testing.T) {
 	l := newLab(t, "sandbox", time.Millisecond, Site{"a", Public, Public})
 	names, err := os.ReadDir("/run/netns")

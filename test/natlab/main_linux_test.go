@@ -18,7 +18,7 @@ var full = flag.Bool("full", false, "federations too, not only the laboratory it
 // missing says why the laboratory cannot be built here.
 var missing error
 
-// What the sandbox, which has no network to fetch modules from, is given.
+// These variables pass prebuilt programs into the sandbox, which has no network from which to fetch modules.
 const (
 	scratchEnv = "FROSTFED_NATLAB_SCRATCH" // folder with the program frostfed, a list of its sources, and data
 	bitcoinEnv = "FROSTFED_NATLAB_BITCOIN" // the program bitcoind, or else btcd
@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// outside builds what federations run, and runs the tests in the sandbox.
+// outside builds the programs that the federations need, and then runs the tests in the sandbox.
 func outside() (code int, err error) {
 	if testing.Short() {
 		return 0, fmt.Errorf("%w; left out by -short", ErrUnsupported)

@@ -18,16 +18,16 @@ type Access string
 
 // Kinds of access.
 const (
-	None       Access = ""           // not at all
-	Public     Access = "public"     // the host has a global address, and anybody can reach it
-	Firewall   Access = "firewall"   // the host has a global address, and only answers come in
+	None       Access = ""           // no connectivity
+	Public     Access = "public"     // the host has a global address, and accepts inbound connections
+	Firewall   Access = "firewall"   // the host has a global address, but only responses are let in
 	Preserving Access = "preserving" // masquerade that keeps ports; endpoint-independent mapping, address and port-dependent filtering
-	Remapping  Access = "remapping"  // the same, with another port outside
-	FullCone   Access = "fullcone"   // endpoint-independent mapping and filtering, another port outside
+	Remapping  Access = "remapping"  // like Preserving, but the external port differs
+	FullCone   Access = "fullcone"   // endpoint-independent mapping and filtering; the external port differs
 	Symmetric  Access = "symmetric"  // a new random port for each remote address and port; filtering by both
 )
 
-// translates reports whether addresses inside are other than outside.
+// translates reports whether the router translates addresses.
 func (a Access) translates() bool {
 	return a == Preserving || a == Remapping || a == FullCone || a == Symmetric
 }
@@ -82,7 +82,7 @@ func ruleset(a Access, outside, inside netip.Addr) string {
 	return replaceTable(family, "access", filter.String())
 }
 
-// replaceTable is nftables for a table that holds exactly this, whatever it held.
+// replaceTable returns nftables commands that replace the whole content of a table.
 func replaceTable(family, name, body string) string {
 	return fmt.Sprintf("table %[1]s %[2]s\ndelete table %[1]s %[2]s\ntable %[1]s %[2]s {%[3]s\n}\n", family, name, body)
 }

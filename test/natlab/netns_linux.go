@@ -57,7 +57,7 @@ func (n *Node) do(f func() error) error {
 // Start starts a command inside the namespace.
 func (n *Node) Start(cmd *exec.Cmd) error { return n.Do(cmd.Start) }
 
-// sysctls sets what lies below /proc/sys/net.
+// sysctls sets kernel parameters under /proc/sys/net.
 func (n *Node) sysctls(values map[string]string) error {
 	return n.Do(func() error {
 		for name, value := range values {
@@ -69,7 +69,7 @@ func (n *Node) sysctls(values map[string]string) error {
 	})
 }
 
-// nft loads rules inside the namespace, all or none.
+// nft loads rules atomically inside the namespace.
 func (n *Node) nft(rules string) error {
 	cmd := exec.Command("nft", "-f", "-")
 	cmd.Stdin = strings.NewReader(rules)
@@ -96,7 +96,7 @@ func (n *Node) run(cmd *exec.Cmd) error {
 	return nil
 }
 
-// DialContext is that of a net.Dialer inside the namespace.
+// DialContext is like net.Dialer.DialContext, but dials from inside the namespace.
 func (n *Node) DialContext(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	var dialer net.Dialer
 	err = n.Do(func() error {

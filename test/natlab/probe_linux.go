@@ -23,24 +23,24 @@ const (
 	AddressAndPortDependent Dependence = "address and port-dependent"
 )
 
-// Behaviour is what a probe saw of the access of a host.
+// Behaviour is the NAT behaviour that a probe has observed.
 type Behaviour struct {
 	Mapping, Filtering Dependence
 	KeepsPort          bool
 }
 
-// probeTimeout is far more than a packet takes; what is filtered must take less.
+// probeTimeout is far longer than a packet needs to arrive.
 const probeTimeout = 5 * time.Second
 
-// filteredAfter without an answer a TCP connection is taken as filtered. It must be
-// far more than there and back takes.
+// A TCP connection counts as filtered if it gets no response within filteredAfter, which must be far longer than a
+// round trip.
 const filteredAfter = time.Second
 
-// punchTimeout lets a request be sent again, after a second, if the first came
-// before the other end had opened its own NAT.
+// punchTimeout allows for one retransmission after a second, in case the first SYN arrives before the other NAT has
+// opened.
 const punchTimeout = 3 * time.Second
 
-// ProbeUDP finds out how the host at one site reaches two public ones.
+// ProbeUDP determines the NAT behaviour of a site by sending UDP packets to two public sites.
 func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 	var conns []net.PacketConn
 	defer func() {
@@ -79,7 +79,7 @@ func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 		return from.(*net.UDPAddr).AddrPort(), nil
 	}
 
-	// The first packet of a host waits until it has found its router, and would be overtaken below.
+	// A host's first packet waits for address resolution, so later packets could overtake it.
 	if _, err := b.WriteTo([]byte("."), a1.LocalAddr()); err != nil {
 		return Behaviour{}, err
 	}
@@ -90,8 +90,7 @@ func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 	if err != nil {
 		return Behaviour{}, err
 	}
-	// The backbone keeps packets in order: once the one that must pass has come, the
-	// others were filtered.
+	// The backbone keeps packets in order. Once the packet that must pass has arrived, any missing packet was filtered.
 	out := Behaviour{Filtering: AddressAndPortDependent, KeepsPort: at1.Port() == Port}
 	for _, c := range []net.PacketConn{b, a2, a1} {
 		if _, err := c.WriteTo([]byte("!"), net.UDPAddrFromAddrPort(at1)); err != nil {
@@ -208,9 +207,8 @@ func (l *Lab) ProbeTCP(site, first, second string, v6 bool) (Behaviour, error) {
 	return out, nil
 }
 
-// Punch tries to connect the hosts of two sites by TCP from both ends at once,
-// towards where the host of a third site, which is public, saw them. It returns
-// whether they met.
+// Punch tries TCP hole punching between the hosts of two sites. Both hosts dial at once, using the addresses that a
+// public third site has observed. Punch reports whether they connected.
 func (l *Lab) Punch(one, other, witness string, v6 bool) (bool, error) {
 	listener, err := l.Host(witness).listen(v6, 0)
 	if err != nil {
@@ -237,8 +235,7 @@ func (l *Lab) Punch(one, other, witness string, v6 bool) (bool, error) {
 		defer accepted.Close()
 		seen = append(seen, accepted.RemoteAddr().String())
 	}
-	// Either the two requests cross and make one connection, or one is late and
-	// meets the listener.
+	// Either the two SYNs cross in a simultaneous open, or the later SYN reaches the listener.
 	met := make(chan bool)
 	for i, end := range ends {
 		go func() {

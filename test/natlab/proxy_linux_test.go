@@ -100,7 +100,7 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 	f.wantNowhere("the proxy's password", []byte(proxyPassword))
 }
 
-// wantNowhere checks that no data folder and no log of any node holds the secret.
+// wantNowhere checks that the secret appears in no data folder and in no log.
 func (f *federation) wantNowhere(what string, secret []byte) {
 	f.T.Helper()
 	f.must(filepath.WalkDir(f.scratch, func(path string, entry fs.DirEntry, err error) error {

@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrUnsupported says that this machine cannot hold a laboratory, and what it
-// would need.
+// ErrUnsupported means that this machine cannot run a laboratory.
 var ErrUnsupported = errors.New("needs root or user namespaces, iproute2, nftables and /dev/net/tun")
 
 // insideEnv marks the process that runs in the sandbox.
@@ -21,8 +20,8 @@ const insideEnv = "FROSTFED_NATLAB_INSIDE"
 // Inside reports whether this process is the one in the sandbox.
 func Inside() bool { return os.Getenv(insideEnv) != "" }
 
-// Supported returns ErrUnsupported, and why, unless a sandbox is available and a
-// laboratory be built in it.
+// Supported returns an error that wraps ErrUnsupported unless this machine can create a sandbox and build a laboratory
+// in it.
 func Supported() error {
 	runtime.LockOSThread() // see Sandbox
 	defer runtime.UnlockOSThread()
@@ -37,13 +36,12 @@ func Supported() error {
 	return fmt.Errorf("%w: %w", ErrUnsupported, err)
 }
 
-// Sandbox runs this program again, with the same arguments and also env, as the
-// first process of its own mount, network and process namespaces, and returns its
-// exit code. When that process ends, or this one is killed, the kernel kills all
-// that was started in the sandbox and takes down every interface and rule. As
-// another user than root it takes a user namespace, where those are allowed.
+// Sandbox runs this program again, with the same arguments and the additional variables env, as the first process of
+// new mount, network and PID namespaces. It returns that process's exit code. When either process ends, the kernel
+// kills everything in the sandbox and removes its interfaces and rules. For a user other than root, Sandbox also needs
+// a user namespace.
 func Sandbox(env ...string) (code int, err error) {
-	// The death signal is sent when the thread ends that started the process.
+	// The kernel sends the parent-death signal when the thread that started the process ends.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd := sandboxed("run", os.Args[1:]...)
@@ -72,7 +70,7 @@ func sandboxed(purpose string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Prepare must be the first call inside the sandbox. A trial ends in it.
+// Prepare must be the first call inside the sandbox. In the trial run of Supported, Prepare does not return.
 func Prepare() error {
 	err := prepare()
 	if os.Getenv(insideEnv) != "trial" {
@@ -94,7 +92,7 @@ func prepare() error {
 		source, target, kind string
 		flags                uintptr
 	}{
-		{"none", "/", "", unix.MS_REC | unix.MS_PRIVATE}, // what follows is seen by nobody else
+		{"none", "/", "", unix.MS_REC | unix.MS_PRIVATE}, // keeps the following mounts private to this namespace
 		{"proc", "/proc", "proc", 0},
 		{"tmpfs", "/run", "tmpfs", 0}, // iproute2 keeps the names of namespaces there
 	} {
@@ -105,7 +103,7 @@ func prepare() error {
 	return nil
 }
 
-// try builds the smallest laboratory that has everything in it.
+// try builds a minimal laboratory that uses every required kernel feature.
 func try() error {
 	for _, tool := range []string{"ip", "nft"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -128,7 +128,7 @@ func replace(ctx context.Context, t *testing.T, members []*node, old *node, name
 	check(t, "Invite", err)
 	newcomer := newNode(t, name)
 	check(t, "Join as "+name, frostfed.Join(newcomer.config, invitation))
-	newcomer.open(ctx, t, nil) // the invitation tells it whom to dial
+	newcomer.open(ctx, t, nil) // the invitation contains the addresses to dial
 
 	each(t, "Replace "+old.name, staying, func(n *node) error { return n.Replace(ctx, old.name, newcomer.card) })
 	each(t, "wait until "+name+" has entered", append(staying, newcomer), func(n *node) error {

@@ -33,7 +33,7 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 	// The founders keep copies of their folders, as dishonest members would.
 	copies := backUp(ctx, t, founders)
 
-	// Replaced founders keep running, and their validators go on approving everything.
+	// Replaced founders keep running, and their validators continue to approve everything.
 	members := slices.Clone(founders)
 	for i, name := range []string{"erin", "frank", "grace", "heidi"} {
 		members[i] = replace(ctx, t, members, founders[i], name)

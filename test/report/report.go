@@ -44,11 +44,11 @@ type pkg struct {
 	passed, failed, skipped int
 }
 
-// failure is what a test, or a package, printed that failed.
+// failure is the output of a failed test or package.
 type failure struct {
 	name       string
 	output     []string
-	unfinished bool // the process died under it
+	unfinished bool // the process ended while the test was running
 }
 
 // test is a test, subtest, example or fuzz target that has not ended.
@@ -62,8 +62,7 @@ func newReport(out io.Writer) *report {
 	return &report{out: out, packages: map[string]*pkg{}, builds: map[string][]string{}, reasons: map[string]int{}}
 }
 
-// read takes all events. Lines that are none (a tool that prints to standard
-// output) are passed on.
+// read processes all events. It passes through lines that are not events, such as the output of a tool.
 func (r *report) read(events io.Reader) error {
 	lines := bufio.NewReader(events)
 	for {
@@ -118,8 +117,7 @@ func (r *report) take(e event) {
 	}
 }
 
-// take follows one test. A test with subtests is a heading, not a test: it counts
-// only if it fails while all its subtests pass.
+// take processes an event of a test. A test with subtests is counted only if it fails while all its subtests pass.
 func (p *pkg) take(e event, reasons map[string]int) {
 	t := p.tests[e.Test]
 	if t == nil {
@@ -225,7 +223,7 @@ func (r *report) summary() {
 	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 }
 
-// again prints failures in so few lines that the end of a log tells what to look for.
+// again repeats the failures briefly, so that the end of a long log shows them.
 func (r *report) again() {
 	const most = 5
 	for _, f := range r.failures[:min(most, len(r.failures))] {
@@ -239,8 +237,8 @@ func (r *report) again() {
 	}
 }
 
-// inShort is why the process died, or else the last that the test said. That is
-// nothing if only its subtests failed.
+// inShort returns the reason why the process died, or else the test's last message. The result is empty if only
+// subtests have failed.
 func (f failure) inShort() failure {
 	const most = 5
 	var said []string
@@ -262,7 +260,7 @@ func (f failure) inShort() failure {
 	case dead:
 		said = said[:min(most, len(said))]
 	case f.unfinished:
-		said = nil // another one killed the process
+		said = nil // another test crashed the process
 	default:
 		said = said[max(0, len(said)-most):]
 	}
@@ -276,7 +274,7 @@ var (
 	noise = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |FAIL$|FAIL\t|PASS$|ok  \t|coverage: )`)
 )
 
-// unprefixed takes off where a line was logged.
+// unprefixed removes the file name and line number from a logged line.
 func unprefixed(line string) string { return line[len(logged.FindString(line)):] }
 
 // skipReason is what the test logged last, with its continuation lines.

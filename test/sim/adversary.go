@@ -306,7 +306,7 @@ func (a *agent) sendRelay(to *Node) {
 	}
 }
 
-// speak sends each member a command with the next sequence number, which includes what the Core wants to say.
+// speak sends each member a command with the next sequence number. The command includes the Core's pending operations.
 func (a *agent) speak() {
 	if a.node.process == nil {
 		return

@@ -135,8 +135,8 @@ func TestEachTacticHasItsEffect(t *testing.T) {
 	}
 }
 
-// TestEvidenceOfRealCheatingVerifiesForAnOutsider checks rule M3: each kind of cheating leaves a file that convinces
-// somebody who knows nothing else, the cheat goes, and the key signs on.
+// TestEvidenceOfRealCheatingVerifiesForAnOutsider checks rule M3: each kind of cheating produces a file that an
+// outsider can verify without other data. The cheating member is removed, and the key can still sign.
 func TestEvidenceOfRealCheatingVerifiesForAnOutsider(t *testing.T) {
 	for _, c := range []struct {
 		tactic Tactic
@@ -187,8 +187,8 @@ func TestCheatedReceiverThatIsOfflineComplainsWhenItReturns(t *testing.T) {
 	wantSignature(t, victim, "k")
 }
 
-// TestBlockerIsNamedAndOverdueAfterThreeDays checks rule M3: a member that keeps talking but never acknowledges is
-// named at once and goes after three days, while signing goes on.
+// TestBlockerIsNamedAndOverdueAfterThreeDays checks rule M3: a member that keeps sending but never acknowledges is
+// identified immediately and removed after three days, while signing continues.
 func TestBlockerIsNamedAndOverdueAfterThreeDays(t *testing.T) {
 	hour, day, tuning := timeouts()
 	w := found(t, Config{Founders: 5, Tuning: tuning})

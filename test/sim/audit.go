@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 )
 
-// worthSweeping is a value from which a coin is worth its fee in every market of the simulator.
+// worthSweeping is a value above which a UTXO is worth its fee in every market of the simulator.
 const worthSweeping = BTC / 20
 
 // An audit checks what happens to the money. It learns from the log which transactions exist, and takes all else from
@@ -107,7 +107,7 @@ func (a *audit) record(event module.Event) {
 	}
 }
 
-// addKey derives the addresses of a new key. The coins at all older keys must now move (L4).
+// addKey derives the addresses of a new key. The UTXOs of all older keys must now be swept (L4).
 func (a *audit) addKey(key keys.Key) {
 	a.keys = append(a.keys, must(bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)))
 	for _, coin := range a.unspent(treasury.Name) {
@@ -119,7 +119,7 @@ func (a *audit) addKey(key keys.Key) {
 	a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Pool})
 }
 
-// derive returns the script of an address, and counts its coins as the federation's from now on.
+// derive returns the script of an address, and counts its UTXOs as the federation's from now on.
 func (a *audit) derive(key int, path bitcoin.Path) []byte {
 	added := address{script: must(a.keys[key].Derive(path)).Script, account: treasury.Name, key: key}
 	if path.Branch == bitcoin.Pool {

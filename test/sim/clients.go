@@ -55,7 +55,7 @@ func newClients(e *economy) clients {
 	}
 }
 
-// A Payout is a list or a PSBT that somebody wants to be paid. No two rows of a world have the same payee.
+// A Payout is a list or a PSBT that a client has requested. No two rows in a world have the same payee.
 type Payout struct {
 	Reference string
 
@@ -70,7 +70,7 @@ type Payout struct {
 	approvers  byte
 	approvedBy []*Node
 
-	// isDropped is true from the operators' wish to drop it.
+	// isDropped is true once the operators have decided to drop the payout.
 	isDropped bool
 
 	askedAt Time
@@ -105,7 +105,7 @@ func (w *World) addressOf(key int) []byte {
 	return w.economy.audit.derive(key, bitcoin.Path{Branch: bitcoin.Receive, Index: w.random.Uint32N(margin)})
 }
 
-// Deposit lets a stranger pay to a script. The next block takes the payment.
+// Deposit makes a third party pay to a script. The next block includes the payment.
 func (w *World) Deposit(script []byte, amount bitcoin.Sat) wire.OutPoint {
 	outpoint := w.Market().Pay(script, amount)
 	w.logf("a stranger pays %v in %v", amount, outpoint)
@@ -115,7 +115,7 @@ func (w *World) Deposit(script []byte, amount bitcoin.Sat) wire.OutPoint {
 	return outpoint
 }
 
-// DepositToNewAddress lets a member reserve an address, and a stranger pay to it.
+// DepositToNewAddress makes a member reserve an address, and a third party pay to it.
 func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
 	token, isPaid := fmt.Sprintf("%x", w.randomBytes(8)), false
 	isNeeded := func() bool { return !isPaid && !n.isGone && !w.ledger.hasLeft(n) }
@@ -181,7 +181,7 @@ func (p *Payout) list() bitcoin.PayoutList {
 	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.Reference, p.payees))
 }
 
-// demand asks for a payout, and sets its deadline (L2). A PSBT ends unpaid if its coin is double-spent.
+// demand requests a payout, and sets its deadline (L2). A PSBT ends unpaid if its input is double-spent.
 func (c *clients) demand(p *Payout) *Payout {
 	c.world.logf("a client wants %q with %d rows (PSBT: %v)", p.Reference, len(p.payees), p.isPSBT)
 	c.require(fmt.Sprintf("%q is paid (L2)", p.Reference), paymentLimit, func() bool {
@@ -214,7 +214,7 @@ func (p *Payout) pursue() {
 	})
 }
 
-// request returns the request for the payout. A PSBT spends the largest coin that is free in a node's state.
+// request returns the request for the payout. A PSBT spends the largest unreserved UTXO in a node's state.
 func (p *Payout) request(n *Node) []byte {
 	if !p.isPSBT {
 		return must(treasury.PayoutRequest(p.list(), 0, nil))
@@ -334,8 +334,8 @@ func (c *clients) hasApproved(n *Node, request module.RequestID) bool {
 	return slices.Contains(c.approvals[request], n) && !c.wasPaused(n, c.openedIn[request])
 }
 
-// validateSpend runs the node's validator. It approves drafts, and the exact rows of a payout that a client wants. The
-// validator of a faulty node approves everything.
+// validateSpend runs the node's validator. It approves drafts, and the exact rows of a payout that a client has
+// requested. The validator of a faulty node approves everything.
 func (n *Node) validateSpend(event approval.Validate) {
 	w, c := n.world, &n.world.economy.clients
 	n.after(n.slowness(w.cfg.Validators), func() {

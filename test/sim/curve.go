@@ -2,5 +2,5 @@
 
 package sim
 
-// hasRealCurve tells whether signatures are valid for Bitcoin, so that the market can verify scripts.
+// hasRealCurve is true if signatures are valid for Bitcoin, so that the market can verify scripts.
 const hasRealCurve = true

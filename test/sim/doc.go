@@ -1,12 +1,12 @@
 // Package sim runs whole federations of [core.Core] in virtual time, with real cryptography. Everything that happens
-// follows from [Config], so a seed repeats a failure exactly.
+// follows from [Config], so a random seed reproduces a failure exactly.
 //
 // A [World] holds the nodes, their disks and links, and the people who run them. A test gives it work, such as
 // [World.Sign] or [World.Join], disturbs it, such as with [Node.Crash] or [World.Partition], and lets time pass with
 // [World.Run] or [World.Settle].
 //
 // A world with [Money] also has a Bitcoin network of package market, clients who deposit and ask for payouts, and
-// optionally bonds and a mining pool with its keeper. It keeps its own books, from the chain and the clients' wishes.
+// optionally bonds and a mining pool with its keeper. It keeps its own books, from the chain and the clients' requests.
 //
 // The world itself checks the federation's guarantees, and fails the test at the first violation. It checks safety
 // after every step. Each piece of work comes with a deadline, which runs while the network is calm, whatever the

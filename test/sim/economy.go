@@ -167,7 +167,7 @@ func (n *Node) call(name string, input func(module.Local) module.Effects) {
 	})
 }
 
-// wake tells the running process that its Bitcoin node has changed.
+// wake notifies the running process that its Bitcoin node has changed.
 func (n *Node) wake() {
 	n.call(chain.Name, func(module.Local) module.Effects {
 		n.Core.Bitcoin.ChainReactor.Wake()

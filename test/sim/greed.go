@@ -96,8 +96,8 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 	cmd.Ops = append(cmd.Ops, statementOp(wallet.Name, isPausedWithoutReason))
 }}
 
-// Embezzle opens well-formed requests that no honest member wants or that only some approve, and repeats those that
-// have been paid.
+// Embezzle opens well-formed requests that no honest member or only some honest members approve, and repeats requests
+// that have been paid.
 var Embezzle = Tactic{Name: "embezzle", command: func(a *agent, cmd *command) {
 	if a.takesChance() && len(a.world.economy.audit.keys) > 0 {
 		cmd.Ops = append(cmd.Ops, a.greedyOp())
@@ -153,7 +153,7 @@ var Exit = Tactic{Name: "exit", mine: func(a *agent) {
 	}
 }}
 
-// SendDust lets a stranger pay many tiny amounts to the federation's addresses, some of them below the dust limit.
+// SendDust makes a third party pay many tiny amounts to the federation's addresses, some of them below the dust limit.
 func (w *World) SendDust(count int) {
 	audit := &w.economy.audit
 	var outputs []*wire.TxOut
@@ -168,8 +168,8 @@ func (w *World) SendDust(count int) {
 	w.Market().PayMany(outputs...)
 }
 
-// DoubleSpend takes back a stranger's confirmed payment by a reorganisation. It reports whether that was possible,
-// which it is not once the payment is final.
+// DoubleSpend reverses a third party's confirmed payment by a reorganisation. It returns false if that is impossible,
+// for example because the payment is final.
 func (w *World) DoubleSpend(deposit wire.OutPoint) bool {
 	depth := w.Market().Depth(deposit.Hash)
 	return depth > 0 && depth < chain.FinalDepth && w.Reorg(depth, w.Market().DoubleSpend(deposit.Hash))

@@ -275,5 +275,5 @@ func vouchPreimage(signer module.MemberID, digest, ref, partials []byte) []byte 
 	return append([]byte(tag), hash[:]...)
 }
 
-// isLinkState reports whether a frame of package overlay tells with whom its source is connected.
+// isLinkState reports whether a frame of package overlay lists the links of its source.
 func isLinkState(frame []byte) bool { return frame[1] == 2 }

@@ -37,7 +37,7 @@ func wantPaid(t *testing.T, w *World, payouts ...*Payout) (blocks int) {
 	return int(w.Market().Height() - start)
 }
 
-// wantSwept checks that the current key holds every coin of the treasury that is worth moving.
+// wantSwept checks that the current key holds every UTXO of the treasury that is worth moving.
 func wantSwept(t *testing.T, w *World) {
 	t.Helper()
 	w.Settle()
@@ -101,8 +101,8 @@ func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testi
 	}
 }
 
-// TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt checks that nothing is paid afresh while the lost coin can
-// return, and that the wait ends afterwards.
+// TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt checks that the payout is not paid again while the
+// double-spent deposit can still confirm, and that the wait ends afterwards.
 func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	deposit := w.Deposit(w.Address(), 5*BTC)
@@ -120,8 +120,8 @@ func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 	wantPaid(t, w, payout)
 }
 
-// TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed requests for unknown keys, coins and payments
-// are skipped or refused, and that a faulty member moves no money and no fee rate.
+// TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed requests for unknown keys, UTXOs and payments
+// are skipped or refused, and that a faulty member can neither move funds nor change the fee rate.
 func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
 	skipped, ended := collect[replica.Skipped](w, w.Nodes[1]), collect[replica.Ended](w, w.Nodes[1])
@@ -202,7 +202,7 @@ func TestWhoeverCanSignCanAlsoRunTheLog(t *testing.T) {
 }
 
 // TestMemberThatRefusesEverythingIsVotedOutAndRefunded checks that operators can remove a member that stays online and
-// leaves no proof. Payouts go on meanwhile, and it is not fined.
+// produces no evidence. Payouts continue meanwhile, and the member is not fined.
 func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
 	refuser := w.Nodes[0]

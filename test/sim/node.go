@@ -60,7 +60,7 @@ type Node struct {
 	// isReplaced is true once the operators have asked to admit another node in its place.
 	isReplaced bool
 
-	// isAsleep is true while the node is off for so long that the federation must go on without it.
+	// isAsleep is true while the node is offline for so long that the federation must continue without it.
 	isAsleep bool
 
 	// release is the newest version of the board that its next process can run.
@@ -221,7 +221,8 @@ func (n *Node) Sleep(d Time) {
 // Backup returns a copy of the disk.
 func (n *Node) Backup() drive.Disk { return maps.Clone(n.disk) }
 
-// Restore crashes the process and replaces the disk by a backup. If isDeclared, the operator tells the next process.
+// Restore crashes the process and replaces the disk by a backup. If isDeclared is true, the next process knows that it
+// was restored.
 func (n *Node) Restore(backup drive.Disk, isDeclared bool) {
 	n.Crash()
 	n.world.logf("%v gets an old disk (declared: %v)", n, isDeclared)
@@ -360,7 +361,7 @@ func (n *Node) handle(event module.Event) {
 	}
 }
 
-// vouch tells the process that no other process runs with its identity.
+// vouch confirms to the process that no other process runs with its identity.
 func (n *Node) vouch() {
 	n.Do(func(now Time) core.Effects {
 		effects, _ := n.Core.Vouch(now) // An error means that it has no seat, and so does not abstain.

@@ -95,7 +95,8 @@ func (n *Node) isCaughtUp() bool {
 	return n.process != nil && n.applied == uint64(n.world.Entries())
 }
 
-// review lets the operator vote on an open request in due course: yes if an honest member wants it, and otherwise no.
+// review makes the operator vote on an open request after a delay: yes if an honest member has asked for it, and
+// otherwise no.
 func (n *Node) review(request replica.Request) {
 	w := n.world
 	if request.Module == boardName || isSpend(request) || !n.IsHonest() {

@@ -77,7 +77,7 @@ func (p *payment) conflictDepth() int {
 	return p.audit.conflictDepth(p.conflict, chainhash.Hash{})
 }
 
-// isExempt reports whether the payment goes on during a pause: it is a transition of the bonds, or a renewal.
+// isExempt reports whether the payment continues during a pause, because it is a transition of the bonds or a renewal.
 func (p *payment) isExempt() bool {
 	first := p.attempts[0]
 	return p.owner == bonds.Name || p.owner == hub.Name && p.audit.pool.isRenewal(first)

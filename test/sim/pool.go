@@ -308,8 +308,8 @@ func (p *miningPool) checkWills() {
 	}
 }
 
-// Perish switches all nodes off for ever, and lets so many blocks pass that all locks open. It checks that the keeper
-// pays the miners, and that each member can take its bond.
+// Perish stops all nodes permanently, and mines until all time locks have expired. It checks that the keeper pays the
+// miners, and that each member can withdraw its bond.
 func (w *World) Perish() {
 	e := w.economy
 	w.isStopped = true

@@ -44,8 +44,8 @@ func RandomConfig(seed uint64) Config {
 	return cfg
 }
 
-// Play runs a random story of work, failures and attacks that stays within the fault model, and returns the world once
-// all work is done. The adversary attacks until the end.
+// Play runs a random scenario of work, failures and attacks that stays within the fault model, and returns the world
+// once all work is done. The adversary attacks until the end.
 func Play(t testing.TB, cfg Config) *World {
 	s := &story{World: New(t, cfg)}
 	s.logf("%+v", cfg)
@@ -76,7 +76,7 @@ func Play(t testing.TB, cfg Config) *World {
 	return s.World
 }
 
-// A story is a world in which things happen at random.
+// A story is a random scenario in a world.
 type story struct {
 	*World
 
@@ -86,7 +86,7 @@ type story struct {
 
 	ambushes int
 
-	// leaving holds the nodes that the story has told to go.
+	// leaving holds the nodes that the scenario has made leave.
 	leaving []*Node
 }
 
@@ -155,7 +155,7 @@ func (s *story) stall() {
 	}
 }
 
-// sleep lets the fragile node miss much of the story. It may be removed meanwhile.
+// sleep takes the fragile node offline for much of the scenario. The node may be removed meanwhile.
 func (s *story) sleep() {
 	if n := s.fragile; n != nil && n.isCorrect() {
 		s.Settle()

@@ -28,7 +28,7 @@ func RandomMoneyConfig(seed uint64) Config {
 	return cfg
 }
 
-// Fund gives the treasury three coins of 4 BTC, and returns once no reorganisation can take them back.
+// Fund gives the treasury three UTXOs of 4 BTC, and returns once no reorganisation can reverse them.
 func (w *World) Fund() {
 	w.t.Helper()
 	for range 3 {
@@ -39,7 +39,7 @@ func (w *World) Fund() {
 	w.Settle()
 }
 
-// PlayMoney is [Play] for a world with money. The story ends with the death of all members.
+// PlayMoney is [Play] for a world with money. The scenario ends with all members stopping permanently.
 func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 	s := &moneyStory{story: &story{World: New(t, cfg)}}
 	s.logf("%+v %+v", cfg, *cfg.Money)
@@ -64,7 +64,7 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 	return s.World
 }
 
-// A moneyStory is a story about money.
+// A moneyStory is a random scenario with deposits and payouts.
 type moneyStory struct {
 	*story
 
@@ -96,7 +96,7 @@ func (s *moneyStory) drop() {
 	}
 }
 
-// deposit pays to any key. A large deposit is the first coin that payouts take, so its loss hurts.
+// deposit pays to any key. Payouts spend a large deposit first, so a double spend of that deposit affects them.
 func (s *moneyStory) deposit() {
 	amount := pick(s.World, []bitcoin.Sat{BTC / 10, 5 * BTC})
 	if s.chance(4) {
@@ -129,7 +129,7 @@ func (s *moneyStory) jam() {
 	s.pay()
 }
 
-// reorganise replaces up to 99 blocks. Each reorganisation can hold up a renewal for 200 blocks, so the story lets the
+// reorganise replaces up to 99 blocks. Each reorganisation can delay a renewal by 200 blocks, so the scenario lets the
 // federation recover in between.
 func (s *moneyStory) reorganise() {
 	e := s.economy
@@ -156,7 +156,7 @@ func (s *moneyStory) pause() {
 
 func (s *moneyStory) failNode() { s.FailBitcoinNode(s.Author(), s.draw(Range{0, 4 * blockInterval})) }
 
-// mislead lies to a member that counts among the f faulty members anyway.
+// mislead gives false chain data to a member that already counts among the f faulty members.
 func (s *moneyStory) mislead() {
 	if nodes := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() || n == s.fragile }); len(nodes) > 0 {
 		s.Mislead(pick(s.World, nodes), s.draw(Range{0, 20 * blockInterval}))

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/test/wiretap"
 )
 
-// A Signing is an application's wish for a signature on one message.
+// A Signing is an application's request for a signature on one message.
 type Signing struct {
 	Key     keys.Key
 	Message []byte

@@ -90,7 +90,8 @@ func (a *agent) randomOp() replica.Op {
 	return requestOp(kind, module.RequestID(w.random.Uint64N(uint64(w.ledger.lastRequest)+3)))
 }
 
-// copiedOp returns a recent operation from the log, sometimes with a changed byte. It avoids the wish to leave.
+// copiedOp returns a recent operation from the log, sometimes with a changed byte. It avoids the operation that leaves
+// the federation.
 func (a *agent) copiedOp() replica.Op {
 	w := a.world
 	var ops []replica.Op

@@ -1,6 +1,5 @@
-// Package stranger is a peer on a libp2p network that keeps no rules: it opens what
-// it likes, says what it likes and answers nothing unless told to. It is far cheaper
-// than a libp2p host, so that thousands of them fit into a test.
+// Package stranger implements a misbehaving libp2p peer for tests. It can open any stream and send any bytes, and by
+// default it answers nothing. It is far cheaper than a libp2p host, so a test can run thousands of them.
 package stranger
 
 import (
@@ -34,22 +33,22 @@ type Conn struct {
 	done chan struct{} // closed when the other side's streams are no longer answered
 }
 
-// Options of Dial. Its zero value is a new identity that answers nothing.
+// Options configures Dial. The zero value selects a new identity that answers nothing.
 type Options struct {
 	Identity crypto.PrivKey // nil: a new Ed25519 key
 	From     netip.Addr     // local address; zero: any
-	Dialer   Dialer         // nil: of package net, from From
+	Dialer   Dialer         // nil: a net.Dialer with the local address From
 	// Answer is given each stream that the other side opens, in a goroutine of its
 	// own. Nil: such streams stay open and unread.
 	Answer func(network.MuxedStream)
 }
 
-// Dialer is as net.Dialer.
+// Dialer is implemented by net.Dialer.
 type Dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Dial connects to a peer, all but its ID being a multiaddr of IP and TCP port.
+// Dial connects to a peer, whose address must be a multiaddr with an IP address and a TCP port.
 func Dial(ctx context.Context, to peer.AddrInfo, o Options) (*Conn, error) {
 	if len(to.Addrs) == 0 {
 		return nil, errors.New("no address to dial")
@@ -86,7 +85,7 @@ func Dial(ctx context.Context, to peer.AddrInfo, o Options) (*Conn, error) {
 		return nil, err
 	}
 	if t, ok := raw.(*net.TCPConn); ok {
-		t.SetLinger(0) // thousands that wait for late packets would use up the ports
+		t.SetLinger(0) // thousands of sockets in TIME_WAIT would exhaust the ports
 	}
 	socket, err := manet.WrapNetConn(raw)
 	if err != nil {
@@ -121,19 +120,18 @@ func (c *Conn) Close() error {
 	return err
 }
 
-// Gone is closed when the connection has ended, whoever ended it.
+// Gone returns a channel that is closed when either side has ended the connection.
 func (c *Conn) Gone() <-chan struct{} { return c.done }
 
 // header begins each negotiation of a protocol, by either side.
 const header = "/multistream/1.0.0"
 
-// OpenSilent opens a stream and never says what for.
+// OpenSilent opens a stream, and never negotiates a protocol on it.
 func (c *Conn) OpenSilent(ctx context.Context) (network.MuxedStream, error) {
 	return c.c.OpenStream(ctx)
 }
 
-// Open opens a stream and names its protocol. Whether the other side takes it shows
-// when the stream is read: what it says of that comes before what it sends.
+// Open opens a stream and proposes a protocol, without waiting for the response. Call Agreed to read the response.
 func (c *Conn) Open(ctx context.Context, id protocol.ID) (network.MuxedStream, error) {
 	s, err := c.c.OpenStream(ctx)
 	if err != nil {
@@ -152,8 +150,7 @@ func appendLine(b []byte, line string) []byte {
 	return append(append(binary.AppendUvarint(b, uint64(len(line)+1)), line...), '\n')
 }
 
-// Agreed reads what the other side says of the protocol of a stream and returns a
-// reader of what follows.
+// Agreed reads the other side's response to the proposed protocol, and returns a reader for the rest of the stream.
 func Agreed(s network.MuxedStream, id protocol.ID) (*bufio.Reader, error) {
 	r := bufio.NewReader(s)
 	for _, want := range []string{header, string(id)} {
@@ -172,8 +169,7 @@ func Agreed(s network.MuxedStream, id protocol.ID) (*bufio.Reader, error) {
 	return r, nil
 }
 
-// Protocols asks the other side for the protocols that it speaks, by the identify
-// protocol of libp2p.
+// Protocols returns the protocols that the other side supports, using libp2p's identify protocol.
 func (c *Conn) Protocols(ctx context.Context) ([]protocol.ID, error) {
 	s, err := c.Open(ctx, identify.ID)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 )
 
-// A real host takes the stranger for a peer, and hears what it says.
+// A real libp2p host accepts the connection, and receives the data that is sent on it.
 func TestStranger(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
@@ -38,7 +38,7 @@ func TestStranger(t *testing.T) {
 		Options{From: netip.MustParseAddr("127.1.2.3"), Answer: func(s network.MuxedStream) {
 			defer s.Reset()
 			select {
-			case asked <- struct{}{}: // it identifies everybody
+			case asked <- struct{}{}: // the host runs identify with every peer
 			default:
 			}
 		}})

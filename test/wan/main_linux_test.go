@@ -94,7 +94,8 @@ func run(m *testing.M) (code int, err error) {
 
 func wanted(name string) bool { return slices.Contains(strings.Split(*cases, ","), name) }
 
-// TestMeasure fails if a federation does not do its work. It judges no figure, because times depend on the machine.
+// TestMeasure fails if a federation does not complete its work. It checks no timing, because timings depend on the
+// machine.
 func TestMeasure(t *testing.T) {
 	if skipped != nil {
 		t.Skip(skipped)

@@ -1,6 +1,6 @@
-// Package wireform holds what members send to its form. The number in a channel's name says which
-// form it has: members with other numbers never meet, and members with the same one must understand
-// each other, or they take each other for faulty.
+// Package wireform checks that the wire formats of messages do not change by accident. The number in a channel's name
+// is the version of its format. Members with different versions never exchange messages on that channel. Members with
+// the same version must use the same format, or they would treat each other as faulty.
 package wireform
 
 import (
@@ -18,9 +18,8 @@ import (
 
 var write = flag.Bool("wireform", false, "write testdata/wire.txt for channels that have a new number")
 
-// Hold compares encoded messages, one of each form, with those in testdata/wire.txt of the package; a
-// subtest NAME has wire-NAME.txt. They may change only together with the names of all channels that carry
-// them.
+// Hold compares encoded messages, one of each type, with the package's testdata/wire.txt, or with wire-NAME.txt in a
+// subtest NAME. The encodings may change only if the names of all channels that carry them change too.
 func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	t.Helper()
 	var names, forms strings.Builder
@@ -56,7 +55,8 @@ func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	}
 }
 
-// Known fails the test for each channel that no stored form names. root is the path of the repository.
+// Known fails the test for each channel that appears in no stored file of encodings. root is the path of the
+// repository.
 func Known(t *testing.T, root string, channels ...protocols.Protocol) {
 	t.Helper()
 	var known []string

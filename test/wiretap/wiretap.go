@@ -1,7 +1,6 @@
-// Package wiretap is for tests: it reads what members say to each other when they
-// sign and finds a pair of nonces that is used twice. It has a decoder of its own,
-// written from the wire forms in the documents of protocols/acked and
-// protocols/frost/sign, so that it does not share their mistakes.
+// Package wiretap observes the signing messages between members in tests, and detects nonce reuse. Its decoder was
+// written independently from the documented wire formats of protocols/acked and protocols/frost/sign, so that it does
+// not share their bugs.
 package wiretap
 
 import (
@@ -25,7 +24,7 @@ const (
 	Done
 )
 
-// purpose is what a pair of nonces is made for.
+// purpose identifies the use for which a nonce pair was generated.
 type purpose struct {
 	process     int
 	coordinator protocols.NodeID
@@ -39,29 +38,29 @@ type pairs struct {
 	hash   [32]byte
 }
 
-// answer is how they were used: for which SIGN, and with which result.
+// answer records how nonces were used: the hashes of the SIGN message and of the partial signatures.
 type answer struct{ question, psigs [32]byte }
 
-// Nonces remembers what members did with their nonces.
+// Nonces records how members have used their nonces.
 type Nonces struct {
 	made  map[string]purpose    // by signer and public nonce
 	asked map[[32]byte][32]byte // SIGN by hash -> hash of the nonces that it asks for
 	used  map[pairs]answer
 }
 
-// NewNonces returns a Nonces that has heard nothing.
+// NewNonces returns an empty Nonces.
 func NewNonces() *Nonces {
 	return &Nonces{made: make(map[string]purpose), asked: make(map[[32]byte][32]byte), used: make(map[pairs]answer)}
 }
 
-// Errors of Hear that may have an innocent reason.
+// Errors of Hear that do not necessarily indicate nonce reuse.
 var (
 	ErrUnread  = errors.New("a message does not fit the documents")
 	ErrUnheard = errors.New("an answer to a SIGN that nobody was heard to send")
 )
 
-// Hear takes a message of signing from a process of a member. It returns an error if a pair of nonces is used for two
-// purposes, or answers twice with different results: two equations in the same nonces give the share away.
+// Hear records a signing message from one process of a member. It returns an error if a nonce pair is used for two
+// purposes, or yields two different partial signatures. Such reuse can reveal the member's share.
 func (n *Nonces) Hear(from protocols.NodeID, process int, to protocols.NodeID, message []byte) error {
 	s := cryptobyte.String(message)
 	var kind uint8
@@ -107,7 +106,7 @@ func (n *Nonces) Hear(from protocols.NodeID, process int, to protocols.NodeID, m
 	return nil
 }
 
-// Elements reads the list at the end of a message, after so many other bytes.
+// Elements decodes the list that begins at the offset after and ends the message.
 func Elements(message []byte, after int) (out [][]byte, ok bool) {
 	s := cryptobyte.String(message)
 	var k uint8
@@ -122,12 +121,10 @@ func Elements(message []byte, after int) (out [][]byte, ok bool) {
 	return out, true
 }
 
-// eraTag is what stands in front of each message but notices: which era it belongs
-// to.
+// eraTag is the length of the prefix that identifies a message's epoch. Notices have no such prefix.
 const eraTag = 8
 
-// Kinds returns the first byte of each message that a frame of a protocol holds
-// whole.
+// Kinds returns the first byte of each complete message in a frame of protocol p.
 func Kinds(p protocols.Protocol, frame []byte) (out []byte) {
 	tag := eraTag
 	if p == protocols.Federation {
@@ -141,10 +138,9 @@ func Kinds(p protocols.Protocol, frame []byte) (out []byte) {
 	return out
 }
 
-// Tap hears frames of a running federation. Its methods may be called from any goroutine.
+// Tap observes the frames of a running federation. Its methods may be called from any goroutine.
 type Tap struct {
-	// Signs, if set, is told of each request for which a member lets a partial
-	// signature go. It must not call the Tap.
+	// Signs, if set, is called whenever a member sends a partial signature for a request. It must not call the Tap.
 	Signs func(signer protocols.NodeID, request [32]byte)
 
 	mu     sync.Mutex
@@ -152,17 +148,17 @@ type Tap struct {
 	wrong  []error
 }
 
-// New returns a Tap that has heard nothing.
+// New returns a Tap that has observed nothing.
 func New() *Tap { return &Tap{nonces: NewNonces()} }
 
-// Err tells every use of a pair that must not be, or nil.
+// Err returns all misuses of nonces that the Tap has observed, or nil.
 func (t *Tap) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return errors.Join(t.wrong...)
 }
 
-// Answers is how often a member was seen to sign, in any of its lives.
+// Answers returns how often signer was observed to sign, across all of its restarts.
 func (t *Tap) Answers(signer protocols.NodeID) (count int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -174,8 +170,7 @@ func (t *Tap) Answers(signer protocols.NodeID) (count int) {
 	return count
 }
 
-// Frame takes a frame as one member gives it to its network, or gets it. Frames
-// may come more than once.
+// Frame records a frame that a member sends or receives. The same frame may be recorded more than once.
 func (t *Tap) Frame(from, to protocols.NodeID, p protocols.Protocol, frame []byte) {
 	if p != protocols.Sign {
 		return

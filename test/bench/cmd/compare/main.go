@@ -68,7 +68,7 @@ func run(args []string, out io.Writer) error {
 			}
 		}
 	}
-	runtime.GOMAXPROCS(1) // one thread is what is compared
+	runtime.GOMAXPROCS(1) // the comparison is single-threaded
 	floor, err := newPrimitives()
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func grouped(cases []bench.Case) [][]bench.Case {
 			groups[i] = append(groups[i], c)
 		}
 	}
-	// Operation by operation, to be read across the sizes.
+	// Sort by operation, so that the sizes of one operation are adjacent.
 	order := make(map[string]int)
 	for _, g := range groups {
 		if _, known := order[g[0].Op]; !known {
@@ -185,7 +185,7 @@ func compare(group []bench.Case, floor *primitives, rounds int, slice time.Durat
 
 func row(cells []string) string { return "| " + strings.Join(cells, " | ") + " |" }
 
-// verdict holds the ratio against the target of the operation, if it has one.
+// verdict compares the ratio with the operation's target, if there is a target.
 func verdict(c bench.Case, ratio float64) string {
 	target, ok := bench.TargetOf(c.Op, c.Size)
 	switch {
@@ -238,7 +238,7 @@ func parseSizes(list string) ([]bench.Size, error) {
 	return sizes, nil
 }
 
-// cpu names the processor where the system says it.
+// cpu returns the processor's name, if the system reports it.
 func cpu() string {
 	f, err := os.Open("/proc/cpuinfo")
 	if err != nil {

@@ -42,9 +42,8 @@ func newSubject(c bench.Case, slice time.Duration) (*subject, error) {
 	}
 }
 
-// used is the processor time of this process so far. Unlike wall time it does not
-// run on while another process has the processor. It includes the garbage
-// collector's.
+// used returns the processor time of this process so far, including garbage collection. Unlike wall time, it excludes
+// the time during which other processes run.
 func used() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -62,7 +61,7 @@ func (s *subject) run() (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", s.Name(), err)
 	}
-	runtime.GC() // garbage of the preparation is not the operation's
+	runtime.GC() // do not charge the operation for the garbage of its preparation
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	start := used()
@@ -113,8 +112,8 @@ func newPrimitives() (*primitives, error) {
 	return p, nil
 }
 
-// measure takes the best of three short slices for each primitive, of about 0.3 ms
-// each: a floor is what is possible, interruptions are not part of it.
+// measure takes the fastest of three runs of about 0.3 ms for each primitive, because a floor must exclude
+// interruptions.
 func (p *primitives) measure() {
 	var costs bench.Costs
 	for i, do := range p.do {
@@ -152,7 +151,7 @@ func median(values []float64) float64 {
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-// ratios are the pairs of one round: what disturbs a round disturbs both.
+// ratios compares the times of the same round, so that a disturbance affects both sides of a ratio.
 func ratios(a, b []float64) []float64 {
 	out := make([]float64, len(a))
 	for i := range a {
