@@ -166,11 +166,12 @@ func (a *app) adminCardCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "card",
 		Short: "Print this member's card",
-		Long: `Print this member's card: one line that binds its name to its public keys and addresses.
-It holds no secret. Send it over a channel on which the others know that it is yours.
+		Long: `Print this member's card: one signed line with its name, public keys and network
+addresses. The card holds no secret. Send it over an authenticated channel, so that the
+other operators know that it comes from you.
 
-If listen or announce has changed and the member belongs to no federation yet, the card
-is signed again. Only then is the passphrase needed.
+If the setting listen or announce has changed and the member has not joined a federation
+yet, the command signs a new card. It needs the passphrase only in that case.
 
 JSON: card, fingerprint, name, peerId, addresses.`,
 		Example: "  frostfed admin card > alice.card",

@@ -36,13 +36,13 @@ func (a *app) configCheckCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check that 'frostfed run' would start",
-		Long: `Make the checks of 'frostfed run', with the same flags and environment variables, and
-list all problems: settings, charter, seed, database, file modes, certificates and ports.
-Run it as the daemon's user. It changes nothing.
+		Long: `Run the startup checks of 'frostfed run', with the same flags and environment variables,
+and list all problems with the settings, charter, secret seed, database, file modes,
+certificates and ports. Run the command as the daemon's user. It changes nothing.
 
-The passphrase is checked only if a file or a descriptor has it. While the daemon runs,
-its database and the ports in use are not checked. The Bitcoin node and the other
-members are not contacted; 'frostfed doctor' does that.
+The passphrase is checked only if it is supplied in a file or through a file descriptor.
+While the daemon is running, the command skips the database and the ports that are in use.
+It does not contact the Bitcoin node or the other members; 'frostfed doctor' does that.
 
 JSON: file, ok, unchecked.`,
 		Example: "  frostfed admin config check && systemctl restart frostfed",
@@ -83,8 +83,9 @@ func (a *app) configShowCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
 		Short: "Print the settings, with defaults and environment applied",
-		Long: `Print config.toml with the defaults of all missing keys, and with the environment
-variables applied. The path and query of a URL are hidden, because they may hold a key.
+		Long: `Print the effective settings: config.toml, with defaults for missing settings and with the
+environment variables applied. The path and query of a URL are hidden, because they may
+contain an API key.
 
 JSON: the keys of the file.`,
 		Example: "  frostfed admin config show\n  frostfed admin config show --json | jq .policy",
@@ -131,11 +132,11 @@ func (a *app) adminPassphraseCmd() *cobra.Command {
 	var workFactor int
 	cmd := &cobra.Command{
 		Use:   "passphrase",
-		Short: "Change the passphrase of the seed",
-		Long: `Encrypt this member's seed with a new passphrase. Its keys stay the same. The daemon may
-keep running, and needs the new passphrase at its next start.
+		Short: "Change the passphrase that encrypts the secret seed",
+		Long: `Encrypt this member's secret seed with a new passphrase. The member's keys stay the same.
+The daemon may keep running, and needs the new passphrase at its next start.
 
-Old backups still open with the old passphrase, so replace them.
+Existing backups can still be decrypted with the old passphrase, so replace them.
 
 JSON: an empty object.`,
 		Example: `  frostfed admin passphrase

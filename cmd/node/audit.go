@@ -17,12 +17,12 @@ func (a *app) auditCmd() *cobra.Command {
 	var limit int32
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Show which token did what",
-		Long: `List the calls that needed more than the right to read, newest first, including the
-refused calls. A call without a result still runs, or the daemon died during it.
+		Short: "Show the audit log of API calls",
+		Long: `List the API calls that needed more than read access, newest first, including refused
+calls. If a call has no result, it is still running or the daemon died during the call.
 
-The member keeps 100,000 entries. Beyond that, the caller with the most entries loses
-its oldest entry.
+The member keeps 100,000 entries. When the audit log is full, the member drops the oldest
+entry of the caller that has the most entries.
 
 JSON: ListAuditEntriesResponse of the API.`,
 		Example: "  frostfed admin audit\n  frostfed admin audit --caller shop --limit 1000",

@@ -97,15 +97,15 @@ func (b *backupCommands) createCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create FILE",
 		Short: "Write the backup, which you need to make only once",
-		Long: `Write this member's seed, card, charter, settings and present recovery file to a new FILE,
-encrypted with the member's passphrase. The command then reads FILE back and checks it.
-The daemon may keep running.
+		Long: `Write this member's secret seed, card, charter, settings and current recovery file to a
+new FILE, encrypted with the member's passphrase. The command then reads FILE back and
+checks it. The daemon may keep running.
 
 The seed never changes, so one backup is enough. The recovery file does change: set
 recovery_copy in config.toml, so that the daemon keeps a current copy on another disk.
 
-Keep FILE and the passphrase in different places. Together they open all shares of this
-member, including future shares. See docs/run/recover.md.
+Keep FILE and the passphrase in different places. Anybody who has both can decrypt all key
+shares of this member, including shares that it receives later. See docs/run/recover.md.
 
 ` + backupJSON,
 		Example: "  frostfed backup create /media/usb/alice.backup",
@@ -153,13 +153,14 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 func (b *backupCommands) checkCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Prove that a backup opens this member's shares",
-		Long: `Decrypt a backup, verify its recovery file, and open and verify the member's share of
-every key. The command reads only the files that you name. It needs no data folder, no
-daemon and no network, so run it on another machine.
+		Short: "Check that this member's key shares can be recovered from a backup",
+		Long: `Decrypt a backup, verify its recovery file, and decrypt and verify the member's share of
+every key. The command reads only the files on its command line. It needs no data folder,
+no daemon and no network, so run it on another machine.
 
-The recovery file in a backup is as old as the backup. Give the copy from the second
-place with --recovery to check what a rescue would use today.
+The recovery file inside a backup dates from the day of the backup. To check the file that
+a rescue would use today, pass the daemon's current copy (recovery_copy in config.toml)
+with --recovery.
 
 ` + backupJSON,
 		Example: `  frostfed backup check alice.backup
@@ -188,13 +189,14 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 func (b *backupCommands) restoreCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Make a data folder from a backup",
-		Long: `Make this member's data folder from a backup. The folder must be empty or absent.
-First make sure that the old member is switched off, and stays off.
+		Short: "Recreate a data folder from a backup",
+		Long: `Recreate this member's data folder from a backup. The folder must be empty or absent.
+First make sure that the member's old daemon is stopped and cannot start again.
 
-At its next start the member knows that it was restored. It fetches the log from the other
-members, and abstains until it cannot contradict a vote that it has forgotten. If the
-other members have lost their databases too, do not start it: see 'frostfed rescue'.
+At its next start the member fetches the log from the other members. It has lost the
+record of its earlier consensus votes, so it abstains until a new vote can no longer
+conflict with them. If the other members have lost their databases too, do not start the
+daemon: see 'frostfed rescue'.
 
 ` + backupJSON,
 		Example: "  frostfed backup restore alice.backup --dir /var/lib/frostfed/member",

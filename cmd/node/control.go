@@ -38,8 +38,9 @@ func (a *app) stopCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the daemon",
-		Long: `Stop the daemon, and wait until it no longer answers. The member stays in the
-federation, and catches up at its next start. The others go on while t of them run.
+		Long: `Stop the daemon, and wait until it no longer responds. The member stays in the federation,
+and catches up at its next start. The federation keeps working as long as at least t
+members (the signing threshold) are running.
 
 JSON: an empty object.`,
 		Example: "  frostfed admin stop",
@@ -72,9 +73,10 @@ func (a *app) awaitStop(ctx context.Context) error {
 func (a *app) reloadCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "reload",
-		Short: "Have the daemon read config.toml again",
-		Long: `Have the daemon read config.toml again. It lists the changed settings that are now in
-force, and those that need a restart. If the file has a mistake, nothing changes.
+		Short: "Make the daemon reload config.toml",
+		Long: `Make the daemon reload config.toml. The command lists the changed settings that are now in
+effect, and the changed settings that need a restart. If the file contains an error, the
+daemon keeps all its old settings.
 
 JSON: ReloadResponse of the API.`,
 		Example: "  frostfed admin reload",

@@ -20,21 +20,21 @@ func (a *app) demoCmd() *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "See the life of a federation on this machine, in seconds",
-		Long: `Run a whole federation in this process. Its members find each other through the
-DHT, generate keys, refuse a tampered payout, pay, admit a newcomer by a Bitcoin
-transaction, expel a cheat, are paid at their first address again, and make an
-Ed25519 signature.
+		Short: "Run a demonstration federation on this machine, in seconds",
+		Long: `Run a complete federation in this process. Its members find each other through the DHT,
+generate keys, refuse a tampered payout, and make a payment. They then admit a new member
+with a Bitcoin transaction, expel a cheating member, receive another payment at their
+first address, and make an Ed25519 signature.
 
-The members are real. They talk over libp2p on the loopback interface, and share
-a regtest chain inside the process. Nothing leaves this machine. Each result is
+The members run the real code. They communicate over libp2p on the loopback interface, and
+share a regtest chain inside the process. No traffic leaves this machine. Each result is
 checked before it is printed, and the exit code is 0 only if all checks pass.
 
-The members' data folders are temporary, unless --dir names a new or empty folder
-for them. With --keep, the other commands work on those folders.
+The members' data folders are temporary, unless you give a new or empty folder for them
+with --dir. With --keep, you can run other frostfed commands on those folders.
 
-Releases contain no code that cheats or mines, and so no demos. Run them from the
-source code: go run ./cmd/node demo
+Release builds leave out the demos, because the demos contain code that cheats and mines
+blocks. Run them from the source code: 'go run ./cmd/node demo'.
 
 JSON: one object for each line, with event (step, fact, done or kept), text,
 seconds, and for kept the members' dirs.`,
@@ -54,9 +54,10 @@ func (a *app) demoPoolCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pool",
 		Short: "See 1,000 miners paid, even after all members have vanished",
-		Long: `Four members hold the rewards of a mining pool, and pay its miners on payday. After
-the next reward all members vanish with their keys. A keeper then pays every miner
-with the last wills that the members have signed in advance.
+		Long: `Four members hold the rewards of a mining pool, and pay its miners in the daily payment
+(payday). After the next reward, all members disappear with their keys. A keeper, which is
+a program without keys, then pays every miner by broadcasting the last wills: time-locked
+transactions that the members signed in advance.
 
 With --keep, the demo ends before the members vanish.`,
 		Example: `  frostfed demo pool
@@ -77,13 +78,13 @@ With --keep, the demo ends before the members vanish.`,
 func (a *app) demoByzantineCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "byzantine",
-		Short: "See three cheats named, convicted and expelled",
-		Long: `Three of seven members cheat, one after the other. They send a wrong partial
-signature, a bad share in a key generation, and two different broadcasts. Each is
-expelled on evidence that anybody can verify, and the signature or the key is made
-all the same.
+		Short: "See three cheating members identified and expelled",
+		Long: `Three of seven members cheat, one after the other. The first sends an invalid partial
+signature, the second sends an invalid share during key generation, and the third sends
+two different messages in one broadcast. Each is expelled on evidence that anybody can
+verify, and the honest members still complete the signature or the key.
 
-With --dir, the files of evidence stay, and the demo prints how to verify them.`,
+With --dir, the demo keeps the evidence files and prints how to verify them.`,
 		Example: `  frostfed demo byzantine
   frostfed demo byzantine --dir ./demo`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Byzantine, false) },
@@ -94,9 +95,10 @@ func (a *app) demoMultihopCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "multihop",
 		Short: "See members sign that reach each other only through other members",
-		Long: `Five members can connect only in a line. They forward for each other, generate keys
-and sign. The demo counts the frames on every link, and checks that no forwarded
-frame shows the message. docs/multi-hop.md explains the design.`,
+		Long: `Five members are connected in a line, so that each can reach only its neighbours. They
+forward messages for each other, generate keys and sign. The demo counts the frames on
+every link, and checks that no forwarded frame contains the message in plaintext.
+docs/multi-hop.md explains the design.`,
 		Example: `  frostfed demo multihop`,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Multihop, false) },
 	}
@@ -106,11 +108,12 @@ func demoNetworkCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "network",
 		Short: "See each layer of the network at work: DHT, relay, acknowledgements, forwarding, broadcast",
-		Long: `Five members meet through a seed node and the DHT. Two members listen on no address,
-and reach each other through a circuit relay. Then every link loses frames, which
-are sent again. Then firewalls leave only a line of members that forward for each
-other. Finally one member sends two different messages in one broadcast, and is
-caught by the echoes and expelled.
+		Long: `Five members find each other through a seed node and the DHT. Two members accept no
+incoming connections, and reach each other through a circuit relay. Then every link drops
+frames, and the members retransmit them. Then firewalls block all links except a line,
+along which the members forward messages for each other. Finally one member sends two
+different messages in one broadcast. The echo round detects that, and the member is
+expelled.
 
 All numbers are counted during the run. The demo needs no root and no internet.`,
 		Example: `  frostfed demo network`,

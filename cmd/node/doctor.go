@@ -23,11 +23,12 @@ func (a *app) doctorCmd() *cobra.Command {
 	o := doctor.Options{Getenv: a.env}
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find this member's problems, and the next step for each",
-		Long: `Check this member: its configuration, seed, charter and database, file modes, disk,
-recovery file and its copy, Bitcoin node and clock. If the daemon runs, also check
-the other members, whether the log moves, the limits, and all that the member waits
-for. Otherwise check the ports, and dial the seeds and the members.
+		Short: "Diagnose this member's problems, and suggest a fix for each",
+		Long: `Check this member's configuration, secret seed, charter, database, file modes, disk,
+recovery file and its copy, Bitcoin node and clock. If the daemon is running, the command
+also checks the other members, the progress of the replicated log, the resource limits,
+and everything that the member is waiting for. If the daemon is stopped, the command
+checks the ports, and dials the seed nodes and the other members.
 
 Run it on the member's machine, as the daemon's user. It needs no passphrase. The
 exit code is 1 if there is a problem; warnings do not change it.

@@ -15,8 +15,9 @@ func (a *app) eventsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "events",
 		Short: "Follow what happens, one line for each event",
-		Long: `Print what happens at this member from now on, until you interrupt the command. The first event
-says that the stream is open. Events are not stored; 'frostfed wallet history' keeps the books.
+		Long: `Print this member's events as they happen, until you interrupt the command. The first
+event confirms that the stream is open. Events are not stored; for a permanent record of
+payments, use 'frostfed wallet history'.
 
 JSON: one Event of the API on each line.`,
 		Example: "  frostfed admin events\n  frostfed admin events --json | jq -r .description",

@@ -48,25 +48,31 @@ func (a *app) foundCmd() *cobra.Command {
 		Short: "Found a federation together with other members",
 		Long: `Found a federation. Afterwards every founder starts 'frostfed run'.
 
-By code, for up to 32 founders in a call: one founder gives --name and --members, and
-reads out the code. All others run 'frostfed found' and enter it. Everybody then sees
-the terms and a check of eight digits. Compare the check by voice, or in a chat that
-you trust, and answer yes. If anybody answers no, nothing is written.
+With a founding code, up to 32 founders can do this together during a phone or video call.
+One founder passes --name and --members, and reads out the code that the command prints.
+The other founders run 'frostfed found' and enter that code. Every founder then sees the
+federation's terms and an eight-digit check number. Compare the number by voice or in a
+chat that you trust, and answer yes if it matches. If any founder answers no, nothing is
+written.
 
-The code is secret. It may end with an address, as in RM3G-...-MHKE@192.0.2.1, which you
-can replace by any name or address of that machine. For scripts, the code is read from
-standard input, and --yes skips the comparison, which trusts all who know the code.
+Keep the code secret. It may end with a network address, as in RM3G-...-MHKE@192.0.2.1,
+which you can replace by any host name or address of the same machine. Scripts pass the
+code on standard input, and can skip the comparison with --yes. With --yes, anybody who
+knows the code can take part as a founder.
 
-Founders at home, with no server, can meet through the public IPFS network. That shows
-their addresses to strangers, so the command asks once and saves the answer in
-config.toml. Without a terminal it does not ask: give --public-network.
+Founders who have no publicly reachable server can find each other through the public IPFS
+network. That reveals their IP addresses to third parties, so the command asks for
+permission once and saves the answer in config.toml. Without a terminal the command cannot
+ask, so pass --public-network.
 
-By files, for up to 128 founders: each sends the output of 'frostfed admin card' to one
-founder, who gives --name and --cards. That founder sends charter.toml back, and the
-others give --charter and compare the federation's ID.
+With files, up to 128 founders can take part. Each founder sends the output of
+'frostfed admin card' to one founder, who passes --name and --cards. That founder sends
+the resulting charter.toml to the other founders, who pass it with --charter and compare
+the federation's ID.
 
-The federation holds bitcoin unless --no-bitcoin is given, so each founder's Bitcoin
-node must be running. The founder who gives --name chooses the terms. They never change.
+The federation holds bitcoin unless --no-bitcoin is given, so each founder's Bitcoin node
+must be running. The founder who passes --name chooses the federation's terms, which
+cannot be changed later.
 
 JSON, one object for each event: event (code, compare, founded), code, check, charter.`,
 		Example: `  frostfed found --name treasury --members 5    # prints a code

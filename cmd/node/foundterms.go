@@ -60,8 +60,8 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	blocks(&p.RenewAfter, "pool-renewal", "pool: `blocks` after which a UTXO moves, which restarts its will's delay")
 	blocks(&p.Terms.WillDelay, "will-delay", "pool: `blocks` after which a last will can be sent")
 	blocks(&p.Terms.RungDelay, "rung-delay", "pool: `blocks` between two fee rates of a last will")
-	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "pool: the federation's part of each reward, in basis `points`")
-	flags.StringVar(&t.cutAddress, "cut-address", "", "pool: `address` that receives the cut")
+	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "pool: the federation's fee on each reward, in basis `points`")
+	flags.StringVar(&t.cutAddress, "cut-address", "", "pool: `address` that receives the fee set by --cut")
 	cmd.MarkFlagsRequiredTogether("cut", "cut-address")
 }
 

@@ -40,11 +40,12 @@ func (a *app) initCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init --name NAME --network NETWORK",
 		Short: "Make the data folder of a new member",
-		Long: `Make the data folder of a new member: a fresh seed that a passphrase encrypts, the
-member's card, and config.toml. Nothing that exists is changed.
+		Long: `Create the data folder of a new member. It contains a fresh secret seed, encrypted with a
+passphrase, the member's card (its name, public keys and addresses), and config.toml. The
+command never overwrites existing files.
 
-Without --chain flags, the member asks the Bitcoin Core of this user on this machine.
-Members on the same machine each need their own --dir and --port.
+Without --chain flags, the member uses the Bitcoin Core node that the same user runs on
+this machine. Members on the same machine each need their own --dir and --port.
 
 After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup create'.
 

@@ -24,17 +24,18 @@ func (a *app) joinCmd() *cobra.Command {
 	var phrase phraseFlags
 	cmd := &cobra.Command{
 		Use:   "join [INVITATION]",
-		Short: "Join a federation that exists",
-		Long: `Prepare this member to enter a federation, and print the card that its members need.
+		Short: "Join an existing federation",
+		Long: `Prepare this node to join a federation, and print its card (its name, public keys and
+addresses), which the existing members need in order to admit it.
 
-INVITATION is the line that 'frostfed member invite' prints, or a file that holds it.
-Without the argument, the command asks for the line. Get the invitation from a member
-that you trust, over a channel on which you know that it is theirs.
+INVITATION is the line that 'frostfed member invite' prints, or a file that contains the
+line. Without the argument, the command prompts for it. Get the invitation from an
+operator whom you trust, over an authenticated channel.
 
 If no member has a public address and you have no seed nodes, the command asks once whether
 to use the public IPFS network. Scripts answer with --public-network.
 
-Afterwards start 'frostfed run'. The member enters when enough members have run
+Afterwards start 'frostfed run'. This node becomes a member after enough members have run
 'frostfed member admit' with its card.
 
 JSON: charter, members, card, fingerprint.`,

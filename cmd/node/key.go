@@ -27,8 +27,10 @@ func (a *app) keyNewCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new NAME",
 		Short: "Vote to make a signer key",
-		Long: `Vote to make a signer key, which signs whatever the validators of t members approve; see
-'frostfed sign'. It has nothing to do with the treasury. Generating it needs every member online.`,
+		Long: `Vote to create a signer key: a threshold key that signs any request that t members approve
+through their validators (the application's own checks); see 'frostfed sign'. A signer key
+is independent of the treasury key, which holds the federation's funds. Every member must
+be online while the key is generated.`,
 		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519",
 	}
 	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
@@ -61,8 +63,9 @@ func (a *app) keyListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the keys",
-		Long: `List the keys. Treasury keys hold the wallet's funds, and sign only what the log decides. Signer
-keys sign what t validators approve.
+		Long: `List the federation's keys. Treasury keys hold the wallet's funds, and sign only what the
+members have agreed on in the replicated log. Signer keys sign any request that the
+validators of t members approve.
 
 JSON: ListKeysResponse of the API.`,
 		Example: "  frostfed key list",
@@ -88,8 +91,9 @@ func (a *app) keyShowCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show a public key",
-		Long: `Show a public key. A Bitcoin signer key also has a descriptor and addresses, whose funds the
-federation does not track. An Ed25519 key is also printed as PEM.
+		Long: `Show a public key. For a Bitcoin signer key, the command also prints the descriptor and
+addresses; the federation does not track funds at these addresses. An Ed25519 key is also
+printed as PEM.
 
 JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 		Example: "  frostfed key show releases\n  frostfed key show bridge --addresses 10",
@@ -138,9 +142,11 @@ func (a *app) keyRotateCmd() *cobra.Command {
 	return a.withVote(&cobra.Command{
 		Use:   "rotate",
 		Short: "Vote to give all members new shares",
-		Long: `Vote to give the same members new shares of all keys, which cannot be combined with the old shares.
-Keys and addresses stay valid. A stolen seed also gives the new shares, so replace such a member
-instead. A command that comes after the approval proposes a further rotation.`,
+		Long: `Vote to refresh the members' shares of all keys. New shares cannot be combined with old
+shares. Public keys and addresses stay the same. A refresh does not help if a member's
+secret seed was stolen, because the seed also decrypts the new shares; replace that member
+instead. If you run the command after the rotation was approved, it proposes another
+rotation.`,
 		Example: "  frostfed key rotate --wait",
 	}, "the members have their new shares", func(s *session, _ []string) error {
 		before, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
@@ -165,9 +171,9 @@ func (a *app) keyRetireCmd() *cobra.Command {
 	return a.withVote(&cobra.Command{
 		Use:   "retire NAME",
 		Short: "Vote to stop using a key",
-		Long: `Vote to stop using a key. Later committees do not inherit it, so whatever is paid to its addresses
-afterwards is lost. Move the funds of a signer key first. The members refuse to retire a treasury
-key that is in use.`,
+		Long: `Vote to stop using a key. The key is no longer reshared when the members change, so treat
+any later payment to its addresses as lost. Move the funds of a signer key before you
+retire it. The members refuse to retire a treasury key that is in use.`,
 		Example: "  frostfed key retire releases",
 	}, "the members have decided", func(s *session, args []string) error {
 		retire := &pb.Proposal_RetireKey{Key: "keys/" + args[0]}

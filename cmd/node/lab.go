@@ -28,7 +28,8 @@ func (a *app) labCmd() *cobra.Command {
 		l.multihopCmd(), l.reachCmd(), l.liesCmd(), l.costCmd(), l.ablateCmd())
 	cmd.Long = `Experiments about members that reach each other only through other members. They
 run in this process, in virtual time, and use neither a network nor a data folder.
-A result follows from the flags and the seed. docs/multi-hop.md explains the results.
+The same flags and random seed always give the same result.
+docs/multi-hop.md explains the results.
 
 Releases do not contain the experiments.`
 	cmd.PersistentFlags().Uint64Var(&l.seed, "seed", 1, "seed of all randomness")
@@ -61,9 +62,10 @@ func (l *labApp) print(result interface{ Table() lab.Table }, note string) error
 func (l *labApp) multihopCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "multihop",
-		Short: "Try each attack of a forwarder on each handshake",
-		Long: `In each cell, alice and bob send 8 and 4 messages through mallory, who is a member
-herself. The last column is the code of this program (protocols/sealed).
+		Short: "Run each attack by a forwarding member against each handshake",
+		Long: `Each cell of the table is one experiment, in which alice sends 8 messages and bob sends 4
+through mallory, a malicious member. The last column shows the handshake that frostfed
+uses (protocols/sealed).
 
   ok          all messages arrived once, unchanged and unread
   none, 1/12  only so many messages arrived
@@ -86,12 +88,13 @@ func (l *labApp) reachCmd() *cobra.Command {
 		Short: "Measure broadcast on random graphs with silent Byzantine members",
 		Long: `Broadcast on random connected graphs in which b members are Byzantine and silent.
 
-The columns from "one path" to "Dolev" give the share of the graphs on which every
-honest member delivers. Three methods use keys: one shortest path, b+1 disjoint
-paths, and flooding. Two methods need no keys: certified propagation (Koo 2004) and
-Dolev's flooding (1982). "always" is the share of the graphs that survive every
-placement of the b members. "forged" is the share of the members that accept a
-forgery if Dolev's method meets one faulty member too many.
+The columns from "one path" to "Dolev" give the fraction of graphs on which every honest
+member delivers the message. Three methods rely on the members' public keys: one shortest
+path, b+1 disjoint paths, and flooding. Two methods need no keys: certified propagation
+(Koo 2004) and Dolev's flooding (1982). The column "always" is the fraction of graphs on
+which broadcast succeeds wherever the b members are placed. The column "forged" is the
+fraction of members that accept a forged message when Dolev's method runs with one more
+faulty member than it tolerates.
 
 JSON: seed, members, runs and rows.`,
 		Example: `  frostfed dev lab reach
@@ -104,14 +107,15 @@ JSON: seed, members, runs and rows.`,
 func (l *labApp) liesCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lies",
-		Short: "Measure how false claims of links affect routes",
-		Long: `Byzantine members claim links that do not exist, and drop all that they should
-forward. The columns give the share of the frames between honest members that arrive.
+		Short: "Measure how falsely advertised links affect routing",
+		Long: `Byzantine members advertise links that do not exist, and drop every frame that they should
+forward. Each column gives the fraction of frames between honest members that arrive.
 
-The first column takes one shortest path, and believes links that only one end
-claims. The next three are the code of this program (protocols/overlay) at its first,
-second and third attempt: one path, b+1 disjoint paths, and a flood. "connected" is
-the share of the pairs that honest members connect, which no method can exceed.
+The first column routes over one shortest path, and accepts a link even if only one of its
+ends advertises it. The next three columns show the first, second and third attempt of
+frostfed's routing (protocols/overlay): one path, b+1 disjoint paths, and flooding. The
+column "connected" is the fraction of pairs that have a path of honest members between
+them, which is an upper bound for every method.
 
 JSON: seed, members, runs and rows.`,
 		Example: `  frostfed dev lab lies
@@ -172,9 +176,10 @@ func (l *labApp) ablateCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ablate",
 		Short: "Remove each element of the design in turn, and attack",
-		Long: `Each row removes one element of the sessions or of the forwarding, and shows what
-an attack achieves with and without that element. An outcome is a share, or a word
-of 'frostfed dev lab multihop'.
+		Long: `Each row removes one element from the design of the encrypted sessions or of the
+forwarding, and shows what an attack achieves with and without that element. An outcome is
+either a fraction or one of the labels that the help of 'frostfed dev lab multihop'
+explains.
 
 JSON: seed and rows.`,
 		Example: `  frostfed dev lab ablate

@@ -34,8 +34,8 @@ network. deploy/compose.yaml does that.
 The federation holds bitcoin, so the command waits for the Bitcoin node that all
 members share. If the federation exists already, the command changes nothing.
 
-Each member's passphrase is in its own folder. Any reader of FOLDER has all keys,
-so the command refuses mainnet.
+Each member's passphrase is stored in its data folder. Anybody who can read FOLDER
+therefore has all keys, so the command refuses to run on mainnet.
 
 JSON: as for 'frostfed admin charter'.`,
 		Example: `  frostfed dev localnet ./members alice bob carol dave erin --metrics 0.0.0.0:9471 \

@@ -22,11 +22,13 @@ func (a *app) memberDepositCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "deposit [CARD]",
 		Short: "Show where to pay the deposit for a bond",
-		Long: `Show the address and the amount of this node's deposit, or of the node whose card is
-in the file CARD. Pay the amount in a single output. The federation turns the deposit
-into a bond. A deposit that does not become a bond returns with 'frostfed member exit'.
+		Long: `Show the address and the amount of the deposit that this node must pay, or that the node
+with the card in the file CARD must pay. Pay the amount in a single output. The federation
+turns the deposit into a bond, which is the member's collateral. If the deposit never
+becomes a bond, you can reclaim it with 'frostfed member exit'.
 
-A founder has an address once all founders have been online together.
+A founder's deposit address exists only after all founders have been online at the same
+time.
 
 JSON: DepositAddress of the API.`,
 		Example: "  frostfed member deposit",
@@ -80,10 +82,10 @@ func (a *app) memberBondsCmd() *cobra.Command {
 		Long: `Show the terms of the bonds, the fee reserve, each node's bond, and the newest
 transitions. A transition is a transaction that locks, renews or refunds bonds.
 
---export writes the charter and the proof of each transition into a folder, for
-'frostfed verify federation'. It adds the file exit.claims, with which a member that
-was offline finds its bond in 'frostfed member exit'. No file holds a secret. Repeat
-the command to bring the folder up to date.
+--export writes the charter and the proof of each transition into a folder, as input for
+'frostfed verify federation'. It also writes the file exit.claims, which lets
+'frostfed member exit' find the bond of a member that was offline. None of the files
+contains a secret. Repeat the command to bring the folder up to date.
 
 JSON: status, bonds and history, which are BondStatus, ListBondsResponse and
 ListTransitionsResponse of the API. With --export: folder, federationId, proofs.`,

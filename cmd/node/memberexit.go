@@ -35,14 +35,15 @@ func (a *app) memberExitCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "exit --to ADDRESS",
 		Short: "Withdraw your bond, deposit or refund without the other members",
-		Long: `Withdraw this member's money without the federation and without a daemon: its refund
-after it has left, a deposit that never became a bond, or its bond once the federation
-has not renewed the bond for the exit delay. If the federation still works, run
-'frostfed member leave' first.
+		Long: `Withdraw this member's money without the federation and without a daemon. The command can
+spend three kinds of output: the refund of a member that has left, a deposit that never
+became a bond, and a bond whose time lock (the exit delay) has expired because the
+federation did not renew it. If the federation still works, run 'frostfed member leave'
+first.
 
-It needs the data folder, the passphrase and a full Bitcoin node. Without --send it
-only prints the signed transactions. If the fee was too low, repeat the command with
-a higher --fee-rate. With --send, exit code 3 means that an output is still locked.
+The command needs the data folder, the passphrase and a Bitcoin full node. Without --send
+it only prints the signed transactions. If the fee was too low, repeat the command with a
+higher --fee-rate. With --send, exit code 3 means that an output is still time-locked.
 
 JSON: exits (outpoint, amountSat, validFromHeight, state, error, txid, tx). A state
 is ready, sent, locked, rejected or dust.`,

@@ -59,8 +59,9 @@ func (a *app) memberListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the members, and how this member reaches them",
-		Long: `List the members, the applicants, and the nodes that have left recently. A node is reached directly,
-through a relay, or through other members. A silent node has a connection and does not answer.
+		Long: `List the members, the applicants (admitted nodes that have no key shares yet), and the
+nodes that have left recently. This member reaches a node directly, through a relay, or
+through other members. A node is shown as silent if it is connected but does not respond.
 
 JSON: ListMembersResponse of the API.`,
 		Example: "  frostfed member list",
@@ -108,9 +109,10 @@ func (a *app) memberInviteCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "invite",
 		Short: "Print an invitation code for a newcomer",
-		Long: `Print the invitation that a newcomer gives to 'frostfed join'. It holds no secret and grants
-nothing, but the newcomer trusts it, so send it over an authenticated channel. The newcomer
-answers with its card, which the members admit with 'frostfed member admit'.
+		Long: `Print the invitation that a new member passes to 'frostfed join'. The invitation contains
+no secret and grants no rights. The new member relies on it to identify the federation, so
+send it over an authenticated channel. The new member replies with its card, and the
+members vote on that card with 'frostfed member admit'.
 
 JSON: Invitation of the API.`,
 		Example: "  frostfed member invite",
@@ -149,9 +151,10 @@ func (a *app) memberAdmitCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admit CARD",
 		Short: "Vote to admit a newcomer",
-		Long: `Vote to admit the owner of a card, which is given as text or as a file. The newcomer gets a share
-of every key, so compare the card's fingerprint with its operator first. It becomes a member when
-it runs and has received its shares. All addresses and keys stay valid.`,
+		Long: `Vote to admit the node that CARD describes. CARD is the card's text or a file that
+contains it. The new member receives a share of every key, so first confirm the card's
+fingerprint with its operator. The node becomes a member once its daemon is running and
+has received its shares. All of the federation's addresses and public keys stay valid.`,
 		Example: `  frostfed member admit frank.card
   frostfed member admit frank.card --replace dave --wait
   frostfed member admit frank.card --deposit 9f3c...e1:0`,
@@ -210,8 +213,9 @@ func (a *app) memberRemoveCmd() *cobra.Command {
 	return a.withVote(&cobra.Command{
 		Use:   "remove MEMBER",
 		Short: "Vote to remove a member",
-		Long: `Vote to remove a member or an applicant, by its name or its peer ID. The remaining members get new
-shares of all keys, and the threshold follows their number. An approved removal cannot be undone.`,
+		Long: `Vote to remove a member or an applicant, given by its name or its peer ID. The remaining
+members get new shares of all keys, and the threshold is recomputed from their number. An
+approved removal cannot be undone.`,
 		Example: "  frostfed member remove dave --wait",
 	}, "the member has gone", func(s *session, args []string) error {
 		m, err := findMember(s.submit, s.member, args[0])
@@ -240,9 +244,10 @@ func (a *app) memberLeaveCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leave",
 		Short: "Leave the federation",
-		Long: `Announce that this member leaves. That needs no approval and cannot be undone. Keep the member
-running until it has departed, because the others may need it to hand over the keys. It stays
-until at least four other members remain.
+		Long: `Announce that this member is leaving the federation. The announcement needs no approval
+and cannot be undone. Keep the daemon running until the member has departed, because the
+other members may need it to reshare the keys. The departure is postponed as long as fewer
+than four members would remain.
 
 JSON: effect.`,
 		Example: "  frostfed member leave --wait",
@@ -287,8 +292,9 @@ func (a *app) memberHistoryCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
 		Short: "List all committees since the founding",
-		Long: `List the committees, oldest first, and who has joined and departed. Each change of members and each
-rotation of shares begins a new committee.
+		Long: `List the committees (the successive sets of members), oldest first, with the members that
+joined and departed each time. Each change of members and each rotation of key shares
+starts a new committee.
 
 JSON: ListCommitteesResponse of the API.`,
 		Example: "  frostfed member history",

@@ -26,15 +26,16 @@ func (a *app) openCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "open",
 		Short: "Open the member's page in a browser",
-		Long: `Open the member's page in a browser on this machine. It shows the member's health, the
-ledger, and all that waits for your decision.
+		Long: `Open the member's web page in a browser on this machine. The page shows the member's
+health, the ledger, and the proposals that need your vote.
 
-The address works once, within a minute. The session lasts for 12 hours, or until the
-daemon stops or 'frostfed admin token revoke' ends it.
+The login link can be used once, and expires after a minute. The session lasts for 12
+hours, or until the daemon stops or you revoke the session with
+'frostfed admin token revoke'.
 
-Only this machine can reach the page, unless api.page says otherwise. Behind a reverse
-proxy, give the proxy's address as --url. From another machine, use --print and forward
-the port, with the same number on both sides:
+By default, only this machine can reach the page; the setting api.page changes that.
+Behind a reverse proxy, pass the proxy's address as --url. From another machine, use
+--print and forward the port, with the same port number on both sides:
 
   ssh -L PORT:127.0.0.1:PORT MACHINE
 

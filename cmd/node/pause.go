@@ -15,9 +15,10 @@ func (a *app) pauseCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pause",
 		Short: "Stop this member from approving and signing spends",
-		Long: `Stop this member at once from voting for spends and from signing them. It keeps running and keeps
-the log moving. The pause survives a restart, and lasts until 'frostfed admin resume'. The other
-members can still spend, as long as t of them have not paused.
+		Long: `Immediately stop this member from voting for spends and from signing them. The member
+keeps running and still takes part in consensus. The pause survives a restart, and lasts
+until you run 'frostfed admin resume'. The federation can still spend as long as at least
+t members have not paused.
 
 JSON: effect.`,
 		Example: "  frostfed admin pause --reason audit",
@@ -39,9 +40,11 @@ func (a *app) resumeCmd() *cobra.Command {
 		Short: "End this member's pause, or the pause after an unknown spend",
 		Long: `End this member's own pause.
 
-All members also pause if a transaction that the log does not know spends the federation's UTXOs.
-Find out who made it, and cancel the payouts that it has paid. Then t operators resume with --after
-and the txid of the newest such transaction, which 'frostfed status' shows.
+All members also pause automatically if the federation's UTXOs are spent by a transaction
+that is not recorded in the replicated log. In that case, find out who made the
+transaction, and cancel any payouts that it has already paid. Then t operators each run
+this command with --after and the txid of the newest such transaction, which
+'frostfed status' shows.
 
 JSON: proposal (Proposal of the API, or null); effect.`,
 		Example: "  frostfed admin resume\n  frostfed admin resume --after 9f3c...e1",
@@ -71,10 +74,14 @@ func (a *app) vouchCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vouch",
 		Short: "Let a restored member vote again",
-		Long: `A member abstains from the log after a restore, or if it sees votes of a copy of itself. After a
-restore it votes again by itself once the log has moved. Vouch for it only if the log cannot go on
-without it, and you are sure that no copy of it runs. The member may contradict a vote that it has
-forgotten, and be expelled for that.
+		Long: `Make this member take part in consensus again. A member stops casting consensus votes
+after it was restored from a backup, or when it sees votes from another running copy of
+itself. After a restore, it resumes voting automatically once the replicated log has
+advanced.
+
+Use this command only if the log cannot advance without this member, and you are sure that
+no other copy of the member is running. The member may cast a vote that conflicts with an
+earlier vote of which it has no record, and be expelled for that.
 
 JSON: effect.`,
 		Example: "  frostfed admin vouch",

@@ -16,17 +16,18 @@ import (
 	"github.com/frostfed/frostfed/internal/operator"
 )
 
-const payoutListFormat = `A list is CSV with the header address,btc or address,sats. The amount "rest" pays all that is
-left. JSON and the lists of Electrum and Bitcoin Core are read too; see docs/run/paying.md.
-The file - is standard input.`
+const payoutListFormat = `A list is CSV with the header address,btc or address,sats. The amount "rest"
+pays the remaining balance. JSON and the list formats of Electrum and Bitcoin Core are accepted
+too; see docs/run/paying.md. If FILE is -, the list is read from standard input.`
 
-const howToPay = `The command returns once this member has voted, and says what is still needed. The other
-operators run the same command, or approve the proposal in their inbox. With --wait it returns
-when this member's Bitcoin node has accepted the transaction, and with --wait=confirmed when a
-block holds it.
+const howToPay = `The command returns once this member has voted, and prints what is still needed. The other
+operators run the same command, or use 'frostfed proposal approve'. With --wait the command
+returns when this member's Bitcoin node has accepted the transaction, and with --wait=confirmed
+when the transaction is in a block.
 
-Exit code 7 means that the payout may still be paid: repeat the same command, because a
-reference is paid at most once. After any other error, this command has paid nothing.
+Exit code 7 means that the payout may still be paid. It is safe to repeat the same command,
+because each reference (the payout's unique name) is paid at most once. After any other error,
+this command has paid nothing.
 
 JSON: reference; proposal and payout (Proposal and Payout of the API), each of which may be null.`
 
@@ -151,8 +152,8 @@ func (a *app) payoutPSBTCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "psbt FILE",
 		Short: "Propose or approve a transaction that another wallet has composed",
-		Long: `Vote to sign and broadcast a PSBT that spends UTXOs of the treasury. The file is binary or base64.
-The federation signs the transaction as it is, and cannot bump its fee.
+		Long: `Vote to sign and broadcast a PSBT that spends UTXOs of the treasury. The file is binary or
+base64. The federation signs the transaction unchanged, and cannot bump its fee.
 
 ` + howToPay,
 		Example: "  frostfed payout psbt invoice.psbt --reference invoice-12 --wait",
@@ -387,9 +388,11 @@ func (a *app) payoutCheckCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Check a payout list, and change nothing",
-		Long: `Check a payout list, and show its total. The member also tells the fee, whether the funds and its
-limits suffice, and how other lists with the same reference differ. The exit code is that of a
-refusal by 'frostfed payout add'. With --network only the file is checked, and no member is needed.
+		Long: `Check a payout list, and show its total. The member also reports the estimated fee,
+whether the funds and its own spending limits allow the payout, and how the list differs
+from other lists with the same reference. If 'frostfed payout add' would refuse the list,
+this command exits with the same code. With --network, only the file is checked, and no
+running member is needed.
 
 ` + payoutListFormat + `
 

@@ -26,7 +26,8 @@ func (a *app) payoutListCmd() *cobra.Command {
 		Short: "List proposed and approved payouts",
 		Long: `List the payouts that wait for votes, and the 30 newest approved payouts, newest first.
 
-A payout is proposed, queued, paying, confirmed, and after 100 blocks paid.
+A payout passes through the states proposed, queued, paying and confirmed. After 100
+confirmations its state is paid.
 
 JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 		Example: "  frostfed payout list\n  frostfed payout list --all",
@@ -97,10 +98,11 @@ func (a *app) payoutShowCmd() *cobra.Command {
 	return a.withPayoutWait(&cobra.Command{
 		Use:   "show REFERENCE",
 		Short: "Show a payout, its transactions, and why it waits",
-		Long: `Show a payout: its state, its transactions, the answer of this member's Bitcoin node, and what it
-waits for. Until the members have approved it, the command shows the proposals with the reference.
+		Long: `Show a payout: its state, its transactions, whether this member's Bitcoin node accepted
+them, and what the payout is waiting for. If the members have not approved the payout yet,
+the command shows the proposals that have this reference.
 
-With --wait the exit code is 7 if this member's node refuses the transaction.
+With --wait, the exit code is 7 if this member's Bitcoin node rejects the transaction.
 
 JSON: reference; payout (Payout of the API, or null); proposals.`,
 		Example: "  frostfed payout show week-47\n  frostfed payout show week-47 --wait=confirmed",
@@ -180,13 +182,14 @@ func (a *app) payoutBumpCmd() *cobra.Command {
 	var rate float64
 	cmd := &cobra.Command{
 		Use:   "bump REFERENCE --fee-rate RATE",
-		Short: "Raise the fee of a payout now",
-		Long: `Vote to replace the unconfirmed transaction of a payout at a higher fee rate (RBF). The fee rises
-by at least half, and never above the highest rate that t members allow. The federation also bumps
-fees by itself every two blocks, so you need this only if its estimates are too low.
+		Short: "Bump the fee of a payout now (RBF)",
+		Long: `Vote to replace the unconfirmed transaction of a payout with one that pays a higher fee
+rate (RBF). The fee rises by at least 50%, but never above the highest fee rate that t
+members allow. The federation also bumps fees automatically every two blocks, so you need
+this command only if its fee estimates are too low.
 
-A payout with several transactions needs the command once for each, oldest first. With --wait the
-command ends with the new txid.
+If a payout has several transactions, run the command once for each; it bumps the oldest
+first. With --wait, the command waits for the replacement and prints its txid.
 
 ` + howToVote + `
 
@@ -262,9 +265,10 @@ func (a *app) payoutCancelCmd() *cobra.Command {
 	return a.withVote(&cobra.Command{
 		Use:   "cancel REFERENCE",
 		Short: "Cancel an approved payout, as far as that is still possible",
-		Long: `Vote to cancel an approved payout. Rows that are still queued are never paid. The federation tries
-to replace a transaction that it has signed, but that transaction may confirm all the same. Pay
-the same people again only when the payout's state is "cancelled".`,
+		Long: `Vote to cancel an approved payout. Payees that are not yet in any transaction will not be
+paid. If a transaction is already signed, the federation tries to replace it, but the
+original may still confirm. To avoid paying twice, do not pay the same people again until
+the payout's state is "cancelled".`,
 		Example: "  frostfed payout cancel week-47",
 	}, "the members have decided", func(s *session, args []string) error {
 		payout, err := s.approvedPayout(args[0])

@@ -33,9 +33,11 @@ func (a *app) poolStatusCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the pool's address, balances and terms",
-		Long: `Shows the address that the pool's blocks should pay, the sum of the miners'
-balances in each state, the next payday and the pool's terms. With --json it
-prints Pool of the API; 'frostfed pool utxos' has the amounts.`,
+		Long: `Show the address that the pool's coinbase transactions should pay, the sum of the miners'
+balances in each state, the next payday (the daily payment to miners) and the pool's
+terms.
+
+JSON: Pool of the API. For the amounts, use 'frostfed pool utxos'.`,
 		Example: "  frostfed pool status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			utxos, err := a.poolUTXOs(cmd.Context())
@@ -90,13 +92,14 @@ func (a *app) poolAddressCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "address",
 		Short: "Print the address that the pool's blocks should pay",
-		Long: `Prints the address for the pool's coinbase. It changes with each change of
-members. An old address works until the operators retire its key.
+		Long: `Print the address that the pool's coinbase transactions should pay. The address changes
+whenever the members change. An old address keeps working until the operators retire its
+key.
 
-With --mirror it needs no member: it verifies the address in the pool's public
-files against the federation's ID. A mirror can be out of date, so pass the
-address that you got last time as --known-address. An older address is then
-refused, and so is a successor that former members have forged.`,
+With --mirror, the command needs no running member: it reads the address from the pool's
+public files and verifies it against the federation's ID. A mirror can be out of date, so
+pass the address that you got last time as --known-address. The command then rejects any
+older address, and any later address that former members have forged.`,
 		Example: `  frostfed pool address
   frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -139,9 +142,9 @@ func (a *app) poolMinerCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "miner MINER",
 		Short: "Show the balances of a miner",
-		Long: `Shows what this member's state says about a miner, given by its address or by
-the name under which it works. Fees that are still to be paid are not subtracted.
-Miners check the same without a member, with 'frostfed verify balance'.`,
+		Long: `Show a miner's balances as this member has recorded them. MINER is the miner's address or
+the user name under which it mines. Future transaction fees are not subtracted. Miners can
+check their balances without access to a member, with 'frostfed verify balance'.`,
 		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &pb.GetMinerRequest{Name: "miners/" + args[0]}
@@ -169,9 +172,10 @@ func (a *app) poolUTXOsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "utxos",
 		Short: "List the pool's UTXOs",
-		Long: `Lists the UTXOs that belong to the miners. An undecided UTXO has no owners yet.
-The table of a provisional UTXO can still be corrected. A carry holds balances
-that wait for a payday, and a page holds balances that are being paid.`,
+		Long: `List the UTXOs that hold the miners' money, with their states. An "undecided" UTXO has not
+been divided among miners yet. A "provisional" UTXO has been divided, but the operators
+can still correct the division. A "carry" UTXO holds balances that wait for a later payday
+(the daily payment to miners). A "page" UTXO holds balances that are being paid now.`,
 		Example: "  frostfed pool utxos",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := a.poolUTXOs(cmd.Context())
@@ -199,10 +203,11 @@ func (a *app) poolAssignCmd() *cobra.Command {
 	var remove bool
 	cmd := a.withVote(&cobra.Command{
 		Use:   "assign NAME [ADDRESS]",
-		Short: "Vote to give an address to a miner whose name is no address",
-		Long: `A miner who works under a name that is no address keeps its credit, but is not
-paid. This votes for an address for the name, which counts from the next payday
-on. Anybody can claim a name, so find out who the miner is before you vote.`,
+		Short: "Vote to assign a payout address to a miner's user name",
+		Long: `Vote to assign a payout address to a miner's user name. If a miner's user name is not a
+Bitcoin address, the miner keeps its balance but is not paid until an address is assigned.
+The assignment applies from the next payday (the daily payment to miners). Anybody can
+claim to own a user name, so verify the miner's identity before you vote.`,
 		Example: `  frostfed pool assign ben bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4
   frostfed pool assign ben --remove`,
 	}, "the members have decided", func(s *session, args []string) error {
@@ -219,6 +224,6 @@ on. Anybody can claim a name, so find out who the miner is before you vote.`,
 		}
 		return s.showEffect(p, effect, func() (string, error) { return "", nil })
 	})
-	cmd.Flags().BoolVar(&remove, "remove", false, "take back the name's address")
+	cmd.Flags().BoolVar(&remove, "remove", false, "remove the address assigned to NAME")
 	return cmd
 }

@@ -29,19 +29,20 @@ func (a *app) poolKeepCmd() *cobra.Command {
 	var f keepFlags
 	cmd := &cobra.Command{
 		Use:   "keep FOLDER --mirror URL --federation ID",
-		Short: "Keep a pool's last wills, and send them if the federation disappears",
-		Long: `Runs a keeper beside your own Bitcoin node. It needs no member, no key and no
-bitcoin. It copies the pool's public files into FOLDER, stores only what it has
-verified, and sends each last will when its time lock ends. One honest keeper
-is enough for all miners.
+		Short: "Store a pool's last wills, and broadcast them if the federation disappears",
+		Long: `Run a keeper next to your own Bitcoin node. A keeper stores a pool's last wills, which are
+presigned, time-locked transactions that pay the miners if the federation disappears. It
+needs no member, no key and no bitcoin. It downloads the pool's public files, stores the
+files that it has verified in FOLDER, and broadcasts each last will when its time lock
+expires. One honest keeper is enough to get all miners paid.
 
-Name several mirrors, members and other keepers, so that no single mirror can
-withhold a will. With --listen the keeper is a mirror itself, serves the page
+Give several mirrors, such as members and other keepers, so that no single mirror can
+withhold a last will. With --listen, the keeper also acts as a mirror, serves the web page
 for miners, and reports its health at /health.
 
-The node may be pruned, and needs neither a wallet nor an index. It must relay
-version 3 transactions, or else the keeper can only copy and serve the wills.
-docs/run/keeper.md is the guide.`,
+The Bitcoin node may be pruned, and needs neither a wallet nor an index. It must relay
+version 3 (TRUC) transactions; otherwise the keeper can store and serve the last wills but
+cannot broadcast them. See docs/run/keeper.md.`,
 		Example: `  frostfed pool keep ./keeper --federation 9d26fa79... \
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.keep(cmd.Context(), args[0], f) },
@@ -54,7 +55,7 @@ docs/run/keeper.md is the guide.`,
 	flags.StringVar(&f.listen, "listen", "", "serve the files and the page for miners at this `IP:PORT`")
 	flags.Float64Var(&f.minFeeRate, "min-fee-rate", 1, "`sat/vB` to use if the node's estimate is lower or missing")
 	flags.DurationVar(&f.interval, "interval", 0, "time between two polls (default 20s, and 1s on regtest)")
-	flags.BoolVar(&f.once, "once", false, "copy the files, send the wills that are open, and exit")
+	flags.BoolVar(&f.once, "once", false, "copy the files, broadcast the unlocked last wills, and exit")
 	f.node.add(cmd)
 	cmd.MarkFlagsOneRequired("mirror")
 	cmd.MarkFlagsOneRequired("federation")

@@ -52,10 +52,11 @@ func (a *app) findReward(ctx context.Context, id string) (*pb.Reward, error) {
 func (a *app) poolRewardsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rewards",
-		Short: "List the rewards whose tables can still change",
-		Long: `Lists the payments to the pool that no payday has spent yet. A reward is
-undecided until t members have the same table of its owners. Nobody is paid from
-an undecided reward, and no last will covers it.`,
+		Short: "List the rewards whose division among miners can still change",
+		Long: `List the pool's rewards that no payday (the daily payment to miners) has spent yet. A
+reward is undecided until t members agree on its table, which lists the amount that each
+miner owns. An undecided reward is not paid out, and is not covered by a last will (the
+presigned fallback payment to miners).`,
 		Example: "  frostfed pool rewards",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := a.poolRewards(cmd.Context())
@@ -85,9 +86,10 @@ func rewardState(r *pb.Reward) string {
 func (a *app) poolRewardCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "reward REWARD",
-		Short: "Show a reward, and which table each member wants",
-		Long: `Shows a reward, given by its block's height or hash or as TXID:INDEX. For each
-member it shows the table that the member wants, or why the member has none.`,
+		Short: "Show a reward, and how each member would divide it",
+		Long: `Show a reward. REWARD is the height or hash of its block, or TXID:INDEX. For each member,
+the command shows which table of miners and amounts the member supports, or why the member
+could not compute a table.`,
 		Example: "  frostfed pool reward 930966",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := a.findReward(cmd.Context(), args[0])
@@ -133,16 +135,17 @@ func (a *app) poolCorrectCmd() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "correct REWARD [FILE]",
-		Short: "Vote for a table of a reward's owners",
-		Long: `Votes for a reward's first table, or for a table that replaces the present one.
-That is possible until a payday spends the reward. The table is decided when t
-operators have given the same table to their members.
+		Short: "Vote on how a reward is divided among miners",
+		Long: `Vote for a table that divides a reward among miners. The table is either the reward's
+first table or a replacement for the current one. A table can be replaced until a payday
+(the daily payment to miners) spends the reward. It takes effect when t operators have
+each submitted the same table to their own member.
 
 FILE is CSV as 'frostfed pool table' prints it, or - for standard input. Its
 amounts must add up to the reward.
 
-The command waits for the other operators. If the time is up first, it ends with
-exit code 7. The vote then stands until you withdraw it or the member stops.`,
+The command waits for the other operators, and exits with code 7 if it times out. Your
+vote then remains valid until you withdraw it or the daemon stops.`,
 		Example: `  frostfed pool table 930966 > owners.csv    # edit it, and send it to the other operators
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,

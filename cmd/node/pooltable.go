@@ -29,9 +29,10 @@ func (a *app) poolTableCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "table ID",
 		Short: "Print who owns a reward or a UTXO, or whom a payday pays",
-		Long: `Prints a table of miners and amounts as CSV. ID is a reward, a UTXO of the pool,
-or with --payday the number of a payday's proposal. A name with unusual
-characters is written as a quoted string with backslash escapes.`,
+		Long: `Print a table of miners and amounts as CSV. ID identifies a reward or a UTXO of the pool.
+With --payday, ID is the number of the proposal for a payday (the daily payment to
+miners). A miner's name that contains unusual characters is written as a quoted string
+with backslash escapes.`,
 		Example: `  frostfed pool table 930966 > owners.csv
   frostfed pool table 930966 --mismatched
   frostfed pool table 41 --payday`,

@@ -27,8 +27,8 @@ func (a *app) proposalListCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the open proposals, and your votes",
-		Long: `List all open proposals: payouts, changes of members, keys, and the rest. The column YOU says
-"to vote" if this member will not vote without you.
+		Long: `List all open proposals, such as payouts and changes of members or keys. The column YOU
+shows "to vote" if this member will not vote automatically and needs your decision.
 
 JSON: ListProposalsResponse of the API.`,
 		Example: "  frostfed proposal list\n  frostfed proposal list --all",
@@ -86,13 +86,14 @@ func proposalName(number string) (string, error) {
 func (a *app) proposalShowCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NUMBER",
-		Short: "Show all that you need to judge a proposal",
-		Long: `Show a proposal in full: every row of a payout, the rows in which another list with the same
-reference differs, or a newcomer's card and fingerprint. This member's own Bitcoin node checks
-a newcomer's deposit.
+		Short: "Show a proposal in full, for review",
+		Long: `Show a proposal in full. For a payout, the command shows every payee, and the differences
+from any other list with the same reference. For an admission, it shows the new member's
+card and fingerprint, and checks the new member's deposit with this member's own Bitcoin
+node.
 
-JSON: proposal (Proposal of the API); problem, which says why you should not approve it; warnings,
-which name payouts and newcomers that look alike.`,
+JSON: proposal (Proposal of the API); problem (a reason not to approve the proposal);
+warnings (about other payouts or new members that look similar).`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
 			r, err := reviewProposal(ctx, c, args[0])
@@ -117,18 +118,20 @@ func (a *app) proposalApproveCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "approve NUMBER",
 		Short: "Review a proposal, and vote for it",
-		Long: `Show a proposal in full, ask for your confirmation, and vote for it. A proposal that this member
-cannot read or check is refused.
+		Long: `Show a proposal in full, ask for your confirmation, and vote for it. The command refuses
+to vote for a proposal that this member cannot decode or check.
 
-This member's limits, its pause and its validator still apply to a spend. If they only delay the
-vote, the command says so, and the member votes when it may, unless it is restarted first.
+A vote for a spend is still subject to this member's spending limits, its pause and its
+validator (the application's own check). If one of these only delays the vote, the command
+reports that, and the member votes as soon as it is allowed to. A restart of the daemon
+discards such a delayed vote.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&override, "override", false,
-		"vote yes whatever this member's checks, limits, pause and validator say")
+		"vote yes regardless of this member's checks, limits, pause and validator")
 	s := new(session)
 	return a.withSession(cmd, s, func(args []string) error {
 		r, err := reviewProposal(s.submit, s.member, args[0])
@@ -207,8 +210,9 @@ func (a *app) proposalRejectCmd() *cobra.Command {
 	return a.withSession(&cobra.Command{
 		Use:   "reject NUMBER",
 		Short: "Vote against a proposal",
-		Long: `Vote against a proposal, or take back your approval while it is open. The proposal ends when so
-many members have voted no that t cannot be reached. Until then the others can approve it.
+		Long: `Vote against a proposal. While the proposal is open, this also replaces an earlier yes
+vote of yours. The proposal is refused once so many members have voted no that it can no
+longer get t yes votes. Until then, the other members can still approve it.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal reject 7",
@@ -226,9 +230,9 @@ func (a *app) proposalWithdrawCmd() *cobra.Command {
 	s := new(session)
 	return a.withSession(&cobra.Command{
 		Use:   "withdraw NUMBER",
-		Short: "End a proposal of this member",
-		Long: `End an open proposal of this member, whatever votes it has. If the command succeeds, that
-proposal never takes effect.
+		Short: "Withdraw a proposal that this member created",
+		Long: `Withdraw an open proposal that this member created, regardless of how many votes it has.
+If the command succeeds, the proposal never takes effect.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal withdraw 7",

@@ -35,17 +35,18 @@ func (a *app) relayCmd() *cobra.Command {
 	var f relayFlags
 	cmd := &cobra.Command{
 		Use:   "relay",
-		Short: "Run a seed and relay node",
-		Long: `Run a public node that members name as a seed. It serves the DHT, tells nodes whether
-they can be dialed, and relays for members behind NAT. It holds no money and no share,
-and cannot read what it relays.
+		Short: "Run a seed node that also relays",
+		Long: `Run a public node that members can use as a seed node (bootstrap node). It serves the DHT,
+lets other nodes test whether they are reachable, and relays traffic for members behind
+NAT. It holds no money and no key share, and cannot read the traffic that it relays.
 
-Non-members get only a little relaying. The founders in each --charter, and the owners
-of each --card, get as much as they need.
+Relaying is tightly limited for unknown peers. Those limits do not apply to the founders
+listed in each --charter, or to the nodes given with --card.
 
-It prints its addresses at the start, and keeps its identity in the folder 'relay' of
-the data folder. It listens on port 9470 unless --listen is given. FROSTFED_LISTEN,
-FROSTFED_SEEDS, FROSTFED_METRICS and FROSTFED_LOG_LEVEL stand for the flags.
+The node prints its addresses at startup, and keeps its identity key in the subfolder
+'relay' of the data folder. It listens on port 9470 unless --listen is given. You can set
+the environment variables FROSTFED_LISTEN, FROSTFED_SEEDS, FROSTFED_METRICS and
+FROSTFED_LOG_LEVEL instead of the corresponding flags.
 
 JSON: seeds.`,
 		Example: `  frostfed relay --announce /dns4/seed.example.org/tcp/9470 --charter charter.toml
@@ -64,7 +65,7 @@ JSON: seeds.`,
 	flags.BoolVar(&f.quic, "quic", false, "allow /udp/PORT/quic-v1 in --listen")
 	flags.StringVar(&f.certificate.CertFile, "cert-file", "", "TLS certificate for a /tls/ws address in --listen")
 	flags.StringVar(&f.certificate.KeyFile, "key-file", "", "private key of --cert-file")
-	flags.BoolVar(&f.noRelay, "no-relay", false, "be only a seed, and relay for nobody")
+	flags.BoolVar(&f.noRelay, "no-relay", false, "act only as a seed node, and do not relay")
 	addLogFormatFlag(cmd, &f.logFormat)
 	return cmd
 }
@@ -124,12 +125,12 @@ func (a *app) devFindCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "find FEDERATION-ID",
 		Short: "Find the members of a federation through the DHT",
-		Long: `Ask the DHT for the peers that announce a federation, and dial them. It needs no data
-folder. The seeds come from --seed, else from FROSTFED_SEEDS, else from config.toml.
-If config.toml names a proxy, the search goes through it.
+		Long: `Look up the peers that advertise a federation in the DHT, and dial them. The command needs
+no data folder. It takes its seed nodes from --seed, or else from FROSTFED_SEEDS, or else
+from config.toml. If config.toml sets a proxy, the search uses that proxy.
 
-Any peer can claim to be a member. An answer proves only that it has the key of its
-peer ID. The exit code is 3 if nobody is found, or no seed can be reached.
+Any peer can claim to be a member. A response proves only that the peer holds the private
+key of its peer ID. The exit code is 3 if no peer is found or no seed node is reachable.
 
 JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 		Example: "  frostfed dev find 6ea768d9365f602e2b0f... --seed /dnsaddr/seeds.example.org",

@@ -35,11 +35,12 @@ func rescueCmd(a *app) *cobra.Command {
 		rescueKeyCmd(a),
 		rescueShareCmd(a),
 	)
-	cmd.Long = `Move a federation's funds when its daemons no longer work. It takes the backups of t operators, the
-newest recovery file, and a Bitcoin node. The operators pass files, and nobody learns a key.
+	cmd.Long = `Move a federation's funds when its daemons no longer work. A rescue needs the backups of t
+operators, the newest recovery file, and a Bitcoin node. The operators sign by exchanging files,
+and nobody learns a private key.
 
-The steps are descriptors, plan, sign and finish. Follow docs/run/rescue.md.
-The commands key and share are the last resort: they reveal the private keys to one machine.`
+Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; see docs/run/rescue.md.
+The subcommands 'key' and 'share' are a last resort: they reveal the private keys to one machine.`
 	return cmd
 }
 

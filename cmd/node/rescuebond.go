@@ -19,9 +19,10 @@ func rescueBondCmd(a *app) *cobra.Command {
 		rescueBondDescriptorsCmd(a), rescueBondPlanCmd(a), rescueBondExitCmd(a))
 	cmd.Long = `Return each bond and each deposit to its owner when the daemons no longer work.
 
-With the backups of t operators that is possible at once: after 'plan', they sign refunds with
-'frostfed rescue sign', and each owner takes its refund with 'exit'. Without them, each owner takes
-its own bond with 'exit' when the exit delay has ended. Follow docs/run/rescue.md.`
+If t operators have their backups, the bonds can be returned immediately: the operators run the
+subcommand 'plan' and sign the refunds with 'frostfed rescue sign', and each owner then withdraws
+its refund with the subcommand 'exit'. Otherwise each owner must wait until the time lock of its
+bond expires, and then withdraw the bond with 'exit'. Follow docs/run/rescue.md.`
 	return cmd
 }
 
@@ -48,11 +49,13 @@ func rescueBondDescriptorsCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "descriptors",
 		Short: "Print the descriptors with which a Bitcoin node finds the bonds",
-		Long: `Print the argument of 'bitcoin-cli scantxoutset start' as one line of JSON. It covers the bonds,
-deposits and refunds of the members and applicants, and the state output. It holds no secret.
+		Long: `Print the argument for 'bitcoin-cli scantxoutset start' as one line of JSON. The
+descriptors cover the bonds, deposits and refunds of the members and applicants, and the
+state output, which holds the fee reserve. They contain no secret.
 
-The recovery file does not know a newcomer that was never admitted, nor a member that left long ago.
-Such an owner adds its own backup with --backup. Anybody else adds the owner's card with --card.`,
+The recovery file does not list nodes that were never admitted, or members that left long
+ago. To include the outputs of such a node, its operator passes the node's backup with
+--backup, and anybody else passes the node's card with --card.`,
 		Example: `  frostfed rescue bond descriptors --recovery recovery.json > bond-descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json > bond-scan.json`,
 	}
@@ -95,12 +98,14 @@ func rescueBondPlanCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan FOLDER",
 		Short: "Plan a refund for each bond and deposit, and the sweep of the fee reserve",
-		Long: `Write one plan for each bond and each deposit into a new FOLDER, and one for the state output, which
-holds the fee reserve. It needs no secret, and sends nothing. Go on with 'frostfed rescue sign'.
+		Long: `Write one plan (an unsigned transaction) for each bond and each deposit into a new FOLDER,
+and one plan for the state output, which holds the fee reserve. The command needs no
+secret, and broadcasts nothing. Continue with 'frostfed rescue sign'.
 
-A bond or a deposit can only go to the refund address of its owner, which each signer derives from
-the script that it signs for. The owner pays the fee, at most a tenth, and no fine. Only the fee
-reserve goes to --to.
+A bond or a deposit can be sent only to its owner's refund address, which each signer
+derives from the script of the output being spent. The transaction fee comes out of the
+refund and is at most a tenth of the amount. No fine is deducted. Only the fee reserve is
+sent to the address given with --to.
 
 JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		Example: `  frostfed rescue bond plan bonds-1 --recovery recovery.json --scan bond-scan.json \
@@ -148,10 +153,12 @@ func rescueBondExitCmd(a *app) *cobra.Command {
 	var feeRate float64
 	cmd := &cobra.Command{
 		Use:   "exit FOLDER",
-		Short: "Take your own refund, bond or deposit, with your backup alone",
-		Long: `Sign a transaction for each of your refunds, bonds and deposits in the scan, and write it into FOLDER.
-It needs no other member, and sends nothing. A refund can be spent after one block. A bond or a
-deposit can be spent when its delay has ended; the command shows the first block.
+		Short: "Withdraw your own refund, bond or deposit, using only your backup",
+		Long: `Sign a transaction for each of your refunds, bonds and deposits in the result of the UTXO
+scan, and write the transactions into FOLDER. The command needs no other member, and
+broadcasts nothing. A refund can be spent after one block. A bond or a deposit can be
+spent after its time lock has expired; the command shows the first block height at which
+that is possible.
 
 If the fee was too low, repeat the command with a higher --fee-rate.
 

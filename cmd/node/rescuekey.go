@@ -28,8 +28,10 @@ func rescueKeyCmd(a *app) *cobra.Command {
 'bitcoin-cli importdescriptors'. ANYBODY WHO READS THAT FILE CAN TAKE ALL FUNDS. Use this only if
 'frostfed rescue sign' cannot work, and on a machine without a network. Never use the keys again.
 
-The command prints a recipient that is valid for this run only. The operators compare it by voice,
-and each runs 'frostfed rescue share'. The command keeps running until FOLDER has enough share files.
+The command prints a recipient: a public encryption key that is valid for this run only.
+The operators confirm the recipient by voice, and each runs 'frostfed rescue share' to
+encrypt their key shares to it. This command keeps running until FOLDER contains enough
+share files.
 
 JSON: file, keys (their names).`,
 		Example: `  frostfed rescue key shares --recovery recovery.json --signers alice,bob,carol --out private.json
@@ -146,10 +148,11 @@ func rescueShareCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "share FOLDER",
 		Short: "Last resort: encrypt your shares for 'frostfed rescue key'",
-		Long: `Encrypt your shares of all Bitcoin keys to the recipient that 'frostfed rescue key' has printed, and
-write them into FOLDER. THE OWNER OF THE RECIPIENT CAN TAKE ALL FUNDS once t operators have done this.
-A thief would ask you to do exactly this. So have a person whom you know read it to you, and
-check with the other operators that all of them want it.
+		Long: `Encrypt your shares of all Bitcoin keys to the recipient (the public encryption key) that
+'frostfed rescue key' has printed, and write them into FOLDER. THE OWNER OF THE RECIPIENT
+CAN TAKE ALL FUNDS once t operators have done this. A thief would ask you to run exactly
+this command. Have a person whom you know read the recipient to you, and confirm with all
+other operators that they agree to reconstruct the keys.
 
 JSON: file.`,
 		Example: `  frostfed rescue share shares --recovery recovery.json --backup alice.backup --recipient age1...`,

@@ -33,7 +33,9 @@ func rescueDescriptorsCmd(a *app) *cobra.Command {
 		Long: `Print the argument of 'bitcoin-cli scantxoutset start' as one line of JSON. It covers every branch of
 every Bitcoin key, including retired keys, and holds no secret. It does not cover bonds.
 
-Anybody can make a recovery file look newer. So check another operator's file with --own.`,
+A recovery file from somebody else may have been altered to look newer than it is. When
+you use another operator's file, pass your own file with --own so that the command can
+check it.`,
 		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
 	}
@@ -89,11 +91,14 @@ func rescuePlanCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan FOLDER",
 		Short: "Plan the transactions that send all funds to one address",
-		Long: `Write the plans of a rescue into a new FOLDER, for the signers. It needs no secret, and sends nothing.
+		Long: `Write the plans of a rescue into a new FOLDER, for the operators who will sign them. The
+command needs no secret, and broadcasts nothing.
 
-A plan is one transaction with at most 1,000 inputs. Keys that different committees hold need
-different plans: only the committee that retired a key can sign with it. Each plan takes its signers
-from --signers, in that order. The command lists the UTXOs that it leaves out, with the reason.
+A plan is one unsigned transaction with at most 1,000 inputs. Keys that are held by
+different committees (sets of members) need separate plans, because a retired key can be
+used only by the committee that retired it. The signers of each plan are chosen from
+--signers, in the order given. The command lists each UTXO that it leaves out, with the
+reason.
 
 JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs), leftOut (outpoint,
 amountSat, reason).`,

@@ -21,15 +21,18 @@ func rescueSignCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sign FOLDER",
 		Short: "Review the plans of a rescue, and sign them with your backup",
-		Long: `Show what the plans in FOLDER would pay, and ask. The amounts and addresses are derived from the
-transaction that you sign, so you need not trust the planner.
+		Long: `Show what the plans (unsigned transactions) in FOLDER would pay, and ask for your
+confirmation. The amounts and addresses are derived from the transaction that you sign, so
+you need not trust the person who made the plans.
 
-The command then writes your nonce files into FOLDER, and KEEPS RUNNING until the nonce files of all
-other signers are there too. Copy the files between the signers' folders meanwhile. It then writes
-your signature files, and ends.
+The command then writes your public nonce files into FOLDER, and KEEPS RUNNING until the
+nonce files of all other signers are there too. While it waits, copy the nonce files
+between the signers' folders. The command then writes your partial signature files and
+exits.
 
-Secret nonces never reach the disk. If the command is interrupted, nothing is lost, but all signers
-start again with a new plan. Never take a snapshot of a virtual machine while it runs.
+Secret nonces are never written to disk. If the command is interrupted, no funds are lost,
+but all signers must start again with a new plan. Never snapshot a virtual machine while
+this command is running in it, because reusing a nonce reveals your key share.
 
 JSON: signed (the names of the plans).`,
 		Example: `  frostfed rescue sign rescue-1 --recovery recovery.json --backup alice.backup --to bc1q...`,
@@ -113,9 +116,11 @@ func rescueFinishCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "finish FOLDER",
 		Short: "Combine the signers' files into transactions",
-		Long: `Verify the signers' files in FOLDER, and write the signed transaction of each plan to a file such as
-plan-1.tx. It needs no secret, and sends nothing. It names each signer whose file is missing or wrong,
-and still finishes the other plans. Exit code 3 means that only files are missing or incomplete.
+		Long: `Verify the signers' files in FOLDER, and write the signed transaction of each plan to a
+file such as plan-1.tx. The command needs no secret, and broadcasts nothing. If a signer's
+file is missing or invalid, the command reports that signer and still completes the other
+plans. Exit code 3 means that some files are missing or incomplete, and that nothing else
+is wrong.
 
 JSON: transactions (plan, txid, file).`,
 		Example: `  frostfed rescue finish rescue-1 --recovery recovery.json

@@ -47,9 +47,10 @@ func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "frostfed",
 		Short: "Hold a Bitcoin key together with others, and sign with t of n",
-		Long: `frostfed is one member of a federation that holds keys together. Any t of its n
-members can sign, and fewer learn nothing. Each member runs its own daemon on its
-own data folder, and checks what it signs against its own Bitcoin node.
+		Long: `frostfed runs one member of a federation that holds threshold keys. Any t of the n members
+can sign together, and fewer than t members learn nothing about the private keys. Each
+member runs its own daemon with its own data folder, and checks what it signs against its
+own Bitcoin node.
 
 This version has not been audited. Do not use it with real money.
 

@@ -39,7 +39,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.chainURL, "chain-url", "", "JSON-RPC of the Bitcoin node")
 	flags.StringVar(&f.apiListen, "api-listen", "", "IP address and port of the API for callers with a token")
-	flags.BoolVar(&f.restored, "restored", false, "the folder was put back from a copy, or its database was lost")
+	flags.BoolVar(&f.restored, "restored", false, "the folder was restored from a copy, or its database was lost")
 	f.phrase.add(cmd)
 }
 
@@ -72,16 +72,18 @@ func (a *app) runCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run this member's daemon",
-		Long: `Run this member's daemon in the foreground. It logs to standard error, serves the API
-on api.sock in the data folder, and notifies systemd when it runs (Type=notify).
+		Long: `Run this member's daemon in the foreground. The daemon logs to standard error, serves the
+API on api.sock in the data folder, and notifies systemd when it has started
+(Type=notify).
 
 SIGHUP reloads the log level and the limits, like 'frostfed admin reload'. SIGTERM stops
 the daemon within 20 seconds. If it cannot start as configured, it lists all problems
 and exits with code 6.
 
-If the folder was put back from a copy or a snapshot, start it once with --restored.
-Otherwise the member may contradict votes that it has forgotten, and be expelled for
-cheating. After 'frostfed backup restore' that happens by itself.
+If you restored the data folder from a file copy or a disk snapshot, start the daemon once
+with --restored. Otherwise the member may cast consensus votes that conflict with votes it
+cast after the copy was made, and be expelled for cheating. The flag is not needed after
+'frostfed backup restore'.
 
 A flag overrides its environment variable, which overrides config.toml. The variables
 are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,

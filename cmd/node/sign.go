@@ -23,7 +23,8 @@ import (
 // maxSignedMessage is the API's limit on a payload.
 const maxSignedMessage = 512 << 10
 
-const howToSign = `The validator of each member judges the request, and a member without a validator refuses it.
+const howToSign = `Each member passes the request to its validator, which is the application's own check. A member
+that has no validator refuses the request.
 The command waits for the result and prints it; the exit code is 4 if the validators refuse.
 
 JSON: SigningRequest of the API.`
@@ -120,9 +121,10 @@ func signingResult(r *pb.SigningRequest) string {
 func (a *app) signPSBTCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "psbt FILE --key NAME",
-		Short: "Sign the inputs of a PSBT that name a signer key",
-		Long: `Sign each key path and each script leaf of a PSBT that names a Bitcoin signer key. The result is the
-PSBT in base64; nothing is finalized or broadcast. To spend from the treasury, use
+		Short: "Sign the inputs of a PSBT that use a signer key",
+		Long: `Sign each Taproot key path and script leaf in a PSBT that uses the given Bitcoin signer
+key. The command prints the PSBT with the signatures in base64, and does not finalize or
+broadcast it. To spend the federation's own funds (the treasury), use
 'frostfed payout psbt'.`,
 		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
 	}
@@ -141,9 +143,10 @@ func (a *app) signMessageCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "message [TEXT] --key NAME",
 		Short: "Sign a message",
-		Long: `Sign a text, or the content of a file. A key of RFC 9591 signs the message as it is, and the result
-is in hex. A Bitcoin key signs for one of its addresses as in BIP 322, and the result is in base64.
-With --hash a Bitcoin key signs 32 bytes as they are (BIP 340), for example for Nostr.`,
+		Long: `Sign a text, or the content of a file. A key of an RFC 9591 ciphersuite signs the message
+unchanged, and the signature is printed in hex. A Bitcoin key makes a BIP 322 signature
+for one of its addresses, which is printed in base64. With --hash, a Bitcoin key signs 32
+raw bytes (BIP 340), for example for Nostr.`,
 		Example: `  frostfed sign message --file release.txt --key releases --out release.sig
   frostfed sign message reserves-2027 --key bridge --index 3`,
 	}
@@ -185,8 +188,8 @@ func (a *app) signListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List signing requests",
-		Long: `List this member's signing requests, which are kept for 24 hours after their end, and the open
-requests of other members.
+		Long: `List this member's signing requests, and the open requests of other members. This member
+keeps its own requests for 24 hours after they end.
 
 JSON: ListSigningRequestsResponse of the API.`,
 		Example: "  frostfed sign list",
@@ -282,9 +285,9 @@ func printSigning(w io.Writer, r *pb.SigningRequest) {
 func (a *app) signCancelCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "cancel ID",
-		Short: "End an open signing request of this member",
-		Long: `End an open signing request of this member. Members may have signed already, so a signature can
-exist all the same.
+		Short: "Cancel an open signing request of this member",
+		Long: `Cancel an open signing request of this member. Other members may already have signed, so
+cancelling does not guarantee that no signature exists.
 
 JSON: SigningRequest of the API.`,
 		Example: "  frostfed sign cancel 3fa4c1d2",

@@ -29,12 +29,12 @@ func (a *app) statusCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health, the balance, and what waits for you",
-		Long: `Show this member's health, the balance, the members, the proposals that wait for your vote, and
-all that the member is waiting for.
+		Long: `Show this member's health, the balance, the members, the proposals that need your vote,
+and everything that the member is waiting for.
 
-The command tests the log with a statement that has no effect. The exit code is 0 only if the
-log takes that statement, which needs the votes of t members, and if this member votes too.
-Otherwise it is 3.
+The command tests consensus by submitting a no-op to the replicated log. The exit code is
+0 only if the no-op is committed, which needs the votes of t members, and if this member
+is voting too. Otherwise the exit code is 3.
 
 JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of the API); inbox.`,
 		Example: "  frostfed status\n  frostfed status --json | jq .balance.spendableSat",
@@ -67,7 +67,7 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 				"%s", unhealthyHint(health.Status.Role))
 		}),
 	}
-	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long the log may take")
+	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long to wait for the no-op to be committed")
 	return cmd
 }
 

@@ -25,9 +25,10 @@ func (a *app) tokenNewCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new NAME --right RIGHT",
 		Short: "Create a token for a program",
-		Long: `Create a token for a program that calls this member at api.listen. The token is shown
-once, and the member keeps only its hash. Programs send it in the header
-'Authorization: Bearer TOKEN'. This command takes it with --api and --token-file.
+		Long: `Create a token for a program that calls this member's API at the address api.listen. The
+token is shown only once, and the member stores only its hash. Programs send it in the
+HTTP header "Authorization: Bearer TOKEN". To use a token with frostfed commands, pass
+--api and --token-file.
 
 Each right includes the rights before it:
 
@@ -91,8 +92,9 @@ func (a *app) tokenListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List tokens, and sessions of the page",
-		Long: `List the tokens with their rights, and the sessions of 'frostfed open', whose names
-begin with "session:". Expired and revoked entries stay while there is room.
+		Long: `List the API tokens with their rights, and the browser sessions that 'frostfed open' has
+created, whose names begin with "session:". Expired and revoked entries stay in the list
+until their space is needed.
 
 JSON: ListTokensResponse of the API.`,
 		Example: "  frostfed admin token list",
@@ -118,9 +120,10 @@ JSON: ListTokensResponse of the API.`,
 func (a *app) tokenRevokeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End a token or a session at once",
-		Long: `End a token or a session at once, with its calls and streams. Its earlier proposals
-and votes stay in force; 'frostfed admin audit --caller NAME' lists them.
+		Short: "Revoke a token or a session immediately",
+		Long: `Revoke a token or a session immediately, and abort its running calls and streams.
+Proposals and votes that were made with it remain valid;
+'frostfed admin audit --caller NAME' lists them.
 
 JSON: Token of the API.`,
 		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",

@@ -3,7 +3,7 @@ package main
 import "github.com/spf13/cobra"
 
 func (a *app) verifyCmd() *cobra.Command {
-	return group("verify", "Check a federation's claims from outside",
+	return group("verify", "Verify a federation's claims without being a member",
 		a.verifyFederationCmd(),
 		a.verifyEvidenceCmd(),
 		a.verifySignatureCmd(),

@@ -23,9 +23,10 @@ func (a *app) verifyBalanceCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "balance MINER --mirror URL --federation ID",
 		Short: "Check what a mining pool owes a miner, from the pool's public files",
-		Long: `Verifies a miner's balances and last wills against the federation's ID. MINER is
-the address or name under which the miner works. The command needs no member,
-and with a folder as the mirror it needs no network.
+		Long: `Verify a miner's balances, and the last wills (presigned fallback payments) that cover
+them, against the federation's ID. MINER is the address or user name under which the miner
+mines. The command needs no running member. If the mirror is a local folder, it needs no
+network either.
 
 Only your own Bitcoin node can show that the pool's UTXOs exist. Give --node for
 a node on this machine, or describe the node with the --chain flags.

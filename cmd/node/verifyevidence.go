@@ -70,12 +70,14 @@ func (a *app) verifyEvidenceCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "evidence FILE",
 		Short: "Check a proof that a member has cheated",
-		Long: `Check a proof of cheating from scratch, without a daemon. The exit code is 0 only
-if the file convicts a founder in the charter, or the peer that --peer names.
+		Long: `Verify a proof of cheating independently, without a daemon. The exit code is 0 only if the
+file proves cheating by a founder that is listed in the charter, or by the peer given with
+--peer.
 
-Anybody can make a new peer ID and sign false messages with it, so a proof matters
-only against a member. If the culprit is not known to be a member, the exit code is 3.
-Without --federation and --charter, the federation is that of the data folder.
+Anybody can create a new peer ID and sign invalid messages with it, so a proof is
+meaningful only if the culprit is a member. If the culprit is not known to be a member,
+the exit code is 3. Without --federation and --charter, the command checks the proof for
+the federation in the data folder.
 
 JSON: id, offence, peerId, name, summary, federationId.`,
 		Example: `  frostfed verify evidence bob.pem --charter charter.toml

@@ -53,12 +53,13 @@ comes from 'frostfed member bonds --export' and need not be trusted: every
 transaction is rebuilt and found in the chain. Only the federation's ID must come
 from a source that you trust.
 
-The chain is that of the data folder's Bitcoin node, or of the node that the flags
-name. A light client is enough. Exit code 3 means that the files are true but old,
-or that the node is not ready.
+The command reads the chain from the Bitcoin node that is configured in the data folder,
+or from the node given in the flags. A light client is enough. Exit code 3 means that the
+files are valid but out of date, or that the Bitcoin node is not ready.
 
-A bond is locked, expired (its owner can take it at any time), released (left to its
-owner) or spent. The check does not show that different people hold the keys.
+Each bond is shown as locked, expired (its time lock has ended, so its owner can spend it
+at any time), released (the federation has left it for its owner to spend) or spent. The
+check does not prove that the members' keys are held by different people.
 
 JSON: federationId, name, network, transition, txid, height, committee, members,
 treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds.`,

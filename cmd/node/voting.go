@@ -25,7 +25,7 @@ const logTimeout = 30 * time.Second
 
 // howToVote ends the help of each command that makes a proposal.
 const howToVote = `This needs the approval of t members. The other operators run the same command, or approve the
-proposal in their inbox ('frostfed proposal list'). The command returns once this member has
+proposal, which 'frostfed proposal list' shows. The command returns once this member has
 voted, unless --wait is given. After exit code 7 it is safe to repeat the command.`
 
 // A session is one run of a command that talks to a member and may wait.
@@ -79,7 +79,7 @@ func (a *app) withVote(cmd *cobra.Command, awaited string, work func(s *session,
 }
 
 func noVoteFlag(cmd *cobra.Command, s *session) {
-	cmd.Flags().BoolVar(&s.noVote, "no-vote", false, "only propose, and leave this member's vote to its inbox")
+	cmd.Flags().BoolVar(&s.noVote, "no-vote", false, "only propose, and do not cast this member's vote yet")
 }
 
 // decide votes for a change, and with --wait waits for the decision. The result is open or approved.

@@ -28,8 +28,9 @@ func (a *app) walletBalanceCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "balance",
 		Short: "Show the balance",
-		Long: `Show the balance of the treasury, from which payouts are paid, and that of the other accounts. A
-deposit is counted once a block holds it, and is spendable when it is 6 blocks deep.
+		Long: `Show the balance of the treasury, which is the account that funds payouts, and the
+balances of the other accounts. A deposit is counted after one confirmation, and is
+spendable after 6 confirmations.
 
 JSON: Balance of the API.`,
 		Example: "  frostfed wallet balance",
@@ -63,9 +64,10 @@ func (a *app) walletAddressCmd() *cobra.Command {
 	var label, requestID string
 	cmd := &cobra.Command{
 		Use:   "address",
-		Short: "Get a new address to receive at",
-		Long: `Reserve a new address of the treasury, and print it. No member hands it out again, and it keeps
-working when the members change. The ledger shows the label with each payment to the address.
+		Short: "Get a new receiving address",
+		Long: `Reserve a new receiving address of the treasury, and print it. No member will issue the
+same address again, and the address keeps working when the members change. The ledger
+shows the address's label next to each payment to it.
 
 JSON: ReceivingAddress of the API.`,
 		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
@@ -104,7 +106,8 @@ func (a *app) walletAddressesCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "addresses",
 		Short: "List the addresses that members have reserved",
-		Long: `List the receiving addresses of all members, with the first block that has paid each.
+		Long: `List the receiving addresses that any member has reserved, each with the block in which it
+was first paid.
 
 JSON: ListReceivingAddressesResponse of the API.`,
 		Example: "  frostfed wallet addresses",
@@ -129,7 +132,8 @@ func (a *app) walletUTXOsCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "utxos",
 		Short: "List the unspent outputs",
-		Long: `List the confirmed UTXOs of an account. PAYMENT is the unconfirmed payment that spends a UTXO.
+		Long: `List the confirmed UTXOs of an account. If an unconfirmed payment is spending a UTXO, the
+column PAYMENT shows that payment.
 
 JSON: ListUtxosResponse of the API.`,
 		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
@@ -156,9 +160,10 @@ func (a *app) walletHistoryCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "Show the ledger: money in, money out, and fees",
-		Long: `Show each movement of money that a block holds, oldest first. Change is neither in nor out. For
-each account, in - out - fee adds up to its balance. Movements that a reorganisation has taken
-back are left out, unless --reversals is given.
+		Long: `Show every confirmed movement of money, oldest first. Change outputs count as neither
+incoming nor outgoing. For each account, the sum of in - out - fee equals its balance.
+Movements that a chain reorganisation has undone are left out, unless --reversals is
+given.
 
 In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front.
 
@@ -184,7 +189,7 @@ JSON: ListLedgerEntriesResponse of the API.`,
 	}
 	cmd.Flags().StringVar(&account, "account", "", "show only this account: treasury, bonds or hub")
 	cmd.Flags().BoolVar(&asCSV, "csv", false, "print CSV, with whole txids and addresses")
-	cmd.Flags().BoolVar(&reversals, "reversals", false, "also show what reorganisations have taken back")
+	cmd.Flags().BoolVar(&reversals, "reversals", false, "also show movements that a reorganisation has undone")
 	return cmd
 }
 
@@ -214,8 +219,9 @@ func (a *app) walletLimitsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "limits",
 		Short: "Show this member's limits on spends",
-		Long: `Show the limits within which this member votes for spends. Each member has its own. To change them,
-edit config.toml in the data folder and run 'frostfed admin reload'.
+		Long: `Show this member's spending limits. The member votes only for spends within these limits,
+and each member sets its own. To change them, edit config.toml in the data folder and run
+'frostfed admin reload'.
 
 JSON: Limits of the API.`,
 		Example: "  frostfed wallet limits",
@@ -248,8 +254,8 @@ func (a *app) walletDescriptorCmd() *cobra.Command {
 They cover receiving and change addresses, a pool's rewards, and donations. Bonds are described
 only in the recovery file. Each change of members adds a key.
 
-Import all descriptors, and never the xpub alone: a wallet would derive other addresses from it,
-from which nobody can spend.
+Import the complete descriptors, never the xpub alone. From a bare xpub, a wallet would
+derive different addresses, and the federation cannot spend funds sent to them.
 
 JSON: WalletStatus of the API.`,
 		Example: "  frostfed wallet descriptor",
@@ -273,8 +279,9 @@ func (a *app) walletWatchCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Watch more addresses, or let members reserve more",
-		Long: `Vote to raise the limits on receiving addresses. Raise --lookahead if another wallet derives
-addresses from the descriptor by itself. Past blocks are not searched; see 'frostfed wallet import'.`,
+		Long: `Vote to raise the limits on receiving addresses. Raise --lookahead (the gap limit) if
+another wallet derives addresses from the descriptor on its own. The federation does not
+rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 		Example: "  frostfed wallet watch --lookahead 5000",
 	}
 	cmd.Flags().Int32Var(&lookahead, "lookahead", 0, "watch this `NUMBER` of addresses beyond the reserved addresses")
@@ -304,8 +311,9 @@ func (a *app) walletImportCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import OUTPOINT --index INDEX",
 		Short: "Track a payment that the federation has missed",
-		Long: `Vote to track an unspent output that was too small, or that pays an address which was not watched.
-The outpoint is TXID:VOUT. After the approval each member looks the output up in its own node.`,
+		Long: `Vote to track an unspent output that the federation ignored, either because it was too
+small or because its address was not watched. OUTPOINT is TXID:VOUT. After the approval,
+each member looks up the output in its own Bitcoin node.`,
 		Example: "  frostfed wallet import 9f3c...e1:0 --index 4711",
 	}
 	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
@@ -329,10 +337,11 @@ The outpoint is TXID:VOUT. After the approval each member looks the output up in
 func (a *app) walletAbandonCmd() *cobra.Command {
 	return a.withVote(&cobra.Command{
 		Use:   "abandon PAYMENT",
-		Short: "Give up a payment whose input a reorganisation has removed",
-		Long: `Vote to give up a payment whose input a reorganisation has removed. Its payouts are then paid from other
-UTXOs. 'frostfed status' names the number of such a payment. If the input ever returns, both
-payments can confirm, and the payees are paid twice.`,
+		Short: "Abandon a payment that lost an input in a chain reorganisation",
+		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are
+then paid again from other UTXOs. 'frostfed status' shows the number of such a payment. If
+the lost input is ever confirmed again, both payments can confirm, and the payees are paid
+twice.`,
 		Example: "  frostfed wallet abandon 12",
 	}, "the members have decided", func(s *session, args []string) error {
 		abandon := &pb.Proposal_AbandonPayment{Payment: "payments/" + args[0]}

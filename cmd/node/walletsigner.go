@@ -57,14 +57,16 @@ func (a *app) walletSignerCmd() *cobra.Command {
 external signer, as it runs HWI for a hardware wallet. A token with the right to
 propose is enough; see docs/run/bitcoin-core-wallet.md.
 
-Each transaction becomes a proposal that expires after --timeout. The members vote
-by their own policies, and broadcast what they approve. An error begins with:
+Each transaction becomes a proposal that expires after --timeout. Each member votes
+according to its own policy, and the members broadcast the transaction if they
+approve it. An error begins with:
 
   NOT PAID          the transaction is not paid, and will not be
   DO NOT PAY AGAIN  it is paid or may still be paid (exit code 7)
 
-After the second kind, the signer refuses further payments to the same address
-until it has seen the first payment fail. It remembers them in --journal.
+After a DO NOT PAY AGAIN error, the signer refuses further payments to the same
+address until it has seen the first payment fail. It records such payments in the
+folder given with --journal.
 
 JSON: what HWI prints, or an object with the field error.`
 	c.Example = `  frostfed wallet signer enumerate    # tests the connection
